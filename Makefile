@@ -8,6 +8,7 @@ PYTHON ?= $(shell for python in $(PYTHONS); do $$python -c '$(VERSION_CHECK)' 2>
 VENV := .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.made-from-pyproject
+CONSTRAINTS := tools/constraints.txt
 
 # Tests spend nearly half their time waiting for processes and terminals. Three workers per core keep the cores busy;
 # more only slow each test down. The quick tests wait less, and use a few workers fewer.
@@ -29,13 +30,13 @@ SKIPS_TEST := $(filter test,$(SKIP))
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-env: $(STAMP) ## create the virtual environment in .venv (repeated when pyproject.toml changes)
+env: $(STAMP) ## create the virtual environment in .venv (repeated when the dependencies change)
 
-$(STAMP): pyproject.toml
+$(STAMP): pyproject.toml $(CONSTRAINTS)
 	$(if $(PYTHON),,$(error no Python 3.11 or newer was found; name one: make PYTHON=...))
 	$(BIN)/python -c pass 2>/dev/null || $(PYTHON) -m venv $(VENV)
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check --upgrade 'pip>=25.1'
-	$(BIN)/python -m pip install --quiet --editable . --group dev
+	$(BIN)/python -m pip install --quiet --editable . --group dev --constraint $(CONSTRAINTS)
 	@touch $@
 
 run: $(STAMP) ## open the dashboard
@@ -77,14 +78,14 @@ check: $(STAMP) ## check lint, format, types, portability, import layers and cyc
 	$(BIN)/python tools/clauses.py
 	$(BIN)/deptry .
 
-bench: $(STAMP) ## run the benchmarks and write docs/internals/benchmarks.md (about ten minutes)
+bench: $(STAMP) ## run the benchmarks and write docs/internals/benchmarks.md (about forty minutes)
 	-@$(BIN)/python tools/live.py --pinned --install-only
 	@$(BIN)/python -m bench --write
 
 mutants: $(STAMP) ## run mutation tests on the critical packages and list the survivors (an hour)
 	$(BIN)/python -m tools.mutants --write
 
-torture: $(STAMP) ## run the long stress tests (hours), or one PART=mail|lock|disk|daemon|bytes|install|walks|soak
+torture: $(STAMP) ## run the long stress tests (hours), or one PART=mail|lock|disk|daemon|bytes|install|walks|soak|nights
 	-@$(BIN)/python -m pip install --quiet --disable-pip-version-check --only-binary :all: --group fuzz
 	-@$(BIN)/python -m pip install --quiet --disable-pip-version-check --group peers
 	$(if $(PART),,$(BIN)/python -m pytest -m "hypothesis and not torture and not live" --hypothesis-profile=thorough)

@@ -53,7 +53,8 @@ def main() -> int:
     if len(names) == 1:
         return _measure_part(names[0])
     print(_describe_machine(), table.format_terminal_row(table.TITLES), sep="\n", flush=True)
-    began, flags = time.time(), [argument for argument in sys.argv[1:] if argument.startswith("-")]
+    began = time.time()
+    flags = [argument for argument in sys.argv[1:] if argument.startswith("-")]
     failed = [name for name in names if subprocess.call([sys.executable, "-m", "bench", name, *flags])]
     print(f"{len(names)} parts in {time.time() - began:.0f} s; incomplete: {', '.join(failed) or 'none'}")
     return 1 if failed else 0
@@ -61,7 +62,9 @@ def main() -> int:
 
 def _measure_part(name: str) -> int:
     """Print a part's rows, write them if asked to, and return the exit code."""
-    began, load, rows = time.time(), os.getloadavg()[0], []
+    began = time.time()
+    load = os.getloadavg()[0]
+    rows = []
     parent = os.environ.get("TMPDIR", "/tmp")
     with tempfile.TemporaryDirectory(prefix="bench-", dir=parent, ignore_cleanup_errors=True) as folder:
         for row in _measure_rows(name, Path(folder, name)):

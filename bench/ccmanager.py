@@ -25,9 +25,12 @@ from bench.shared.pane import Pane
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-_VERSION, _BUN = "4.2.3", "1.5.0"
+_VERSION = "4.2.3"
+_BUN = "1.5.0"
 _AGENTS = 8
-_SETTLE_SECS, _ROUND_SECS, _ROUNDS = 12.0, 5.0, 3
+_SETTLE_SECS = 12.0
+_ROUND_SECS = 5.0
+_ROUNDS = 3
 """A new engine reads every screen for ten seconds. A round lasts five, the period of both programs' timers."""
 _BACK_TO_MENU_KEY = b"\x05"
 
@@ -36,7 +39,8 @@ def figures(folder: Path) -> Iterator[Figure]:
     """Yield the figure; without npm, it has no peer."""
     require_kernel_file("/proc/self/schedstat")
     folder.mkdir()
-    peer, daemon = _install_ccmanager(), PrivateDaemon(folder)
+    peer = _install_ccmanager()
+    daemon = PrivateDaemon(folder)
     try:
         for number in range(_AGENTS):
             daemon.create_terminal(f"work-{number}", "claude")
@@ -73,7 +77,8 @@ class _CpuSampler:
         self._cpu_shares: list[float] = []
 
     def measure_round(self, side: int) -> float:
-        before, began = list(map(read_cpu_time_ns, self._sides)), time.perf_counter_ns()
+        before = list(map(read_cpu_time_ns, self._sides))
+        began = time.perf_counter_ns()
         _drain_panes(self._panes, _ROUND_SECS if self._cpu_shares else _SETTLE_SECS)  # the first round only warms up
         elapsed = time.perf_counter_ns() - began
         self._cpu_shares = [
@@ -96,7 +101,8 @@ def _drain_panes(panes: list[Pane], secs: float) -> None:
 def _install_ccmanager() -> list[str]:
     """Install ccmanager if necessary, and return its command; an empty list if it cannot be installed."""
     folder = Path(sys.prefix, f"ccmanager-{_VERSION}")
-    bun, script = folder / "node_modules/.bin/bun", folder / "node_modules/ccmanager/dist/cli.js"
+    bun = folder / "node_modules/.bin/bun"
+    script = folder / "node_modules/ccmanager/dist/cli.js"
     if not script.exists() and shutil.which("npm"):
         packages = (f"ccmanager@{_VERSION}", f"bun@{_BUN}")
         subprocess.run(["npm", "install", "--silent", "--no-audit", "--prefix", folder, *packages], check=False)

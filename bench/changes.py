@@ -22,9 +22,13 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-_WORKTREES, _FILES, _LINES, _ROUNDS = 30, 50_000, 10_000, 5
+_WORKTREES = 30
+_FILES = 50_000
+_LINES = 10_000
+_ROUNDS = 5
 _CONFLICTING = 4
-_numbers = count(1000)
+_numbers = count(10)
+"""Line counts that are small enough for the list and the pane to show them in full."""
 
 
 def figures(folder: Path) -> Iterator[Figure]:
@@ -47,7 +51,8 @@ def figures(folder: Path) -> Iterator[Figure]:
         forks = partial(float, _count_git_processes_at_rest(pane, folder / "git-trace"))
         yield Figure("git started in 10 s at rest, with conflicts predicted", forks, None, 1, "<= 0 forks", rounds=2)
         pane.press(b"g")
-        summary, diff = partial(_time_git_summary, pane, trees[0]), partial(_time_diff, pane, trees[0])
+        summary = partial(_time_git_summary, pane, trees[0])
+        diff = partial(_time_diff, pane, trees[0])
         yield Figure("selection to fresh facts, 50,000 files", summary, None, 1, "<= 300 ms", rounds=_ROUNDS)
         yield Figure("f to a diff of 10,000 lines, 50,000 files", diff, None, 1, "<= 300 ms", rounds=_ROUNDS)
         gh_calls_per_minute = os.path.getsize(folder / "gh-calls") / ((time.perf_counter() - pane.started_at) // 60 + 1)
@@ -60,7 +65,8 @@ def _create_worktrees(fleet: SimulatedAgents) -> list[Path]:
             ["git", *arguments], cwd=cwd, input=stdin.encode(), env=fleet.environ, check=True, capture_output=True
         )
 
-    main, trees = fleet.folder / "main", [fleet.folder / f"w{number}" for number in range(_WORKTREES)]
+    main = fleet.folder / "main"
+    trees = [fleet.folder / f"w{number}" for number in range(_WORKTREES)]
     git(fleet.folder, "init", "--bare", "-b", "main", "main")
     start = "blob\nmark :1\ndata 0\ncommit refs/heads/main\ncommitter B <b@example.com> 0 +0000\ndata 0\n"
     git(

@@ -32,7 +32,8 @@ for at in itertools.count():
 """
 _NAMES = [f"busy-{number}" for number in range(9)]
 _SIZE = (200, 60)
-_MOVE_ROUNDS, _CPU_ROUNDS = 32, 3
+_MOVE_ROUNDS = 32
+_CPU_ROUNDS = 3
 _PAUSE_SECS = (0.2, 0.25)
 """The pause before each move. If the cursor moves faster than this, no terminal opens until it stops."""
 _random = random.Random(0)
@@ -61,7 +62,8 @@ def _dashboard_figures(pane: Pane, size: str) -> Iterator[Figure]:
     pane.press(b"g")
     pane.drain(2.0)
     moves = cycle([(b"j", name) for name in _NAMES[1:]] + [(b"k", name) for name in _NAMES[-2::-1]])
-    move, pause = partial(_time_selection_move, pane, moves), partial(_pause, pane)
+    move = partial(_time_selection_move, pane, moves)
+    pause = partial(_pause, pane)
     yield Figure(f"selection to its terminal painted, {size}", move, None, 1, "p99 <= 100 ms", pause, _MOVE_ROUNDS)
     pane.discard_output()
     pane.press(b"w")

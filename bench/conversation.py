@@ -24,7 +24,8 @@ if TYPE_CHECKING:
 
     from bench.shared.pane import Pane
 
-_LARGE_BYTES, _SMALL_BYTES = 100 << 20, 1 << 20
+_LARGE_BYTES = 100 << 20
+_SMALL_BYTES = 1 << 20
 _ANSWER = (
     "Limits now apply **per API key**.\n\n" + "- `limits.py` counts by key, and the tests cover a burst.\n" * 12
 ) + "\n```python\nlimit = bucket(request.key).take()\n```\n\n"
@@ -56,10 +57,12 @@ def figures(folder: Path) -> Iterator[Figure]:
 
 def _open_dashboard_with_transcript(stack: ExitStack, folder: Path, size: int) -> Pane:
     """Open a dashboard on two idle sessions of Claude Code. The second has a transcript of this size."""
-    fleet, home = SimulatedAgents(folder, 0), folder / "home"
+    fleet = SimulatedAgents(folder, 0)
+    home = folder / "home"
     (home / ".claude/sessions").mkdir(parents=True)
     for project, length in (("first", 0), ("second", size)):
-        session, process = str(uuid.uuid4()), stack.enter_context(subprocess.Popen(["cat"], stdin=subprocess.PIPE))
+        session = str(uuid.uuid4())
+        process = stack.enter_context(subprocess.Popen(["cat"], stdin=subprocess.PIPE))
         answer = f"{_ANSWER}{'Filler. ' * 40}End of the {project}."
         path = transcripts.write_transcript(
             home, "claude", f"/src/{project}", "Limit by key", session=session, answered=answer

@@ -29,10 +29,8 @@ def figures(folder: Path) -> Iterator[Figure]:
     word = transcripts.OLDEST_WORD
     grep = partial(_time_command, ["grep", "-rilF", word, f"{folder}/.claude", f"{folder}/.codex"], {})
     for variant, environ in (("no index yet", plain), ("indexed", indexed)):
-        name, ours = (
-            f"find in {count:,} conversations, {variant}",
-            partial(_time_command, [COMMAND, "find", word], environ),
-        )
+        name = f"find in {count:,} conversations, {variant}"
+        ours = partial(_time_command, [COMMAND, "find", word], environ)
         yield Figure(f"{name}: first hit", partial(ours, read_all=False), None, 1, "<= 300 ms", rounds=3)
         yield Figure(f"{name}: all", ours, grep, 1, "<= 3000 ms", rounds=3, peer="grep -ril")
 

@@ -19,7 +19,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 SESSION = "bench"
-_STATUS_LINE_RUNS, _STATUS_LINE_BYTES = 50, 1400
+_STATUS_LINE_RUNS = 50
+_STATUS_LINE_BYTES = 1400
 HOOKS: tuple[tuple[str, dict[str, object]], ...] = (
     ("prompt", {"prompt": "numbers please"}),
     ("heartbeat", {"tool_name": "Bash", "tool_input": {"command": "ls"}, "tool_response": "x" * 10_000}),
@@ -55,7 +56,8 @@ def _status_line_figure(folder: Path) -> Figure:
         for _ in range(_STATUS_LINE_RUNS):
             subprocess.run(["/bin/sh", "-c", command], input=stdin, stdout=subprocess.PIPE, check=True)
 
-    environ, session = {"XDG_STATE_HOME": str(folder)}, str(uuid.uuid4())
+    environ = {"XDG_STATE_HOME": str(folder)}
+    session = str(uuid.uuid4())
     Path(paths.usage_data_folder(environ)).mkdir(parents=True)
     fields = {"session_id": session, "context_window": {"used_percentage": 42}}
     stdin = json.dumps(fields).ljust(_STATUS_LINE_BYTES).encode() + b"\n"

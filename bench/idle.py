@@ -62,8 +62,10 @@ print("\\x1b]7501;state=idle:app=claude-code\\a", flush=True)
 subprocess.run([{COMMAND!r}, "join"])
 time.sleep(9999)
 """
-_AGENTS, _NAMES = 60, 1000
-_REST_SECS, _ROUNDS = 30.0, 2
+_AGENTS = 60
+_NAMES = 1000
+_REST_SECS = 30.0
+_ROUNDS = 2
 """The median of two rounds is their mean, so work that comes only once a minute counts too."""
 _SETTLE_SECS = 14.0
 """A new engine reads the screen of every row for ten seconds, and some reads outlast them."""
@@ -74,7 +76,8 @@ _FORK_SYSCALLS = "fork,vfork,clone,clone3,execve"
 
 def figures(folder: Path) -> Iterator[Figure]:
     require_kernel_file("/proc/self/schedstat")
-    few, many = SimulatedAgents(folder / "few", _AGENTS), SimulatedAgents(folder / "many", _NAMES)
+    few = SimulatedAgents(folder / "few", _AGENTS)
+    many = SimulatedAgents(folder / "many", _NAMES)
     with ExitStack() as stack:
         programs = (
             ([COMMAND], _start_idle_agents(folder / "rows", stack).environ),
@@ -132,7 +135,8 @@ def measure_cpu_share(pane: Pane, secs: float = _WINDOW_SECS) -> float:
 
 
 def _measure_cpu_shares(panes: list[Pane], secs: float) -> list[float]:
-    before, began = [read_cpu_time_ns([pane.pid]) for pane in panes], time.perf_counter()
+    before = [read_cpu_time_ns([pane.pid]) for pane in panes]
+    began = time.perf_counter()
     while (elapsed := time.perf_counter() - began) < secs:
         for pane in panes:
             pane.drain(0.1)

@@ -66,7 +66,8 @@ def figures(folder: Path) -> Iterator[Figure]:
             pane.drain(_SETTLE_SECS)
             writer = _start_writer(fleet)
             try:
-                began, before = time.perf_counter(), _read_write_count(fleet)
+                began = time.perf_counter()
+                before = _read_write_count(fleet)
                 name = f"key to the list, {handles:,} names, {_WRITES_PER_SECOND} writes/s"
                 ours = partial(_time_cursor_move, pane, _plan_cursor_moves(fleet))
                 yield Figure(

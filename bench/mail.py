@@ -43,7 +43,8 @@ def figures(folder: Path) -> Iterator[Figure]:
     with fleet.open_dashboard() as pane:
         pane.wait_for("▌● Project")
         pane.drain(3.5)
-        newest, first = rf"number {_MESSAGES}\.", r"number 1\."
+        newest = rf"number {_MESSAGES}\."
+        first = r"number 1\."
         back = partial(_press_and_pause, pane, b"\x1b")
         yield _build_figure(f"open {_MESSAGES:,} messages", partial(_time_keys, pane, b"m", newest), "<= 500 ms", back)
         _time_keys(pane, b"m", newest)

@@ -43,13 +43,15 @@ def figures(folder: Path) -> Iterator[Figure]:
     """Yield the time of a merge beside the same steps in plain git, and beside an unchecked `git merge`."""
     files = int(os.environ.get("FILES", "10000"))
     project = _MergeRepository(folder, files)
-    name, ours = f"merge, {files:,} files", project.merge_with_sot_tui
+    name = f"merge, {files:,} files"
+    ours = project.merge_with_sot_tui
     yield Figure(name, ours, project.merge_by_hand, 1, "", rounds=_ROUNDS, peer="the same steps in git")
     yield Figure(
         f"{name}, beside an unchecked one", ours, project.merge_unchecked, 1, "", rounds=_ROUNDS, peer="git merge"
     )
     name = f"merge of checked work, {files:,} files"
-    checked, unchecked = project.merge_checked_work, project.merge_without_check
+    checked = project.merge_checked_work
+    unchecked = project.merge_without_check
     yield Figure(name, checked, unchecked, 1, "", rounds=_ROUNDS, peer="merge --no-check")
     yield Figure(
         f"{name}: time added", lambda: max(0.0, checked() - unchecked()), None, 1, "<= 1000 ms", rounds=_ROUNDS
@@ -62,7 +64,9 @@ class _MergeRepository:
         self._environ = self._fleet.environ | {
             f"GIT_{role}_{field}": "bench" for role in ("AUTHOR", "COMMITTER") for field in ("NAME", "EMAIL")
         }
-        self._main, self._agent, self._spare = folder / "main", folder / "agent", folder / "spare"
+        self._main = folder / "main"
+        self._agent = folder / "agent"
+        self._spare = folder / "spare"
         self._git(folder, "init", "-b", "main", "main")
         start = "blob\nmark :1\ndata 2\nx\n\ncommit refs/heads/main\ncommitter B <b@example.com> 0 +0000\ndata 0\n"
         listing = "".join(f"M 644 :1 src/{number // 100}/{number}.py\n" for number in range(files))

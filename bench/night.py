@@ -25,32 +25,39 @@ if TYPE_CHECKING:
     from pathlib import Path
     from typing import Any
 
-_TASKS, _AT_ONCE, _TASK_SECS = 20, 4, 30
-_WAITING, _FINISHED, _REST_SECS = 200, 200, 10
+_TASKS = 20
+_AT_ONCE = 4
+_TASK_SECS = 30
+_WAITING = 200
+_FINISHED = 200
+_REST_SECS = 10
 
 
 def figures(folder: Path) -> Iterator[Figure]:
-    with _open_night(folder / "busy") as night:
-        name, ideal = f"{_TASKS} tasks of {_TASK_SECS} s, {_AT_ONCE} at a time", _TASKS / _AT_ONCE * _TASK_SECS
+    with open_night(folder / "busy") as night:
+        name = f"{_TASKS} tasks of {_TASK_SECS} s, {_AT_ONCE} at a time"
+        ideal = _TASKS / _AT_ONCE * _TASK_SECS
         once = cache(partial(_run_tasks, night))  # a warm-up would take as long again
         yield Figure(name, once, lambda: ideal, 1, "<= 1.1", rounds=1, peer="ideal")
-    with _open_night(folder / "finished") as night:
+    with open_night(folder / "finished") as night:
         night.use_script_with_conversation()
         night.allow(2 * _AT_ONCE)
         few = _finish_tasks(night, range(_TASKS))
         many = _finish_tasks(night, range(_TASKS, _FINISHED))
-        name, peer_name = f"memory after {_FINISHED} finished tasks", f"after {_TASKS}"
+        name = f"memory after {_FINISHED} finished tasks"
+        peer_name = f"after {_TASKS}"
         yield Figure(name, lambda: many, lambda: few, 1, "<= 1.5", rounds=1, peer=peer_name, sample_unit="MB")
-    with _open_night(folder / "none") as empty, _open_night(folder / "rest") as night:
+    with open_night(folder / "none") as empty, open_night(folder / "rest") as night:
         later = time.strftime("%H:%M", time.localtime(time.time() + 7200))
         night.plan_list("".join(f"- a {n}\n  - b {n}\n" for n in range(_WAITING // 2)), "--when", later)
         time.sleep(_REST_SECS)
-        ours, peer = partial(_measure_cpu, night), partial(_measure_cpu, empty)
+        ours = partial(_measure_cpu, night)
+        peer = partial(_measure_cpu, empty)
         yield Figure(f"CPU of sotd with {_WAITING} waiting tasks", ours, peer, 1, "<= 1 %", rounds=3, peer="with none")
 
 
 @contextmanager
-def _open_night(folder: Path) -> Iterator[Any]:
+def open_night(folder: Path) -> Iterator[Any]:
     search_path = os.pathsep.join([str(folder / "home/.local/bin"), os.path.dirname(sys.executable), os.defpath])
     with FakeModelApi() as api, private_machine(folder, api, search_path) as machine:
         night: Any = Night(machine)
@@ -61,7 +68,8 @@ def _open_night(folder: Path) -> Iterator[Any]:
 
 def _run_tasks(night: Any) -> float:
     """Return the seconds from planning to the end of the last task."""
-    began, ended = time.time(), night.machine.write("ended", "")
+    began = time.time()
+    ended = night.machine.write("ended", "")
     night.plan_list("".join(f"- sleep {_TASK_SECS}; touch f{n}; echo >>{ended}\n" for n in range(_TASKS)))
     while ended.stat().st_size < _TASKS:
         time.sleep(0.5)

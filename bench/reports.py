@@ -32,7 +32,8 @@ os.write(1, b"ready")
 while words := os.read(orders, 99):
     os.write(1, b"\\x1b]7501;state=blocked:app=claude-code:msg=%s\\a\\r%s" % (base64.b64encode(words), words))
 """
-_BUSY_AGENTS, _ROUNDS = 60, 60
+_BUSY_AGENTS = 60
+_ROUNDS = 60
 _random = random.Random(0)
 
 
@@ -42,11 +43,9 @@ def figures(folder: Path) -> Iterator[Figure]:
     os.mkfifo(folder / "asks.fifo")
     (folder / "asks").write_text(ASKING_AGENT.format(orders=str(folder / "asks.fifo")))
     (folder / "echo").write_text(KEY_COUNTER_AGENT)
-    daemon, numbers, keys = (
-        PrivateDaemon(folder, {name: str(folder / name) for name in ("asks", "echo")}),
-        count(),
-        count(1),
-    )
+    daemon = PrivateDaemon(folder, {name: str(folder / name) for name in ("asks", "echo")})
+    numbers = count()
+    keys = count(1)
     try:
         for label in (*(f"work-{number}" for number in range(_BUSY_AGENTS)), "asks"):
             daemon.create_terminal(label, "claude")

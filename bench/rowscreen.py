@@ -47,7 +47,9 @@ with open(sys.argv[1], "ab", buffering=0) as file:
 """
 PASTE_BYTES = 1 << 20
 _LEAVE_KEY = b"\x1d"
-_ROUNDS, _LEAVE_ROUNDS, _PASTE_ROUNDS = 60, 10, 2
+_ROUNDS = 60
+_LEAVE_ROUNDS = 10
+_PASTE_ROUNDS = 2
 _EXIT_TIMEOUT_SECS = 10.0
 _PAUSE_SECS = (0.02, 0.06)
 _random = random.Random(0)
@@ -73,7 +75,8 @@ def _echo_figures(folder: Path) -> Iterator[Figure]:
         Pane(command, {"TERM": "xterm"}, str(folder)) as bare,
     ):
         bare.wait_for("ready")
-        ours, theirs = partial(_time_echo, pane, count(1)), partial(_time_echo, bare, count(1))
+        ours = partial(_time_echo, pane, count(1))
+        theirs = partial(_time_echo, bare, count(1))
         name = "key to its echo painted, one terminal"
         yield Figure(name, ours, theirs, 1, "p99 <= 50 ms", partial(_pause, pane), _ROUNDS, "the agent alone")
 
@@ -131,7 +134,8 @@ def _paste_figures(folder: Path) -> Iterator[Figure]:
     with _FocusedTerminalDashboard(folder / "paste", sys.executable, "-I", str(folder / "saves"), str(saved)) as pane:
 
         def time_paste() -> float:
-            size_before, paste_size = saved.stat().st_size, len(text) + 12
+            size_before = saved.stat().st_size
+            paste_size = len(text) + 12
             began = time.perf_counter()
             for offset in range(0, len(text), 1 << 12):
                 chunk = text[offset : offset + (1 << 12)]
@@ -156,7 +160,8 @@ class _FocusedTerminalDashboard:
         folder.mkdir()
         self._fleet = SimulatedAgents(folder, 1)
         _disable_background_daemon(folder / "config")
-        self._command, self._ready_text = command, ready_text
+        self._command = command
+        self._ready_text = ready_text
         self._pane: Pane | None = None
 
     def __enter__(self) -> Pane:

@@ -38,7 +38,9 @@ def figures(folder: Path) -> Iterator[Figure]:
     script.write_text(BARE_APP)
     for handles in _HANDLES:
         fleet = SimulatedAgents(folder / str(handles), handles)
-        bare, frames, lists = [], [], []
+        bare = []
+        frames = []
+        lists = []
         for _ in range(_ROUNDS + 1):
             with Pane([sys.executable, str(script)], fleet.environ, str(folder)) as pane:
                 bare.append(pane.wait_for("ready") - pane.started_at)

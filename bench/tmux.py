@@ -107,7 +107,8 @@ def figures(folder: Path) -> Iterator[Figure]:
         our_log_time = partial(
             _time_build_log, partial(_press_enter, hosts[0]), partial(_read_screen, hosts[0]), count(1)
         )
-        theirs, their_log_time = None, None
+        theirs = None
+        their_log_time = None
         if shutil.which("tmux"):
             tmux = stack.enter_context(_run_tmux_server(folder, command))
             theirs = partial(read_memory_mb, [int(tmux("display-message", "-p", "#{pid}"))])

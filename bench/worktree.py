@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from bench.claude import SETTLE_SECS, private_machine
 from bench.shared.measure import Figure
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.fake_api import FakeModelApi
 
 if TYPE_CHECKING:
@@ -39,13 +39,15 @@ def figures(folder: Path) -> Iterator[Figure]:
 
 class _Project:
     def __init__(self, machine: Any) -> None:
-        self._machine, self._ready = machine, machine.folder / "ready"
+        self._machine = machine
+        self._ready = machine.folder / "ready"
         files = {f"m{number}.py": "" for number in range(1000)} | {".gitignore": ".env\n.venv\n", ".env": "KEY=1\n"}
         for name, text in files.items():
             (machine.project / name).write_text(text)
         self._run("git add . && git -c user.name=bench -c user.email=bench@example.org commit -qm First")
         # In place of the agent, whose own start the figure "Ctrl+S in the form to the task at the model" covers.
-        (agent := machine.folder / "bin/claude").parent.mkdir()
+        agent = machine.folder / "bin/claude"
+        agent.parent.mkdir()
         agent.write_text(f"#!/bin/sh\ntest -e .env && test -e .venv/bin/python && touch {self._ready} && exec cat\n")
         agent.chmod(0o755)
         self._dashboard = machine.start_in_tmux("sot-tui")
@@ -53,7 +55,9 @@ class _Project:
         self._setup = ""
 
     def set_up_with(self, command: str) -> None:
-        machine, root, self._setup = self._machine, str(self._machine.project), command
+        machine = self._machine
+        root = str(self._machine.project)
+        self._setup = command
         self._ready.unlink(missing_ok=True)
         machine.run_engine_command("save_project_settings", folder=root, answer={"copy": ".env", "setup": command})
         # After this, the form proposes a worktree.
@@ -72,7 +76,8 @@ class _Project:
 
     def start_by_hand(self) -> float:
         time.sleep(SETTLE_SECS)
-        began, path = time.time(), f"../by-hand-{next(_numbers)}"
+        began = time.time()
+        path = f"../by-hand-{next(_numbers)}"
         self._run(f"git worktree add -q {path} && cp .env {path} && cd {path} && {self._setup}")
         return time.time() - began
 

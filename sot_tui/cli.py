@@ -9,7 +9,7 @@ from __future__ import annotations
 import gc
 import os
 import sys
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 
 VERBS = {
     "join": "register this session so it can send and receive messages",
@@ -85,7 +85,7 @@ EXTERNAL_MODULES = {
 
 NEVER_UPGRADE = {"hook", "notify", "notifyd", "prompt-channel", "session-start", "session-metadata", "status"}
 NEVER_UPGRADE |= {"completion", "man", "doctor", "info", "service", "screen"}
-"""Subcommands that never upgrade an older daemon: those run by hooks and shells, and those that only inspect."""
+"""Subcommands that neither upgrade nor wait for a daemon: those that hooks and shells run, or that only inspect."""
 
 READ_ONLY = "--readonly"
 """The option that opens a read-only dashboard."""
@@ -146,11 +146,17 @@ def _run_command_and_report_errors(argv: list[str]) -> int:
 
 def _split_machine_option(args: list[str]) -> tuple[str | None, list[str]]:
     """Split a leading `--on MACHINE` off the arguments. Return the machine (None if absent) and the rest."""
-    before, rest = (args[:1], args[1:]) if args[:1] == [READ_ONLY] else ([], args)
-    option, equals, value = (rest[0] if rest else "").partition("=")
+    before = [READ_ONLY] if args[:1] == [READ_ONLY] else []
+    rest = args[len(before) :]
+    if not rest:
+        return None, args
+    option, equals, value = rest[0].partition("=")
     if option != ON_MACHINE:
         return None, args
-    return (value, before + rest[1:]) if equals else ("".join(rest[1:2]), before + rest[2:])
+    if equals:
+        return value, before + rest[1:]
+    machine = rest[1] if len(rest) > 1 else ""
+    return machine, before + rest[2:]
 
 
 def _run_command_on_other_machine(host: str, args: list[str]) -> int:
@@ -187,13 +193,10 @@ def _dispatch_local_command(args: list[str]) -> int:
         text_after = module.text_after(args[1:]) if hasattr(module, "text_after") else None
         if print_help_if_requested(args[1:], module.USAGE, text_after):
             return 0
-        if verb != "hook" and os.environ.get("CODEX_THREAD_ID"):
-            from sot_tui.comm.home import get_current_comm_home
-            from sot_tui.session.server_thread import build_sandbox_advice, prepare_subcommand_environment
-
-            print_stderr(*build_sandbox_advice(get_current_comm_home(), os.environ, verb))
-            prepare_subcommand_environment(get_current_comm_home(), os.environ, verb)
-        if verb not in NEVER_UPGRADE and (message := _upgrade_daemon()):
+        if verb != "hook" and (os.environ.get("CODEX_THREAD_ID") or os.environ.get("SOT_TUI_SANDBOX")):
+            _prepare_for_agents_command(verb)
+        message = None if verb in NEVER_UPGRADE else _wait_for_starting_engine() or _upgrade_daemon()
+        if message:
             print_stderr(f"sot-tui: {message}")
         return int(module.main(args[1:]))
     if verb in {"-h", "--help", "help", "--help-all"}:
@@ -214,6 +217,39 @@ def _dispatch_local_command(args: list[str]) -> int:
     return 2
 
 
+def _prepare_for_agents_command(verb: str) -> None:
+    """An agent may run a command in its sandbox. Codex may run it with the environment of a shared server."""
+    from sot_tui.comm.home import get_current_comm_home
+    from sot_tui.hooks.task_briefing import explain_how_to_leave_sandbox
+    from sot_tui.session.server_thread import build_sandbox_advice, prepare_subcommand_environment
+    from sot_tui.verbs.shared.console import print_stderr
+
+    home = get_current_comm_home()
+    advice_for_task = explain_how_to_leave_sandbox(home, os.environ, verb)
+    print_stderr(*([advice_for_task] if advice_for_task else build_sandbox_advice(home, os.environ, verb)))
+    prepare_subcommand_environment(home, os.environ, verb)
+
+
+def _wait_for_starting_engine() -> str | None:
+    """Wait for an engine that is starting, unless another one listens. Return a message if it takes too long."""
+    if os.environ.get("SOT_WORKSPACE_ID"):  # an agent in one of our terminals must not be held up
+        return None
+    from sot_tui.base import start_lock
+
+    if not start_lock.is_held(os.environ):
+        return None
+    from sot_tui.comm.home import get_current_comm_home
+    from sot_tui.wire import endpoints
+
+    home = get_current_comm_home()
+    deadline = home.clock.monotonic() + start_lock.WAIT_SECS
+    while start_lock.is_held(os.environ) and not endpoints.is_engine_listening(home, os.environ):
+        if home.clock.monotonic() >= deadline:
+            return "a dashboard or the background service is still starting, so this command runs without it"
+        home.clock.sleep(start_lock.POLL_SECS)
+    return None
+
+
 def _upgrade_daemon() -> str | None:
     """Replace a running daemon of an older version, and return a message for the user.
 
@@ -226,13 +262,15 @@ def _upgrade_daemon() -> str | None:
 
     try:
         with open(paths.daemon_lock_path(os.environ), "rb") as lock:
+            # The fourth line is the engine's version. It is read here because `daemon_lock` imports much more.
             is_current = lock.read(4096).split(b"\n")[3:4] == [about.get_package_version().encode()]
         if is_current and not os.path.exists(paths.upgrade_marker_path(os.environ)):
             return None
         from sot_tui.comm.home import get_current_comm_home
         from sot_tui.wire import versions
 
-        if not versions.is_engine_outdated_or_upgrading(home := get_current_comm_home(), os.environ):
+        home = get_current_comm_home()
+        if not versions.is_engine_outdated_or_upgrading(home, os.environ):
             return None
     except (OSError, SotError):
         return None  # no engine has run yet, or the verb reports what is wrong
@@ -242,8 +280,12 @@ def _upgrade_daemon() -> str | None:
 
 
 def subcommand_module_name(verb: str) -> str:
-    verb = f"{_SUBPACKAGES[verb]}.{verb}" if verb in _SUBPACKAGES else verb
-    return EXTERNAL_MODULES.get(verb, f"sot_tui.verbs.{verb.replace('worktree-', 'worktree.').replace('-', '_')}")
+    if verb in EXTERNAL_MODULES:
+        return EXTERNAL_MODULES[verb]
+    if verb in _SUBPACKAGES:
+        return f"sot_tui.verbs.{_SUBPACKAGES[verb]}.{verb}"
+    module = verb.replace("worktree-", "worktree.").replace("-", "_")
+    return f"sot_tui.verbs.{module}"
 
 
 def _open_dashboard(*, readonly: bool, on: str = "") -> int:
@@ -259,17 +301,18 @@ def _open_dashboard(*, readonly: bool, on: str = "") -> int:
     # Until the dashboard installs its own handlers. A KeyboardInterrupt raised in an import callback would be lost.
     signal.signal(signal.SIGINT, lambda *_: os._exit(INTERRUPTED))
     gc.disable()  # until the first frame is drawn; startup creates little garbage
-    from sot_tui.base import crash_log, lean_imports
+    from sot_tui.base import crash_log, start_lock
     from sot_tui.base.errors import RefusedError, SotError
     from sot_tui.setup.libraries import describe_library_conflict
 
-    if reason := describe_library_conflict(pinned_only=True):
+    reason = describe_library_conflict(pinned_only=True)
+    if reason:
         raise RefusedError(reason)
     try:
-        lean_imports.import_dashboard_libraries()
-        from sot_tui.screens.launch import main as open_dashboard
+        with nullcontext() if readonly else start_lock.holding(os.environ):
+            from sot_tui.screens.launch import main as open_dashboard
 
-        return open_dashboard(readonly=readonly, on=on) if on else open_dashboard(readonly=readonly)
+            return open_dashboard(readonly=readonly, on=on) if on else open_dashboard(readonly=readonly)
     except SotError:
         raise
     except Exception as error:  # noqa: BLE001  (any crash, from the first import on)

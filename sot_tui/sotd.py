@@ -11,7 +11,7 @@ import os
 import sys
 from contextlib import suppress
 
-from sot_tui.base import options, user_input
+from sot_tui.base import options, start_lock, user_input
 from sot_tui.base.errors import SotError, UsageError
 from sot_tui.comm import names
 from sot_tui.comm.home import get_current_comm_home
@@ -201,14 +201,12 @@ def _run_daemon(extra: list[str], values: dict[str, str]) -> int:
     socket = user_input.resolve_typed_path(values.get("--socket", ""), os.environ)
     if extra or (socket and not socket.startswith("/")):
         raise UsageError(f"unexpected word {extra[0]}" if extra else "the path of a socket is absolute")
-    from sot_tui.base import lean_imports  # noqa: PLC0415  (only the daemon needs it)
+    with start_lock.holding(os.environ):
+        from sot_tui.engine import daemon  # noqa: PLC0415  (slow to import)
 
-    lean_imports.import_terminal_libraries()
-    from sot_tui.engine import daemon  # noqa: PLC0415  (slow to import)
-
-    return daemon.main(
-        get_current_comm_home(), socket, while_rows="--while-rows" in values, replace="--replace" in values
-    )
+        return daemon.main(
+            get_current_comm_home(), socket, while_rows="--while-rows" in values, replace="--replace" in values
+        )
 
 
 def _run_stop_restart_or_moved_command(args: list[str]) -> int:

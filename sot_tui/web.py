@@ -62,7 +62,9 @@ def main(argv: list[str]) -> int:
     Exit codes: 0, 1 (the `web` extra is not installed, or the port cannot be opened), 2 (usage).
     """
     args = options.parse_args(argv, USAGE)
-    values, operands, usage_error = args.values_by_option_name, args.positionals, args.error
+    values = args.values_by_option_name
+    operands = args.positionals
+    usage_error = args.error
     port = values.get("--port", "0")
     if usage_error or operands or not port.isdecimal() or int(port) not in _PORTS:
         return report_usage_error(USAGE, f"sot-tui web: {usage_error or 'say --write, or --port and a number'}")
@@ -95,7 +97,8 @@ async def _serve_dashboard(port: int, *, writes: bool) -> int:
         asyncio.get_running_loop().add_signal_handler(signum, stopped.set)
     try:
         await web.TCPSite(runner, _HOST, port).start()
-        address = f"{_HOST}:{runner.addresses[0][1]}"
+        _, bound_port, *_ = runner.addresses[0]
+        address = f"{_HOST}:{bound_port}"
         write_stdout(f"http://{address}/?token={auth.token}\n")
         print_stderr(f"sot-tui web: {'every action is enabled' if writes else 'read-only'}. Ctrl+C stops it")
         print_stderr(f"From another machine: ssh -L 9000:{address} HOST, then open the address with 9000 as its port")
@@ -123,6 +126,7 @@ class _BrowserAuthenticator:
             if not _LOOPBACK_HOST.fullmatch(request.headers.get("Host", "")):
                 return web.Response(status=403, text=_WRONG_HOST)
             if self._is_same_origin(request) and not _is_from_another_os_user(request):
+                # Both secrets are compared at once and in constant time, so that neither can be guessed alone.
                 credentials = request.path[: len(self.path)] + request.cookies.get("sot-pass", "")
                 if hmac.compare_digest(credentials.encode(errors="replace"), (self.path + self._cookie).encode()):
                     return await handler(request)
@@ -154,5 +158,6 @@ def _is_from_another_os_user(request: web.Request) -> bool:
 
     Checking the login token is not enough, because any user can read it in the browser's command line.
     """
-    caller, listener = request.get_extra_info("peername"), request.get_extra_info("sockname")
+    caller = request.get_extra_info("peername")
+    listener = request.get_extra_info("sockname")
     return not caller or peers.is_loopback_peer_other_user(caller, listener)

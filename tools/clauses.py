@@ -115,7 +115,8 @@ def main() -> int:
     options = parser.parse_args()
     if options.hold:
         record_rule_tests(options.hold[0], options.hold[1:])
-    table, pages = read_page(TABLE), "\n".join(map(read_page, PAGES))
+    table = read_page(TABLE)
+    pages = "\n".join(map(read_page, PAGES))
     rows = _ROW.findall(table)
     if options.missing:
         rule_texts = dict(parse_rules(pages))

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`make demo`: open the dashboard on simulated agents, twelve of them in real terminals.
+"""`make demo`: open the dashboard on simulated agents in real terminals, and on a night's finished tasks.
 
     tools/demo.py                           open the dashboard on agents that work, ask, finish, crash and send mail
     tools/demo.py --headless 60             run them for 60 seconds without the dashboard
@@ -28,6 +28,7 @@ from typing import TYPE_CHECKING
 
 import demo_code
 import demo_conversations
+import demo_night
 from demo_session import ROLES, USER_ADDRESS, has_joined, stale_lock_exists
 
 from sot_tui.base import paths
@@ -35,11 +36,15 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.process_proof import SystemProcessInfo, build_record_for_this_process
 from sot_tui.comm import mounts, registry_lock
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.engine.client import CreateRow
+from sot_tui.engine.client import CreateRow, PlanTasks
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
 from sot_tui.engine.service import Engine
+from sot_tui.fleet.lifecycle.status import get_task_status
+from sot_tui.fleet.planned.task_list import ListedTask
+from sot_tui.fleet.roster import get_roster
 from sot_tui.screens.list import layout
-from sot_tui.work import new_worktree
+from sot_tui.work import git, new_worktree
+from sot_tui.work.working_copy import approval
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -53,6 +58,8 @@ STALE_LOCK_CHECK_SECS = 3.0
 """If the stale lock disappears sooner than this, a write that was in progress cleared it, so it is created again."""
 ENGINE_START_TIMEOUT_SECS = 60.0
 """The time limit for the demo's engine to become ready to start terminals. It normally needs far less."""
+NIGHT_TIMEOUT_SECS = 120.0
+"""If the night takes longer than this, the dashboard opens anyway and shows the rest of it."""
 EXIT_GRACE_SECS = 3.0
 """How long a process may take to exit before it is killed."""
 _REMOVED_ENV_PREFIXES = (
@@ -123,10 +130,11 @@ class Demo:
         (self.folder / "command.lock").touch()
         self._alive_descriptor = os.open(self.folder / "alive", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         fcntl.flock(self._alive_descriptor, fcntl.LOCK_EX)
-        # The agents end with the demo, so no daemon needs to stay behind.
         settings = self.folder / _FOLDERS["XDG_CONFIG_HOME"] / "sot"
         settings.mkdir()
-        (settings / "tui.toml").write_text('on_leave = "never"\n', encoding="utf-8")
+        # The agents end with the demo, so no daemon needs to stay behind. Some of them work without end, and with the
+        # usual number of places no planned task would ever start.
+        (settings / "tui.toml").write_text('on_leave = "never"\nmax_working = 20\n', encoding="utf-8")
         (settings / "agents").mkdir()
         start = json.dumps(["-E", "-s", "-X", "utf8", str(script), str(self.folder)], ensure_ascii=False)
         program = json.dumps(sys.executable, ensure_ascii=False)
@@ -144,10 +152,10 @@ class Demo:
             with suppress(SotError):
                 path = Path(new_worktree.create_worktree(str(source / repo), branch).path)
         if not path.exists():
-            demo_code.create_repository(
-                path, [role.file for other, role in ROLES.items() if other.partition("-wt-")[0] == repo]
-            )
-        task, file = ROLES[name].prompt, ROLES[name].file
+            files = [role.file for other, role in ROLES.items() if other.partition("-wt-")[0] == repo]
+            demo_code.create_repository(path, demo_code.make_sample_files(files))
+        task = ROLES[name].prompt
+        file = ROLES[name].file
         if branch or name not in {"shop", "billing"}:
             demo_code.make_changes(path, file, task, commit=bool(branch) or name == "docs")
         return str(path)
@@ -166,16 +174,37 @@ class Demo:
             deadline = time.monotonic() + ENGINE_START_TIMEOUT_SECS
             while engine.rows is None and time.monotonic() < deadline:  # noqa: ASYNC110  (another task sets it)
                 await asyncio.sleep(POLL_SECS / 10)
+            if error := await self._plan_night(engine, size):
+                return error
             for name in ROLES:
                 if self.received_signals:
                     break
                 outcome = await engine.run_command(CreateRow("", self._create_project(name), size=size))
                 if not outcome.good:
                     return outcome.sentence
+            await self._wait_for_morning(engine)
         demo_conversations.write_past_conversations(self.folder / "home")
-        demo_code.create_repository(api := self.folder / "home/src/api", ["limits.py"])
+        api = self.folder / "home/src/api"
+        demo_code.create_repository(api, demo_code.make_sample_files(["limits.py"]))
         demo_conversations.simulate_background_session(self.folder / "home", api)
         return ""
+
+    async def _plan_night(self, engine: Engine, size: tuple[int, int]) -> str:
+        """Create the night's project, with an approved check, and plan its tasks. Return an error message, if any."""
+        if not shutil.which("git"):
+            return ""  # the rest of the demo works without it
+        project = self.folder / "home/src" / demo_night.PROJECT
+        demo_code.create_repository(project, demo_night.FILES)
+        git.run(str(project), "config", "sot-tui.check", demo_night.CHECK)
+        approval.approve(git.find_common_git_folder(str(project)), demo_night.CHECK)
+        tasks = tuple(ListedTask(task.text) for task in demo_night.TASKS)
+        plan = await engine.run_command(PlanTasks(root=str(project), tasks=tasks, size=size))
+        return "" if plan.good else plan.sentence
+
+    async def _wait_for_morning(self, engine: Engine) -> None:
+        deadline = time.monotonic() + NIGHT_TIMEOUT_SECS
+        while _is_night_under_way(engine) and not self.received_signals and time.monotonic() < deadline:  # noqa: ASYNC110
+            await asyncio.sleep(POLL_SECS)
 
     async def _end_terminals(self) -> None:
         """End all terminals, including those that the user started."""
@@ -233,6 +262,13 @@ class Demo:
         shutil.rmtree(self.folder, ignore_errors=True)
 
 
+def _is_night_under_way(engine: Engine) -> bool:
+    fleet = engine.fleet
+    tasks = (agent for agent in get_roster(fleet) if agent.planned or agent.started)
+    statuses = (get_task_status(fleet, agent, engine.now()) for agent in tasks)
+    return any(status and status.is_under_way for status in statuses)
+
+
 async def _end_terminal(socket_path: str) -> None:
     with suppress(CapsuleUnreachable, CapsuleVersionMismatch):
         client = await CapsuleClient.open(socket_path)
@@ -267,7 +303,7 @@ def _create_demo_folder() -> Path:
 
 def _run_demo(demo: Demo, headless: float | None) -> int:
     if headless is None:
-        print("Starting the demo agents …", flush=True)
+        print("Starting the demo agents, and letting them work through a night's list …", flush=True)
     if error := demo.set_up() or asyncio.run(demo.start_agents()):
         print(f"The demo cannot run here: {error}", file=sys.stderr)
         return 1

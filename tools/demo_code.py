@@ -62,12 +62,18 @@ _EDITS = {
 }
 
 
-def create_repository(path: Path, files: list[str]) -> None:
+def make_sample_files(names: list[str]) -> dict[str, str]:
+    """Return the text of each file, in the form that `make_changes` expects."""
+    return {name: _MAKEFILE if name == "Makefile" else _MODULE for name in names}
+
+
+def create_repository(path: Path, files: dict[str, str]) -> None:
     """Create a repository that is up to date with its origin. Without git, create a plain folder."""
     path.mkdir(parents=True)
     (path / "README.md").write_text(f"# {path.name}\n", encoding="utf-8")
-    for file in files:
-        (path / file).write_text(_MAKEFILE if file == "Makefile" else _MODULE, encoding="utf-8")
+    for file, text in files.items():
+        (path / file).parent.mkdir(exist_ok=True)
+        (path / file).write_text(text, encoding="utf-8")
     origin = str(path.parent.parent / "origins" / path.name)
     for command in ("init", "symbolic-ref HEAD refs/heads/main", "add .", "commit -m Start"):
         git.run(str(path), *command.split())

@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from pathlib import Path
 
-VERSION, MODEL = "2.1.358", "claude-opus-5-6"
+VERSION = "2.1.358"
+MODEL = "claude-opus-5-6"
 TOOL_REJECTED_TEXT = "The user doesn't want to proceed with this tool use. The tool use was rejected."
 
 
@@ -20,7 +21,8 @@ class TranscriptWriter:
     """Appends records to one conversation's log."""
 
     def __init__(self, home: Path, folder: Path, session_id: str = "") -> None:
-        self.folder, self.session_id = folder, session_id or str(uuid.uuid4())
+        self.folder = folder
+        self.session_id = session_id or str(uuid.uuid4())
         self.path = home / ".claude/projects" / re.sub("[^A-Za-z0-9]", "-", str(folder)) / f"{self.session_id}.jsonl"
         self.seconds_ago = 0.0
         """How far records are dated back."""
@@ -55,7 +57,9 @@ class TranscriptWriter:
         self._append_message("assistant", {"model": MODEL, "content": content, "stop_reason": "end_turn"})
 
     def _append_message(self, role: str, message: dict[str, object]) -> None:
-        parent, self._parent, now = self._parent, str(uuid.uuid4()), time.time() - self.seconds_ago
+        parent = self._parent
+        self._parent = str(uuid.uuid4())
+        now = time.time() - self.seconds_ago
         timestamp = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(now)) + f".{int(now % 1 * 1000):03}Z"
         record = {"parentUuid": parent, "isSidechain": False, "type": role, "message": {"role": role, **message}}
         metadata = {"userType": "external", "entrypoint": "cli", "cwd": str(self.folder), "sessionId": self.session_id}

@@ -3,10 +3,11 @@
 
     tools/demo_session.py FOLDER
 
-It plays the role named after its working folder, then accepts tasks as prompts and as messages. It draws its input box,
-reports its status and writes its transcript and session file as Claude Code does, so the dashboard treats it as a real
-agent. For everything else it runs real sot-tui commands. These wait while the demo's stale lock exists, since any of
-them would clear it. It exits when the demo unlocks FOLDER/alive, and avoids slow imports.
+It plays the role named after its working folder, or a task of `demo_night.py`, then accepts tasks as prompts and as
+messages. It draws its input box, reports its status and writes its transcript and session file as Claude Code does, so
+the dashboard treats it as a real agent. For everything else it runs real sot-tui commands. These wait while the demo's
+stale lock exists, since any of them would clear it. It exits when the demo unlocks FOLDER/alive, and avoids slow
+imports.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import NamedTuple
 
+import demo_night
 from demo_records import TOOL_REJECTED_TEXT, SessionFileWriter, TranscriptWriter
 
 
@@ -68,7 +70,8 @@ _EDITS = (
     ("found = load(path)", "found = cache.get(path) or load(path)"),
 )
 _KEY = re.compile(r"\x1b[\[O][0-?]*[@-~]|.", re.DOTALL)
-_PASTE_START, _PASTE_END = "\x1b[200~", "\x1b[201~"
+_PASTE_START = "\x1b[200~"
+_PASTE_END = "\x1b[201~"
 _NEW_MAIL_NOTICE = "[sot-comm] you have mail"
 _MAIL = re.compile(r"^\[[^]]*\] \[([^]:]*):[^]]*\] ", re.MULTILINE)
 _QUOTE = re.compile(r"^(@\S+ .*:\n)?>.*", re.MULTILINE)
@@ -93,6 +96,11 @@ def stale_lock_exists(folder: Path) -> bool:
     return bool(record) and _read_or_empty(Path(os.fsdecode(path))) == record
 
 
+def run_git(*arguments: str) -> None:
+    with suppress(OSError):  # the demo also runs without git
+        subprocess.run(["git", *arguments], stdin=subprocess.DEVNULL, capture_output=True, check=False)
+
+
 class SimulatedAgent:
     """A simulated Claude Code. Its screen is a log with a footer that is redrawn."""
 
@@ -103,11 +111,15 @@ class SimulatedAgent:
         self.commands: list[tuple[str, ...]] = [("join",)]
         self.tasks: list[tuple[bool, str]] = []
         """The user's pending tasks: whether each came as a message, and its text."""
-        self._inbox, self._mail = folder / f"comm/inbox/{os.environ['SOT_COMM_NAME']}.jsonl", b""
+        self.has_read_mail = False
+        self._inbox = folder / f"comm/inbox/{os.environ['SOT_COMM_NAME']}.jsonl"
+        self._mail = b""
         self._log: list[str] = []
         self._footer: list[str] = []
-        self._typed, self._size = "", os.get_terminal_size()
-        self._is_pasting, self._rows_below = False, 0
+        self._typed = ""
+        self._size = os.get_terminal_size()
+        self._is_pasting = False
+        self._rows_below = 0
         self._decode = codecs.getincrementaldecoder("utf-8")("ignore").decode
         self._incomplete_input = ""
 
@@ -128,12 +140,16 @@ class SimulatedAgent:
         self._log = [*self._log, *lines][-200:]
         start = "\r" + "\x1b[A" * (len(self._footer) - 1 - self._rows_below)
         if size != self._size:
-            start, lines = "\x1b[H", tuple(self._log[-size.lines :])
-        log, below = "".join(f"{line}\n" for line in lines), "\n".join(footer)
+            start = "\x1b[H"
+            lines = tuple(self._log[-size.lines :])
+        log = "".join(f"{line}\n" for line in lines)
+        below = "\n".join(footer)
         if rows_below:
             below += f"\r\x1b[{rows_below}A{footer[-1 - rows_below]}"
         print(f"{start}\x1b[J{log}\x1b[?7l{below}\x1b[?7h", end="", flush=True)
-        self._footer, self._rows_below, self._size = footer, rows_below, size
+        self._footer = footer
+        self._rows_below = rows_below
+        self._size = size
 
     def log_step(self, text: str, *results: str) -> None:
         """Print a step and its results in the log."""
@@ -148,7 +164,8 @@ class SimulatedAgent:
                 pass
             else:
                 raise SystemExit(0)
-        if (mail := _read_or_empty(self._inbox)) != self._mail:
+        mail = _read_or_empty(self._inbox)
+        if mail != self._mail:
             self._mail = mail
             self.commands.append(("poll",))
         while self.commands and self._try_command(self.commands[0]):
@@ -165,14 +182,18 @@ class SimulatedAgent:
         """Run a sot-tui command and log any mail that it prints. Return False if it has to wait."""
         with open(self.folder / "command.lock", "rb") as command_lock:
             fcntl.flock(command_lock, fcntl.LOCK_EX)
-            if stale_lock_exists(self.folder) or (arguments[0] == "send" and not has_joined(self.folder, USER_ADDRESS)):
+            is_too_early = f"@{USER_ADDRESS}" in arguments and not has_joined(self.folder, USER_ADDRESS)
+            if is_too_early or stale_lock_exists(self.folder):
                 return False
             command = [sys.executable, "-m", "sot_tui", *arguments]
             result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+        if arguments[0] == "send" and result.returncode:  # its recipient has not started yet
+            return False
         _, *parts = _MAIL.split(result.stdout)
         for sender, text in zip(parts[::2], parts[1::2], strict=True):
             unquoted = " ".join(_QUOTE.sub("", text).split())
             self.log_step(f"Message from @{sender}", f"└ {unquoted}")
+            self.has_read_mail = True
             if sender == USER_ADDRESS:
                 self.tasks.append((True, unquoted))
         return True
@@ -183,8 +204,10 @@ class SimulatedAgent:
         while (elapsed := time.monotonic() - began) < seconds and not self.tasks:
             spinner = [f"\x1b[36m{'✶✸✹✺'[int(elapsed * 2) % 4]} Working…\x1b[m ({elapsed:.0f}s)", ""] if working else []
             columns = os.get_terminal_size().columns
-            border, width = f"\x1b[90m{'─' * columns}\x1b[m", columns - 4 if self._typed.isascii() else columns // 2 - 2
-            self.draw(footer=[*spinner, border, f"❯\u00a0{self._typed[-width:]}\x1b[?25h", border], rows_below=1)
+            border = f"\x1b[90m{'─' * columns}\x1b[m"
+            width = columns - 4 if self._typed.isascii() else columns // 2 - 2
+            typed = self._typed[-width:].replace("\n", " ")
+            self.draw(footer=[*spinner, border, f"❯\u00a0{typed}\x1b[?25h", border], rows_below=1)
             for key in self._poll_keys():
                 self._handle_key(key)
 
@@ -192,10 +215,10 @@ class SimulatedAgent:
         if key in {_PASTE_START, _PASTE_END}:
             self._is_pasting = key == _PASTE_START
         elif key in "\r\n\t" and self._is_pasting:
-            self._typed += " "
+            self._typed += " " if key == "\t" else "\n"
         elif key in "\r\n" and (task := self._typed.strip()):
             self._typed = ""
-            self.draw(f"> {task}", "")
+            self.draw(f"> {' '.join(task.split())}", "")
             if not task.startswith(_NEW_MAIL_NOTICE):  # it reads its mail by itself
                 self.tasks.append((False, task))
         elif key in "\x7f\b":
@@ -211,7 +234,8 @@ class SimulatedAgent:
 
     def ask_permission(self, command: str) -> int:
         """Show a permission dialog, and return the number of its answer."""
-        selected, has_reported = 1, False
+        selected = 1
+        has_reported = False
         while True:
             rule = f"\x1b[?25l\x1b[35m{'─' * os.get_terminal_size().columns}"
             menu = [
@@ -260,15 +284,15 @@ class SimulatedAgent:
         self.commands.append(arguments)
 
     def commit_task_note(self, task: str) -> str:
-        """Commit a task to NOTES.md, to give the user more to review. Never writes outside the demo's folder."""
+        """Commit a task as a note, to give the user more to review. Never writes outside the demo's folder."""
         if not Path.cwd().is_relative_to(self.folder):
             return "This is a demo, so no file has changed."
-        with open("NOTES.md", "a", encoding="utf-8") as notes:
+        file = f"NOTES-{Path.cwd().name}.md"  # its own, because a simulated agent cannot resolve a conflict
+        with open(file, "a", encoding="utf-8") as notes:
             notes.write(f"- {task}\n")
-        for arguments in (("add", "NOTES.md"), ("commit", "-m", "Note a request")):
-            with suppress(OSError):
-                subprocess.run(["git", *arguments], stdin=subprocess.DEVNULL, capture_output=True, check=False)
-        return "This is a demo, so I only wrote that into NOTES.md."
+        run_git("add", file)
+        run_git("commit", "-m", "Note a request")
+        return f"This is a demo, so I only wrote that into {file}."
 
     def end_turn(self, answer: str, *, status: str = "done") -> None:
         """End a turn with an answer. `status` is what a hook would record, which has no text."""
@@ -286,13 +310,57 @@ class SimulatedAgent:
             self.commands.append(("status", "working"))
             if by_message:
                 self.run_sot_tui_command("send", f"@{USER_ADDRESS}", f"Got it: {task[:200]}")
-            self.show_input_box(8)
-            self.end_turn(self.commit_task_note(task))
+            if not play_night_turn(self, task):
+                self.show_input_box(8)
+                self.end_turn(self.commit_task_note(task))
 
     def wait_for_tasks(self, seconds: float) -> None:
         """Stay idle until there are tasks or the time is up, and run them."""
         self.show_input_box(seconds, working=False)
         self.run_pending_tasks()
+
+
+def play_night_turn(agent: SimulatedAgent, prompt: str) -> bool:
+    """Play the next scripted turn of a task of the night. Return False if this agent has none."""
+    if not Path.cwd().name.startswith(f"{demo_night.PROJECT}-wt-"):
+        return False
+    # A finished task's agent is stopped and later resumed, so only its transcript remembers how far it has got.
+    transcript = agent.transcript.path.read_text(encoding="utf-8")
+    for task in demo_night.TASKS:
+        if task.first_turn.answer not in transcript and prompt.startswith(task.text):
+            exchange_night_mail(agent, task)
+            commit_turn(agent, task.first_turn)
+            return True
+        if task.first_turn.answer in transcript and task.second_turn and task.second_turn.answer not in transcript:
+            commit_turn(agent, task.second_turn)
+            return True
+    return False
+
+
+def exchange_night_mail(agent: SimulatedAgent, task: demo_night.NightTask) -> None:
+    """Send the task's message, or wait for the one that another task has for it."""
+    if task.message:
+        agent.run_sot_tui_command("send", f"@{task.recipient}", task.message)
+    expects_mail = any(other.recipient == task.text for other in demo_night.TASKS)
+    while not agent.tasks and (agent.commands or (expects_mail and not agent.has_read_mail)):
+        agent.show_input_box(TICK_SECS)
+
+
+def commit_turn(agent: SimulatedAgent, turn: demo_night.Turn) -> None:
+    """Change and commit a turn's files, and end the turn with its answer."""
+    for file, text in turn.files:
+        if text is None:
+            Path(file).unlink(missing_ok=True)
+            agent.simulate_bash(f"rm {file}", "(No output)")
+        else:
+            call = agent.transcript.add_tool_call("Write", file_path=os.path.abspath(file), content=text)
+            Path(file).write_text(text, encoding="utf-8")
+            agent.transcript.add_tool_result(call, f"The file {file} has been updated successfully.")
+            agent.log_step(f"\x1b[1mWrite\x1b[m({file})")
+    if turn.files:
+        run_git("add", "--all")
+        run_git("commit", "-m", turn.subject)
+    agent.end_turn(turn.answer)
 
 
 def ask_repeatedly(agent: SimulatedAgent, role: Role) -> None:

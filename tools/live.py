@@ -54,7 +54,8 @@ def main(arguments: list[str]) -> int:
     _install_ntfy()
     os.environ["PATH"] = f"{folder}/node_modules/.bin:{os.environ['PATH']}"
     for agent in agents:
-        version, known = _read_version(agent.program), KNOWN[agent.key]
+        version = _read_version(agent.program)
+        known = KNOWN[agent.key]
         remark = "" if version == known else f": NOT KNOWN, the tests last passed with {known}"
         print(
             f"{agent.name} {version}{remark}" if version else f"{agent.name}: NOT INSTALLED, so not tested", flush=True

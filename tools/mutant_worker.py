@@ -39,7 +39,8 @@ class MutantTestLoop:
     """A pytest plugin that replaces the test loop with one that serves requests."""
 
     def __init__(self, requests: TextIO, answers: TextIO) -> None:
-        self._requests, self._answers = requests, answers
+        self._requests = requests
+        self._answers = answers
         self._failed_test = ""
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
@@ -153,7 +154,8 @@ def _describe_body(code: CodeType) -> tuple[object, ...]:
 
 def main(tests: list[str]) -> int:
     """Collect the tests, then serve requests until stdin is closed."""
-    requests, answers = os.fdopen(os.dup(0)), os.fdopen(os.dup(1), "w")
+    requests = os.fdopen(os.dup(0))
+    answers = os.fdopen(os.dup(1), "w")
     os.dup2(os.open(os.devnull, os.O_RDWR), 1)
     options = ["-q", "-p", "no:cacheprovider", "-p", "no:randomly", "-p", "no:xdist", "--capture=no"]
     return int(pytest.main([*options, *tests], plugins=[MutantTestLoop(requests, answers)]))

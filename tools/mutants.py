@@ -45,7 +45,8 @@ QUICK_TESTS = (
 """Tests that run inside the pytest process, so that coverage shows which lines each one executes."""
 TEST_BUDGET_SECS = 20.0
 """The time budget for one mutant's tests. The shortest tests are chosen until it is used up."""
-HANGING_SECS, HANGING_FACTOR = 10.0, 6.0
+HANGING_SECS = 10.0
+HANGING_FACTOR = 6.0
 """A mutant counts as hanging after this many seconds plus this multiple of its tests' normal time."""
 PROCESS_TIMEOUT_SECS = 240.0
 """The time limit for tests that run in a new process."""
@@ -60,7 +61,7 @@ PROCESS_TESTS = {
     "sot_tui/wire/endpoints.py": ("tests/protocol/unit/wire/test_endpoints.py",),
     # Coverage attributes code that runs at import to no test.
     "sot_tui/comm/registry_lock.py": (
-        "tests/protocol/unit/comm/test_registry_lock.py::test_turn_when_forked_inside_then_the_child_has_its_own",
+        "tests/protocol/unit/comm/test_registry_lock.py::test_child_forked_inside_a_turn_has_its_own_turn",
     ),
     "sot_tui/base/text.py": ("tests/system/unit/base/test_text.py",),
 }
@@ -104,7 +105,9 @@ class _MutantGenerator(ast.NodeVisitor):
     """Generates the mutants of one file, in source order."""
 
     def __init__(self, file: str, data: bytes) -> None:
-        self.file, self.data, self.scope = file, data, ""
+        self.file = file
+        self.data = data
+        self.scope = ""
         self.mutants: list[Mutant] = []
         self._line_offsets = [0]
         for line in data.splitlines(keepends=True):
@@ -130,14 +133,16 @@ class _MutantGenerator(ast.NodeVisitor):
         sides = [node.left, *node.comparators]
         for number, operator in enumerate(node.ops):
             if type(operator) in _BOUNDS:
-                start, end = self._get_byte_span(sides[number])[1], self._get_byte_span(sides[number + 1])[0]
+                start = self._get_byte_span(sides[number])[1]
+                end = self._get_byte_span(sides[number + 1])[0]
                 original, replacement = _BOUNDS[type(operator)]
                 self._add_mutant(
                     node, "shifted", (start, end), self.data[start:end].decode().replace(original, replacement, 1)
                 )
 
     def _get_byte_span(self, node: ast.expr | ast.stmt) -> tuple[int, int]:
-        last, column = node.end_lineno or node.lineno, node.end_col_offset or 0
+        last = node.end_lineno or node.lineno
+        column = node.end_col_offset or 0
         return self._line_offsets[node.lineno - 1] + node.col_offset, self._line_offsets[last - 1] + column
 
     def _add_mutant(self, node: ast.expr | ast.stmt, kind: str, span: tuple[int, int], replacement: str) -> None:
@@ -246,8 +251,10 @@ class RepositoryCopy:
         shutil.copytree(ROOT, folder, ignore=_IGNORED, dirs_exist_ok=True)
         self._mtime = int(time.time()) - 10_000_000
         command = [sys.executable, "-m", "tools.mutant_worker", *QUICK_TESTS]
-        (request_read, request_write), (answer_read, answer_write) = os.pipe(), os.pipe()
-        self._requests, self._answers = os.fdopen(request_write, "w"), os.fdopen(answer_read)
+        (request_read, request_write) = os.pipe()
+        (answer_read, answer_write) = os.pipe()
+        self._requests = os.fdopen(request_write, "w")
+        self._answers = os.fdopen(answer_read)
         self._worker = subprocess.Popen(
             command, cwd=folder, env=_build_environ(folder), stdin=request_read, stdout=answer_write
         )
@@ -410,7 +417,8 @@ def _strip_line_numbers(printed: str) -> str:
 
 def _report_verdict(verdict: MutantVerdict, accepted: Mapping[str, str]) -> str:
     """Return a verdict as a line of the report, and print it if no test caught the mutant."""
-    mutant, reason = verdict.mutant, accepted.get(verdict.mutant.key, "")
+    mutant = verdict.mutant
+    reason = accepted.get(verdict.mutant.key, "")
     outcome = f"{CAUGHT}{verdict.test}" if verdict.test else f"{ACCEPTED}{reason}" if reason else SURVIVED
     if not verdict.test:
         place = f"{mutant.file}:{mutant.line} {mutant.scope} {mutant.kind} `{mutant.original}`"
@@ -422,7 +430,9 @@ def _report_verdict(verdict: MutantVerdict, accepted: Mapping[str, str]) -> str:
 
 # -- the report --------------------------------------------------------------------------------------------------------
 
-CAUGHT, ACCEPTED, SURVIVED = ": caught by ", ": accepted: ", ": **survived**"
+CAUGHT = ": caught by "
+ACCEPTED = ": accepted: "
+SURVIVED = ": **survived**"
 LISTED_SECTION = "chosen by hand"
 """The report's section for the mutations in `tools.mutations`."""
 _REPORT_INTRO = """# Mutants

@@ -22,11 +22,20 @@ from sot_tui.manual import completion, man
 
 def describe_build_commit(root: str) -> str:
     """Return the commit that is built. Uncommitted changes add their hash, because pip skips a version that it has."""
-    name, changes = (
-        about.read_build_commit(root),
-        about.run_git(root, "diff", "HEAD", "--", "sot_tui", "pyproject.toml"),
-    )
+    name = about.read_build_commit(root)
+    changes = about.run_git(root, "diff", "HEAD", "--", "sot_tui", "pyproject.toml")
     return f"{name}.dirty{sha256(os.fsencode(changes)).hexdigest()[:6]}" if name and changes else name
+
+
+def choose_version(root: str) -> str:
+    """Return the package's version. It ends in the commit, except in a tagged release: PyPI refuses that suffix."""
+    commit = describe_build_commit(root)
+    tag = os.environ.get("SOT_RELEASE_TAG")
+    if not tag:
+        return about.format_version(commit)
+    if tag != f"v{about.RELEASE}":
+        raise ValueError(f"the tag is {tag}, but RELEASE in sot_tui/base/about.py is {about.RELEASE}")
+    return about.RELEASE
 
 
 def build_package_description(readme: str) -> str:
@@ -43,7 +52,7 @@ class DynamicMetadataHook(MetadataHookInterface):
         """Set the version and the package description."""
         page = build_package_description(Path(self.root, "README.md").read_text(encoding="utf-8"))
         metadata.update(
-            version=about.format_version(describe_build_commit(self.root)),
+            version=choose_version(self.root),
             readme={"content-type": "text/markdown", "text": page},
         )
 
@@ -63,10 +72,8 @@ class GeneratedFilesHook(BuildHookInterface):
         stamps = {"sot_tui/COMMIT": f"{name}\n", "sot_tui/COMMIT_TIME": f"{built}\n"}
         build_data["force_include"].update(self._write_temporary_files(stamps))
         if self.target_name == "wheel":
-            shared, page = (
-                {"share/zsh/site-functions/_sot-tui": completion.read_completion_script("zsh")},
-                man.render_man_page(),
-            )
+            shared = {"share/zsh/site-functions/_sot-tui": completion.read_completion_script("zsh")}
+            page = man.render_man_page()
             for name in ("sot-tui", "sotd"):
                 shared[f"share/man/man1/{name}.1"] = page
                 shared[f"share/bash-completion/completions/{name}"] = completion.read_completion_script("bash")

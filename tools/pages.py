@@ -162,7 +162,8 @@ def _format_toml_value(value: str | float) -> str:
 def render_keys_page() -> str:
     """Return the text of keys.md: a section for each main screen, and a row for each other one."""
     others = dict.fromkeys(action.where for action in actions.TABLE if action.where not in _MAIN_CONTEXTS)
-    sections, rows = map(_format_key_section, _MAIN_CONTEXTS), map(_format_key_row, others)
+    sections = map(_format_key_section, _MAIN_CONTEXTS)
+    rows = map(_format_key_row, others)
     return "".join((_KEYS_HEAD, *sections, _OTHER_KEYS_HEAD, *rows, _KEYS_FOOT))
 
 

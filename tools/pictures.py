@@ -1,15 +1,15 @@
 #!/usr/bin/env python3
-"""`make pictures`: generate the screenshots that the README and the guide show.
+"""`make pictures`: generate the recording and the screenshots that the README and the guide show.
 
     python -m tools.pictures                write every picture into docs/pictures/
-    python -m tools.pictures nav mail       write only these
+    python -m tools.pictures tour mail      write only these
     python -m tools.pictures --into DIR     write them into another folder
     python -m tools.pictures --text         print them as text, and write nothing
 
 Each shows the real app with a real engine, driven by keys, in a temporary folder. The clock is frozen and the machine's
 identity is fixed, so the output is the same on every machine. The agents are simulated: their status reports have
-Claude Code's format, and the product's own reader takes titles, activities and answers from their transcripts. The
-pictures load no external resources.
+Claude Code's format, and the product's own reader takes titles, activities and answers from their transcripts. A
+night's results are simulated too, since they would carry real times and commits.
 """
 
 from __future__ import annotations
@@ -17,7 +17,6 @@ from __future__ import annotations
 import argparse
 import asyncio
 import os
-import re
 import shutil
 import sys
 import tempfile
@@ -27,18 +26,24 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
+from textual.widgets import TextArea
+
 from sot_tui.agents.report import BLOCKED, FILE, IDLE, WORKING, StatusReport
 from sot_tui.agents.sessions import claude_transcripts
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.transcripts.summaries import follower
 from sot_tui.base.clock import format_timestamp
-from sot_tui.base.process_proof import SystemProcessInfo
-from sot_tui.comm import frames, inbox, registry, registry_lock
+from sot_tui.base.process_proof import SystemProcessInfo, build_record_for_this_process
+from sot_tui.comm import frames, inbox, registry
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.client import (
+    AcceptTask,
     ConfirmedMergeRequest,
+    LoadReview,
     MessageKind,
+    PreviewMerges,
     ReadConversationPage,
+    ReadDiff,
     UserConfirmedMergePlan,
     UserMergeOptions,
 )
@@ -46,6 +51,7 @@ from sot_tui.engine.merges.store import MergeJob, MergeJobFile
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.agent_keys import make_conversation_key, make_terminal_agent_id
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
+from sot_tui.fleet.overview import quote_title
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.messages.mail import InboxScreen
@@ -55,11 +61,13 @@ from tests.support.screens.fleets import NOW
 from tests.support.screens.merge_scene import FAILING, PROMPT
 from tests.support.screens.night import TASKS, Night
 from tests.support.screens.pilot import render_screen_lines
-from tests.support.screens.scenes import Scene
+from tests.support.screens.scenes import Scene, terminal
 from tools.demo_records import TranscriptWriter
+from tools.pictures_night import DemoMorning
+from tools.pictures_svg import Frame, draw_svg
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
+    from collections.abc import AsyncIterator, Awaitable, Callable
 
     from textual.pilot import Pilot
     from textual.widget import Widget
@@ -70,6 +78,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 PICTURES_FOLDER = Path(__file__).parents[1] / "docs" / "pictures"
+RECORDING = "tour"
 HOST = "box"
 USER_ADDRESS = "operator-box"
 SIZE = (120, 30)
@@ -78,22 +87,7 @@ NEVER_SECS = 1e6
 """The engine's polling and `last_seen` intervals, so long that no timer fires while a picture is taken."""
 DEADLINE_SECS = 120.0
 """The time limit for each wait. A wait normally needs far less."""
-FONTS = 'ui-monospace, "SF Mono", Menlo, "DejaVu Sans Mono", Consolas, "Liberation Mono", monospace'
-"""Local fonts that the viewer's browser chooses from."""
-FONT_REPLACEMENTS = (
-    ("font-family: Fira Code, monospace", f"font-family: {FONTS}"),
-    ("font-family: arial", "font-family: system-ui, sans-serif"),
-    ("font-size: 20px", "font-size: 21px"),  # so that box-drawing characters join across lines
-)
-LIGHT_FRAME = (
-    ('<rect fill="#292929" stroke="rgba(255,255,255,0.35)"', '<rect fill="#dfe2e6" stroke="rgba(0,0,0,0.25)"'),
-    ('terminal-title" fill="#c5c8c6"', 'terminal-title" fill="#3b4252"'),
-)
-"""SVG replacements that give a light theme a light window frame."""
-
-_FONT_FACE = re.compile(r"\s*@font-face \{.*?\}", re.DOTALL)
-_RANDOM_ID = re.compile(r"terminal-\d+")
-_XML_COMMENT = re.compile(r"\s*<!--.*?-->", re.DOTALL)
+_SIMULATED_COMMANDS = (ReadConversationPage, ReadDiff, LoadReview, AcceptTask, PreviewMerges)
 _REMOVED_ENV_PREFIXES = ("SOT_", "COMM_", "CLAUDE", "CODEX", "COPILOT", "STEWARD_", "XDG_", "TEXTUAL")
 """Variables that would bring the user's own sessions, folders or preferences into a picture."""
 
@@ -121,6 +115,19 @@ AGENT_TURNS = {
     "parser": SampleTurn("o", "Faster tokens", "Tokens are read twice as fast."),
 }
 TURNS_IN_TERMINALS = {name: turn for name, turn in AGENT_TURNS.items() if not turn.place}
+DOCS_OUTPUT = """\
+> Find and fix the broken links.
+
+\x1b[32m●\x1b[m \x1b[1mUpdate\x1b[m(index.md)
+\x1b[31m    8 -  See [the guide](guide.html).
+\x1b[32m    8 +  See [the guide](guide/index.html).\x1b[m
+
+\x1b[32m●\x1b[m \x1b[1mBash\x1b[m(make linkcheck)
+  └ 412 links, none broken
+
+\x1b[32m●\x1b[m Every link works again.
+"""
+"""The terminal of the finished agent that the recording clicks on."""
 
 
 def _build_session(folder: Path, name: str, turn: SampleTurn) -> Session:
@@ -144,7 +151,8 @@ def _build_session(folder: Path, name: str, turn: SampleTurn) -> Session:
 def _build_scene(folder: Path) -> Scene:
     """Return the terminals and sessions of `AGENT_TURNS`. A working agent's status report has no text."""
     scene = Scene({name: f"? {turn.text}" if turn.state == "?" else "o" for name, turn in TURNS_IN_TERMINALS.items()})
-    rows, sessions = dict(scene.fleet.rows), {}
+    rows = dict(scene.fleet.rows)
+    sessions = {}
     for name, turn in AGENT_TURNS.items():
         session = _build_session(folder, name, turn)
         sessions[make_conversation_key(session) if turn.place else make_terminal_agent_id(name)] = session
@@ -152,6 +160,7 @@ def _build_scene(folder: Path) -> Scene:
             says = f"approve Bash: {turn.text}" if turn.state == "?" else ""
             report = row.report._replace(state=session.report.state, says=says, since=NOW - 240)
             rows[name] = row._replace(report=report)
+    scene.viewers["docs"] = terminal(DOCS_OUTPUT)
     scene.show(scene.fleet._replace(rows=rows, sessions=sessions))
     return scene
 
@@ -171,6 +180,7 @@ LONG_MESSAGE = (
     "`legacy_id`, and two readers still use it.\n\n> which readers?\n\n- shop, in `cart/load.py`\n- mobile, "
     "in the order list\n\nI can keep the column for one more release if you say so."
 )
+REPLY = "Please keep it for one more release."
 READ_MESSAGES = (
     SampleMessage("docs-box", USER_ADDRESS, "Which version do the reference pages describe, 2 or 3?", 86_000),
     SampleMessage("parser-box", USER_ADDRESS, "Tokens are read twice as fast now", 8_000),
@@ -255,9 +265,9 @@ class SampleData:
 
     def create_stale_lock(self, age: float) -> None:
         """Leave a registry lock that a now dead process took `age` seconds ago."""
-        registry_lock.acquire_registry_lock(
-            self.home._replace(procs=DeadLockHolderInfo()), registry_lock.RegistryLockTimeout.RULED
-        )
+        # Really taking the lock would also keep this process's turn at it, which later pictures need.
+        record = build_record_for_this_process(DeadLockHolderInfo(), fresh_reads=True)
+        Path(self.home.registry_lock_path).write_text(record.serialized_lock_file_line, encoding="utf-8")
         os.utime(self.home.registry_lock_path, (self.clock.now() - age, self.clock.now() - age))
 
 
@@ -271,12 +281,12 @@ class SampleDataEngine(Engine):
     @property
     def fleet(self) -> Fleet:
         simulated = self._scene.fleet
-        if simulated.planned:  # the morning has no mail and none of the day's agents
+        if isinstance(self._scene, Night):  # the morning has no mail and none of the day's agents
             return simulated._replace(revision=super().fleet.revision)
         return super().fleet._replace(rows=simulated.rows, sessions=simulated.sessions)
 
     async def run_command(self, command: Command[T], *args: Any, **options: Any) -> T:
-        if isinstance(command, ReadConversationPage):
+        if isinstance(command, _SIMULATED_COMMANDS):
             return cast("T", await self._scene.run_command(command))
         return await super().run_command(command, *args, **options)
 
@@ -289,12 +299,24 @@ class DashboardDriver:
     """Drives an open dashboard to the state that a picture shows."""
 
     def __init__(self, sample_data: SampleData, engine: Engine, pilot: Pilot[None]) -> None:
-        self.sample_data, self.engine, self.pilot = sample_data, engine, pilot
+        self.sample_data = sample_data
+        self.engine = engine
+        self.pilot = pilot
 
     @property
     def text(self) -> str:
         """The whole screen as text."""
         return "\n".join(strip.text.rstrip() for strip in render_screen_lines(self.pilot.app)) + "\n"
+
+    def shows(self, text: str) -> bool:
+        return text in self.text
+
+    def capture(self, caption: str = "", secs: float = 0) -> Frame:
+        return Frame(render_screen_lines(self.pilot.app), caption, secs)
+
+    async def click_text(self, text: str) -> None:
+        row, line = next((row, line) for row, line in enumerate(self.text.splitlines()) if text in line)
+        await self.pilot.click(offset=(line.index(text), row))
 
     def find_widget(self, selector: str) -> Widget:
         return self.pilot.app.screen.query_one(selector)
@@ -311,6 +333,7 @@ class DashboardDriver:
     async def select_agent(self, handle: str) -> None:
         """Move the selection to an agent with the keyboard."""
         lines = self.pilot.app.screen.query_one("#fleet", LineList)
+        await self.pilot.press("home")
         for _ in lines.line_keys:
             if lines.selected_key == handle:
                 return
@@ -320,7 +343,7 @@ class DashboardDriver:
 
 @asynccontextmanager
 async def open_dashboard(
-    size: tuple[int, int], theme: str, prepare: Callable[[SampleData], None] | None = None
+    size: tuple[int, int], prepare: Callable[[SampleData], None] | None = None
 ) -> AsyncIterator[DashboardDriver]:
     """Open the dashboard on sample data in a temporary folder."""
     folder = Path(tempfile.mkdtemp(prefix="sot-pictures-"))
@@ -333,7 +356,7 @@ async def open_dashboard(
             async with asyncio.timeout(DEADLINE_SECS):  # load everything before the first frame, so no line moves
                 while USER_ADDRESS not in engine.fleet.agents or engine.fleet.mail.keys() != engine.fleet.agents.keys():  # noqa: ASYNC110
                     await asyncio.sleep(0.02)
-            app = SotApp(engine, theme=theme)
+            app = SotApp(engine, theme="sot-dark")
             app.animation_level = "none"
             async with app.run_test(size=size) as pilot:
                 driver = DashboardDriver(sample_data, engine, pilot)
@@ -359,6 +382,14 @@ def _isolate_environment(folder: Path) -> None:
         os.environ[name] = str(folder / subfolder)
 
 
+class Still(NamedTuple):
+    """How to take one screenshot."""
+
+    navigate: Callable[[DashboardDriver], Awaitable[None]]
+    prepare: Callable[[SampleData], None] | None = None
+    size: tuple[int, int] = SIZE
+
+
 async def show_agent_list(driver: DashboardDriver) -> None:
     """Show the agent list, with the first asking agent selected and its terminal beside it."""
     await driver.wait_until(lambda: "1 2 3 answer" in driver.text, "the question")
@@ -374,7 +405,8 @@ async def show_inbox(driver: DashboardDriver) -> None:
     await driver.select_agent(USER_ADDRESS)
     await driver.pilot.press("m")
     await driver.wait_until(lambda: isinstance(driver.pilot.app.screen, InboxScreen), "the mail")
-    index, message_pane = driver.find_widget("#index"), driver.find_widget("#letter-text")
+    index = driver.find_widget("#index")
+    message_pane = driver.find_widget("#letter-text")
     for text in ("reference pages describe", "twice as fast", "ten minutes"):
         await driver.wait_until(partial(_open_message_contains, driver, text), text)
         await driver.pilot.press("enter")
@@ -398,17 +430,20 @@ def store_merges(sample_data: SampleData) -> None:
     """Store a finished merge queue: three branches have landed, and one has failed its check."""
     jobs = []
     for number, name in enumerate(("docs", "parser", "billing", "mobile")):
-        failed, branch = name == "billing", f"wt/{name}"
+        failed = name == "billing"
+        branch = f"wt/{name}"
+        title = AGENT_TURNS[name].title
         shown = UserConfirmedMergePlan(
             make_terminal_agent_id(name), name, f"/src/{name}", "/src/shop", branch, "1" * 40, "main"
         )
         state, text = (
             (MergeState.FAILED, "The check failed (exit 2)")
             if failed
-            else (MergeState.MERGED, f"Merged {branch} into main")
+            else (MergeState.MERGED, f"Merged {quote_title(title)} into main")
         )
         names = (shown.agent, name, branch, shown.target, shown.repository)
         progress = MergeQueueEntry(name, *names, "batch", state, text, NOW - 200 + 50 * number, has_fix_prompt=failed)
+        progress = progress._replace(title=title)
         job = MergeJob(progress, ConfirmedMergeRequest(shown, UserMergeOptions("merge")), "the user")
         jobs.append(job._replace(output=FAILING, fix_prompt=PROMPT.replace("wt/ledger", branch)) if failed else job)
     MergeJobFile(sample_data.home.disk, os.environ).save(jobs)
@@ -429,62 +464,110 @@ def prepare_morning(sample_data: SampleData) -> None:
 
 
 async def show_morning(driver: DashboardDriver) -> None:
-    await driver.wait_until(lambda: "While you were away" in driver.text, "the summary")
+    await driver.wait_until(lambda: "To review" in driver.text, "the tasks")
     await driver.select_agent(make_terminal_agent_id("shop-wt-let-coupons"))
     await driver.wait_until(lambda: "Coupons now expire" in driver.text, "the result")
 
 
-PREPARATIONS = {
-    "morning": prepare_morning,
-    "merge-queue": store_merges,
-}
-PICTURE_RECIPES = {
-    "merge-queue": (show_merge_queue, SIZE, "sot-dark"),
-    "morning": (show_morning, (130, 28), "sot-dark"),
-    "nav": (show_agent_list, SIZE, "sot-dark"),
-    "nav-light": (show_agent_list, SIZE, "sot-light"),
-    "mail": (show_inbox, SIZE, "sot-dark"),
-    "recover": (show_lock_recovery, SIZE, "sot-dark"),
+STILLS = {
+    "merge-queue": Still(show_merge_queue, store_merges),
+    "morning": Still(show_morning, prepare_morning, (130, 28)),
+    "mail": Still(show_inbox),
+    "recover": Still(show_lock_recovery),
 }
 
 
-def _make_svg_self_contained(exported: str, *, dark: bool) -> str:
-    """Return the SVG without references to other hosts: it uses local fonts and loads nothing."""
-    svg = _RANDOM_ID.sub("terminal", _XML_COMMENT.sub("", _FONT_FACE.sub("", exported)))
-    for old, new in (*FONT_REPLACEMENTS, *(() if dark else LIGHT_FRAME)):
-        svg = svg.replace(old, new)
-    return svg
+async def record_day() -> list[Frame]:
+    """Watch the list, clear a finished turn, reply to a message and meet a dead lock."""
+    async with open_dashboard(SIZE) as driver:
+        await show_agent_list(driver)
+        frames = [driver.capture("One list shows who needs you, beside the selected agent's live terminal.", 4)]
+
+        await driver.click_text("Broken links")
+        await driver.wait_until(lambda: driver.shows("as seen") and driver.shows("none broken"), "the cleared turn")
+        await driver.wait_until(lambda: not driver.shows("1 finished"), "the new count")
+        frames.append(driver.capture("A click on a finished agent marks its turn as seen.", 3))
+
+    async with open_dashboard(SIZE) as driver:
+        pilot = driver.pilot
+        await show_inbox(driver)
+        frames.append(driver.capture("Agents write to each other and to you. Press m to read your mail.", 3))
+        await pilot.press("r")
+        await driver.wait_until(lambda: isinstance(pilot.app.focused, TextArea), "the reply")
+        cast("TextArea", pilot.app.focused).cursor_blink = False
+        await pilot.press(*REPLY)
+        await driver.wait_until(lambda: driver.shows(REPLY) and driver.shows("  1 message"), "the typed reply")
+        frames.append(driver.capture("Press r to reply. An idle agent is woken as soon as its prompt is free.", 4))
+
+    async with open_dashboard(SIZE) as driver:
+        await show_lock_recovery(driver)
+        frames.append(driver.capture("If a process dies holding the registry lock, Ctrl+R offers to clear it.", 4))
+    return frames
 
 
-async def take_picture(name: str) -> tuple[str, str]:
-    """Return one picture as SVG and as text."""
-    navigate, size, theme = PICTURE_RECIPES[name]
-    async with open_dashboard(size, theme, PREPARATIONS.get(name)) as driver:
-        await navigate(driver)
-        app = driver.pilot.app
-        return _make_svg_self_contained(app.export_screenshot(simplify=True), dark=app.current_theme.dark), driver.text
+def prepare_demo_morning(sample_data: SampleData) -> None:
+    prepare_morning(sample_data)
+    sample_data.scene = DemoMorning()
+
+
+async def record_morning() -> list[Frame]:
+    """Read a night's tasks, accept those that passed, and plan their landing."""
+    async with open_dashboard(SIZE, prepare_demo_morning) as driver:
+        pilot = driver.pilot
+        await driver.wait_until(lambda: "To review" in driver.text, "the tasks")
+        await driver.select_agent(make_terminal_agent_id("bakery-wt-coupons"))
+        await driver.wait_until(lambda: "The last day" in driver.text, "the result")
+        frames = [driver.capture("Leave a list of tasks in the evening. By morning, the work is checked.", 4)]
+
+        await pilot.press("f")
+        await driver.wait_until(lambda: "VALID_DAYS = 30" in driver.text, "the diff")
+        frames.append(driver.capture("Press f to read each task on one page, and a to accept it.", 4))
+
+        await pilot.press("a", "escape")
+        for name, changed_line in (("receipt", "BREAD10"), ("delivery", ">= 3000")):
+            await driver.wait_until(lambda: "Accepted" in driver.text and "To review" in driver.text, "the list")
+            await driver.select_agent(make_terminal_agent_id(f"bakery-wt-{name}"))
+            await pilot.press("f")
+            await driver.wait_until(partial(driver.shows, changed_line), "the diff")
+            await pilot.press("a", "escape")
+        await driver.wait_until(lambda: "3 accepted" in driver.text, "the list")
+        await driver.select_agent(make_terminal_agent_id("bakery-wt-coupons"))
+        await driver.wait_until(lambda: "The last day" in driver.text, "the result")
+        await pilot.press("M")
+        await driver.wait_until(lambda: "land together" in driver.text, "the plan")
+        frames.append(driver.capture("Press M to land all that you accepted, after one more check.", 4))
+    return frames
+
+
+async def take_frames(name: str) -> list[Frame]:
+    if name == RECORDING:
+        return [*await record_day(), *await record_morning()]
+    still = STILLS[name]
+    async with open_dashboard(still.size, still.prepare) as driver:
+        await still.navigate(driver)
+        return [driver.capture()]
 
 
 def main() -> int:
+    names = (RECORDING, *STILLS)
     parser = argparse.ArgumentParser(prog="python -m tools.pictures", description=(__doc__ or "").partition("\n")[0])
-    parser.add_argument(
-        "names", nargs="*", metavar="NAME", help=f"pictures to take (default: all): {' '.join(PICTURE_RECIPES)}"
-    )
+    parser.add_argument("names", nargs="*", metavar="NAME", help=f"pictures to take (default: all): {' '.join(names)}")
     parser.add_argument(
         "--into", type=Path, default=PICTURES_FOLDER, metavar="DIR", help="output folder (docs/pictures)"
     )
     parser.add_argument("--text", action="store_true", help="print them as text, and write nothing")
     options = parser.parse_args()
-    unknown = set(options.names) - PICTURE_RECIPES.keys()
+    unknown = set(options.names) - set(names)
     if unknown:
         parser.error(f"there is no picture {' '.join(sorted(unknown))}")
-    for name in options.names or PICTURE_RECIPES:
-        picture, text = asyncio.run(take_picture(name))
+    for name in options.names or names:
+        frames = asyncio.run(take_frames(name))
         if options.text:
-            print(text)
+            for frame in frames:
+                print(*(line.text.rstrip() for line in frame.lines), frame.caption, sep="\n")
             continue
         options.into.mkdir(parents=True, exist_ok=True)
-        (options.into / f"{name}.svg").write_text(picture, encoding="utf-8", newline="\n")
+        (options.into / f"{name}.svg").write_text(draw_svg(frames), encoding="utf-8", newline="\n")
     return 0
 
 

@@ -149,15 +149,22 @@ def simulate_lock_contention(
     hold: float, attempts: Iterator[tuple[float, RegistryLockTimeout]], seconds: float = SIMULATED_S
 ) -> SimulationResult:
     """Simulate writers that each hold one lock for `hold` seconds. A waiting writer retries every `POLL_S`."""
-    free_at, busy = 0.0, 0.0
+    free_at = 0.0
+    busy = 0.0
     retries: list[tuple[float, int, float, RegistryLockTimeout]] = []
     waits: list[float] = []
-    required, missed, optional, skipped, order = 0, 0, 0, 0, count()
+    required = 0
+    missed = 0
+    optional = 0
+    skipped = 0
+    order = count()
     warm_up_end = seconds / 10
     next_attempt = next(attempts)
     while True:
         if not retries or next_attempt[0] <= retries[0][0]:
-            now, since, timeout = next_attempt[0], next_attempt[0], next_attempt[1]
+            now = next_attempt[0]
+            since = next_attempt[0]
+            timeout = next_attempt[1]
             if now > seconds:
                 break
             next_attempt = next(attempts)
@@ -171,16 +178,12 @@ def simulate_lock_contention(
             heapq.heappush(retries, (now + POLL_S, next(order), since, timeout))
             continue
         elif is_counted:
-            missed, skipped = (
-                missed + (timeout is RegistryLockTimeout.RULED),
-                skipped + (timeout is not RegistryLockTimeout.RULED),
-            )
+            missed = missed + (timeout is RegistryLockTimeout.RULED)
+            skipped = skipped + (timeout is not RegistryLockTimeout.RULED)
         if is_counted:
             waits.append(now - since)
-            required, optional = (
-                required + (timeout is RegistryLockTimeout.RULED),
-                optional + (timeout is not RegistryLockTimeout.RULED),
-            )
+            required = required + (timeout is RegistryLockTimeout.RULED)
+            optional = optional + (timeout is not RegistryLockTimeout.RULED)
     counted_s = seconds - warm_up_end
     p99 = statistics.quantiles(waits, n=100, method="inclusive")[98] if len(waits) > 1 else 0.0
     return SimulationResult(
@@ -213,7 +216,9 @@ def measure_write_cost(folder: Path) -> tuple[WriteCost, dict[int, int]]:
 
     It alternates between two folders, as if another process had written between any two of its writes.
     """
-    seconds, sizes, steps = {}, {}, 0
+    seconds = {}
+    sizes = {}
+    steps = 0
     for handles in (100, 1000, 5000):
         disk = _RecordingDisk()
         homes = [CommHome(str(folder / f"{handles}-{name}"), disk=disk) for name in "ab"]
@@ -226,7 +231,8 @@ def measure_write_cost(folder: Path) -> tuple[WriteCost, dict[int, int]]:
             began = time.perf_counter()
             _update_registry_or_exit(homes[number % 2], partial(_update_last_seen, number))
             samples.append(time.perf_counter() - began)
-        seconds[handles], sizes[handles] = statistics.median(samples), os.stat(homes[0].registry_path).st_size
+        seconds[handles] = statistics.median(samples)
+        sizes[handles] = os.stat(homes[0].registry_path).st_size
         steps = len(disk.steps)
     per_handle = (seconds[5000] - seconds[100]) / 4900
     return WriteCost(max(seconds[100] - 100 * per_handle, 0.0), per_handle, steps), sizes
@@ -250,7 +256,8 @@ def render_scale_page(hold: WriteCost, sizes: dict[int, int], activity: AgentAct
     bytes_per_handle = (sizes[5000] - sizes[1000]) / 4000
     base_bytes = sizes[1000] - 1000 * bytes_per_handle
     messages_per_s = SIZES[-1] / activity.message_interval_s
-    rows, limits = [_TITLES, ["---:"] * len(_TITLES)], ""
+    rows = [_TITLES, ["---:"] * len(_TITLES)]
+    limits = ""
     for storage in STORAGES:
         limit = 0
         for size in SIZES:

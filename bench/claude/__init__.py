@@ -21,7 +21,8 @@ from typing import TYPE_CHECKING, Any
 from unittest import mock
 
 from bench.shared.measure import Figure
-from tests.support.machine import AgentInRow, Machine, until
+from tests.support.machine import AgentInRow, Machine
+from tests.support.polling import until
 from tests.system.live import agent_setup
 from tests.system.live.fake_api import FakeModelApi, ToolCall
 
@@ -48,7 +49,8 @@ def figures(folder: Path) -> Iterator[Figure]:
         private_machine(folder / "plain", api, search_path) as plain_machine,
         private_machine(folder / "ours", api, search_path) as our_machine,
     ):
-        ours, plain = DashboardUser(our_machine, api), ShellUser(plain_machine, api)
+        ours = DashboardUser(our_machine, api)
+        plain = ShellUser(plain_machine, api)
         yield Figure(START, ours.time_start, plain.time_start, 1, "<= 1.2", rounds=7, peer='claude "task"')
         yield Figure(BASH_CALL, ours.time_bash_call, plain.time_bash_call, 1, "<= 1.25", peer="without sot-tui")
 
@@ -81,7 +83,8 @@ class ClaudeUser:
     _task_numbers = count()
 
     def __init__(self, machine: Any, api: FakeModelApi) -> None:
-        self.machine, self.api = machine, api
+        self.machine = machine
+        self.api = api
         self.agent: Any = None
 
     def new_task(self) -> str:

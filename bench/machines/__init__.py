@@ -32,12 +32,15 @@ if TYPE_CHECKING:
 _MACHINES = 10
 _ROUND_TRIP_MS = 2 * DELAY_MS
 _SETTLE_SECS = 5.0
-_REST_SECS, _REST_ROUNDS = 10.0, 3
+_REST_SECS = 10.0
+_REST_ROUNDS = 3
 """Together the rounds last 30 s, so they include one of the dashboard's pings."""
-_ROUNDS, _STARTS = 30, 5
+_ROUNDS = 30
+_STARTS = 5
 _PAUSE_SECS = (0.08, 0.12)
 """The pause before a round is random, so that rounds do not fall in step with a timer."""
-_DEAD_TARGET, _DEAD_PEER = "<= 1.1", "no other machine"
+_DEAD_TARGET = "<= 1.1"
+_DEAD_PEER = "no other machine"
 _random = random.Random(0)
 
 
@@ -69,7 +72,8 @@ def _connected_figures(folder: Path) -> Iterator[Figure]:
 
 
 def _rest_figures(pane: Pane, servers: list[Server]) -> Iterator[Figure]:
-    before, began = [server.count_traffic_bytes() for server in servers], time.perf_counter()
+    before = [server.count_traffic_bytes() for server in servers]
+    began = time.perf_counter()
     name = f"dashboard with {_MACHINES} machines of {AGENTS_PER_MACHINE} agents, at rest"
     yield Figure(name, partial(measure_cpu_share, pane, _REST_SECS), None, 1, "", rounds=_REST_ROUNDS, sample_unit="%")
     most = max(server.count_traffic_bytes() - previous for server, previous in zip(servers, before, strict=True))
@@ -99,7 +103,8 @@ def _echo_figures(pane: Pane, laptop: Laptop, server: Server) -> Iterator[Figure
     echo = build_echo_figure(pane, "echo", f"key to its remote echo painted, {_ROUND_TRIP_MS} ms round trip", count(1))
     pipe = subprocess.PIPE
     with subprocess.Popen([laptop.ssh, server.host, "cat"], stdin=pipe, stdout=pipe, bufsize=0) as cat:
-        link, target = partial(_send_byte_and_wait, cat), f"p99 <= {_ROUND_TRIP_MS + 20} ms"
+        link = partial(_send_byte_and_wait, cat)
+        target = f"p99 <= {_ROUND_TRIP_MS + 20} ms"
         yield echo._replace(run_peer=link, peer="the link alone", target=target, rounds=_ROUNDS)
 
 

@@ -56,7 +56,8 @@ class Server(SimulatedAgents):
         """Have the running daemon start a command in a new terminal, in a project folder named `label`."""
         project = self.folder / "home" / label
         project.mkdir()
-        endpoint, caller = f"unix:{self.folder}/run/sot/sessions/sot.sock", client.ClientIdentity(self.host, "", "cli")
+        endpoint = f"unix:{self.folder}/run/sot/sessions/sot.sock"
+        caller = client.ClientIdentity(self.host, "", "cli")
         fields = {"label": label, "root": str(project), "agent": "none", "command": command}
         request = {"command": "create_row", "fields": fields}
         response = client.send_request(self.home.clock, endpoint, caller, "tui.do", request, DEADLINE_SECS)

@@ -20,13 +20,15 @@ from typing import IO
 
 DELAY_MS = 50
 """The delay in each direction."""
-ENVIRON_FILE, TRAFFIC_FILE = "environ.json", "traffic"
+ENVIRON_FILE = "environ.json"
+TRAFFIC_FILE = "traffic"
 _CHUNK = 1 << 16
 
 
 def main() -> int:
     """Relay one session, and return the remote command's exit code."""
-    folder, command = Path(sys.argv[1], sys.argv[-2]), sys.argv[-1]
+    folder = Path(sys.argv[1], sys.argv[-2])
+    command = sys.argv[-1]
     if not folder.exists():
         sys.stdin.buffer.read()
         return 255

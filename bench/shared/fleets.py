@@ -32,7 +32,8 @@ class SimulatedAgents:
     """Agents that exist only as registry entries and inboxes, in a private folder."""
 
     def __init__(self, folder: Path, handles: int, disk: Disk | None = None, host: str = "box") -> None:
-        self.folder, self.host = folder, host
+        self.folder = folder
+        self.host = host
         for name in ("home", "config", "state", "run"):
             (folder / name).mkdir(parents=True, mode=0o700)
         self.home = CommHome(str(folder / "comm"), disk) if disk else CommHome(str(folder / "comm"))

@@ -52,8 +52,10 @@ _FOLDERS = re.compile(r"(?:/[\w.-]+)+/")
 
 
 def format_result_cells(measurement: Measurement) -> tuple[str, ...]:
-    figure, result = measurement.figure, check_target(measurement)
-    unit, peer = sample_unit_of(figure), figure.peer
+    figure = measurement.figure
+    result = check_target(measurement)
+    unit = sample_unit_of(figure)
+    peer = figure.peer
     if figure.run_peer:
         peer += f" {_format_sample(compute_quartiles(measurement.peer).median, unit)}"
     elif peer:

@@ -17,7 +17,9 @@ from functools import cache
 from pathlib import Path
 
 RECORDINGS_FOLDER = Path(__file__).parents[2] / "tests" / "data" / "conversations"
-COMMON_WORD, RARE_WORD, OLDEST_WORD = "everywhere", "Sometimes", "zebrafish"
+COMMON_WORD = "everywhere"
+RARE_WORD = "Sometimes"
+OLDEST_WORD = "zebrafish"
 """Words that `write_many_transcripts` puts into every conversation, every hundredth, and the oldest."""
 _PADDING = "These instructions tell the agent how to use its tools, and nobody said them. "
 
@@ -57,7 +59,8 @@ def write_many_transcripts(home: Path, count: int = 20_000) -> None:
     for number in range(count):
         prompt, second, answer = (" ".join(rng.choices(words, cum_weights=weights, k=k)) for k in (30, 20, 120))
         second += f" {COMMON_WORD}" + f" {RARE_WORD}" * (number % 100 == 50) + f" {OLDEST_WORD}" * (number == count - 1)
-        agent, at = ("claude", "codex")[number % 2], time.time() - 100 - number * 1500
+        agent = ("claude", "codex")[number % 2]
+        at = time.time() - 100 - number * 1500
         write_transcript(home, agent, f"/src/project{number // 2 % 200}", prompt, at, second=second, answered=answer)
 
 

@@ -14,13 +14,16 @@ from sot_tui.comm.home import CommHome
 
 
 def main() -> None:
-    home, interval = CommHome(sys.argv[1]), 1 / float(sys.argv[2])
+    home = CommHome(sys.argv[1])
+    interval = 1 / float(sys.argv[2])
     initial = registry.read_registry(home)
     assert isinstance(initial, registry.Registry)
     handles = sorted(initial.entries_by_handle)
-    due, number = time.monotonic(), 0
+    due = time.monotonic()
+    number = 0
     while not select.select([0], [], [], max(0.0, due - time.monotonic()))[0]:
-        due, number = max(due + interval, time.monotonic() - 1), number + 1
+        due = max(due + interval, time.monotonic() - 1)
+        number = number + 1
 
         def update_summary(current: registry.Registry, number: int = number) -> bool:
             current.entries_by_handle[handles[number % (len(handles) - 1)]]["summary"] = f"step {number}"

@@ -55,7 +55,8 @@ while True:
 
 _SIZE = (140, 40)
 _NAMES = [f"agent-{number}" for number in range(8)]
-_TYPED, _KEY_SECS = b"please run the tests", 0.1
+_TYPED = b"please run the tests"
+_KEY_SECS = 0.1
 _MOVE_SECS = 0.5
 """Long enough for the newly selected agent's terminal to be painted."""
 _TMUX_NEXT_WINDOW = b"\x02n"
@@ -106,7 +107,8 @@ def _typing_figures(pane: Pane, script: Path, environ: Mapping[str, str]) -> Ite
         if has_margins:
             pane.press(_HAS_SIDE_MARGINS)
         with _tmux_with_splits(script, [selected], environ, has_margins=has_margins) as tmux:
-            ours, theirs = partial(_kilobytes_while_typing, pane), tmux and partial(_kilobytes_while_typing, tmux)
+            ours = partial(_kilobytes_while_typing, pane)
+            theirs = tmux and partial(_kilobytes_while_typing, tmux)
             name = f"bytes sent while typing under a scrolling log{suffix}"
             yield Figure(name, ours, theirs, 1, "<= 1.0", rounds=3, peer="tmux", sample_unit="kB")
 

@@ -32,7 +32,10 @@ class CliArgument(NamedTuple):
         """The option's first value, or the positional argument."""
         if not self.option:
             return self.words[0]
-        return self.words[1] if len(self.words) > 1 else self.words[0][len(self.option) :].removeprefix("=")
+        if len(self.words) > 1:
+            return self.words[1]
+        # The value is attached, as in `--model=opus` or `-mopus`.
+        return self.words[0][len(self.option) :].removeprefix("=")
 
     def matches_any_option(self, names: str) -> bool:
         """Return whether this argument is one of the options listed in the space-separated string `names`.
@@ -43,19 +46,21 @@ class CliArgument(NamedTuple):
         return bool(self.option) and not {self.option, setting}.isdisjoint(names.split())
 
 
-def parse_arguments(table: AgentDefinition, argv: Sequence[str]) -> list[CliArgument]:
+def parse_arguments(definition: AgentDefinition, argv: Sequence[str]) -> list[CliArgument]:
     """Group each option with its values. Everything after `--` is positional."""
     head, tail = split_at_double_dash(argv)
     parsed: list[CliArgument] = []
     takes_value = False
     for arg in head:
         if _is_option(arg):
-            option = arg.partition("=")[0] if arg.startswith("--") or table.options.long_short_options else arg[:2]
+            is_long = arg.startswith("--") or definition.options.long_short_options
+            option = arg.partition("=")[0] if is_long else arg[:2]
             parsed.append(CliArgument(option, (arg,)))
-            takes_value = arg == option and option not in table.options.switches.split()
+            takes_value = arg == option and option not in definition.options.switches.split()
         elif takes_value:
             parsed[-1] = parsed[-1]._replace(words=(*parsed[-1].words, arg))
-            takes_value = parsed[-1].matches_any_option(table.options.lists)
+            # Only an option that takes a list goes on taking values.
+            takes_value = parsed[-1].matches_any_option(definition.options.lists)
         else:
             parsed.append(CliArgument("", (arg,)))
     return parsed + [CliArgument("", (arg,)) for arg in tail[1:]]
@@ -67,50 +72,51 @@ def split_at_double_dash(argv: Sequence[str]) -> tuple[Argv, Argv]:
     return tuple(argv[:index]), tuple(argv[index:])
 
 
-def select_arguments_for_restart(table: AgentDefinition, argv: Sequence[str]) -> Argv:
+def select_arguments_for_restart(definition: AgentDefinition, argv: Sequence[str]) -> Argv:
     """Return the arguments to reuse on restart, dropping prompts and options that apply to one start only."""
-    options = table.options
+    options = definition.options
     once = f"{options.prompts} {options.selectors} {options.once} {options.batch}"
-    return _arguments_to_argv(
-        argument
-        for argument in parse_arguments(table, argv)
-        if (not argument.matches_any_option(once) if argument.option else not options.takes_prompt)
-    )
+    kept = []
+    for argument in parse_arguments(definition, argv):
+        # A positional argument is a prompt, if the agent takes one.
+        applies_once = argument.matches_any_option(once) if argument.option else options.takes_prompt
+        if not applies_once:
+            kept.append(argument)
+    return _arguments_to_argv(kept)
 
 
-def strip_permission_mode(table: AgentDefinition, argv: Sequence[str]) -> Argv:
+def strip_permission_mode(definition: AgentDefinition, argv: Sequence[str]) -> Argv:
     """Return the arguments without those that set the permission mode."""
     head, tail = split_at_double_dash(argv)
-    return (
-        *_arguments_to_argv(
-            argument
-            for argument in parse_arguments(table, head)
-            if not argument.matches_any_option(table.options.modes)
-        ),
-        *tail,
+    kept = (
+        argument
+        for argument in parse_arguments(definition, head)
+        if not argument.matches_any_option(definition.options.modes)
     )
+    return (*_arguments_to_argv(kept), *tail)
 
 
-def has_option_or_subcommand(table: AgentDefinition, argv: Sequence[str], names: str) -> bool:
+def has_option_or_subcommand(definition: AgentDefinition, argv: Sequence[str], names: str) -> bool:
     """Return whether the arguments contain one of the named options, or begin with one of the named subcommands."""
-    parsed = parse_arguments(table, argv)
+    parsed = parse_arguments(definition, argv)
     subcommand = next((argument.value for argument in parsed if not argument.option), "")
     return subcommand in names.split() or any(argument.matches_any_option(names) for argument in parsed)
 
 
 def find_interactive_agent_in_command(
-    command: Sequence[str], tables: Mapping[str, AgentDefinition]
+    command: Sequence[str], definitions: Mapping[str, AgentDefinition]
 ) -> AgentDefinition | None:
     """Return the agent that a command starts interactively, or None (as for `claude -p …` or `codex login`)."""
     program = command[0].rpartition("/")[2] if command else ""
-    for table in tables.values():
+    for definition in definitions.values():
         # A custom agent with start arguments may be a script, in which case its program is only the interpreter.
-        if program and table.program.rpartition("/")[2] == program and (table.package or not table.start):
-            return None if has_option_or_subcommand(table, command[1:], table.options.batch) else table
+        is_known_by_program = definition.package or not definition.start
+        if program and definition.program.rpartition("/")[2] == program and is_known_by_program:
+            return None if has_option_or_subcommand(definition, command[1:], definition.options.batch) else definition
     return None
 
 
-def find_agent_start_argument_error(table: AgentDefinition, argv: Sequence[str], *, from_user: bool) -> str | None:
+def find_agent_start_argument_error(definition: AgentDefinition, argv: Sequence[str], *, from_user: bool) -> str | None:
     """Return an error message if an agent may not be started with these arguments, otherwise None.
 
     Only the user may prompt an agent, so unless `from_user` is set, anything that could be read as a prompt is an
@@ -120,14 +126,17 @@ def find_agent_start_argument_error(table: AgentDefinition, argv: Sequence[str],
         return "an argument is not valid text"
     if sum(len(arg.encode()) + 1 for arg in argv) > MAX_BYTES:
         return f"the arguments are longer than {MAX_BYTES >> 10} KiB"
-    for argument in () if from_user else parse_arguments(table, argv):
-        first, shown = argument.words[0], sanitize_line(argument.words[0], 40)
+    if from_user:
+        return None
+    known_to_take_value = " ".join((*_ALWAYS_VALUED, definition.options.modes))
+    for argument in parse_arguments(definition, argv):
+        first = argument.words[0]
+        shown = sanitize_line(first, 40)
+        # Several short options in one word, such as `-yp`, could hide one that takes a prompt.
         is_cluster = not first.startswith("--") and first != argument.option
-        if not argument.option or is_cluster or argument.matches_any_option(table.options.prompts):
+        if not argument.option or is_cluster or argument.matches_any_option(definition.options.prompts):
             return f"'{shown}' could be a prompt, which only the user can give; use --task, which is sent as a message"
-        if len(argument.words) > 1 and not argument.matches_any_option(
-            " ".join((*_ALWAYS_VALUED, table.options.modes))
-        ):
+        if len(argument.words) > 1 and not argument.matches_any_option(known_to_take_value):
             return f"the value after {shown} could be a prompt, which only the user can give; write --option=value"
     return None
 

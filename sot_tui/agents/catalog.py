@@ -18,16 +18,17 @@ BUILT_IN: dict[str, AgentDefinition] = {
     module.TABLE.key: module.TABLE for module in (claude, codex, gemini, copilot, opencode, pi, shell)
 }
 
-DEFAULT, SHELL = claude.TABLE, shell.TABLE
+DEFAULT = claude.TABLE
+SHELL = shell.TABLE
 """The default agent, and the definition for a row without an agent."""
 
-WITH_HOOKS = {key: table for key, table in BUILT_IN.items() if table.hooks}
+WITH_HOOKS = {key: definition for key, definition in BUILT_IN.items() if definition.hooks}
 """The agents for which we install hooks."""
 
 PROTOCOL_AGENTS = (claude.TABLE, codex.TABLE)
 """The agents that the protocol defines. Only they count when mail commands search a process's ancestors."""
 
-_SERVERS = [table.server_arguments for table in BUILT_IN.values() if table.server_arguments]
+_SERVERS = [definition.server_arguments for definition in BUILT_IN.values() if definition.server_arguments]
 _SHELLS = frozenset({"sh", "ash", "bash", "csh", "dash", "elvish", "fish", "ksh", "mksh", "nu", "pwsh", "tcsh", "zsh"})
 INTERPRETERS = _SHELLS | {"bun", "node", "perl", "python", "ruby"}
 
@@ -42,7 +43,10 @@ def get_agent_definition(key: str) -> AgentDefinition:
 
 def program_name_from_argv(argv: Sequence[str]) -> str:
     """Return the name of the program that a command line runs, or of the script if the program is an interpreter."""
-    name = os.path.basename(argv[0]).removeprefix("-") if argv else ""
+    if not argv:
+        return ""
+    # A login shell's name starts with a dash.
+    name = os.path.basename(argv[0]).removeprefix("-")
     if name.lower().rstrip("0123456789.") in INTERPRETERS and "-c" not in argv[1:2]:  # `Python` on macOS
         name = next((os.path.basename(arg) for arg in argv[1:] if not arg.startswith("-")), name)
     return name.removesuffix(".exe").removesuffix(".js")
@@ -53,14 +57,23 @@ def is_interactive_shell(argv: Sequence[str]) -> bool:
     return program_name_from_argv(argv) in _SHELLS and all(arg.startswith("-") for arg in argv[1:])
 
 
-def find_agent_by_program(program: str, tables: Mapping[str, AgentDefinition] = BUILT_IN) -> AgentDefinition | None:
+def find_agent_by_program(
+    program: str, definitions: Mapping[str, AgentDefinition] = BUILT_IN
+) -> AgentDefinition | None:
     """Return the definition of the agent with this program name, or None."""
-    return next((table for table in tables.values() if program and os.path.basename(table.program) == program), None)
+    return next(
+        (
+            definition
+            for definition in definitions.values()
+            if program and os.path.basename(definition.program) == program
+        ),
+        None,
+    )
 
 
 def find_agent_by_app_name(app: str) -> AgentDefinition | None:
     """Return the definition of the agent that uses this `app` name in its status reports, or None."""
-    return next((table for table in BUILT_IN.values() if app and table.app == app), None)
+    return next((definition for definition in BUILT_IN.values() if app and definition.app == app), None)
 
 
 def is_server(argv: Sequence[str]) -> bool:
@@ -73,11 +86,11 @@ def is_shared_server(argv: Sequence[str]) -> bool:
     return any(server.shared in argv for server in _SERVERS)
 
 
-def list_account_folders(table: AgentDefinition, environ: Mapping[str, str]) -> dict[str, str]:
+def list_account_folders(definition: AgentDefinition, environ: Mapping[str, str]) -> dict[str, str]:
     """Return the config folders of the user's additional accounts (logins) for one agent, by account name."""
     from sot_tui.comm.names import is_file_safe_handle  # noqa: PLC0415  (capsules import this module but must not load comm)
 
-    folder = expand_home(table.accounts, environ)
+    folder = expand_home(definition.accounts, environ)
     try:
         folders = {name: f"{folder}/{name}" for name in sorted(os.listdir(folder))}
     except OSError:
@@ -96,4 +109,6 @@ def custom_agents_folder(environ: Mapping[str, str]) -> str:
 
 def is_known_agent(key: str, environ: Mapping[str, str]) -> bool:
     """Return whether an agent is built in or has a definition file. The file is not read or validated."""
-    return key in BUILT_IN or ("/" not in key and os.path.lexists(f"{custom_agents_folder(environ)}/{key}.toml"))
+    if key in BUILT_IN:
+        return True
+    return "/" not in key and os.path.lexists(f"{custom_agents_folder(environ)}/{key}.toml")

@@ -78,10 +78,10 @@ TABLE = AgentDefinition(
     hook_hides_dialog=True,
     shows_blocked_stop=True,
     sandbox_rules="rules/sot-tui.rules",
-    doors="can be answered and prompted in any terminal. To get messages there, it must first run the command sot-tui "
-    "join. If you started it with --no-daemon, it can be answered only after sot-tui away on",
-    closed_doors="can be answered in any terminal. It gets messages once it is idle, if you start it from sot-tui or "
-    "ask it to run sot-tui join",
+    abilities="can be answered and prompted in any terminal. To get messages there, it must first run the command "
+    "sot-tui join. If you started it with --no-daemon, it can be answered only after sot-tui away on",
+    abilities_without_hooks="can be answered in any terminal. It gets messages once it is idle, if you start it "
+    "from sot-tui or ask it to run sot-tui join",
     without_hooks="it learns of messages only once it is idle",
     trial=("--sandbox", "read-only", "--ask-for-approval", "on-request"),
     restart_advice="Codex needs no restart to be answered or prompted.",

@@ -49,7 +49,8 @@ def read_conversation_id(home: CommHome, row_folder: str, agent: str) -> str | N
     Returns None if the id file does not exist, and "" if it holds no valid id, as when no conversation has begun yet.
     Raises OSError if it cannot be read.
     """
-    if (stored := home.disk.read_if_exists(f"{row_folder}/{FILE}.{agent}", 1024)) is None:
+    stored = home.disk.read_if_exists(f"{row_folder}/{FILE}.{agent}", 1024)
+    if stored is None:
         return None
     stored_id = stored.decode("ascii", "replace").strip()
     return stored_id if is_valid_conversation_id(stored_id) else ""
@@ -76,9 +77,12 @@ def store_extra_arguments(home: CommHome, row_folder: str, agent: str, conversat
     The arguments apply to the agent's current conversation, and to any other that the agent opens before it exits.
     """
     name = f"{_ARGUMENTS}.{agent}"
+    # Without arguments, a file is written only to replace those of an earlier start.
     if argv or os.path.lexists(f"{row_folder}/{name}"):
-        for file in (name, f"{name}.{conversation}")[: 1 + bool(conversation)]:
-            _write_file_in_row_folder(home, row_folder, file, "".join(f"{arg}\0" for arg in argv))
+        text = "".join(f"{arg}\0" for arg in argv)
+        _write_file_in_row_folder(home, row_folder, name, text)
+        if conversation:
+            _write_file_in_row_folder(home, row_folder, f"{name}.{conversation}", text)
 
 
 def read_last_used_extra_arguments(home: CommHome, rows_folder: str, agent: str, conversation: str) -> tuple[str, ...]:
@@ -111,13 +115,17 @@ def store_reported_conversation_id(
     home: CommHome, row_folder: str, agent: str, reported: str, folder: str = ""
 ) -> None:
     """Store the conversation id that an agent reported. Errors are ignored, since the next report retries."""
-    if is_valid_conversation_id(reported) and os.path.isdir(row_folder):
-        with suppress(OSError):
-            store_conversation_id(home, row_folder, agent, reported)
-            if folder and folder != (earlier := read_stored_agent_config_folder(home, row_folder, agent)):
-                if earlier:
-                    _write_file_in_row_folder(home, row_folder, f"{FILE}-folder.{agent}.{short_hash(earlier)}", earlier)
-                _write_file_in_row_folder(home, row_folder, f"{FILE}-folder.{agent}", folder)
+    if not is_valid_conversation_id(reported) or not os.path.isdir(row_folder):
+        return
+    with suppress(OSError):
+        store_conversation_id(home, row_folder, agent, reported)
+        if not folder:
+            return
+        earlier = read_stored_agent_config_folder(home, row_folder, agent)
+        if folder != earlier:
+            if earlier:  # kept for `list_used_config_folders`
+                _write_file_in_row_folder(home, row_folder, f"{FILE}-folder.{agent}.{short_hash(earlier)}", earlier)
+            _write_file_in_row_folder(home, row_folder, f"{FILE}-folder.{agent}", folder)
 
 
 def list_used_config_folders(home: CommHome, environ: Mapping[str, str]) -> set[tuple[str, str]]:
@@ -127,44 +135,48 @@ def list_used_config_folders(home: CommHome, environ: Mapping[str, str]) -> set[
     used = set()
     for path in glob(f"{escape(os.path.dirname(paths.row_folder(environ, 'x')))}/*/{FILE}-folder.*"):
         with suppress(OSError):
-            used.add((os.path.basename(path).split(".")[1], os.fsdecode(home.disk.read_with_size_limit(path, 8192))))
+            agent = os.path.basename(path).split(".")[1]
+            folder = os.fsdecode(home.disk.read_with_size_limit(path, 8192))
+            used.add((agent, folder))
     return {(agent, folder) for agent, folder in used if folder.startswith("/") and folder.isprintable()}
 
 
-def find_transcript_files(table: AgentDefinition, folder: str, conversation: str) -> list[str]:
+def find_transcript_files(definition: AgentDefinition, folder: str, conversation: str) -> list[str]:
     """Return the paths of a conversation's transcript files."""
     from glob import escape, glob  # noqa: PLC0415  (slow to import, and hooks do not need it)
 
-    pattern = table.conversation.replace("{id}", conversation).replace("{short}", conversation[:8])
+    pattern = definition.conversation.replace("{id}", conversation).replace("{short}", conversation[:8])
     return glob(os.path.join(escape(folder), pattern))
 
 
-def can_resume_conversation(table: AgentDefinition, folder: str, conversation: str) -> bool:
+def can_resume_conversation(definition: AgentDefinition, folder: str, conversation: str) -> bool:
     """Return whether a conversation can be resumed. Agents exit immediately if asked to resume an empty one."""
-    if not (table.resume and conversation):
+    if not (definition.resume and conversation):
         return False
+    # glob hides read errors, so the folder at which the pattern starts is listed first.
+    fixed_prefix = re.split(r"[*{]", definition.conversation)[0]
     try:
-        os.listdir(os.path.join(folder, os.path.dirname(re.split(r"[*{]", table.conversation)[0])))
+        os.listdir(os.path.join(folder, os.path.dirname(fixed_prefix)))
     except FileNotFoundError:
         pass
     except OSError:
         return True  # an unreadable folder may still contain it
-    return not table.conversation or bool(find_transcript_files(table, folder, conversation))
+    return not definition.conversation or bool(find_transcript_files(definition, folder, conversation))
 
 
-def set_config_folder_variable(table: AgentDefinition, environ: dict[str, str], folder: str) -> None:
+def set_config_folder_variable(definition: AgentDefinition, environ: dict[str, str], folder: str) -> None:
     """Update `environ` so that the agent uses `folder` as its config folder.
 
     To select the default folder, the agent's folder variable is removed. Setting it to the default path would change
     where Claude Code looks for its login.
     """
-    if table.folder_variable and os.path.realpath(table.config_folder(environ)) != os.path.realpath(folder):
-        environ.pop(table.folder_variable, None)
-        if os.path.realpath(table.config_folder(environ)) != os.path.realpath(folder):
-            environ[table.folder_variable] = folder
+    if definition.folder_variable and os.path.realpath(definition.config_folder(environ)) != os.path.realpath(folder):
+        environ.pop(definition.folder_variable, None)
+        if os.path.realpath(definition.config_folder(environ)) != os.path.realpath(folder):
+            environ[definition.folder_variable] = folder
 
 
-def find_conversation_for_legacy_row(table: AgentDefinition, folder: str, root: str, created: float) -> str:
+def find_conversation_for_legacy_row(definition: AgentDefinition, folder: str, root: str, created: float) -> str:
     """Find the conversation of an agent terminal (row) whose saved state is in format 1, which stored no id.
 
     The result is the newest conversation that is in the terminal's working directory, was written after the terminal
@@ -173,13 +185,19 @@ def find_conversation_for_legacy_row(table: AgentDefinition, folder: str, root: 
     cwd_fields = [
         f'"cwd":{jsonline.encode_strict_json(path).rstrip()}'.encode() for path in (root, os.path.realpath(root))
     ]
+    if not definition.conversation:
+        return ""
     candidates = []
-    for path in find_transcript_files(table, folder, "*") if table.conversation else ():
+    for path in find_transcript_files(definition, folder, "*"):
         match = re.search(r"([0-9a-f-]{36})\.jsonl$", path)
+        if not match or not os.path.isfile(path):
+            continue
         with suppress(OSError):
-            if match and os.path.isfile(path) and (written := os.stat(path).st_mtime) >= created:
-                with open(path, "rb") as file:
-                    head = file.read(_HEAD_BYTES)
-                if table.format_1_prompt.encode() in head and any(field in head for field in cwd_fields):
-                    candidates.append((written, match[1]))
+            written = os.stat(path).st_mtime
+            if written < created:
+                continue
+            with open(path, "rb") as file:
+                head = file.read(_HEAD_BYTES)
+            if definition.format_1_prompt.encode() in head and any(field in head for field in cwd_fields):
+                candidates.append((written, match[1]))
     return max(candidates)[1] if candidates else ""

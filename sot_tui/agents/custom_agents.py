@@ -35,6 +35,7 @@ class LoadedAgentDefinitions(NamedTuple):
     """All agent definitions, and the error for each rejected file, both by agent key."""
 
     tables: Mapping[str, AgentDefinition] = catalog.BUILT_IN
+    """The definitions, both built-in and custom."""
     errors: Mapping[str, str] = {}
 
 
@@ -47,35 +48,41 @@ def load_agent_definitions(disk: Disk, environ: Mapping[str, str]) -> LoadedAgen
         return LoadedAgentDefinitions()
     except OSError as error:
         return LoadedAgentDefinitions(errors={"": f"{folder} could not be read: {error.strerror}"})
-    tables, errors = dict(catalog.BUILT_IN), {}
+    definitions = dict(catalog.BUILT_IN)
+    errors = {}
     for name in names:
-        key, path = name.removesuffix(".toml"), f"{folder}/{name}"
+        key = name.removesuffix(".toml")
+        path = f"{folder}/{name}"
         fields, read_error = config.read_toml(path, disk)
-        fields = fields and config.normalize_key_spelling(fields, KEYS)
-        problem = (
-            f"{path}: {read_error or 'it is a link that leads nowhere'}"
-            if fields is None
-            else _find_agent_file_error(disk, path, key, fields)
-        )
-        if fields is None or problem:
+        if fields is None:
+            errors[key] = f"{path}: {read_error or 'it is a link that leads nowhere'}"
+            continue
+        fields = config.normalize_key_spelling(fields, KEYS)
+        problem = _find_agent_file_error(disk, path, key, fields)
+        if problem:
             errors[key] = problem
         else:
-            table = tables.get(key) or AgentDefinition(key, key, key, joins_as=key)
-            tables[key] = table._replace(**{field: _collection_to_tuple(value) for field, value in fields.items()})
-    return LoadedAgentDefinitions(tables, errors)
+            definition = definitions.get(key) or AgentDefinition(key=key, name=key, program=key, joins_as=key)
+            definitions[key] = definition._replace(
+                **{field: _collection_to_tuple(value) for field, value in fields.items()}
+            )
+    return LoadedAgentDefinitions(definitions, errors)
 
 
 def _find_agent_file_error(disk: Disk, path: str, key: str, fields: dict[str, Any]) -> str:
+    """Return the first error in the definition file of the agent `key`, worded for the user; "" if there is none."""
     if key in _RESERVED_NAMES:
         return f"{path}: the name {key} is taken; rename the file"
     if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,23}", key):
         return f"{path}: an agent's name has up to 24 letters, digits, dots, dashes and underscores; rename the file"
-    if unknown := config.format_unknown_key_warnings(
+    unknown = config.format_unknown_key_warnings(
         path, fields, KEYS, lambda name: config.format_line_number_of_toml_key(path, disk, name)
-    ):
+    )
+    if unknown:
         return unknown[0]
     for field, value in fields.items():
-        if error := _find_field_value_error(field, value):
+        error = _find_field_value_error(field, value)
+        if error:
             return f"{path}: {field} {error}{config.format_line_number_of_toml_key(path, disk, field)}"
     return ""
 
@@ -85,6 +92,7 @@ def _find_field_value_error(field: str, value: Any) -> str:
     if field in _LISTS:
         is_valid = isinstance(value, list) and all(map(_is_string_without_nul, value))
         return "" if is_valid else 'must be a list of strings, like ["--model", "small"]'
+    # Patterns and the environment are TOML tables. Every remaining field is a single string.
     if field not in {*_PATTERNS, "environment"}:
         if not _is_string_without_nul(value):
             return "must be a string"
@@ -92,7 +100,8 @@ def _find_field_value_error(field: str, value: Any) -> str:
     if not isinstance(value, dict) or not all(map(_is_string_without_nul, value.values())):
         return f"must be a table of strings, below a line [{field}]"
     if field in _PATTERNS:
-        return next((error for state, pattern in value.items() if (error := _find_regex_error(state, pattern))), "")
+        errors = (_find_regex_error(state, pattern) for state, pattern in value.items())
+        return next(filter(None, errors), "")
     return next((f"cannot set {config.quote_and_truncate(name)}" for name in value if not name.isidentifier()), "")
 
 
@@ -103,7 +112,9 @@ def _find_regex_error(state: str, pattern: str) -> str:
         re.compile(pattern)
     except (re.error, ValueError, OverflowError, RecursionError) as error:
         return f"has no regular expression for {state}: {error}"
-    if re.search(r"\)[*+{]", re.sub(r"\\.|\[(?:\\.|[^]\\])+\]", "x", pattern)):
+    # Escapes and character classes are masked first, because a parenthesis in them closes no group.
+    masked = re.sub(r"\\.|\[(?:\\.|[^]\\])+\]", "x", pattern)
+    if re.search(r"\)[*+{]", masked):
         return f"repeats a group for {state}, which can take for ever to match; use a class like [\\w ]+"
     return ""
 

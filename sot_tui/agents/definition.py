@@ -8,7 +8,8 @@ from sot_tui.base.paths import home_folder
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-HOOK, NOTIFY = "hook", "notify"
+HOOK = "hook"
+NOTIFY = "notify"
 """The two verbs that hooks run. One tracks the session's state, and the other notifies a user who is away."""
 
 DAY_S = 86400
@@ -85,6 +86,7 @@ class ServerArguments(NamedTuple):
         socket = self.find_socket(server)
         if socket and socket == self.find_socket(client):
             return True
+        # Skip the leading options and their values, to reach the subcommand.
         while server and server[0] in self.settings:
             server = server[2:]
         return is_parent and (server[:1] == (self.command,) or self.shared in server)
@@ -101,7 +103,7 @@ class AgentDefinition(NamedTuple):
     name: str
     """The display name."""
     program: str = ""
-    """Empty means the user's shell."""
+    """The program to run; empty for the user's shell."""
     search: Argv = ("~/.local/bin",)
     """Folders to search for the program after PATH."""
     start: Argv = ()
@@ -109,7 +111,9 @@ class AgentDefinition(NamedTuple):
     new: Argv = ()
     """Arguments that start a conversation with an id that we choose."""
     resume: Argv = ()
+    """Arguments that continue the conversation `{id}`."""
     fork: Argv = ()
+    """Arguments that start a new conversation from a copy of `{id}`."""
     first_prompt: str = ""
     environment: Pairs = ()
     folder: str = ""
@@ -162,7 +166,7 @@ class AgentDefinition(NamedTuple):
     allow_unchecked: str = ""
     """The option that makes the least strict mode available without entering it."""
     allow_reading: Argv = ()
-    """Arguments that let it read the files in `{folder}` without asking, if it would ask."""
+    """Arguments that let the agent read the files in `{folder}` without asking, if it would otherwise ask."""
     farewell: str = ""
     """For agents that never report their conversation: a pattern that captures the id printed on exit."""
     private_server: str = ""
@@ -181,6 +185,7 @@ class AgentDefinition(NamedTuple):
     status_line: str = ""
     """The option for per-run settings, if the agent passes usage figures to a status line command."""
     hooks_file: str = ""
+    """The settings file, relative to the config folder, into which hooks are installed."""
     hooks: tuple[HookSpec, ...] = ()
     push_hooks: tuple[HookSpec, ...] = ()
     """Extra hooks, installed if the user enables push notifications."""
@@ -207,6 +212,7 @@ class AgentDefinition(NamedTuple):
     after_install: str = ""
     """Instructions shown to the user after hooks are installed."""
     timeouts_per_second: int = 1
+    """The unit of a hook's timeout in the agent's settings: 1 for seconds, 1000 for milliseconds."""
     extension: str = ""
     """The install path, in the config folder, of a script from `files/` that watches the mail signal file."""
     sandbox_rules: str = ""
@@ -222,9 +228,9 @@ class AgentDefinition(NamedTuple):
     """Arguments that connect the terminal client to that server, in the folder `{root}`."""
     serverless: Argv = ()
     """Arguments used instead of `client` if the server does not start. The user's `start` may also contain them."""
-    doors: str = "can be answered if started from sot-tui; is not notified of messages"
+    abilities: str = "can be answered if started from sot-tui; is not notified of messages"
     """How the agent can be answered and messaged once hooks are installed, as shown by `doctor`."""
-    closed_doors: str = "can be answered if started from sot-tui; is not notified of messages"
+    abilities_without_hooks: str = "can be answered if started from sot-tui; is not notified of messages"
     """How the agent can be answered and messaged while its hooks are not installed, as shown by `doctor`."""
     without_hooks: str = "it may show no state"
     """What the user loses in other terminals if the hooks are not installed, as shown by `doctor`."""
@@ -247,7 +253,10 @@ class AgentDefinition(NamedTuple):
         return environ.get(self.folder_variable) or expand_home(self.folder, environ)
 
     def default_folder(self, environ: Mapping[str, str]) -> str:
-        """Return the config folder of a session that names no account. Where accounts have names, no shell moves it."""
+        """Return the config folder of a session that names no account.
+
+        For an agent with named accounts, this ignores the folder variable, so the result is the same in every shell.
+        """
         return expand_home(self.folder, environ) if self.accounts else self.config_folder(environ)
 
 

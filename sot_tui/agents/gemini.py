@@ -45,5 +45,5 @@ TABLE = AgentDefinition(
     newer_hooks=(("mail --agent gemini", ""),),
     timeouts_per_second=1000,
     without_hooks="it is not told of messages, and may show no state",
-    doors="can be answered if started from sot-tui; after sot-tui join, gets messages at its next turn",
+    abilities="can be answered if started from sot-tui; after sot-tui join, gets messages at its next turn",
 )

@@ -8,15 +8,18 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from sot_tui.agents.definition import Pairs
 
-BORDERED, OPEN, BARRED = "bordered", "open", "barred"
+BORDERED = "bordered"
+OPEN = "open"
+BARRED = "barred"
 """The box is between two horizontal borders, has only a prompt symbol, or is next to a vertical bar."""
 
-ESC, ERROR = "esc", "error"
+ESC = "esc"
+ERROR = "error"
 """The ways a turn can end early."""
 
 
 class InputBoxStyle(NamedTuple):
-    """The regexes and rules for recognising one agent's input box and typing into it."""
+    """The regexes and rules for recognising one agent's input box and typing into it. `(?!)` never matches."""
 
     shape: str
     mark: str = ""
@@ -63,7 +66,8 @@ class InputBoxStyle(NamedTuple):
     """Patterns that detect ESC and ERROR in the non-empty lines above the box."""
 
 
-_SHELL, _VIM = "its input box is in shell mode", "its input box is in vim's normal mode"
+SHELL_MODE = "its input box is in shell mode"
+_VIM = "its input box is in vim's normal mode"
 CODEX_LIST = "Codex shows its list of tasks. Open one there, or end it and run it again"
 _NUMBERED_IMAGE = r"\[Image#\d+\]"
 _VIM_MODES = (_VIM, r"-- (?:NORMAL|VISUAL|REPLACE)\b")
@@ -135,7 +139,7 @@ STYLES = {
         shell_mark="!(?: |$)",
         collapsed=r"\[(?:Paste#\d+|Savedpastedcontent)[^\]]*\]",
         busy=r"(?m)^ (?:-- \w+ -- · )?[●◉◎○∙] \w",
-        modes=(_VIM_MODES, (_SHELL, r"(?m)^Execute shell command|(?:^ |· )Shell\b")),
+        modes=(_VIM_MODES, (SHELL_MODE, r"(?m)^Execute shell command|(?:^ |· )Shell\b")),
         before_bang=None,
         stops=(
             (ESC, _build_regex_for_last_matching_line(" ● Operation (?:cancelled|aborted)", " +[●❯] ")),
@@ -147,7 +151,7 @@ STYLES = {
         hint=r"Ask anything(?:…|\.\.\.)",
         collapsed=r"\[(?:Pasted~\d+lines|Image\d+|PDF\d+)\]",
         busy=r"[⬝■]{4}|\besc (?:again to )?interrupt",
-        modes=((_SHELL, r"(?m)^ *┃ +Shell *$"),),
+        modes=((SHELL_MODE, r"(?m)^ *┃ +Shell *$"),),
         needs_space=r"@\S*\Z",
         menu_for=r"/\S+",
         menu_entry=r" *┃ /(\S+).*┃",
@@ -175,4 +179,6 @@ OTHER_SCREENS = frozenset(reason for style in STYLES.values() for reason, _ in s
 def get_input_box_style(agent: str, program: str = "") -> InputBoxStyle | None:
     """Return an agent's input box style. A custom agent gets the style of the built-in program that it runs, if any."""
     running = catalog.find_agent_by_program(program)
-    return STYLES.get(agent) or (STYLES.get(running.key) if running else None)
+    if agent in STYLES:
+        return STYLES[agent]
+    return STYLES.get(running.key) if running else None

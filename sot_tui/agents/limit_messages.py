@@ -1,4 +1,4 @@
-"""Recognises agents' messages about usage limits and passing errors, and parses reset times."""
+"""Recognises agents' messages about usage limits, expired logins and passing errors, and parses reset times."""
 
 from __future__ import annotations
 
@@ -19,6 +19,10 @@ _PASSING_PATTERN = (
     r"|request timed out)|selected model is at capacity|we.re currently experiencing high demand"
     r"|stream disconnected before completion|error sending request|server_error$"
 )
+_LOGIN_PATTERN = (
+    r"(?i)please run /login|invalid api key|(?:API Error:|status:?) 401\b|^authentication_failed$"
+    r"|access token could not be refreshed"
+)
 _MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
 _RESET = (
     r"(?i)(?:resets?|try again) (?:at |on )?(?:([a-z]{3}) (\d\d?)(?:st|nd|rd|th)?,? (?:\d{4},? )?(?:at )?)?"
@@ -38,6 +42,11 @@ def is_usage_limit_message(message: str) -> bool:
     return re.match(_LIMIT_PATTERN, message) is not None and not re.search(r"\?(?!\w)", message)
 
 
+def is_login_message(error: str) -> bool:
+    """Return whether a turn failed because the agent's login or API key was refused."""
+    return re.search(_LOGIN_PATTERN, error) is not None
+
+
 def is_passing_error_message(message: str) -> bool:
     """Return whether a turn failed because the API was overloaded or the connection was lost."""
     return re.match(_PASSING_PATTERN, message) is not None
@@ -54,14 +63,20 @@ def parse_usage_limit_reset_time(message: str, sent_at: float) -> float:
         return 0.0
     month, day, hour, minute, am_pm, zone = match.groups("")
     try:
+        hour_of_day = int(hour)
+        if am_pm:
+            hour_of_day %= 12
+            if am_pm.lower() == "pm":
+                hour_of_day += 12
         reset = datetime.fromtimestamp(sent_at, ZoneInfo(zone) if zone else None).replace(
-            hour=int(hour) % 12 + 12 * (am_pm.lower() == "pm") if am_pm else int(hour),
+            hour=hour_of_day,
             minute=int(minute or 0),
             second=0,
             microsecond=0,
         )
         if month:
             reset = reset.replace(month=_MONTHS.index(month.lower()) + 1, day=int(day))
+        # The year, and often the date, is not taken from the message. A time in the past means its next occurrence.
         if reset.timestamp() < sent_at - (_HALF_YEAR_SECS if month else _JUST_PAST_SECS):
             reset = reset.replace(year=reset.year + 1) if month else reset + timedelta(days=1)
         return reset.timestamp()

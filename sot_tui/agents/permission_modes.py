@@ -23,6 +23,10 @@ if TYPE_CHECKING:
     from sot_tui.agents.definition import AgentDefinition, Argv
     from sot_tui.base.disk import Disk
 
+SANDBOX = "sandbox"
+USUAL = "usual"
+"""Beside an agent's `start_modes`, a plan offers its sandbox, and the user's own mode."""
+
 FOOTER_LINES = 12
 """The mode is looked for in this many non-empty lines at the bottom of the screen."""
 
@@ -66,7 +70,8 @@ def apply_start_mode(table: AgentDefinition, argv: Sequence[str], name: str) -> 
         return tuple(argv)
     if name not in dict(table.start_modes):
         raise RefusedError(f"{table.name} has no permission mode '{name}'")
-    return *dict(table.start_modes)[name].split(), *arguments.strip_permission_mode(table, argv)
+    mode_arguments = dict(table.start_modes)[name].split()
+    return (*mode_arguments, *arguments.strip_permission_mode(table, argv))
 
 
 def build_resume_arguments(table: AgentDefinition, argv: Sequence[str], mode: str | None) -> Argv:
@@ -76,18 +81,18 @@ def build_resume_arguments(table: AgentDefinition, argv: Sequence[str], mode: st
     `mode` comes from a file or from the screen, and neither may be able to turn the checks off.
     """
     others = arguments.strip_permission_mode(table, argv)
+    # Such an agent restores its mode itself, and the original arguments would override that.
     if not table.modes:
         return others
     if mode is None:
         return tuple(argv)
-    parsed, unchecked = arguments.parse_arguments(table, argv), table.modes[-1][0]
+    parsed = arguments.parse_arguments(table, argv)
+    unchecked, _ = table.modes[-1]
     requests_unchecked = any(argument.matches_any_option(table.options.unchecked) for argument in parsed)
-    if (
-        mode == unchecked
-        and not requests_unchecked
-        and not any(argument.matches_any_option(table.allow_unchecked) for argument in parsed)
-    ):
+    allows_unchecked = any(argument.matches_any_option(table.allow_unchecked) for argument in parsed)
+    if mode == unchecked and not requests_unchecked and not allows_unchecked:
         return others
+    # The user started with the checks off, so that mode stays available even if the conversation has left it.
     keep_allowed = (table.allow_unchecked,) if requests_unchecked and table.allow_unchecked else ()
     return (*others, *keep_allowed, table.options.modes.split()[0], mode)
 
@@ -110,6 +115,7 @@ def _read_permission_mode_from_log(table: AgentDefinition, path: str) -> _Observ
 
     from sot_tui.agents.sessions.session import get_nested_text, iter_records_containing_bytes  # noqa: PLC0415  (as above)
 
+    # A transcript can be very large. Mapping it lets the search run backwards from its end.
     with suppress(OSError, ValueError), open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb") as file:
         with mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as data:
             records = iter_records_containing_bytes(data, f'"{table.mode_key}"'.encode())  # type: ignore[arg-type]  # it acts as bytes

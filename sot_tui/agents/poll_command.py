@@ -1,4 +1,4 @@
-"""Recognizes the one command that an agent may run without asking: reading its own mail."""
+"""Recognizes the one command that any agent may run without asking: reading its own mail."""
 
 from __future__ import annotations
 
@@ -31,21 +31,39 @@ def list_auto_approvable_poll_commands(environ: Mapping[str, str], workspace: st
     A form is listed only if the agent cannot make it run another program by writing to its workspace or a temp folder.
     Used for agents that cannot be told to run the command by its full path (`build_absolute_poll_command`).
     """
-    writable = [os.path.realpath(folder) for folder in (workspace, "/tmp", environ.get("TMPDIR") or "/tmp")]  # noqa: S108
+    trusted = list_trusted_programs(environ, workspace)
+    spellings = [f"{program.shell_quote(name)} poll" for name in trusted]
+    own_script = f"{paths.tui_state_folder(environ)}/bin/{SCRIPT}"
+    # With that variable set, the script would run whichever program it names.
+    if (
+        program.NAME in trusted
+        and not environ.get(program.BIN_VARIABLE)
+        and _find_program_on_trusted_path(SCRIPT, environ, _list_writable_folders(environ, workspace)) == own_script
+    ):
+        spellings.append(SCRIPT)
+    return spellings
+
+
+def list_trusted_programs(environ: Mapping[str, str], workspace: str) -> list[str]:
+    """Return those of this program's full path and its name under which the agent cannot put another program."""
+    writable = _list_writable_folders(environ, workspace)
     own_path = program.stable_executable_path(environ)
     if _is_writable_by_agent(own_path, writable):
         return []
-    spellings = [build_absolute_poll_command(environ)]
     executable = _find_program_on_trusted_path(program.NAME, environ, writable)
-    if executable and os.path.realpath(executable) == os.path.realpath(own_path):
-        spellings.append(BY_NAME[0])
-        own_script = f"{paths.tui_state_folder(environ)}/bin/{SCRIPT}"
-        if (
-            not environ.get(program.BIN_VARIABLE)
-            and _find_program_on_trusted_path(SCRIPT, environ, writable) == own_script
-        ):
-            spellings.append(SCRIPT)
-    return spellings
+    is_ours = executable and os.path.realpath(executable) == os.path.realpath(own_path)
+    return [own_path, program.NAME] if is_ours else [own_path]
+
+
+def build_trusted_path(environ: Mapping[str, str], workspace: str) -> str:
+    """Return PATH without the folders that the agent can write to."""
+    writable = _list_writable_folders(environ, workspace)
+    folders = environ.get("PATH", "").split(os.pathsep)
+    return os.pathsep.join(folder for folder in folders if not _is_writable_by_agent(folder, writable)) or os.defpath
+
+
+def _list_writable_folders(environ: Mapping[str, str], workspace: str) -> list[str]:
+    return [os.path.realpath(folder) for folder in (workspace, "/tmp", environ.get("TMPDIR") or "/tmp")]  # noqa: S108
 
 
 def _find_program_on_trusted_path(name: str, environ: Mapping[str, str], writable: list[str]) -> str:

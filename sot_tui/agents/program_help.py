@@ -17,9 +17,9 @@ HELP_SECS = 15.0
 def program_supports_option(program: str, option: str, environ: Mapping[str, str]) -> bool:
     """Return whether `program --help` mentions an option. Returns False if the program does not respond."""
     try:
-        return (
-            option.encode() in _read_help_output(program, os.stat(program).st_ctime_ns, tuple(environ.items())).split()
-        )
+        # The change time is part of the cache key, so an upgraded program is asked again.
+        changed_at = os.stat(program).st_ctime_ns
+        return option.encode() in _read_help_output(program, changed_at, tuple(environ.items())).split()
     except OSError:
         return False
 

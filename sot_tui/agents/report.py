@@ -14,9 +14,19 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from typing import Any
 
-IDLE, WORKING, BLOCKED, DONE, ERROR = STATES = ("idle", "working", "blocked", "done", "error")
+IDLE = "idle"
+WORKING = "working"
+BLOCKED = "blocked"
+DONE = "done"
+ERROR = "error"
+STATES = (IDLE, WORKING, BLOCKED, DONE, ERROR)
 
-REPORT, TITLE, PROGRESS, SCREEN, FILE, SERVER = "report", "title", "progress", "screen", "session file", "server"
+REPORT = "report"
+TITLE = "title"
+PROGRESS = "progress"
+SCREEN = "screen"
+FILE = "session file"
+SERVER = "server"
 ASKED = "request"
 """The sources of a status report."""
 
@@ -26,7 +36,9 @@ SETTING_UP = "setup"
 DASHBOARD_APP = "sot-tui"
 """The `app` in the reports that a dashboard sends to its own terminal."""
 
-TEXT_LIMIT, NAME_LIMIT, PARTS_LIMIT = 1000, 120, 32
+TEXT_LIMIT = 1000
+NAME_LIMIT = 120
+PARTS_LIMIT = 32
 """The maximum length of a report's text and of its other strings, and the maximum number of background tasks."""
 
 
@@ -36,6 +48,7 @@ class BackgroundTask(NamedTuple):
     id: str
     state: str
     says: str
+    """The task's description, as the agent reported it."""
     since: float
     command: bool = False
     """The task is a background command, which may never end."""
@@ -49,13 +62,17 @@ class StatusReport(NamedTuple):
     state: str = ""
     """The main turn's state: one of `STATES`, or empty if none was reported."""
     says: str = ""
+    """The text that came with the state, such as the agent's activity or its question."""
     source: str = ""
+    """Where the report was read: `REPORT`, `TITLE`, `SCREEN` and so on."""
     since: float = 0.0
     """When the agent entered this state, in seconds since the epoch; 0 if unknown."""
     kind: str = ""
     """The kind of dialog that blocks the agent."""
     app: str = ""
+    """The name by which the reporting program identifies itself."""
     parts: tuple[BackgroundTask, ...] = ()
+    """The agent's background tasks."""
     unsure: bool = False
     """The source cannot distinguish working from waiting for a permission."""
     vague: bool = False
@@ -79,36 +96,40 @@ def apply_osc_status_report(previous: StatusReport, text: str, now: float) -> St
     fields = {key: value for key, _, value in (field.partition("=") for field in text.split(":"))}
     if fields.get("app") == DASHBOARD_APP:
         return previous
-    state, name = fields.get("state", ""), fields.get("id", "")[:NAME_LIMIT]
+    state = fields.get("state", "")
+    name = fields.get("id", "")[:NAME_LIMIT]
     if state == "clear":
+        # Ids form a tree: clearing `a` also clears `a/b`. Clearing without an id withdraws everything.
         remaining = tuple(part for part in previous.parts if not f"{part.id}/".startswith(f"{name}/"))
         return previous._replace(parts=remaining) if name and (remaining or previous.state) else NO_REPORT
     if state not in STATES:
         return previous
-    message, app = _decode_base64(fields.get("msg", "")), fields.get("app", previous.app)[:NAME_LIMIT]
+    message = _decode_base64(fields.get("msg", ""))
+    app = fields.get("app", previous.app)[:NAME_LIMIT]
     if not name:
-        same = state == previous.state and (state == WORKING or message == previous.says)
+        # The text of a working agent changes with each step, which must not restart the clock.
+        is_same_state = state == previous.state and (state == WORKING or message == previous.says)
         return StatusReport(
-            state,
-            message,
-            REPORT,
-            previous.since if same else now,
-            fields.get("kind", "")[:NAME_LIMIT],
-            app,
-            previous.parts,
+            state=state,
+            says=message,
+            source=REPORT,
+            since=previous.since if is_same_state else now,
+            kind=fields.get("kind", "")[:NAME_LIMIT],
+            app=app,
+            parts=previous.parts,
         )
     since = next((part.since for part in previous.parts if (part.id, part.state) == (name, state)), now)
     parts = [part for part in previous.parts if part.id != name]
     if state in {WORKING, BLOCKED}:
-        parts.append(
-            BackgroundTask(name, state, (message or _decode_base64(fields.get("title", "")))[:NAME_LIMIT], since)
-        )
+        description = message or _decode_base64(fields.get("title", ""))
+        parts.append(BackgroundTask(name, state, description[:NAME_LIMIT], since))
     parts.sort(key=lambda part: part.state == BLOCKED)  # sort blocked tasks last, so truncation keeps them
     return previous._replace(source=REPORT, app=app, parts=tuple(parts[-PARTS_LIMIT:]))
 
 
 def status_report_from_json(data: Any) -> StatusReport:
     """Decode a report that another sot-tui process sent as a JSON list. Raises TypeError if it is malformed."""
+    # A newer release may send more fields, which are dropped.
     report = StatusReport(*data[: len(StatusReport._fields)])
     parts: Any = report.parts
     return report._replace(parts=tuple(BackgroundTask(*part[: len(BackgroundTask._fields)]) for part in parts))
@@ -116,6 +137,7 @@ def status_report_from_json(data: Any) -> StatusReport:
 
 def _decode_base64(text: str) -> str:
     try:
+        # The padding may be missing, and surplus padding is ignored.
         return binascii.a2b_base64(text + "==").decode("utf-8", "replace")[:TEXT_LIMIT]
     except ValueError:
         return ""

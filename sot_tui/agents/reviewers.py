@@ -67,20 +67,28 @@ class Reviewer(NamedTuple):
 
 
 def _build_claude_arguments(start: ReviewerStart) -> list[str]:
-    agent, table = start.agent, claude.TABLE
-    if given := agent.list_options(table, "--setting-sources --restricted"):
+    agent = start.agent
+    definition = claude.TABLE
+    given = agent.list_options(definition, "--setting-sources --restricted")
+    if given:
         raise RefusedError(f"it is started with {given[0].option}, so its provider is not known")
-    layers = [project_rules.load_settings(f"{table.config_folder(agent.environ)}/{name}") for name in table.settings]
+    layers = [
+        project_rules.load_settings(f"{definition.config_folder(agent.environ)}/{name}") for name in definition.settings
+    ]
     for folder, original in zip(agent.folders, agent.originals, strict=True):
-        layers += (_read_claude_provider(agent, folder, original, name) for name in table.project_settings)
+        layers += (_read_claude_provider(agent, folder, original, name) for name in definition.project_settings)
     settings: dict[str, Any] = {"env": {}}
     for layer in (*layers, *project_rules.list_claude_option_settings(agent)):
-        settings |= layer | {"env": settings["env"] | _get_variables(layer)}
+        # A later layer replaces each setting, but adds to the variables.
+        variables = settings["env"] | _get_variables(layer)
+        settings |= layer
+        settings["env"] = variables
+        # These commands may name scripts relative to the project, and the reviewer runs elsewhere.
     for key in settings.keys() & _CLAUDE_LOGIN_COMMANDS:
         settings[key] = f"cd {shlex.quote(agent.originals[-1])} && {settings[key]}"
     with open(start.private_path, "w", encoding="utf-8") as file:
         json.dump({key: value for key, value in settings.items() if key not in _CLAUDE_RIGHTS}, file)
-    kept = (word for option in agent.list_options(table, "--model --bare") for word in option.words)
+    kept = (word for option in agent.list_options(definition, "--model --bare") for word in option.words)
     with open(start.schema_path, encoding="utf-8") as schema:
         return [*_CLAUDE_OPTIONS, *kept, "--settings", start.private_path, "--json-schema", schema.read()]
 
@@ -97,7 +105,10 @@ def _read_claude_provider(agent: AgentInProject, folder: str, original: str, nam
         env = {
             key: value for key, value in _get_variables(settings).items() if re.match(_CLAUDE_PROVIDER_VARIABLES, key)
         }
-        return {key: settings[key] for key in settings.keys() & _CLAUDE_LOGIN_KEYS} | ({"env": env} if env else {})
+        selected = {key: settings[key] for key in settings.keys() & _CLAUDE_LOGIN_KEYS}
+        if env:
+            selected["env"] = env
+        return selected
 
     provider = select(f"{original}/{name}")
     if select(f"{folder}/{name}") not in ({}, provider):
@@ -125,20 +136,22 @@ def _build_codex_arguments(start: ReviewerStart) -> list[str]:
         result = runner.run_program([start.program, *words], _LIST_SECS, cwd=folder, env=start.agent.environ)
         return b"" if result.code else result.stdout
 
-    table = codex.TABLE
-    if given := start.agent.list_options(table, "--remote --cloud"):
+    definition = codex.TABLE
+    given = start.agent.list_options(definition, "--remote --cloud")
+    if given:
         raise RefusedError(f"it is started with {given[0].option}, where it cannot be confined")
-    own = start.agent.list_options(table, "-c --config -p --profile -m --model --oss --local-provider")
-    options = list(arguments.strip_permission_mode(table, [word for option in own for word in option.words]))
-    # Its sandbox runs its own program, which a launcher or a version manager may keep anywhere.
+    own = start.agent.list_options(definition, "-c --config -p --profile -m --model --oss --local-provider")
+    options = list(arguments.strip_permission_mode(definition, [word for option in own for word in option.words]))
+    # Codex's sandbox runs Codex's own program, which a launcher or a version manager may keep anywhere.
     find_own = ("/bin/sh", "-c", 'readlink "$(command -v apply_patch)"; command -v rg; true')
-    found = os.fsdecode(ask("-c", 'default_permissions=":read-only"', "sandbox", "--", *find_own)).splitlines()
-    # It makes no such link for a home in a temporary folder. Its own rg then leads to its package.
-    programs = [os.path.realpath(start.program), *(path.removesuffix("/codex-path/rg") for path in found)]
-    known = set(os.fsdecode(ask("features", "list")).split())  # it refuses to disable an unknown one
+    own_paths = os.fsdecode(ask("-c", 'default_permissions=":read-only"', "sandbox", "--", *find_own)).splitlines()
+    # Codex makes no `apply_patch` link for a home in a temporary folder. Its bundled rg then leads to its package.
+    programs = [os.path.realpath(start.program), *(path.removesuffix("/codex-path/rg") for path in own_paths)]
+    known = set(os.fsdecode(ask("features", "list")).split())  # Codex refuses to disable an unknown feature
     settings = (*_CODEX_SETTINGS, _build_codex_profile(start.agent, programs))
     options += (word for setting in settings for word in ("-c", setting))
     options += (word for name in sorted(_CODEX_FEATURES_OFF & known) for word in ("--disable", name))
+    # Prove that the sandbox works: it can read inside the copy, cannot read outside it, and cannot write.
     trial = ("/bin/sh", "-c", 'cat "$1" && ! cat "$2" && ! touch new', "sh", start.schema_path, start.private_path)
     if not known or not ask(*options, "sandbox", "--", *trial):
         raise RefusedError("its sandbox could not confine it to its copy. Try `codex sandbox -- true`, or update it")
@@ -151,7 +164,10 @@ def _build_codex_arguments(start: ReviewerStart) -> list[str]:
 
 
 def _build_codex_profile(agent: AgentInProject, programs: list[str]) -> str:
-    """`:minimal` is the system's folders, in which a project or a denied file may lie too."""
+    """Build the reviewer's permission profile.
+
+    `:minimal` allows the system's folders. A project or a denied file may be in one of them, so those are denied again.
+    """
     denied = (rule.pattern for rule in project_rules.list_codex_rules(agent) if rule.denies)
     closed = (path for path in (*denied, *agent.folders, *agent.originals) if path.startswith(_SYSTEM_FOLDERS))
     access = dict.fromkeys(filter(os.path.exists, closed), "deny") | dict.fromkeys((":minimal", *programs), "read")

@@ -92,15 +92,15 @@ _OPTIONS = {
 }
 
 
-def get_hook_loading_options(table: AgentDefinition) -> AgentHookLoadingOptions:
+def get_hook_loading_options(definition: AgentDefinition) -> AgentHookLoadingOptions:
     """Return the options that make an agent load sot-tui's hooks, skills and policies. A custom agent has none."""
-    return _OPTIONS.get(table.key, AgentHookLoadingOptions())
+    return _OPTIONS.get(definition.key, AgentHookLoadingOptions())
 
 
-def list_hooks_supported_by_version(table: AgentDefinition, version: Version) -> tuple[HookSpec, ...]:
+def list_hooks_supported_by_version(definition: AgentDefinition, version: Version) -> tuple[HookSpec, ...]:
     """Return the hooks that a version of the agent accepts; an unknown version counts as the newest."""
-    since = dict(get_hook_loading_options(table).events_since)
-    return tuple(entry for entry in table.hooks if not version or version >= since.get(entry.event, ()))
+    since = dict(get_hook_loading_options(definition).events_since)
+    return tuple(entry for entry in definition.hooks if not version or version >= since.get(entry.event, ()))
 
 
 def agent_startup_files_folder(environ: Mapping[str, str]) -> str:

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import re
 
-from sot_tui.agents import catalog, report
-from sot_tui.agents.report import DONE, NO_REPORT, PROGRESS, SCREEN, TITLE, WORKING, StatusReport
+from sot_tui.agents import catalog, limit_messages, report
+from sot_tui.agents.report import BLOCKED, DONE, ERROR, NO_REPORT, PROGRESS, SCREEN, TITLE, WORKING, StatusReport
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -53,11 +53,12 @@ def update_terminal_status(previous: TerminalStatus, source: str, text: str, now
         if status != previous.report:
             return previous._replace(report=status, title="", progress="", viewed=viewed)
         return previous
+    # Once a program sends status reports, its title and progress add nothing.
     if previous.report.state:
         return previous
     text = text[: report.NAME_LIMIT]
-    signs = previous._replace(title=text) if source == TITLE else previous._replace(progress=text)
-    return previous if signs == previous else signs._replace(since=now, viewed=False)
+    terminal = previous._replace(title=text) if source == TITLE else previous._replace(progress=text)
+    return previous if terminal == previous else terminal._replace(since=now, viewed=False)
 
 
 def terminal_status_from_json(data: Any) -> TerminalStatus:
@@ -65,17 +66,21 @@ def terminal_status_from_json(data: Any) -> TerminalStatus:
 
     Raises TypeError or LookupError if the list is malformed.
     """
+    # A newer release may send more fields, which are dropped.
     return TerminalStatus(report.status_report_from_json(data[0]), *data[1 : len(TerminalStatus._fields)])
 
 
-def terminal_status_to_status_report(signs: TerminalStatus, table: AgentDefinition = ANY_AGENT) -> StatusReport:
+def terminal_status_to_status_report(terminal: TerminalStatus, definition: AgentDefinition = ANY_AGENT) -> StatusReport:
     """Derive the agent's state from its status report, or else its window title, or else its progress value."""
-    status = _apply_agent_rules_to_report(signs.report) if signs.report.source else NO_REPORT
-    if not status.state and (state := _find_state_by_text_patterns(table.titles, [signs.title])):
-        status = status._replace(state=state, source=TITLE, since=signs.since)
-    if not status.state and (state := _find_state_by_text_patterns(table.progress, [signs.progress])):
-        status = status._replace(state=state, source=PROGRESS, since=signs.since)
-    return status._replace(state=report.IDLE) if status.state == DONE and signs.viewed else status
+    status = _apply_agent_rules_to_report(terminal.report) if terminal.report.source else NO_REPORT
+    fallbacks = ((TITLE, definition.titles, terminal.title), (PROGRESS, definition.progress, terminal.progress))
+    for source, patterns, text in fallbacks:
+        if status.state:
+            break
+        state = _find_state_by_text_patterns(patterns, [text])
+        if state:
+            status = status._replace(state=state, source=source, since=terminal.since)
+    return status._replace(state=report.IDLE) if status.state == DONE and terminal.viewed else status
 
 
 def terminal_status_from_screen(status: str, title: str = "") -> TerminalStatus:
@@ -86,9 +91,9 @@ def terminal_status_from_screen(status: str, title: str = "") -> TerminalStatus:
     return TerminalStatus(report.apply_osc_status_report(NO_REPORT, status, 0.0), title, viewed=True)
 
 
-def infer_agent_status_from_screen(lines: Sequence[str], table: AgentDefinition, now: float) -> StatusReport:
+def infer_agent_status_from_screen(lines: Sequence[str], definition: AgentDefinition, now: float) -> StatusReport:
     """Derive a state from hints on the screen, for an agent that sends no status reports."""
-    state = _find_state_by_text_patterns(table.screen, [line for line in lines if line][-LAST_LINES:])
+    state = _find_state_by_text_patterns(definition.screen, [line for line in lines if line][-LAST_LINES:])
     return StatusReport(state, "", SCREEN, now) if state else NO_REPORT
 
 
@@ -98,12 +103,17 @@ def _apply_agent_rules_to_report(status: StatusReport) -> StatusReport:
     Background tasks that are shell commands are marked as such, and status texts that carry no information are dropped.
     `working` becomes `done` if the text says that only background commands are still running.
     """
-    table = catalog.find_agent_by_app_name(status.app) or catalog.SHELL
-    parts = tuple(part._replace(command=_text_matches_regex(table.command_part, part.id)) for part in status.parts)
-    parts = tuple(part._replace(says="") if part.says in table.generic else part for part in parts)
-    status = status._replace(says="") if status.says in table.generic else status
-    is_turn_over = status.state == WORKING and bool(parts) and _text_matches_regex(table.turn_over, status.says)
-    return status._replace(state=DONE if is_turn_over else status.state, parts=parts, vague=status.says == table.vague)
+    if status.state == BLOCKED and status.kind == "auth" and limit_messages.is_login_message(status.says):
+        # No dialog is open: the turn has failed, and the agent takes the next prompt as usual.
+        status = status._replace(state=ERROR, kind="")
+    definition = catalog.find_agent_by_app_name(status.app) or catalog.SHELL
+    parts = tuple(part._replace(command=_text_matches_regex(definition.command_part, part.id)) for part in status.parts)
+    parts = tuple(part._replace(says="") if part.says in definition.generic else part for part in parts)
+    status = status._replace(says="") if status.says in definition.generic else status
+    is_turn_over = status.state == WORKING and bool(parts) and _text_matches_regex(definition.turn_over, status.says)
+    return status._replace(
+        state=DONE if is_turn_over else status.state, parts=parts, vague=status.says == definition.vague
+    )
 
 
 def _find_state_by_text_patterns(patterns: Pairs, texts: Sequence[str]) -> str:

@@ -37,18 +37,28 @@ class _ConversationCandidate(NamedTuple):
 
 
 def find_last_conversation(
-    table: AgentDefinition, environ: Mapping[str, str], folder: str, span: tuple[float, float], screen: Sequence[str]
+    definition: AgentDefinition,
+    environ: Mapping[str, str],
+    folder: str,
+    span: tuple[float, float],
+    screen: Sequence[str],
 ) -> str | None:
     """Return the id of an exited agent's last conversation, "" if that conversation is empty, or None if none is found.
 
     `span` holds the times at which the agent started and ended, and `screen` is its final screen.
     """
-    began, ended = span[0] - _SLACK_SECS, span[1] + _SLACK_SECS
-    stored = list(_READERS[table.key](table, environ, os.path.realpath(folder)))
-    printed_ids = re.findall(table.farewell, "\n".join(screen))[-1:]
-    candidates = [candidate for candidate in stored if candidate.id in printed_ids] or [
-        candidate for candidate in stored if began <= candidate.written <= ended or began <= candidate.created <= ended
-    ]
+    began = span[0] - _SLACK_SECS
+    ended = span[1] + _SLACK_SECS
+    stored = list(_READERS[definition.key](definition, environ, os.path.realpath(folder)))
+    printed_ids = re.findall(definition.farewell, "\n".join(screen))[-1:]
+    candidates = [candidate for candidate in stored if candidate.id in printed_ids]
+    if not candidates:
+        candidates = [
+            candidate
+            for candidate in stored
+            if began <= candidate.written <= ended or began <= candidate.created <= ended
+        ]
+    # A write after this agent had ended was another process's, so it must not decide.
     newest = max(candidates, key=lambda candidate: (min(candidate.written, ended), candidate.created), default=None)
     if newest is None or not conversations.is_valid_conversation_id(newest.id):
         return None
@@ -60,14 +70,15 @@ def _read_first_log_records(pattern: str) -> Iterator[tuple[list[dict[str, Any]]
     for path in filter(os.path.isfile, glob(pattern)):
         with suppress(OSError), open(path, "rb") as file:
             lines = islice(iter(lambda: file.readline(READ_BYTES), b""), _FIRST_RECORDS)
+            # The extra record gives even an empty file a first record.
             yield [*map(parse_json_object, lines), {}], os.fstat(file.fileno()).st_mtime
 
 
 def _list_gemini_conversations(
-    table: AgentDefinition, environ: Mapping[str, str], folder: str
+    definition: AgentDefinition, environ: Mapping[str, str], folder: str
 ) -> Iterator[_ConversationCandidate]:
     for marker in filter(
-        os.path.isfile, glob(os.path.join(escape(table.config_folder(environ)), "tmp/*/.project_root"))
+        os.path.isfile, glob(os.path.join(escape(definition.config_folder(environ)), "tmp/*/.project_root"))
     ):
         with suppress(OSError), open(marker, "rb") as file:
             if os.fsdecode(file.read(8192)).strip() != folder:
@@ -94,10 +105,10 @@ def _is_gemini_message(record: dict[str, Any]) -> bool:
 
 
 def _list_pi_conversations(
-    table: AgentDefinition, environ: Mapping[str, str], folder: str
+    definition: AgentDefinition, environ: Mapping[str, str], folder: str
 ) -> Iterator[_ConversationCandidate]:
     name = re.sub(r"[/\\:]", "-", folder.removeprefix("/"))
-    sessions = environ.get("PI_CODING_AGENT_SESSION_DIR") or f"{table.config_folder(environ)}/sessions/--{name}--"
+    sessions = environ.get("PI_CODING_AGENT_SESSION_DIR") or f"{definition.config_folder(environ)}/sessions/--{name}--"
     for (head, *_), written in _read_first_log_records(f"{escape(sessions)}/*.jsonl"):
         if get_nested_text(head, "cwd") == folder:
             yield _ConversationCandidate(get_nested_text(head, "id"), parse_timestamp(head.get("timestamp")), written)

@@ -1,6 +1,6 @@
 """This program's version, shared by `sot-tui`, `sotd` and the socket protocol.
 
-The version includes the commit: `0.4.0+g1a2b3c4`. A build or `git archive` writes the commit to the file COMMIT; in a
+The version includes the commit: `0.5.0+g1a2b3c4`. A build or `git archive` writes the commit to the file COMMIT; in a
 clone it is read from git's files. The result is cached, so an upgrade does not change a running process's version.
 """
 
@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 from functools import cache
 
-RELEASE = "0.4.0"
+RELEASE = "0.5.0"
 UNKNOWN = "(not installed)"
 _ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 
@@ -38,7 +38,9 @@ def read_build_commit(root: str = _ROOT) -> str:
     If the build had uncommitted changes, the hash is followed by a dot and a suffix.
     """
     recorded = _read_text_file(f"{root}/sot_tui/COMMIT")
-    name, dot, changes = (_read_head_commit(root) if recorded.startswith("$") else recorded).partition(".")
+    if recorded.startswith("$"):  # in a clone, the file still holds the placeholder that `git archive` fills in
+        recorded = _read_head_commit(root)
+    name, dot, changes = recorded.partition(".")
     return f"{name[:7]}{dot}{changes}" if name and not name.strip("0123456789abcdef") else ""
 
 
@@ -56,12 +58,14 @@ def read_commit_time(root: str = _ROOT) -> str:
 
 def _read_head_commit(root: str) -> str:
     """Return the commit that a clone or a worktree has checked out."""
+    # In a worktree, `.git` is a file that names the git folder.
     git_dir = os.path.join(root, _read_text_file(f"{root}/.git").removeprefix("gitdir: ") or ".git")
     head = _read_text_file(f"{git_dir}/HEAD")
     if not head.startswith("ref: "):
         return head
-    branch, common_dir = head.removeprefix("ref: "), os.path.join(git_dir, _read_text_file(f"{git_dir}/commondir"))
-    # The ref is packed, or in a reftable.
+    branch = head.removeprefix("ref: ")
+    common_dir = os.path.join(git_dir, _read_text_file(f"{git_dir}/commondir"))
+    # A ref that is packed or in a reftable has no file, so git must be asked.
     return _read_text_file(f"{common_dir}/{branch}") or run_git(root, "rev-parse", "HEAD")
 
 

@@ -40,6 +40,8 @@ class Clock(Protocol):
 
 
 class SystemClock:
+    """The real `Clock`."""
+
     def now(self) -> float:
         return time.time()
 
@@ -74,7 +76,8 @@ def is_last_seen_recent(last_seen: object, now: float, secs: float) -> bool:
     return isinstance(last_seen, str) and has_timestamp_format(last_seen) and last_seen > format_timestamp(now - secs)
 
 
-_TIMESTAMP_TEMPLATE, _DIGITS_TO_NINES = "9999-99-99T99:99:99Z", str.maketrans("012345678", "9" * 9)
+_TIMESTAMP_TEMPLATE = "9999-99-99T99:99:99Z"
+_DIGITS_TO_NINES = str.maketrans("012345678", "9" * 9)
 
 # Cached because each fleet scan needs the same few thousand timestamps again, once per line and rule.
 
@@ -97,7 +100,7 @@ def _parse_timestamp_cached(text: str) -> float | None:
     hour = int(text[11:13])
     minute = int(text[14:16])
     second = int(text[17:19])
-    if midnight is None or not (hour < 24 and minute < 60 and second < 61):
+    if midnight is None or not (hour < 24 and minute < 60 and second < 61):  # 60 is a leap second
         return None
     return float(midnight + hour * 3600 + minute * 60 + second)
 
@@ -128,14 +131,20 @@ def format_time(timestamp: float, pattern: str = "%Y-%m-%d %H:%M") -> str:
 def format_duration(secs: float) -> str:
     """Format seconds as a short duration, such as `45s`, `12m` or `1h 05m`."""
     minutes = int(secs // 60)
-    return f"{minutes // 60}h {minutes % 60:02}m" if minutes >= 60 else f"{minutes}m" if minutes else f"{int(secs)}s"
+    if minutes >= 60:
+        return f"{minutes // 60}h {minutes % 60:02}m"
+    return f"{minutes}m" if minutes else f"{int(secs)}s"
 
 
 def get_day_and_week_start_times(now: float) -> tuple[float, float]:
     """Return the timestamps at which the current day and the current week (from Monday) began, in local time."""
     day = time.localtime(now)
-    today, monday = (time.mktime((*day[:2], day[2] - days_back, 0, 0, 0, 0, 0, -1)) for days_back in (0, day.tm_wday))
-    return today, monday
+
+    def midnight(days_back: int) -> float:
+        # `mktime` accepts a day before the first of the month, and with -1 works out daylight saving time itself.
+        return time.mktime((day.tm_year, day.tm_mon, day.tm_mday - days_back, 0, 0, 0, 0, 0, -1))
+
+    return midnight(0), midnight(day.tm_wday)
 
 
 def read_env_seconds(environ: Mapping[str, str], name: str, default: float) -> float:

@@ -47,7 +47,8 @@ _MAX_QUOTED_CHARS = 80
 _MAX_ERROR_CHARS = 200
 """The length limit for an error message from the TOML parser."""
 _TIME_DIGITS = 2
-_HOURS_PER_DAY, _MINUTES_PER_HOUR = 24, 60
+_HOURS_PER_DAY = 24
+_MINUTES_PER_HOUR = 60
 
 
 class SettingType(Enum):
@@ -156,7 +157,12 @@ KEYS = (
         choices=("rows", "always", "never"),
     ),
     SettingSpec("max_working", SettingType.COUNT, 4, "A planned task starts only while fewer agents than this work."),
-    SettingSpec("time_limit", SettingType.SECONDS, 0, 'A planned task\'s working time, such as `"45m"`. 0: no limit.'),
+    SettingSpec(
+        "time_limit",
+        SettingType.SECONDS,
+        0,
+        'A planned task\'s working time, such as `"45m"`. 0: no limit. If unset, the dashboard proposes an hour.',
+    ),
     SettingSpec(
         "clear_dead_locks",
         SettingType.CHOICE,
@@ -227,6 +233,8 @@ class SettingSource(Enum):
 
 
 class Config(NamedTuple):
+    """The settings in effect, with the source of each value and the warnings from reading the file."""
+
     path: str
     values: Mapping[str, str | bool | float]
     sources: Mapping[str, SettingSource]
@@ -257,7 +265,8 @@ def load_config(environ: Mapping[str, str], disk: Disk | None = None) -> Config:
     """Load the user's settings. The file takes precedence over the environment, and both over the defaults."""
     path = paths.settings_file(environ)
     table, error = read_toml(path, disk or Disk())
-    table = normalize_key_spelling(table or {}, known := [*(key.name for key in KEYS), "keys"])
+    known = [*(key.name for key in KEYS), "keys"]
+    table = normalize_key_spelling(table or {}, known)
     warnings = [f"{path} is not used: {error}"] if error else []
     values: dict[str, str | bool | float] = {}
     sources: dict[str, SettingSource] = {}
@@ -271,11 +280,13 @@ def load_config(environ: Mapping[str, str], disk: Disk | None = None) -> Config:
                     f"{key.valid_values_description}{format_line_number_of_toml_key(path, disk, key.name)}"
                 )
             else:
-                values[key.name], sources[key.name] = value, SettingSource.FILE
+                values[key.name] = value
+                sources[key.name] = SettingSource.FILE
     warnings += format_unknown_key_warnings(
         path, table, known, lambda name: format_line_number_of_toml_key(path, disk, name)
     )
-    if not isinstance(bindings := table.get("keys", {}), dict):
+    bindings = table.get("keys", {})
+    if not isinstance(bindings, dict):
         warnings.append(
             f"{path}: 'keys' is not a table like [keys]{format_line_number_of_toml_key(path, disk, 'keys')}"
         )
@@ -300,9 +311,12 @@ class SettingsFile:
 
     def reload_if_changed(self) -> bool:
         """Reload the settings if the file was modified, and return whether `config` may have changed."""
-        if (version := self._read_file_fingerprint()) == self._version:
+        version = self._read_file_fingerprint()
+        if version == self._version:
             return False
-        self._version, previous, self.config = version, self.config, load_config(self._environ)
+        self._version = version
+        previous = self.config
+        self.config = load_config(self._environ)
         return self.config != previous or bool(self.config.key_bindings)  # their line numbers may have moved
 
 
@@ -316,15 +330,10 @@ def _get_env_or_default(key: SettingSpec, environ: Mapping[str, str]) -> tuple[s
 def _coerce_setting_value(key: SettingSpec, value: object) -> str | bool | float | None:
     """Convert a value from `tui.toml` to its setting's type; None if invalid. Booleans are not accepted as numbers."""
     kind = key.kind
-    if (
-        kind is SettingType.LINES
-        and isinstance(value, list)
-        and all(isinstance(item, str) and item.isprintable() for item in value)
-    ):
-        value = "\n".join(value)
     if kind in {SettingType.TEXT, SettingType.LINES}:
-        return (_normalize_theme_name(value) if key.name == "theme" else value) if isinstance(value, str) else None
+        return _coerce_text(key, value)
     if kind is SettingType.CHOICE:
+        # Any way of saying no, such as `false`, chooses "off".
         choice = "off" if user_input.parse_bool(value) is False else str(value).strip().lower()
         return choice if choice in key.choices else None
     if kind is SettingType.HOURS:
@@ -337,7 +346,17 @@ def _coerce_setting_value(key: SettingSpec, value: object) -> str | bool | float
         value = user_input.parse_seconds(value)
     if isinstance(value, bool) or not isinstance(value, int | float):
         return None
+    # A default may be out of range, such as 0 for no limit.
     return value if 1 <= value <= MAX_SECS or value == key.default else None
+
+
+def _coerce_text(key: SettingSpec, value: object) -> str | None:
+    if key.kind is SettingType.LINES and isinstance(value, list):
+        is_valid = all(isinstance(item, str) and item.isprintable() for item in value)
+        return "\n".join(value) if is_valid else None
+    if not isinstance(value, str):
+        return None
+    return _normalize_theme_name(value) if key.name == "theme" else value
 
 
 def _normalize_theme_name(text: str) -> str:
@@ -353,9 +372,8 @@ def normalize_key_spelling(table: Mapping[str, Any], known: Sequence[str]) -> di
     result: dict[str, Any] = {}
     for name, value in table.items():
         normalized = name.lower().replace("-", "_")
-        result[normalized if normalized in known and normalized not in table and normalized not in result else name] = (
-            value
-        )
+        can_correct = normalized in known and normalized not in table and normalized not in result
+        result[normalized if can_correct else name] = value
     return result
 
 
@@ -365,21 +383,17 @@ def format_line_number_of_toml_key(path: str, disk: Disk | None, *keys: str) -> 
     `keys` is the key's full path: the names of its enclosing tables, then its own name.
     """
     try:
-        lines = (
-            text_encoding.decode_text((disk or Disk()).read_with_size_limit(path, MAX_FILE_BYTES))
-            .lower()
-            .replace("-", "_")
-            .replace("\r\n", "\n")
-            .replace("\r", "\n")
-            .split("\n")
-        )
+        text = text_encoding.decode_text((disk or Disk()).read_with_size_limit(path, MAX_FILE_BYTES))
     except (OSError, ValueError):
         return ""
-    wanted, table = ".".join(keys).lower().replace("-", "_").replace(" ", ""), ""
+    lines = re.split(r"\r\n|\r|\n", text.lower().replace("-", "_"))
+    wanted = ".".join(keys).lower().replace("-", "_").replace(" ", "")
+    table = ""
     for number, line in enumerate(lines, 1):
         name = re.sub(r"""[\s"']""", "", line.partition("#")[0].partition("=")[0])
         if name.startswith("["):
-            table, name = name.strip("[]") + ".", ""
+            table = name.strip("[]") + "."
+            name = ""
         if keys and f"{table}{name}.".startswith(f"{wanted}."):
             return f" (line {number})"
     return ""
@@ -390,11 +404,12 @@ def parse_time_range(text: str) -> tuple[int, int] | None:
 
     Equal start and end are invalid, because that could mean either all day or never.
     """
-    begin, dash, end = text.replace("\u2013", "-").partition("-")
-    minutes = [_parse_time_of_day(part) for part in (begin, end)]
-    if not dash or None in minutes or minutes[0] == minutes[1]:
+    start_text, dash, end_text = text.replace("\u2013", "-").partition("-")
+    start = _parse_time_of_day(start_text)
+    end = _parse_time_of_day(end_text)
+    if not dash or start is None or end is None or start == end:
         return None
-    return minutes[0] or 0, minutes[1] or 0
+    return start, end
 
 
 def _parse_time_of_day(text: str) -> int | None:
@@ -454,6 +469,7 @@ def parse_toml(text: str) -> dict[str, Any]:
     import tomllib  # noqa: PLC0415  (most users have no settings file)
 
     text = re.sub(r"\r\n?", "\n", text.removeprefix("\ufeff"))
+    # A no-break space becomes a plain one. Strings and comments are matched only so that they are left alone.
     text = re.sub(f"{_TOML_STRING_OR_COMMENT}|(\xa0)", lambda match: " " if match[1] else match[0], text)
     if re.search(rf"(?<![\w-])(?:[\w-]++[ \t]*+\.[ \t]*+){{{MAX_KEY_PARTS}}}", strip_toml_strings_and_comments(text)):
         raise ValueError(f"a key of it has more than {MAX_KEY_PARTS} parts")
@@ -477,7 +493,8 @@ def _suggest_toml_fix(text: str, error: str) -> str:
     The hint never quotes the setting's value, which may be a secret.
     """
     position = re.search(r"\(at line (\d+), column \d+\)$", error)
-    line = text.split("\n")[int(position[1]) - 1 if position else -1].strip()
+    index = int(position[1]) - 1 if position else -1  # an error at the end of the file names no line
+    line = text.split("\n")[index].strip()
     if line.startswith(("//", ";")):
         return "; comments start with #"
     if line.startswith("```"):

@@ -86,12 +86,11 @@ def _iter_chained_exceptions(error: BaseException | None, seen: set[int]) -> Ite
 
 
 def _summarize_error(environ: Mapping[str, str], error: BaseException) -> str:
-    return type(error).__name__ + (f": {sanitize_line(str(error))}" if environ.get("SOT_TRACEBACK") else "")
+    name = type(error).__name__
+    return f"{name}: {sanitize_line(str(error))}" if environ.get("SOT_TRACEBACK") else name
 
 
 def _append_log_entry(log: str, title: str, trace: str) -> None:
     versions = f"sot-tui {about.get_package_version()}, Python {sys.version.split()[0]}, {sys.platform}"
-    data = f"{format_timestamp(time.time())} {title} ({versions}, pid {os.getpid()})\n{trace}\n".encode(
-        errors="replace"
-    )
-    log_file.append_with_rotation(Disk(), log, data, MAX_LOG_BYTES, os.O_NOFOLLOW)
+    entry = f"{format_timestamp(time.time())} {title} ({versions}, pid {os.getpid()})\n{trace}\n"
+    log_file.append_with_rotation(Disk(), log, entry.encode(errors="replace"), MAX_LOG_BYTES, os.O_NOFOLLOW)

@@ -23,7 +23,9 @@ _STATFS_FLAGS_OFFSET = 64
 """Offset of f_flags in a struct statfs with 64-bit inodes (sys/mount.h)."""
 _KINFO_BYTES = 4096
 """Buffer size for a struct kinfo_proc (648 bytes)."""
-_CTL_KERN, _KERN_PROC, _KERN_PROC_PID = 1, 14, 1
+_CTL_KERN = 1
+_KERN_PROC = 14
+_KERN_PROC_PID = 1
 """The sysctl name for looking up a process by pid (sys/sysctl.h)."""
 
 

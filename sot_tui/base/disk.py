@@ -28,7 +28,9 @@ FOLDER_MODE = 0o700
 MOUNTINFO = procfs.OWN_MOUNTS
 
 _CHUNK_BYTES = 1 << 20
-_LOCK_SH, _LOCK_EX, _LOCK_NB = 1, 2, 4
+_LOCK_SH = 1
+_LOCK_EX = 2
+_LOCK_NB = 4
 """The flags of flock(2), identical on Linux and macOS."""
 
 
@@ -78,14 +80,7 @@ class Disk:
             raise
         if not flags & os.O_EXCL:  # a newly created file is always regular
             try:
-                mode = os.fstat(descriptor).st_mode
-                if not stat.S_ISREG(mode):
-                    is_folder = stat.S_ISDIR(mode)
-                    raise (
-                        OSError(errno.EISDIR, os.strerror(errno.EISDIR), path)
-                        if is_folder
-                        else NotRegularFileError(path)
-                    )
+                _require_regular_file(descriptor, path)
             except OSError:
                 os.close(descriptor)
                 raise
@@ -113,6 +108,7 @@ class Disk:
     def read_all(self, descriptor: int, limit: int | None = None) -> bytes:
         """Read to the end of the file. Raises OSError (EFBIG) if more than `limit` bytes remain."""
         parts: list[bytes] = []
+        # One byte more than the limit shows whether the file is too large.
         remaining = _CHUNK_BYTES if limit is None else limit + 1
         while part := os.read(descriptor, min(remaining, _CHUNK_BYTES)):
             parts.append(part)
@@ -193,7 +189,8 @@ class Disk:
     def write(self, descriptor: int, data: bytes) -> None:
         view = memoryview(data)
         while view:
-            view = view[os.write(descriptor, view) :]
+            written = os.write(descriptor, view)
+            view = view[written:]
 
     def append(self, path: str, data: bytes, flags: int = 0) -> None:
         with self.opened(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | flags) as descriptor:
@@ -290,6 +287,14 @@ class Disk:
         except BlockingIOError:
             return False
         return True
+
+
+def _require_regular_file(descriptor: int, path: str) -> None:
+    mode = os.fstat(descriptor).st_mode
+    if stat.S_ISDIR(mode):
+        raise OSError(errno.EISDIR, os.strerror(errno.EISDIR), path)
+    if not stat.S_ISREG(mode):
+        raise NotRegularFileError(path)
 
 
 def create_temp_file(disk: Disk, temp_path: str) -> int:

@@ -36,6 +36,7 @@ class NewerFormatError(OSError):
 def require_supported_format(fields: Mapping[str, object]) -> None:
     """Raise NewerFormatError if a file's `fields` have a format number that this version of sot-tui cannot read."""
     number = fields.get(KEY, 1)
+    # `isinstance` would accept `true`.
     if type(number) is not int or not 1 <= number <= FORMAT:
         raise NewerFormatError(errno.ENOTSUP, f"a newer sot-tui wrote it (format {number!a:.20}); upgrade this one")
 
@@ -105,7 +106,7 @@ class JsonFile(NamedTuple):
         except FileNotFoundError:
             pass
         except OSError:
-            with suppress(OSError):  # it is kept already
+            with suppress(OSError):  # the copy may exist from an earlier attempt
                 self.disk.link(self.path, f"{self.path}.damaged-{int(self.disk.stat(self.path).st_mtime)}")
         paths.make_folder(self.disk, os.path.dirname(self.path))
         data = jsonline.encode_strict_json(add_format_version(fields)).encode()

@@ -61,7 +61,7 @@ def encode_command(command: Any) -> dict[str, Any]:
 
 def _encode_argument(value: Any) -> Any:
     if type(value) is tuple:
-        return [_encode_argument(part) for part in value]
+        return [_encode_argument(item) for item in value]
     return encode_command(value) if _is_dataclass(value) else encode_value(value)
 
 
@@ -107,6 +107,7 @@ def decode_stored_or_none(kind: type[T], data: object) -> T | None:
 def _decode_scalar(kind: Any, data: Any) -> Any:
     if kind is float and isinstance(data, int) and not isinstance(data, bool) and abs(data) <= _MAX_TIME:
         return float(data)
+    # To Python a bool is an int, but `true` is no number in JSON.
     if isinstance(data, kind) and (kind is bool or not isinstance(data, bool)):
         return data
     raise JsonDecodingError(f"{data!r} is no {kind.__name__}")
@@ -129,6 +130,7 @@ def _decode_mapping(kind: Any, data: Any, *, lenient: bool) -> dict[str, Any]:
 
 
 def _decode_optional(kinds: tuple[Any, ...], data: Any, *, lenient: bool) -> Any:
+    """Decode `X | None`. Any wider union is an error, because the data does not name its type."""
     if data is None and type(None) in kinds:
         return None
     others = [kind for kind in kinds if kind is not type(None)]
@@ -140,7 +142,8 @@ def _decode_optional(kinds: tuple[Any, ...], data: Any, *, lenient: bool) -> Any
 @cache
 def get_field_types(kind: Any) -> dict[str, Any]:
     """Evaluate a record's field annotations. Their module must import each name but `Mapping` at run time."""
-    names, field_types = _map_fields_to_is_required(kind), {}
+    names = _map_fields_to_is_required(kind)
+    field_types = {}
     for base in reversed(kind.__mro__):
         for name, annotation in getattr(base, "__annotations__", {}).items():
             if name in names:
@@ -177,9 +180,11 @@ def _map_fields_to_is_required(kind: Any) -> dict[str, bool]:
 
 
 def _decode_record(kind: Any, data: Any, *, lenient: bool) -> Any:
+    """Build a dataclass or named tuple from an object. An error names the fields that lead to the bad value."""
     if not isinstance(data, dict):
         raise JsonDecodingError("it is not an object")
-    known, field_types = _map_fields_to_is_required(kind), get_field_types(kind)
+    known = _map_fields_to_is_required(kind)
+    field_types = get_field_types(kind)
     unknown = data.keys() - known
     if unknown and not lenient:
         raise JsonDecodingError(f"unknown field {min(unknown)!r}")

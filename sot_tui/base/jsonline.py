@@ -52,6 +52,7 @@ def decode_strict_json(data: bytes, *, unique_keys: bool = False) -> Any:
         raise StrictJsonError(f"not JSON: {error.msg} at character {error.pos}") from error
     except RecursionError as error:
         raise StrictJsonError(_TOO_DEEP) from error
+    # Counting brackets is cheap, and nearly always shows that the depth need not be measured.
     if data.count(b"[") + data.count(b"{") > MAX_DEPTH and exceeds_nesting_depth(value, MAX_DEPTH):
         raise StrictJsonError(_TOO_DEEP)
     if b"\\u" in data:
@@ -113,8 +114,10 @@ def encode_strict_json(value: object, indent: int | None = 2) -> str:
         return text + "\n"
     from sot_tui.base.text import UNSAFE_CODE_POINTS  # noqa: PLC0415  (saves 0.3 MB in each row's process)
 
-    unsafe = (UNSAFE_CODE_POINTS & map(ord, set(text))) - {0x0A}
-    return (text.translate({code: _escape_code_point(code) for code in unsafe}) if unsafe else text) + "\n"
+    unsafe = (UNSAFE_CODE_POINTS & map(ord, set(text))) - {0x0A}  # a raw newline can only be indentation
+    if unsafe:
+        text = text.translate({code: _escape_code_point(code) for code in unsafe})
+    return text + "\n"
 
 
 def encode_compact(value: object) -> str:
@@ -133,6 +136,7 @@ def _escape_code_point(code: int) -> str:
         return "\ufffd"
     if code < 0x10000:
         return f"\\u{code:04x}"
+    # JSON escapes a larger code point as a UTF-16 surrogate pair.
     return f"\\u{0xD800 + ((code - 0x10000) >> 10):04x}\\u{0xDC00 + (code & 0x3FF):04x}"
 
 

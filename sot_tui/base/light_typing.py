@@ -76,7 +76,8 @@ else:
         return cls(*values)
 
     def _replace(self, /, **kwargs):
-        values, places = list(self), self._places
+        values = list(self)
+        places = self._places
         for field, value in kwargs.items():
             if field not in places:
                 raise ValueError(f"Got unexpected field names: {[field]!r}")

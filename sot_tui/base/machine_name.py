@@ -38,7 +38,11 @@ def get_stable_machine_name(environ: Mapping[str, str], procs: ProcessInfoProvid
     stored = JsonFile(Disk(), machine_name_file_path(environ), 4096).read_fields_or_empty()
     stored_name = jsonline.get_str(stored, "name")
     usable = stored_name not in {"", current} and stored_name.isprintable() and "/" not in stored_name
-    return stored_name if usable and stored.get("id") == procs.machine_id() != UNREADABLE_FIELD else current
+    if not usable:
+        return current
+    machine_id = procs.machine_id()
+    is_this_machine = machine_id != UNREADABLE_FIELD and stored.get("id") == machine_id
+    return stored_name if is_this_machine else current
 
 
 def store_machine_name(disk: Disk, environ: Mapping[str, str], procs: ProcessInfoProvider) -> None:

@@ -20,6 +20,8 @@ _FREE_TEXT_PLACEHOLDERS = (" QUESTION...", " WORDS...")
 
 
 class ParsedArgs(NamedTuple):
+    """A parsed command line. Parsing never raises, so check `error` before using the rest."""
+
     options: list[tuple[str, str]]
     """Each option and its value, in order; a flag's value is empty."""
     positionals: list[str]
@@ -69,13 +71,21 @@ def parse_args(argv: Sequence[str], usage: str, text_after: int | None = None) -
 def parse_args_with_option_table(
     argv: Sequence[str], options: Mapping[str, bool], text_after: int | None = None, *, takes_text: bool = False
 ) -> ParsedArgs:
-    """Like `parse_args`, but takes a mapping from each option to whether it has a value."""
-    known, takes_text = {**options, **_HELP_OPTIONS}, takes_text or text_after is not None
+    """Like `parse_args`, but takes a mapping from each option to whether it has a value.
+
+    Parsing goes on after an error, so that a later `--help` is still seen. With `takes_text`, an argument such as `-1`
+    counts as text. A known option is never taken as the value of the option before it.
+    """
+    known = {**options, **_HELP_OPTIONS}
+    takes_text = takes_text or text_after is not None
     parsed: list[tuple[str, str]] = []
     positionals: list[str] = []
     error = ""
     remaining = list(reversed(argv))
-    while remaining and (text_after is None or len(positionals) <= text_after) and (arg := remaining.pop()) != "--":
+    while remaining and (text_after is None or len(positionals) <= text_after):
+        arg = remaining.pop()
+        if arg == "--":
+            break
         name, equals, value = arg.partition("=")
         if name not in known:
             if _looks_like_option(arg) or (not takes_text and arg.startswith("-") and arg != "-"):
@@ -102,8 +112,8 @@ def _format_unknown_option(name: str, options: Mapping[str, bool], *, takes_text
 
     name = sanitize_line(name, _MAX_NAME_CHARS)
     long = f"--{name.lstrip('-').lower()}"
-    close = [option for option in options if option.startswith(long)] or get_close_matches(
-        long, options, n=1, cutoff=0.75
-    )
+    close = [option for option in options if option.startswith(long)]
+    if not close:
+        close = get_close_matches(long, options, n=1, cutoff=0.75)
     hint = f" (did you mean {close[0]}?)" if close else ""
     return f"unknown option {name}{hint}" + ("; put -- before text that starts with a dash" if takes_text else "")

@@ -71,7 +71,7 @@ def away_marker_path(environ: Mapping[str, str]) -> str:
     return f"{tui_state_folder(environ)}/away"
 
 
-def mail_wake_blockers_file_path(environ: Mapping[str, str]) -> str:
+def mail_notice_failures_path(environ: Mapping[str, str]) -> str:
     """Return the path of the file that records why an agent with unread mail has not been prompted to read it."""
     return f"{tui_state_folder(environ)}/wakes.json"
 
@@ -187,7 +187,7 @@ def _home_from_passwd() -> str:
 
 def _xdg_folder(environ: Mapping[str, str], name: str, default: str) -> str:
     value = environ.get(name, "")
-    base = value.rstrip("/") or "/" if value.startswith("/") else f"{home_folder(environ).rstrip('/')}/{default}"
+    base = value if value.startswith("/") else f"{home_folder(environ).rstrip('/')}/{default}"
     return f"{base.rstrip('/')}/sot"
 
 
@@ -196,5 +196,6 @@ def split_worktree_path(folder: str) -> tuple[str, str]:
 
     The disk is not read. Both paths are inferred from where sot-tui and Claude Code create worktrees.
     """
+    # Claude Code uses `REPO/.claude/worktrees/NAME`. We use `worktrees/REPO-wt-NAME`, beside the repository.
     match = re.match(r"(/.*)/\.claude/worktrees/[^/]+|(.*)/worktrees(/[^/]+?)-wt-[^/]+", folder)
     return (match[0], "".join(match.groups(""))) if match else ("", "")

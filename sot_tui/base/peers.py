@@ -68,4 +68,4 @@ def is_loopback_peer_other_user(caller: tuple[str, int], listener: tuple[str, in
     Root does not count as another user, because it may be forwarding the connection for anyone. On macOS, which has no
     such table, the result is always False (docs/guide/security.md).
     """
-    return not procfs.find_tcp_socket_owners(caller, listener) <= {0, os.geteuid()}
+    return any(owner not in {0, os.geteuid()} for owner in procfs.find_tcp_socket_owners(caller, listener))

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
 # Parsing the package with `ast` would take longer than importing it.
 _IMPORT = re.compile(r"from (sot_tui[\w.]*) import (\([^)]*\)|[\w, ]*)")
 _TYPES_ONLY = re.compile(r"\nif TYPE_CHECKING:\n(?:(?: .*)?\n)*")
+"""A top-level "if TYPE_CHECKING:" line with its indented block."""
 
 
 def import_reachable_modules(root: str) -> None:
@@ -28,16 +29,18 @@ def import_modules_one_by_one(root: str) -> Iterator[str]:
     A name is yielded once its module is loaded, so the caller can stop early by ending the iteration.
     """
     __import__(root)
-    pending, seen = [root], {root}
+    pending = [root]
+    seen = {root}
     while pending:
         with open(sys.modules[pending.pop()].__file__ or os.devnull, encoding="utf-8") as file:
             source = _TYPES_ONLY.sub("\n", file.read())
         for module, listed in _IMPORT.findall(source):
-            names, loaded = re.findall(r"\w+", listed), len(sys.modules)
+            names = re.findall(r"\w+", listed)
+            loaded = len(sys.modules)
             __import__(module, fromlist=names)
-            new = {
-                candidate for candidate in (module, *(f"{module}.{name}" for name in names)) if candidate in sys.modules
-            } - seen
+            # A listed name is either a submodule or something that the module defines.
+            candidates = (module, *(f"{module}.{name}" for name in names))
+            new = {candidate for candidate in candidates if candidate in sys.modules} - seen
             seen |= new
             pending += sorted(new)
             if len(sys.modules) > loaded:

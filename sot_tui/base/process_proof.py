@@ -36,6 +36,7 @@ _FIELD = r"[^:/\s\x00-\x1f\x7f]+"
 _RECORD = rf"({_FIELD}):({_FIELD}):({_FIELD}):({_FIELD}):((?!0+:)[0-9]{{1,19}}):({_FIELD})\n"
 """Compiled on first use: that takes half a millisecond, and a hook reads a record only if the lock is taken."""
 _FORBIDDEN_CHARS = re.compile(r"[:/\s\x00-\x1f\x7f]")
+"""What a field of a process record cannot hold: `:`, `/`, whitespace and control characters."""
 _PLACEHOLDER_ID = "uninitialized"
 """The contents of /etc/machine-id on any machine whose first boot has not finished (machine-id(5))."""
 
@@ -198,7 +199,8 @@ def build_record_for_this_process(procs: ProcessInfoProvider, *, fresh_reads: bo
     namespace and start time are then written as `-`. Without them, no other process can prove this one dead and remove
     its lock (LCK-05).
     """
-    name, pid = procs.host_name(), procs.pid()
+    name = procs.host_name()
+    pid = procs.pid()
     if not fresh_reads:
         return _build_process_record(name, UNREADABLE_FIELD, UNREADABLE_FIELD, UNREADABLE_FIELD, pid, UNREADABLE_FIELD)
     return _build_process_record(
@@ -241,6 +243,7 @@ def check_process_liveness(
     `get_start_time` is called only if both processes are in the same boot and pid namespace.
     """
     machines_differ = UNREADABLE_FIELD not in {record.machine, me.machine} and record.machine != me.machine
+    # A pid means something only within one boot and one pid namespace (PRF-01).
     if not machines_differ and _are_fields_known_and_equal(record.boot, me.boot):
         if not _are_fields_known_and_equal(record.namespace, me.namespace):
             return LivenessVerdict(
@@ -249,6 +252,7 @@ def check_process_liveness(
                 "cannot be proved from here: another pid namespace of this machine",
             )
         return _check_pid_liveness(record, get_start_time(int(record.pid)))
+    # From here on the pid cannot be checked, so only a reboot can prove the holder dead (PRF-02).
     if record.has_no_identity_fields:
         return LivenessVerdict(
             ProcessLiveness.NO_FIELDS,
@@ -333,7 +337,9 @@ def _read_process_start_time(pid: int, proc: str = procfs.ROOT) -> str | None:
             start = darwin.read_process_start_time(pid)
         except OSError:
             return UNREADABLE_FIELD
-        return None if start is None and processes.is_pid_unused(pid) else start or UNREADABLE_FIELD
+        if start is None and processes.is_pid_unused(pid):
+            return None
+        return start or UNREADABLE_FIELD
     try:
         return procfs.read_start_time_in_ticks(pid, proc)
     except (FileNotFoundError, ProcessLookupError):

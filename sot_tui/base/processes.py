@@ -185,7 +185,9 @@ def list_listening_ports(pid: int) -> list[int]:
 
 def find_port_of_family(pid: int, max_processes: int = 64) -> int:
     """Return the lowest TCP port on which a process or one of its descendants listens; 0 for none."""
-    family, ports = [pid], []
+    family = [pid]
+    ports = []
+    # `family` grows during the loop, which makes this a breadth-first walk.
     for _, member in zip(range(max_processes), family, strict=False):
         family.extend(list_children(member))
         ports += list_listening_ports(member)
@@ -234,21 +236,23 @@ def find_processes_in_folder(path: str) -> list[int] | UnknownProcessInfo:
     `UNKNOWN`. These are other accounts' processes, system services, and on Linux those that protect their memory, such
     as ssh-agent.
     """
-    folder, pids, inside = os.path.realpath(path), list_all_pids(), []
+    folder = os.path.realpath(path)
+    pids = list_all_pids()
+    inside = []
     if pids is UNKNOWN or read_cwd(os.getpid()) is UNKNOWN:
         return UNKNOWN
     for pid in pids:
         cwd = read_cwd(pid)
-        if cwd is not UNKNOWN:
-            inside += [pid] if _is_inside_folder(cwd, folder) else []
-        elif not (
-            has_procfs()
-            or is_owned_by_other_os_user(pid)
-            or _is_system_service(pid)
-            or read_process_status(pid) is None
-        ):
-            return UNKNOWN
+        if cwd is UNKNOWN:
+            if not _may_skip_hidden_cwd(pid):
+                return UNKNOWN
+        elif _is_inside_folder(cwd, folder):
+            inside.append(pid)
     return inside
+
+
+def _may_skip_hidden_cwd(pid: int) -> bool:
+    return has_procfs() or is_owned_by_other_os_user(pid) or _is_system_service(pid) or read_process_status(pid) is None
 
 
 def _is_inside_folder(path: str, folder: str) -> bool:
@@ -263,8 +267,11 @@ def _is_inside_folder(path: str, folder: str) -> bool:
 
 
 def _is_system_service(pid: int) -> bool:
-    session, status = read_session_leader_pid(pid), read_process_status(pid)
-    return session in {0, _INIT_PID} or bool(session == pid and status and status.parent == _INIT_PID)
+    session = read_session_leader_pid(pid)
+    status = read_process_status(pid)
+    if session in {0, _INIT_PID}:
+        return True
+    return bool(session == pid and status and status.parent == _INIT_PID)
 
 
 def choose_connection_to_evict(holders: Sequence[int], newcomer: int) -> int | None:
@@ -293,7 +300,8 @@ def iter_ancestors(pid: int) -> Iterator[int]:
     for _ in range(_MAX_ANCESTORS):
         if not status or not status.parent:
             return
-        parent, status = status.parent, read_process_status(status.parent)
+        parent = status.parent
+        status = read_process_status(status.parent)
         if status and is_orphan_adopted_by_capsule(status.name, pid):
             return
         yield parent
@@ -333,7 +341,8 @@ def find_row_id_of_process(pid: int) -> str | UnknownProcessInfo:
     """
     variables = read_selected_env_vars(pid, [ROW_VARIABLE])
     for member in _list_pid_and_ancestors(pid) or (pid, *iter_ancestors(pid)):
-        if is_capsule_command(argv := read_arguments_or_process_name(member)):
+        argv = read_arguments_or_process_name(member)
+        if is_capsule_command(argv):
             return os.path.basename(parse_capsule_folder(argv)) or UNKNOWN
     if variables and variables[ROW_VARIABLE]:
         return variables[ROW_VARIABLE]
@@ -368,9 +377,12 @@ def may_be_orphan_of_agent_terminal(pid: int) -> bool:
     if len(lineage) < 2:
         return False
     top = lineage[-2]  # launchd either started or adopted this one
+    # The evidence for a start elsewhere, in turn: another user or launchd's session, a terminal session of its own,
+    # being our engine, or being older than every agent terminal. Our variable is evidence against it.
     if is_owned_by_other_os_user(top) or read_session_leader_pid(top) == _INIT_PID:
         return False
-    if any((read_selected_env_vars(top, [ROW_VARIABLE]) or {}).values()):
+    variables = read_selected_env_vars(top, [ROW_VARIABLE])
+    if variables and variables[ROW_VARIABLE]:
         return True
     if any(read_session_leader_pid(member) == member and read_controlling_terminal(member) for member in lineage):
         return False
@@ -402,7 +414,8 @@ def _is_older_than_all_agent_terminals(pid: int) -> bool:
         if is_owned_by_other_os_user(other) or (variables and variables["HOME"] != os.environ.get("HOME")):
             continue
         # An age grows between two reads, so this order errs on the side of a younger process.
-        age, capsule_age = read_process_age_secs(pid), read_process_age_secs(other)
+        age = read_process_age_secs(pid)
+        capsule_age = read_process_age_secs(other)
         if not age or capsule_age is UNKNOWN or age <= (capsule_age or 0):
             return False
     return True
@@ -413,6 +426,7 @@ def _list_pid_and_ancestors(pid: int) -> list[int] | UnknownProcessInfo:
     lineage: list[int] = []
     while len(lineage) <= _MAX_ANCESTORS and (status := read_process_status(pid)):
         lineage.append(pid)
-        if not (pid := status.parent):
+        pid = status.parent
+        if not pid:
             return lineage
     return UNKNOWN

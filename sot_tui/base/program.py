@@ -35,7 +35,10 @@ def install_folder() -> str:
 
         user_scripts = sysconfig.get_path("scripts", sysconfig.get_preferred_scheme("user"))
         candidates = [sysconfig.get_path("scripts"), python_folder]
-        candidates.insert(2 if __file__.startswith(f"{sys.prefix}/") else 0, user_scripts)
+        if __file__.startswith(f"{sys.prefix}/"):
+            candidates.append(user_scripts)
+        else:  # this package is not in Python's own folders, as after `pip install --user`
+            candidates.insert(0, user_scripts)
     if os.path.basename(sys.argv[0]) in {NAME, "sotd"}:
         invoked_folder = os.path.dirname(os.path.realpath(sys.argv[0]))
         candidates.insert(0, python_folder if os.path.realpath(python_folder) == invoked_folder else invoked_folder)
@@ -74,7 +77,7 @@ def stable_executable_path(environ: Mapping[str, str]) -> str:
 def format_temporary_install_warning(environ: Mapping[str, str]) -> str:
     """Return a warning if this executable runs from a cache, as with `uvx` and `pipx run`; otherwise empty."""
     cache = _find_cache_folder_containing_path(os.path.realpath(executable_path()), environ)
-    return cache and f"this copy runs from the cache {cache}, which can be emptied at any time"
+    return f"this copy runs from the cache {cache}, which can be emptied at any time" if cache else ""
 
 
 def require_permanent_install(environ: Mapping[str, str]) -> None:
@@ -116,8 +119,12 @@ def qualify_program_path_in_command(command: str, environ: Mapping[str, str]) ->
 
 def find_on_path(name: str, environ: Mapping[str, str]) -> str:
     """Find an executable on PATH, like `which`; empty if not found. A name with a slash is used as a path."""
-    folders = [""] if "/" in name else environ.get("PATH", os.defpath).split(os.pathsep)
-    for path in (os.path.join(folder, name) for folder in folders if folder or "/" in name):
+    if "/" in name:
+        candidates = [name]
+    else:
+        folders = environ.get("PATH", os.defpath).split(os.pathsep)
+        candidates = [os.path.join(folder, name) for folder in folders if folder]
+    for path in candidates:
         if os.path.isfile(path) and os.access(path, os.X_OK):
             return path
     return ""

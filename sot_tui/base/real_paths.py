@@ -38,10 +38,10 @@ def _find_on_disk_spelling(folder: str, name: str) -> str:
     with suppress(OSError):
         entries = os.listdir(folder)
         if name not in entries and os.path.lexists(os.path.join(folder, name)):
-            return next(
-                (entry for entry in entries if _normalize_case_and_unicode(entry) == _normalize_case_and_unicode(name)),
-                name,
-            )
+            wanted = _normalize_case_and_unicode(name)
+            for entry in entries:
+                if _normalize_case_and_unicode(entry) == wanted:
+                    return entry
     return name
 
 

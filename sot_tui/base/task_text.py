@@ -13,20 +13,24 @@ if TYPE_CHECKING:
 ATTACHMENT_TAG = re.compile(r"\[(Image|File) (\w[\w.-]{0,47}) ([0-9a-f]{12})\]")
 """How a text names an attached file: kind, name and digest."""
 CONTEXT_START = "\n\n---\nThis task is from "
-"""What follows it in a listed task's prompt is the list's context."""
+"""In the prompt of a task from a list, this separates the task's own text from the list's context."""
 
-_SUBJECT_CHARS, _LONG_SUBJECT_CHARS = 72, 120
+_SUBJECT_CHARS = 72
+_LONG_SUBJECT_CHARS = 120
 _AFTERTHOUGHT = re.compile(r"[:;] | [-–—] | \(|,? (?:so that|because|instead of) |, (?:so|which|e\.g\.|for example) ")
+"""Where a task's main clause ends, such as before "because" in `Fix the login because it hangs`."""
 _NUMBERED_STEM_CHARS = 36
 """Leaves room for a number within the 40 characters of a worktree's name."""
 _POLITE_OPENING = re.compile(
     r"(?i)^(?:(?:hi|hey|hello|ok|okay|now|please|pls|kindly|just|(?:can|could|would|will) (?:you|we)|let['’]?s|help me"
     r"|go ahead and|(?:i|we)(?: want| need| would like|['’]d like)(?: you)? to|(?:we|you) should|try to)[\s,!:]+)+"
 )
+"""The words before the task itself, such as "Hi, could you please" in `Hi, could you please fix it`."""
 _FILLER = re.compile(
     r"a|an|the|this|that|these|those|my|our|your|its|it|i|me|we|us|you|to|of|in|on|at|for|from|with|by|into|as|and|or"
     r"|so|is|are|be|was|do|does|there|some|all|any|also|just|please|should|can|could|would|sure|s|t"
 )
+"""A word that says nothing about a task, such as `the` or `please`."""
 
 
 def _strip_opening(text: str) -> str:
@@ -53,10 +57,11 @@ def make_unique(stem: str, taken: Collection[str]) -> str:
 def make_commit_subject(*texts: str) -> str:
     """Return a commit's subject from a task's titles and text, the best first. It is never cut: "" if none will do."""
     subjects = [subject for subject in map(_make_subject, texts) if subject and not subject.endswith("…")]
-    short = (
-        subject for limit in (_SUBJECT_CHARS, _LONG_SUBJECT_CHARS) for subject in subjects if len(subject) <= limit
-    )
-    return next(short, "")
+    for limit in (_SUBJECT_CHARS, _LONG_SUBJECT_CHARS):
+        for subject in subjects:
+            if len(subject) <= limit:
+                return subject
+    return ""
 
 
 def _make_subject(text: str) -> str:
@@ -65,7 +70,9 @@ def _make_subject(text: str) -> str:
     subject = sanitize_line(re.sub(r"(?i),? (?:please|thanks)$|:$", "", " ".join(sentence.split())))
     if subject.startswith("/"):
         return ""
-    if len(subject) > _SUBJECT_CHARS and (match := _AFTERTHOUGHT.search(subject, 20)):
-        subject = subject[: match.start()]
+    afterthought = _AFTERTHOUGHT.search(subject, 20)
+    if afterthought and len(subject) > _SUBJECT_CHARS:
+        subject = subject[: afterthought.start()]
     first_word = subject.partition(" ")[0]
+    # Only a plain word gets a capital: a name such as `parse_args` or `iOS` keeps its spelling.
     return subject[0].upper() + subject[1:] if first_word.isalpha() and first_word.islower() else subject

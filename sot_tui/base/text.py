@@ -15,6 +15,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+# Control characters become their Unicode control pictures, such as ␛. The C1 controls have none.
 _REPLACEMENTS: dict[int, int] = {code: 0x2400 + code for code in range(0x20)}
 _REPLACEMENTS[0x7F] = 0x2421
 _REPLACEMENTS.update(dict.fromkeys(range(0x80, 0xA0), 0xFFFD))
@@ -67,8 +68,8 @@ def is_utf8_locale(environ: Mapping[str, str]) -> bool:
     In the C locale Python switches to UTF-8 mode and sets LC_CTYPE itself. That variable is then ignored, because it
     does not describe the terminal.
     """
-    utf8_mode = bool(sys.flags.utf8_mode)
-    locale = environ.get("LC_ALL") or ("" if utf8_mode else environ.get("LC_CTYPE")) or environ.get("LANG", "")
+    variables = ("LC_ALL", "LANG") if sys.flags.utf8_mode else ("LC_ALL", "LC_CTYPE", "LANG")
+    locale = next((environ[name] for name in variables if environ.get(name)), "")
     return "utf8" in locale.lower().replace("-", "")
 
 

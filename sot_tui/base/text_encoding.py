@@ -22,7 +22,9 @@ def detect_encoding(data: bytes) -> str:
     for mark, name in _BYTE_ORDER_MARKS:
         if data.startswith(mark):
             return name
-    even, odd = data[:_SAMPLE_BYTES:2], data[1:_SAMPLE_BYTES:2]
+    even = data[:_SAMPLE_BYTES:2]
+    odd = data[1:_SAMPLE_BYTES:2]
+    # In UTF-16, the high byte of every ASCII character is zero.
     for high, low, name in ((odd, even, "UTF-16LE"), (even, odd, "UTF-16BE")):
         if len(data) % 2 == 0 and high.count(0) > max(2, len(high) / 2, low.count(0) * 10):
             return name

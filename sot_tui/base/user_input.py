@@ -34,7 +34,8 @@ class RemoteEnvironmentVariables(dict[str, str]):
 def strip_whitespace_and_quotes(text: str) -> str:
     """Strip what copy and paste leaves around a value: whitespace, a byte-order mark and a pair of quotes."""
     text = text.strip().strip("\ufeff\u200b").strip()
-    return text[1:-1].strip() if text[:1] + text[1:][-1:] in {'""', "''", "“”"} else text
+    is_quoted = len(text) >= 2 and text[0] + text[-1] in {'""', "''", "“”"}
+    return text[1:-1].strip() if is_quoted else text
 
 
 def parse_bool(value: object) -> bool | None:
@@ -46,8 +47,10 @@ def parse_bool(value: object) -> bool | None:
 
 def parse_seconds(text: str) -> int | None:
     """Parse a duration such as `90`, `45m` or `1h 30m`. Return None if it is none."""
-    text, part = text.strip().lower(), r"([0-9]{1,5}) ?(h|min|m|s) ?"
-    text += "s" * text.isdigit()
+    text = text.strip().lower()
+    part = r"([0-9]{1,5}) ?(h|min|m|s) ?"
+    if text.isdigit():
+        text += "s"
     if not re.fullmatch(f"(?:{part}){{1,3}}", text):
         return None
     return sum(int(count) * {"h": 3600, "m": 60, "s": 1}[unit[0]] for count, unit in re.findall(part, text))
@@ -77,7 +80,7 @@ def split_shell_command(text: str, environ: Mapping[str, str]) -> list[str]:
     tokens = re.finditer(rf"""(?s)((?:{_QUOTED}|[^ \t\r\n'"\\])+)|['"\\]""", text)
     argv = []
     for token in tokens:
-        if not token[1]:
+        if not token[1]:  # a quote or backslash that is part of no complete word
             raise ValueError("No escaped character" if token[0] == "\\" else "No closing quotation")
         argv.append(_unquote_and_expand(token[0], environ))
     return argv
@@ -91,9 +94,10 @@ def resolve_typed_path(text: str, environ: Mapping[str, str], cwd: str = "") -> 
     stripped = text.strip()
     if not stripped:
         return ""
-    quote = (
-        stripped[0] if stripped[0] in "'\"" and stripped.count(stripped[0]) == 1 else ""
-    )  # the closing quote is not typed yet
+    # The closing quote may not have been typed yet.
+    is_quote_open = stripped[0] in "'\"" and stripped.count(stripped[0]) == 1
+    quote = stripped[0] if is_quote_open else ""
+    # From the most literal reading to the one that a shell would make.
     variants = (
         text,
         _expand_variables(stripped, environ),
@@ -105,10 +109,14 @@ def resolve_typed_path(text: str, environ: Mapping[str, str], cwd: str = "") -> 
     paths = list(dict.fromkeys(os.path.join(cwd, candidate) for candidate in variants))
     if len(paths) == 1:
         return paths[0]
-    existing = next(filter(os.path.lexists, paths), "")
-    return existing or next(
-        (candidate for candidate in paths[:0:-1] if os.path.isdir(os.path.dirname(candidate) or ".")), paths[-1]
-    )
+    for path in paths:
+        if os.path.lexists(path):
+            return path
+    # For a new file, prefer the shell's reading, as long as its folder exists.
+    for path in reversed(paths[1:]):
+        if os.path.isdir(os.path.dirname(path) or "."):
+            return path
+    return paths[-1]
 
 
 def _expand_variables(text: str, environ: Mapping[str, str]) -> str:
@@ -123,8 +131,10 @@ def _expand_shell_token(fragment: str, environ: Mapping[str, str]) -> str:
     match fragment[0]:
         case "~" if isinstance(environ, RemoteEnvironmentVariables):
             return environ.get("HOME", fragment) if fragment == "~" else fragment
+        case "~" if fragment == "~" and environ.get("HOME"):
+            return environ["HOME"]
         case "~":
-            return (environ.get("HOME") if fragment == "~" else "") or os.path.expanduser(fragment)
+            return os.path.expanduser(fragment)
         case "$":
             return environ.get(fragment.strip("${}"), fragment)
         case '"':
@@ -133,4 +143,4 @@ def _expand_shell_token(fragment: str, environ: Mapping[str, str]) -> str:
             )
         case "'":
             return fragment[1:-1]
-    return fragment[1:]
+    return fragment[1:]  # a backslash and the character that it escapes

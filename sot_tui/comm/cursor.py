@@ -41,9 +41,8 @@ def compute_read_position(cursor: bytes, inbox: bytes) -> ReadPosition:
         before = _count_lines_up_to_timestamp(_strip_nuls_and_newlines(cursor).partition(b" ")[0], inbox)
         return ReadPosition(before if before <= total else 0, total)
     count = parse_cursor_line_count(cursor)
-    return read_position_from_line_count(
-        cursor, total, _read_line_at(inbox, count, total) if 0 < count <= total else b""
-    )
+    last_shown = _read_line_at(inbox, count, total) if 0 < count <= total else b""
+    return read_position_from_line_count(cursor, total, last_shown)
 
 
 def parse_cursor_line_count(cursor: bytes) -> int:
@@ -70,6 +69,7 @@ def read_position_from_line_count(cursor: bytes, total: int, line: bytes) -> Rea
         if not stored_hash or not count or compute_line_checksum(line) == stored_hash.decode("latin-1"):
             return ReadPosition(count, total)
         return ReadPosition(count - 1, total, stepped_back=True)
+    # The last line shown is gone and nothing has replaced it, as after an append that was rolled back.
     if count == total + 1 and stored_hash:
         return ReadPosition(total, total, stepped_back=True)
     return ReadPosition(0, total)  # past the end, so the inbox was replaced
@@ -126,7 +126,8 @@ def find_line_start(inbox: bytes, lines: int, total: int) -> int:
         for _ in range(total - lines + 1):
             end = inbox.rfind(b"\n", 0, end)
         return end + 1
-    low, high = 0, len(inbox)
+    low = 0
+    high = len(inbox)
     remaining = lines
     while remaining:
         middle = (low + high) // 2
@@ -134,7 +135,8 @@ def find_line_start(inbox: bytes, lines: int, total: int) -> int:
         if before >= remaining:
             high = middle
         elif high - low > 1:
-            low, remaining = middle, remaining - before
+            low = middle
+            remaining -= before
         else:
             return high
     return low
@@ -149,9 +151,10 @@ def _read_line_at(inbox: bytes, number: int, total: int) -> bytes:
 def _count_lines_up_to_timestamp(timestamp: bytes, inbox: bytes) -> int:
     """Return the number of non-empty lines before the first one whose `ts` is later than `timestamp`."""
     segments = [segment for segment in inbox.split(b"\n") if segment]
-    return next(
-        (index for index, line in enumerate(segments) if _is_line_newer_than_timestamp(line, timestamp)), len(segments)
-    )
+    for index, line in enumerate(segments):
+        if _is_line_newer_than_timestamp(line, timestamp):
+            return index
+    return len(segments)
 
 
 def _is_line_newer_than_timestamp(segment: bytes, timestamp: bytes) -> bool:

@@ -19,6 +19,10 @@ if TYPE_CHECKING:
 
 FACTS = ("floor", "dialog", "question", "waiting", "done", "note")
 """The entry keys from which the work state is derived. An absent key is unset."""
+REPORT_LINE = r"(?m)^[ \t#*_]*SITREP(|-QUESTION|-WAITING):[ \t]*(.*)$"
+"""The line with which an agent says how its turn ended (WAK-15). The last one of a turn counts."""
+QUESTION_REPORT = "SITREP-QUESTION:"
+WAITING_REPORT = "SITREP-WAITING:"
 TEXT_LIMIT = 2000
 """Maximum characters of a string in an entry, because every command of every session reads the whole registry."""
 _OBSOLETE_KEYS = ("sticky", "sticky_at", "turn_origin")
@@ -103,8 +107,7 @@ def apply_status_to_registry_entry(
     updated = dict(entry)
     match verb:
         case StatusSubcommand.PROMPT:
-            updated["floor"] = USER if origin == USER else MACHINE
-            _clear_status_fields(updated, "dialog", *(("question", "done") if origin == USER else ()))
+            _start_turn(updated, origin)
         case StatusSubcommand.STOP:
             pending = _is_status_field_set(updated, "question") or _is_status_field_set(updated, "waiting")
             if updated.get("floor") == USER and not pending:
@@ -131,8 +134,15 @@ def apply_status_to_registry_entry(
 
 
 def refresh_entry_timestamps(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
-    """Return a copy of an agent's registry entry with only its timestamps renewed, for a heartbeat."""
-    updated = entry | {fact: truncate_to_registry_limit(text) for fact in FACTS if (text := get_str(entry, fact))}
+    """Return a copy of an agent's registry entry with new timestamps, in the form in which it is stored.
+
+    Long texts are truncated, obsolete fields are cleared, and `state` and `summary` are derived again.
+    """
+    updated = dict(entry)
+    for fact in FACTS:
+        text = get_str(entry, fact)
+        if text:
+            updated[fact] = truncate_to_registry_limit(text)
     _clear_status_fields(updated, *_OBSOLETE_KEYS)
     updated["state"], updated["summary"] = derive_work_state(updated)
     updated["status_at"] = updated["last_seen"] = now
@@ -144,6 +154,13 @@ def truncate_to_registry_limit(text: str) -> str:
     return text if len(text) <= TEXT_LIMIT else text[: TEXT_LIMIT - 1] + "…"
 
 
+def _start_turn(entry: dict[str, Any], origin: str) -> None:
+    entry["floor"] = USER if origin == USER else MACHINE
+    _clear_status_fields(entry, "dialog")
+    if origin == USER:  # a mail notice neither answers the question nor shows that the user saw the result
+        _clear_status_fields(entry, "question", "done")
+
+
 def _set_question_or_waiting_text(entry: dict[str, Any], fact: str, text: str | None) -> None:
     """Set the `question` or `waiting` field of a registry entry. `fact` is the field's name.
 
@@ -151,7 +168,8 @@ def _set_question_or_waiting_text(entry: dict[str, Any], fact: str, text: str | 
     kept, and a missing one is copied from `note`.
     """
     if text is None:
-        entry[fact] = get_str(entry, fact if _is_status_field_set(entry, fact) else "note")
+        source = fact if _is_status_field_set(entry, fact) else "note"
+        entry[fact] = get_str(entry, source)
     else:
         entry[fact] = text
         _clear_status_fields(entry, "note")

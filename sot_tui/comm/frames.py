@@ -73,6 +73,7 @@ def format_message_for_poll(line: bytes) -> bytes | None:
 
 def is_message_addressed_to(line: bytes, handle: str) -> bool:
     """Return whether an inbox line is valid strict JSON and was sent to the address `handle` by someone else."""
+    # With a `\u` escape, a line can name the handle without containing its bytes.
     if handle.encode() not in line and b"\\u" not in line:
         return False  # rules out most other lines without parsing them
     try:

@@ -103,12 +103,13 @@ class CommHome(NamedTuple):
 def resolve_comm_home_path(environ: dict[str, str] | os._Environ[str]) -> str:
     """Return the messaging folder: `$SOT_COMM_HOME`, resolved against the working directory, or `~/.sot-comm`."""
     configured = environ.get("SOT_COMM_HOME", "")
-    configured = configured if os.path.isabs(configured) else user_input.resolve_typed_path(configured, environ)
+    if not os.path.isabs(configured):
+        configured = user_input.resolve_typed_path(configured, environ)
     if not configured:
         from sot_tui.base.paths import home_folder  # noqa: PLC0415  (sessions have SOT_COMM_HOME set)
 
         return os.path.join(home_folder(environ), ".sot-comm")
-    return os.path.normpath(os.path.join(os.getcwd(), configured)) if not os.path.isabs(configured) else configured
+    return configured if os.path.isabs(configured) else os.path.normpath(os.path.join(os.getcwd(), configured))
 
 
 def get_current_comm_home() -> CommHome:

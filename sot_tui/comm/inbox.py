@@ -62,9 +62,9 @@ def append_lines(
     is the lock timeout, `$SOT_INBOX_LOCK_WAIT_SECS` by default.
     """
     timeout = inbox_lock.read_lock_timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE) if wait_s is None else wait_s
-    held = _acquire_write_lock(
-        home, handle, mounts.identify_file_locking_system(home) if manager is None else manager, timeout
-    )
+    if manager is None:
+        manager = mounts.identify_file_locking_system(home)
+    held = _acquire_write_lock(home, handle, manager, timeout)
     if isinstance(held, inbox_lock.InboxLockTimeout):
         return AppendFailed(f"the inbox lock for @{handle} was held for {timeout:g}s — nothing was appended")
     if isinstance(held, inbox_lock.InboxLockFailed):
@@ -107,7 +107,8 @@ def _append_while_locked(home: CommHome, path: str, lines: bytes) -> MessagesApp
         if length and disk.read_at(descriptor, 1, length - 1) != b"\n":
             complete_length = _find_end_of_last_complete_line(home, descriptor, length)
             disk.truncate(descriptor, complete_length)
-            cut_bytes, length = length - complete_length, complete_length
+            cut_bytes = length - complete_length
+            length = complete_length
         failure = _write_and_flush(home, descriptor, lines, length)
     except OSError as error:
         return AppendFailed(_format_append_error(error), cut_bytes)
@@ -130,10 +131,11 @@ def _write_and_flush(home: CommHome, descriptor: int, lines: bytes, length: int)
             # This is the first line, so the directory entry must be flushed too, whoever created the file.
             disk.flush_folder(home.inbox_folder)
     except OSError as error:
+        reason = _format_append_error(error)
         rollback_error = _roll_back_append(home, descriptor, length)
-        return _format_append_error(error) + (
-            f"; and it could not be cut back: {rollback_error}" if rollback_error else ""
-        )
+        if rollback_error:
+            reason += f"; and it could not be cut back: {rollback_error}"
+        return reason
     except BaseException:
         _roll_back_append(home, descriptor, length)  # raised by a signal handler: an unflushed line is not filed
         raise
@@ -281,12 +283,15 @@ def count_unread(
         return UnreadCount(0)
     if not isinstance(scan, _InboxScanResult):
         return scan
-    counted, oldest, newest = scan.cached.unread, b"", scan.cached.newest
+    counted = scan.cached.unread
+    oldest = b""
+    newest = scan.cached.newest
     try:
         lines = _iter_lines_in_byte_range(home, scan.descriptor, scan.unread_range.start, scan.unread_range.end)
         for line_number, line in enumerate(lines, scan.unread_range.position.lines + 1):
             if frames.is_message_addressed_to(line, handle):
-                counted, newest = counted + 1, line_number
+                counted += 1
+                newest = line_number
                 oldest = oldest or line
                 if counted == limit:
                     break
@@ -294,6 +299,7 @@ def count_unread(
         return InboxReadFailed(f"{error.strerror}")
     finally:
         _close_quietly(home, scan.descriptor)
+    # If the cache already counted unread mail, the oldest message is among that.
     first = frames.parse_inbox_line(oldest) if counted and not scan.cached.unread else None
     since = first.ts if first else scan.cached.oldest
     unread_cache.store_cached_count(
@@ -332,11 +338,9 @@ def read_inbox_and_cursor_fingerprint(home: CommHome, handle: str) -> tuple[obje
 
     It costs only two stat calls.
     """
-    return tuple(
-        part
-        for path in (home.inbox_path(handle), home.cursor_path(handle))
-        for part in home.disk.fingerprint(path) or ()
-    )
+    inbox_part = home.disk.fingerprint(home.inbox_path(handle)) or ()
+    cursor_part = home.disk.fingerprint(home.cursor_path(handle)) or ()
+    return (*inbox_part, *cursor_part)
 
 
 class _UnreadRange(NamedTuple):
@@ -376,7 +380,7 @@ def _lock_inbox_and_find_unread_range(
     warning = ""
     try:
         home.disk.close(home.disk.open(path, os.O_RDONLY))  # avoids creating a lock file for a missing inbox
-        shared_manager = (mounts.get_lock_manager_if_may_write_inbox(home) or "") if manager is None else manager
+        shared_manager = mounts.get_lock_manager_if_may_write_inbox(home) if manager is None else manager
         if shared_manager:
             lock = inbox_lock.acquire_inbox_lock(home, handle, LockMode.READER, shared_manager, timeout)
             if isinstance(lock, inbox_lock.InboxLockTimeout):
@@ -441,7 +445,9 @@ def _find_unread_range(home: CommHome, descriptor: int, cursor_data: bytes, star
         )
     count = cursor.parse_cursor_line_count(cursor_data)
     last_start = -1 if count else 0  # offset of line `count`, the last one shown
-    total, position, end = 0, start, start
+    total = 0
+    position = start
+    end = start
     for block in _iter_file_range_in_blocks(home, descriptor, start, size):
         newlines = block.count(b"\n")
         if last_start < 0 and total + newlines >= count - 1:
@@ -454,14 +460,16 @@ def _find_unread_range(home: CommHome, descriptor: int, cursor_data: bytes, star
     read_position = cursor.read_position_from_line_count(cursor_data, total, line)
     if not read_position.lines:
         return _UnreadRange(read_position, 0, end)
-    return _UnreadRange(read_position, last_start + len(line) + 1 if read_position.lines == count else last_start, end)
+    if read_position.lines == count:
+        return _UnreadRange(read_position, last_start + len(line) + 1, end)
+    return _UnreadRange(read_position, last_start, end)  # the cursor stepped back, so line `count` is unread
 
 
 def _find_range_appended_since_cache(
     home: CommHome, descriptor: int, cached: unread_cache.CachedUnreadCount
 ) -> _UnreadRange:
     """Return the byte range of the inbox lines that were appended after its unread count was cached."""
-    appended = _find_unread_range(home, descriptor, b"", cached.end)
+    appended = _find_unread_range(home, descriptor, cursor_data=b"", start=cached.end)
     return _UnreadRange(
         cursor.ReadPosition(cached.total, cached.total + appended.position.total), cached.end, appended.end
     )

@@ -31,13 +31,16 @@ READ_TIMEOUT_VARIABLE = "SOT_INBOX_READ_WAIT_SECS"
 DEFAULT_TIMEOUTS = {WRITE_TIMEOUT_VARIABLE: 2.0, READ_TIMEOUT_VARIABLE: 3.0}
 """Default timeouts in seconds (WAI-01, RDR-01)."""
 
-_POLL_MIN_S, _POLL_JITTER_S = 0.015, 0.010
+_POLL_MIN_S = 0.015
+_POLL_JITTER_S = 0.010
 """The pause between attempts on nfs4: 15-25 ms, jittered (WAI-03)."""
 
 _MAX_ABANDONED_THREADS = 16
 """Once this many abandoned threads are still blocked on locks, new callers poll instead of starting another."""
 
-_EXCLUSIVE, _SHARED, _UNLOCK = 2, 1, 8
+_EXCLUSIVE = 2
+_SHARED = 1
+_UNLOCK = 8
 """flock(2) operations, the same on Linux and macOS. Defined here so that only `Disk` imports fcntl."""
 
 
@@ -147,7 +150,9 @@ class _LockWaiterThread:
     def __init__(self, home: CommHome, handle: str, mode: LockMode) -> None:
         import threading  # noqa: PLC0415  (a free lock needs no thread)
 
-        self._home, self._handle, self._mode = home, handle, mode
+        self._home = home
+        self._handle = handle
+        self._mode = mode
         self._ended = threading.Event()
         self._mutex = threading.Lock()
         self._cancelled = False
@@ -186,7 +191,8 @@ class _LockWaiterThread:
         except (_LockFileOpenError, OSError) as error:
             failure = error
         with self._mutex:
-            self._held, self._error = held, failure
+            self._held = held
+            self._error = failure
             self._ended.set()
             if not self._cancelled:
                 return

@@ -81,7 +81,8 @@ def read_inbox_page_without_marking_read(
     except OSError as error:
         return InboxReadFailed(f"{error.strerror}")
     lines = part.split(b"\n")[:-1]
-    total = lines_before + len(lines) if total < 0 else total
+    if total < 0:  # the page reaches the end of the inbox
+        total = lines_before + len(lines)
     read = _count_lines_marked_read(cursor_data, full_inbox, lines_before, part, total - lines_before - len(lines))
     page = lines[max(0, len(lines) - newest) :]
     first = lines_before + len(lines) - len(page) + 1
@@ -129,9 +130,8 @@ def _count_lines_marked_read(
     The lines that are not loaded are treated as blank, because a normal cursor checks the content of at most one line.
     An old timestamp cursor is compared with every line, so for it the caller must pass `full_inbox`.
     """
-    return cursor.compute_read_position(
-        cursor_data, full_inbox or b"\n" * lines_before + part + b"\n" * lines_after
-    ).lines
+    padded = full_inbox or b"\n" * lines_before + part + b"\n" * lines_after
+    return cursor.compute_read_position(cursor_data, padded).lines
 
 
 def _read_last_lines_in_range(
@@ -142,7 +142,9 @@ def _read_last_lines_in_range(
     Stops early once `max_lines` lines are covered. Returns the offset of the first line read, and the bytes.
     """
     blocks: list[bytes] = []
-    offset, newlines = end, 0
+    offset = end
+    newlines = 0
+    # It takes two newlines to be sure of one whole line.
     while offset > start and newlines <= max_lines and (end - offset < max_bytes or newlines < 2):
         low = max(start, offset - _BACKWARD_BLOCK_BYTES)
         blocks.append(home.disk.read_at(descriptor, offset - low, low))
@@ -158,8 +160,10 @@ def _find_line_offsets(home: CommHome, descriptor: int, first: int, before: int)
 
     A line number past the last line gives the offset of the end of the file.
     """
-    start, end = (0 if first <= 1 else -1), -1
-    counted, size = 0, home.disk.size(descriptor)
+    start = 0 if first <= 1 else -1  # -1 until it is found
+    end = -1
+    counted = 0
+    size = home.disk.size(descriptor)
     for offset in range(0, size, _COUNT_BLOCK_BYTES):
         chunk = home.disk.read_at(descriptor, min(_COUNT_BLOCK_BYTES, size - offset), offset)
         newlines = chunk.count(b"\n")
@@ -168,8 +172,11 @@ def _find_line_offsets(home: CommHome, descriptor: int, first: int, before: int)
         if end < 0 and counted + newlines >= before - 1:
             end = offset + cursor.find_line_start(chunk, before - 1 - counted, newlines)
         counted += newlines
-    end = size if end < 0 else end
-    return (end if start < 0 else start), end, counted
+    if end < 0:
+        end = size
+    if start < 0:
+        start = end
+    return start, end, counted
 
 
 def _count_newlines(home: CommHome, descriptor: int, end: int) -> int:

@@ -99,7 +99,7 @@ def create_lock_by_hard_link(home: CommHome, identity: LockHolderIdentity, targe
     notify_test_of_race_point("lock.recorded")
     try:
         disk.link(temp, target)
-        return HardLinkResult(True, read_file_fingerprint(home, temp), False, "", False)
+        return HardLinkResult(created=True, identity=read_file_fingerprint(home, temp))
     except OSError as error:
         return _hard_link_result_from_error(home, temp, target, error)
     finally:
@@ -108,7 +108,9 @@ def create_lock_by_hard_link(home: CommHome, identity: LockHolderIdentity, targe
 
 def _hard_link_result_from_error(home: CommHome, temp: str, target: str, error: OSError) -> HardLinkResult:
     """Work out whether a `link` call that reported an error really failed, and whether a retry may help."""
-    ours, theirs = read_file_fingerprint(home, temp), read_file_fingerprint(home, target)
+    ours = read_file_fingerprint(home, temp)
+    theirs = read_file_fingerprint(home, target)
+    # The same device and inode: the link was made after all.
     if ours is not None and theirs is not None and ours[:2] == theirs[:2]:
         return HardLinkResult(created=True, identity=ours)
     if isinstance(error, FileExistsError):
@@ -201,6 +203,7 @@ def get_own_lock_holder_identity(home: CommHome) -> LockHolderIdentity:
     """
     now = home.clock.monotonic()
     cached = _identity_cache.get(home)
+    # The pid differs after a fork.
     if cached is not None and now < cached.expires_at and cached.record.pid == str(home.procs.pid()):
         return cached
     record = build_record_for_this_process(home.procs, fresh_reads=comm_home_guarantees_fresh_reads(home))

@@ -82,27 +82,27 @@ def inspect_lock(home: CommHome) -> RegistryLockSnapshot:
         }.get(content.state, "cannot be proved: the record could not be read")
         return RegistryLockSnapshot(
             content.state,
-            None,
-            age,
-            verdict,
-            False,
-            format_lock_recovery_advice(home, blocked),
-            format_lock_failure(home, blocked, age),
+            age_s=age,
+            verdict=verdict,
+            recovery=format_lock_recovery_advice(home, blocked),
+            message=format_lock_failure(home, blocked, age),
         )
     own_record = get_own_lock_holder_identity(home).record
     judgement = check_process_liveness(content.record, own_record, home.procs.read_process_start_time)
-    if judgement.is_dead and read_lock_file(home, home.registry_lock_path).record != content.record:
-        return inspect_lock(home)  # the holder released the lock and exited after it was read
-    blocked = LockFailure(LockFailureKind.HELD, judgement.reason, content.record, content.record, judgement.liveness)
+    # A lock that names this process while none of its threads uses it was left by a failed release.
     leaked = is_current_process(content.record, own_record) and not is_lock_in_use_by_this_process()
+    if (judgement.is_dead or leaked) and read_lock_file(home, home.registry_lock_path).record != content.record:
+        return inspect_lock(home)  # the holder released the lock after it was read
+    leaked = leaked and not is_lock_in_use_by_this_process()  # a thread may have taken it again meanwhile
+    blocked = LockFailure(LockFailureKind.HELD, judgement.reason, content.record, content.record, judgement.liveness)
     return RegistryLockSnapshot(
         LockFileState.HELD,
-        content.record,
-        age,
-        "left by a thread of this process" if leaked else judgement.explanation,
-        judgement.is_dead or leaked,
-        format_lock_recovery_advice(home, blocked),
-        format_lock_failure(home, blocked, age),
+        record=content.record,
+        age_s=age,
+        verdict="left by a thread of this process" if leaked else judgement.explanation,
+        provable=judgement.is_dead or leaked,
+        recovery=format_lock_recovery_advice(home, blocked),
+        message=format_lock_failure(home, blocked, age),
     )
 
 
@@ -113,7 +113,8 @@ def inspect_reclaim_markers(home: CommHome, holder: ProcessRecord | None) -> Reg
     the next one adds another marker, so the markers form a chain.
     """
     own_record = get_own_lock_holder_identity(home).record
-    visited, chain = [], []
+    visited = []
+    chain = []
     while holder is not None and holder not in visited:
         visited.append(holder)
         path = reclaim_marker_path(home, holder)

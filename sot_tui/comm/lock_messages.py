@@ -18,9 +18,13 @@ class LockFailureKind(Enum):
     """The way in which an attempt to acquire the registry lock failed. It selects the FAILED message."""
 
     HELD = "is held by"
+    """A known process holds the lock."""
     UNPASSABLE = "still held"
+    """The lock or its reclaim marker names no process. No death can be proved, so only the user can remove it."""
     NOT_TAKEN = "was not taken by the deadline"
+    """The wait ended without a known holder, for example because the lock was released just then."""
     FAULT = "was not taken"
+    """An error kept this process from taking the lock."""
 
 
 class LockFailure(NamedTuple):
@@ -47,7 +51,8 @@ def format_lock_failure(home: CommHome, blocked: LockFailure, age: float | None)
 
     `age` is the lock's age in seconds, or None if the lock no longer exists.
     """
-    holder, lock = blocked.holder, f"registry lock {home.registry_lock_path}"
+    holder = blocked.holder
+    lock = f"registry lock {home.registry_lock_path}"
     if blocked.kind is LockFailureKind.HELD and holder is not None:
         who = f"{holder.name} pid {holder.pid} start {holder.start}"
         if age is None:
@@ -78,15 +83,18 @@ def format_lock_recovery_advice(home: CommHome, blocked: LockFailure) -> str:
             f"No box can prove {host} pid {blocker.pid} dead (its record has no proof fields): "
             f"if it is, remove {home.registry_lock_path} by hand."
         )
+    # Only a command that can see the process can prove it dead and reclaim the lock, so say where to run one.
     if blocked.proof is ProcessLiveness.NAMESPACE:
-        where, ended = f"{host} in its pid namespace", "nothing will run there again"
+        where = f"{host} in its pid namespace"
+        gone_for_good = "nothing will run there again"
     elif blocked.proof in {ProcessLiveness.ELSEWHERE, ProcessLiveness.UNABLE}:
-        where, ended = host, f"{host} will not run again"
+        where = host
+        gone_for_good = f"{host} will not run again"
     else:
         return f"If it is dead, run any comm command on {host}."
     return (
-        f"If it is dead: run any comm command on {where}, or, if {ended} or a comm command there says it cannot "
-        f"prove a death, remove {home.registry_lock_path} by hand."
+        f"If it is dead: run any comm command on {where}, or, if {gone_for_good} or a comm command there says it "
+        f"cannot prove a death, remove {home.registry_lock_path} by hand."
     )
 
 
@@ -100,21 +108,19 @@ def describe_invalid_marker(content: LockFileContent) -> str:
 def build_invalid_marker_failure(
     content: LockFileContent, marker: str, holder: ProcessRecord, stale_reason: str
 ) -> LockFailure:
-    """Return the failure for a stale lock that cannot be removed because a reclaim marker file is unreadable."""
+    """Return the failure for a stale lock whose reclaim marker is gone, unreadable or names no process.
+
+    A process creates the marker file before it removes a stale lock. `content` is what was read from the path `marker`.
+    """
     if content.state is LockFileState.FREE:
-        return LockFailure(
-            LockFailureKind.HELD, f"{stale_reason}, and its reclaim marker was removed just then", holder
-        )
+        why = f"{stale_reason}, and its reclaim marker was removed just then"
+        return LockFailure(LockFailureKind.HELD, why, holder)
     if content.state is LockFileState.UNREADABLE:
-        return LockFailure(
-            LockFailureKind.HELD,
-            f"{stale_reason}, but its reclaim marker {marker} could not be read ({content.text})",
-            holder,
-        )
+        why = f"{stale_reason}, but its reclaim marker {marker} could not be read ({content.text})"
+        return LockFailure(LockFailureKind.HELD, why, holder)
     problem = "is a folder" if content.state is LockFileState.OLDER_VERSION else f"names no holder ({content.text})"
-    return LockFailure(
-        LockFailureKind.UNPASSABLE, f"its reclaim marker {marker} {problem}, so no reclaim can pass it", holder
-    )
+    why = f"its reclaim marker {marker} {problem}, so no reclaim can pass it"
+    return LockFailure(LockFailureKind.UNPASSABLE, why, holder)
 
 
 def build_invalid_lock_failure(content: LockFileContent) -> LockFailure:
@@ -130,4 +136,5 @@ def build_invalid_lock_failure(content: LockFileContent) -> LockFailure:
 
 def format_seconds(age: float) -> str:
     """Format an age in seconds, rounded up, so that a lock that outlasted a 10 s wait shows as more than 10 s."""
-    return f"{-int(-age // 1)}s"
+    rounded_up = -int(-age // 1)  # the same as math.ceil, without an import in a module that hooks load
+    return f"{rounded_up}s"

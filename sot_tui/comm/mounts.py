@@ -40,6 +40,7 @@ _MAX_RECORD_BYTES = 4096
 _LOCAL_DISK_TYPES = FRESH_READ_TYPES - {"tmpfs"}
 
 _ESCAPE = re.compile(rb"\\([0-7]{3})")
+r"""An octal escape in the mount table, such as `\040` for a space."""
 
 
 class Mount(NamedTuple):
@@ -63,7 +64,8 @@ def parse_mountinfo(text: bytes) -> tuple[Mount, ...]:
     mounts = []
     for line in text.split(b"\n"):
         head, separator, tail = line.partition(b" - ")
-        fields, rest = head.split(b" "), tail.split(b" ")
+        fields = head.split(b" ")
+        rest = tail.split(b" ")
         if not separator or len(fields) < 6 or len(rest) < 3:
             continue
         number, parent, device, _, point, options = map(_unescape_mountinfo_field, fields[:6])
@@ -113,21 +115,29 @@ def find_mount_for_path_cached(home: CommHome, path: str) -> Mount | None:
         with suppress(FileNotFoundError):
             folder = disk.stat_following_links(path)
             cached = _mount_cache.get(path)
-            if cached and cached[0] is table and cached[1:3] == (folder.st_dev, folder.st_ino):
-                return cached[3]
+            # `read_mount_table` returns the same object until the mounts change.
+            if cached and cached.table is table and cached.folder_id == (folder.st_dev, folder.st_ino):
+                return cached.mount
             mount = find_mount(disk.real_path(path), parse_mountinfo(table))
             if len(_mount_cache) >= _MOUNT_CACHE_SIZE:
                 _mount_cache.clear()
-            _mount_cache[path] = (table, folder.st_dev, folder.st_ino, mount)
+            _mount_cache[path] = _CachedMount(table, (folder.st_dev, folder.st_ino), mount)
             return mount
+        # The folder does not exist yet, so there is no inode to cache it by.
         return find_mount(disk.real_path(path), parse_mountinfo(table))
     except OSError:
         return None
 
 
+class _CachedMount(NamedTuple):
+    table: bytes
+    folder_id: tuple[int, int]
+    mount: Mount | None
+
+
 _MOUNT_CACHE_SIZE = 8
 """Maximum number of folders whose mount is cached. A process uses two or three."""
-_mount_cache: dict[str, tuple[bytes, int, int, Mount | None]] = {}
+_mount_cache: dict[str, _CachedMount] = {}
 
 
 def comm_home_guarantees_fresh_reads(home: CommHome) -> bool:
@@ -197,7 +207,9 @@ def get_lock_manager_if_may_write_inbox(home: CommHome, *, daemon: bool = False)
     except OSError:
         return None
     own_manager = identify_file_locking_system(home)
-    return own_manager if record is not None and record.manager == own_manager != NO_MANAGER else None
+    if record is None or own_manager == NO_MANAGER:
+        return None
+    return own_manager if record.manager == own_manager else None
 
 
 class LockManagerCheckResult(NamedTuple):
@@ -310,10 +322,9 @@ def _write_lock_manager_file(home: CommHome, own_manager: str, *, replace: bool)
     disk = home.disk
     suffix = f"{home.procs.machine_id()}.{home.procs.pid()}.{home.procs.next_temp_file_number()}"
     temp_path = f"{home.path}/.inbox-lock-manager.{suffix}"
+    text = "".join(f"{line}\n" for line in (own_manager, _own_machine_id(home)) if line)
     try:
-        disk.write_new_file(
-            temp_path, os.fsencode("".join(f"{line}\n" for line in (own_manager, _own_machine_id(home)) if line))
-        )
+        disk.write_new_file(temp_path, os.fsencode(text))
         if replace:
             disk.rename(temp_path, home.lock_manager_file_path)
             return True

@@ -102,6 +102,18 @@ def build_handle_host_suffix(host: str) -> str:
     return sanitized if sanitized == host else f"{sanitized}-{short_name_hash(host)}"
 
 
+def derive_handle_base(folder_name: str) -> str:
+    """Return the part of an address that names a folder.
+
+    Of a worktree's `<repo>-wt-<name>`, each part is cut by itself. A long `<repo>` would otherwise leave nothing of
+    the name, and give the worktree the address of its project or of a sibling.
+    """
+    repo, infix, name = folder_name.partition("-wt-")
+    if repo and name and len(folder_name) > BASE_LIMIT:
+        return sanitize_name_for_handle(repo, BASE_LIMIT) + infix + sanitize_name_for_handle(name, BASE_LIMIT)
+    return sanitize_name_for_handle(folder_name, BASE_LIMIT)
+
+
 def derive_handle(root: str, host: str, tier: int) -> str:
     """Build the address (handle) for an agent in the project at `root` on the machine named `host`.
 
@@ -109,9 +121,9 @@ def derive_handle(root: str, host: str, tier: int) -> str:
     `<base>-<host>`, where `<base>` comes from the project folder's name. Tier 2 is `<base>-<parentdir>-<host>`. Tier 3
     is `<base>-<hash6>-<host>`, with a hash of the root's full path (NAM-06).
     """
-    base = sanitize_name_for_handle(os.path.basename(root), BASE_LIMIT)
     if tier == 1:
-        return f"{base}-{build_handle_host_suffix(host)}"
+        return f"{derive_handle_base(os.path.basename(root))}-{build_handle_host_suffix(host)}"
+    base = sanitize_name_for_handle(os.path.basename(root), BASE_LIMIT)
     qualifier = (
         sanitize_name_for_handle(os.path.basename(os.path.dirname(root)), BASE_LIMIT)
         if tier == 2
@@ -140,8 +152,9 @@ def slugify(label: str) -> str:
     chars: list[str] = []
     skipped = False
     for char in label:
-        mapped = "_" if char == "." else char.lower() if char.isascii() else ""
-        if mapped not in _SLUG_CHARS:
+        mapped = "_" if char == "." else char.lower()
+        # A few other characters, such as the Kelvin sign, turn into ASCII in lower case.
+        if not char.isascii() or mapped not in _SLUG_CHARS:
             skipped = True
             continue
         if skipped and chars and chars[-1] != "-":

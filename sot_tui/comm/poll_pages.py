@@ -42,23 +42,28 @@ def build_next_page(entries: Sequence[bytes], offset: int = 0, max_bytes: int = 
     """
     if offset:
         entries = [_CONTINUED + entries[0][offset:], *entries[1:]]
-    if fits_on_page(combined := b"".join(entries), max_bytes):
+    combined = b"".join(entries)
+    if fits_on_page(combined, max_bytes):
         return PollOutputPage(combined, len(entries))
     max_bytes -= _FOOTER_BYTES
-    text, count = b"", 0
+    text = b""
+    count = 0
     while fits_on_page(text + entries[count], max_bytes):
         text += entries[count]
         count += 1
-    remaining = sum(map(bool, entries[count:]))
+    remaining = sum(1 for entry in entries[count:] if entry)
     if text:
         notice = "1 more message remains" if remaining == 1 else f"{remaining} more messages remain"
         return PollOutputPage(text + _format_footer(notice), count)
+    # Not even one message fits, so it is shown in parts.
     message = entries[count]
     end = _find_message_split_offset(message, max_bytes)
     notice = f"This message goes on for {len(message) - end:,} more bytes"
-    notice += f", and {remaining - 1} more after it" if remaining > 1 else ""
+    if remaining > 1:
+        notice += f", and {remaining - 1} more after it"
     part = message[:end].removesuffix(b"\n") + b"\n"
-    return PollOutputPage(part + _format_footer(notice), count, offset + end - len(_CONTINUED) if offset else end)
+    next_offset = offset + end - len(_CONTINUED) if offset else end  # our prefix is no part of the message
+    return PollOutputPage(part + _format_footer(notice), count, next_offset)
 
 
 def _format_footer(notice: str) -> bytes:
@@ -72,8 +77,9 @@ def _find_message_split_offset(message: bytes, max_bytes: int) -> int:
     instead, up to a UTF-8 character boundary.
     """
     end = len(b"\n".join(message[:max_bytes].split(b"\n")[:PAGE_LINES]))
-    if (line_end := message.rfind(b"\n", 0, min(end + 1, len(message) - 1)) + 1) > end // 2:
+    line_end = message.rfind(b"\n", 0, min(end + 1, len(message) - 1)) + 1
+    if line_end > end // 2:
         return line_end
-    while message[end] & 0xC0 == 0x80:
+    while message[end] & 0xC0 == 0x80:  # a UTF-8 continuation byte
         end -= 1
     return end

@@ -20,19 +20,24 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
 
-ANSWER, UNANSWERED = "answer", "unanswered"
-"""The two kinds of reply. Only the first closes a question."""
+QUESTION = "question"
+ANSWER = "answer"
+UNANSWERED = "unanswered"
+"""`ANSWER` and `UNANSWERED` are the two kinds of reply. Only an answer closes a question."""
 NO_ANSWER = "its turn ended without an answer"
-MAX_CHOICES, MAX_CHOICE_CHARS, MAX_TEXT_CHARS = 9, 200, 20_000
+MAX_CHOICES = 9
+MAX_CHOICE_CHARS = 200
+MAX_TEXT_CHARS = 20_000
 ID_PATTERN = "[0-9a-f]{8}"
 
 _CHOICE = rf' [1-9]="((?:[^"\\\n]|\\.){{1,{MAX_CHOICE_CHARS}}})"'
-_ANSWER_HINT, _QUESTION_REMINDER = "\n(To answer: ", "\n(You asked: "
+_ANSWER_HINT = "\n(To answer: "
+_QUESTION_REMINDER = "\n(You asked: "
 _SEARCH_BYTES = 1 << 22
 
 
 class AgentToAgentQuestion(NamedTuple):
-    """A question that one agent sent to another, found in the inbox of the address `to`."""
+    """A question that the address `asker` sent to another agent, found in the inbox of the address `to`."""
 
     id: str
     asker: str
@@ -46,7 +51,8 @@ class AgentToAgentQuestion(NamedTuple):
     @property
     def one_line_title(self) -> str:
         """The start of the question's text, on one line."""
-        return " ".join(self.text[:MAX_CHOICE_CHARS].split()) + "…" * (len(self.text) > MAX_CHOICE_CHARS)
+        title = " ".join(self.text[:MAX_CHOICE_CHARS].split())
+        return f"{title}…" if len(self.text) > MAX_CHOICE_CHARS else title
 
     @property
     def shell_command_to_answer(self) -> str:
@@ -89,8 +95,10 @@ class QuestionReply(NamedTuple):
 def parse_question(line: bytes, handle: str) -> AgentToAgentQuestion | None:
     """Parse an inbox line as a question for `handle`. Return None if it is not one."""
     frame = frames.parse_inbox_line(line) if frames.is_message_addressed_to(line, handle) else None
-    head = frame and re.match(rf"\[question ({ID_PATTERN})((?:{_CHOICE}){{0,{MAX_CHOICES}}})\] ", frame.msg)
-    if not (frame and head and names.is_file_safe_handle(frame.sender)):
+    if frame is None:
+        return None
+    head = re.match(rf"\[question ({ID_PATTERN})((?:{_CHOICE}){{0,{MAX_CHOICES}}})\] ", frame.msg)
+    if not (head and names.is_file_safe_handle(frame.sender)):
         return None
     text = frame.msg[head.end() :].rsplit(_ANSWER_HINT, 1)[0]
     choices = tuple(re.sub(r"\\(.)", r"\1", choice) for choice in re.findall(_CHOICE, head[2]))
@@ -100,6 +108,18 @@ def parse_question(line: bytes, handle: str) -> AgentToAgentQuestion | None:
     return None
 
 
+def split_message(body: str) -> tuple[str, str, str]:
+    """Return a message's kind, the id of its question, and its text without our notes.
+
+    For a plain message, the kind and the id are empty.
+    """
+    head = re.match(rf"\[({QUESTION}|{ANSWER}|{UNANSWERED}) ({ID_PATTERN})(?:(?:{_CHOICE})*| [1-9])\] ", body)
+    if head is None:
+        return "", "", body
+    note = _ANSWER_HINT if head[1] == QUESTION else _QUESTION_REMINDER
+    return head[1], head[2], body[head.end() :].rsplit(note, 1)[0]
+
+
 def read_questions(home: CommHome, handle: str, *, recent: bool = False) -> dict[str, AgentToAgentQuestion]:
     """Return all questions in an inbox, answered or not, keyed by id and oldest first.
 
@@ -107,9 +127,17 @@ def read_questions(home: CommHome, handle: str, *, recent: bool = False) -> dict
     """
     by_id = {}
     for entry in _search_inbox_newest_first(home, handle, b'"[question ', recent=recent):
-        if question := parse_question(entry.line, handle):
+        question = parse_question(entry.line, handle)
+        if question:
             by_id[question.id] = question._replace(line=entry.number, read=entry.read)
     return dict(reversed(by_id.items()))
+
+
+def read_open_questions(home: CommHome, handle: str) -> list[AgentToAgentQuestion]:
+    """Return the recent questions to `handle` that have had no reply of any kind."""
+    received = read_questions(home, handle, recent=True)
+    replied = read_replied_question_ids(home, handle, (ANSWER, UNANSWERED)) if received else set()
+    return [question for question in received.values() if question.id not in replied]
 
 
 def find_reply(home: CommHome, question: AgentToAgentQuestion) -> QuestionReply | None:
@@ -121,11 +149,14 @@ def find_reply(home: CommHome, question: AgentToAgentQuestion) -> QuestionReply 
     by_kind = {}
     for entry in _search_inbox_newest_first(home, question.asker, question.id.encode()):
         frame = frames.parse_inbox_line(entry.line)
-        head = frame and re.match(rf"\[({ANSWER}|{UNANSWERED}) {question.id}( [1-9])?\] ", frame.msg)
-        if frame and head and (frame.sender, frame.to) == (question.to, question.asker):
-            by_kind[head[1]] = QuestionReply(
-                head[1], frame.msg[head.end() :].rsplit(_QUESTION_REMINDER, 1)[0], int(head[2] or 0) or None
-            )
+        if frame is None or (frame.sender, frame.to) != (question.to, question.asker):
+            continue
+        head = re.match(rf"\[({ANSWER}|{UNANSWERED}) {question.id}( [1-9])?\] ", frame.msg)
+        if head:
+            kind, choice = head.groups()
+            text = frame.msg[head.end() :].rsplit(_QUESTION_REMINDER, 1)[0]
+            # The search goes backwards, so the earliest reply of each kind is the one that stays.
+            by_kind[kind] = QuestionReply(kind, text, int(choice) if choice else None)
     return by_kind.get(ANSWER) or by_kind.get(UNANSWERED)
 
 
@@ -140,15 +171,16 @@ def read_replied_question_ids(home: CommHome, handle: str, kinds: Sequence[str] 
     `kinds` selects which replies count: by default answers, but not notices that a question went unanswered.
     """
     try:
-        marks = (home.disk.read_if_exists(reply_log_path(home, handle)) or b"").decode(errors="replace")
+        reply_log = (home.disk.read_if_exists(reply_log_path(home, handle)) or b"").decode(errors="replace")
     except OSError as error:
         raise UnreadableError(f"{reply_log_path(home, handle)} could not be read: {error.strerror}") from error
-    return set(re.findall(rf"(?:{'|'.join(kinds)}) ({ID_PATTERN})\n", marks))
+    return set(re.findall(rf"(?:{'|'.join(kinds)}) ({ID_PATTERN})\n", reply_log))
 
 
 def _search_inbox_newest_first(
     home: CommHome, handle: str, needle: bytes, *, recent: bool = False
 ) -> Iterator[inbox_pages.InboxLine]:
+    """Yield the inbox lines that contain `needle`. With `recent`, only the last `_SEARCH_BYTES` are searched."""
     end = None
     while end != 0:
         matches = inbox_pages.search_inbox_backwards(home, handle, end, _SEARCH_BYTES, lambda line: needle in line)

@@ -173,12 +173,13 @@ def clear_done_flag(home: CommHome, handle: str, own_host: str) -> RegistryWrite
     changed. A `done` state becomes `idle`, and other keys are untouched. The registry is first read without its lock,
     which is taken only if there is a flag to clear.
     """
-    was_done: list[bool] = []
+    already_cleared = False
 
     def remove_done_flag_from_entry(registry: Registry) -> bool:
+        nonlocal already_cleared
         entry = _find_local_entry_with_done_flag(registry, handle, own_host)
-        was_done.append(entry is not None)
         if entry is None:
+            already_cleared = True
             return False
         del entry["done"]
         if entry.get("state") == "done":
@@ -189,7 +190,7 @@ def clear_done_flag(home: CommHome, handle: str, own_host: str) -> RegistryWrite
     if isinstance(snapshot, RegistryReadFailed) or _find_local_entry_with_done_flag(snapshot, handle, own_host) is None:
         return None
     result = update_registry(home, remove_done_flag_from_entry, RegistryLockTimeout.TOUCH)
-    return None if was_done == [False] else result
+    return None if already_cleared else result
 
 
 def entry_belongs_to_host(entry: Mapping[str, Any], host: str) -> bool:
@@ -256,12 +257,13 @@ def _write_atomically(home: CommHome, lock: HeldRegistryLock, data: bytes) -> st
     Just before the rename, this checks that the lock is still held. The user may have removed the lock while this
     process was suspended, and outdated data must not overwrite what another process has written since.
     """
-    disk, temp = home.disk, f"{home.registry_path}.tmp"
+    disk = home.disk
+    temp = f"{home.registry_path}.tmp"
     try:
         descriptor = create_temp_file(disk, temp)
     except OSError:
         return NOT_WRITTEN
-    failure = NOT_WRITTEN
+    failure = NOT_WRITTEN  # always the message for the step that comes next
     try:
         try:
             disk.write(descriptor, data)

@@ -23,9 +23,12 @@ _MAX_INTEGER_DIGITS = 4300
 """The longest integer that Python parses. jq and others have no limit."""
 
 _START = re.compile(r"[ \t\n\r]*\{[ \t\n\r]*")
+"""The `{` that opens an object, with the whitespace around it."""
 _PLAIN_KEY = re.compile(r'"([^"\\\x00-\x1f]*)"[ \t\n\r]*:[ \t\n\r]*')
+"""A key without escapes and its colon, such as `"agents": `."""
 _COLON = re.compile(r"[ \t\n\r]*:[ \t\n\r]*")
 _NEXT = re.compile(r"[ \t\n\r]*(?:(,)[ \t\n\r]*|\})")
+"""What follows a value in an object: `,` (captured) or `}`."""
 _ENTRY_SEPARATOR = ",\n    "
 """The separator that this module writes between two entries."""
 _END = re.compile(r"[ \t\n\r]*\Z")
@@ -157,7 +160,8 @@ _cached_parts = _RegistryJsonParts(b"", {}, {}, {})
 def parse_registry(data: bytes) -> Registry | None:
     """Return the registry in `data`, or None unless it is a single JSON document whose `agents` is an object."""
     global _cached_parts  # noqa: PLW0603  (replaced in one assignment, so it is thread-safe)
-    cached, values = _cached_parts, None
+    cached = _cached_parts
+    values = None
     if cached.data != data or not data:
         try:
             cached, values = _split_registry_json(data, cached.members)
@@ -231,6 +235,7 @@ def _split_registry_json(data: bytes, known: Mapping[str, str]) -> tuple[_Regist
         offset = after.end()
         if text.startswith("}", offset):
             raise ValueError("a comma before the end")
+    # `top["agents"]` is "" only if that value was an object.
     if not text.startswith("}", offset) or not _END.match(text, offset + 1) or top.get("agents") != "":
         raise ValueError("not one document with an object .agents")
     return _RegistryJsonParts(data, top, _select_top_level_scalars(others), members), values
@@ -259,6 +264,7 @@ def _parse_object_members(
     previous = iter(known.items())
     expected_key, member = next(previous, ("", ""))
     while True:
+        # Most entries are unchanged and in the same order, so the next known one is tried first.
         if member and member[-1] in '"}]' and text.startswith(member, offset):
             end = offset + len(member)
             members[expected_key] = member
@@ -288,6 +294,7 @@ def _parse_json_value_at(text: str, offset: int, depth: int) -> tuple[Any, int]:
     Raises ValueError if it is nested deeper than `depth`.
     """
     value, end = _DECODER.raw_decode(text, offset)
+    # Counting brackets is cheap, and nearly always shows that the depth need not be measured.
     if text.count("[", offset, end) + text.count("{", offset, end) > depth and exceeds_nesting_depth(value, depth):
         raise ValueError("nested too deep")
     return value, end

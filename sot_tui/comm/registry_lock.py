@@ -254,6 +254,7 @@ class _RegistryLockAcquirer:
                 notify_test_of_race_point("lock.taken")
                 return HeldRegistryLock(self.own_record, link.identity)
             notify_test_of_race_point("lock.failed")
+            # The first attempt is made in full even after the deadline, so that a zero timeout can reclaim a lock.
             if blocked is None or not self._is_past_deadline():
                 if link.exists:
                     result = self._remove_stale_lock_and_acquire()
@@ -306,6 +307,7 @@ class _RegistryLockAcquirer:
         if isinstance(chain, LockFailure):
             return chain
         notify_test_of_race_point("lock.marked")
+        # The dead holder's last operations may still be on their way to a file server (RCL-02).
         self.home.clock.sleep(SETTLE_S)
         notify_test_of_race_point("lock.settled")
         content = read_lock_file(self.home, self.home.registry_lock_path)
@@ -337,7 +339,8 @@ class _RegistryLockAcquirer:
         is created, and so on. A marker that this process left in an earlier attempt is reused. Returns the chain of
         dead processes, or the reason why the claim failed.
         """
-        visited, vanished = [holder], 0
+        visited = [holder]
+        vanished = 0
         while True:
             marker = reclaim_marker_path(self.home, visited[-1])
             link = create_lock_by_hard_link(self.home, self.identity, marker)

@@ -19,6 +19,7 @@ from sot_tui.engine.command_types.command import (
 from sot_tui.engine.command_types.events import *  # noqa: F403
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.history import *  # noqa: F403
+from sot_tui.engine.command_types.lifecycle import *  # noqa: F403
 from sot_tui.engine.command_types.limits import *  # noqa: F403
 from sot_tui.engine.command_types.locks import *  # noqa: F403
 from sot_tui.engine.command_types.machine_setup import *  # noqa: F403
@@ -91,6 +92,10 @@ class LocalEngine(EngineClient, Protocol):
 
     async def run_command(self, command: Command[_T], origin: CommandOrigin = IN_PROCESS) -> _T:
         """Run a command. The caller's permission to send it must already have been checked."""
+        ...
+
+    def keep_user_reachable(self) -> None:
+        """Register the user's address if it has none, and keep it live."""
         ...
 
     def log_refused_caller(self, action: str, origin: CommandOrigin, reason: str) -> None:

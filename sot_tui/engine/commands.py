@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine import event_log
 from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic
-from sot_tui.fleet.values import EngineRole
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -62,8 +61,12 @@ class CommandContext:
     """The context passed to a command handler: the engine's core, and who sent the command."""
 
     def __init__(self, core: EngineCore, origin: CommandOrigin = IN_PROCESS) -> None:
-        self.core, self.origin = core, origin
-        self.home, self.environ, self.get, self.in_thread = core.home, core.environ, core.get, core.pool.run
+        self.core = core
+        self.origin = origin
+        self.home = core.home
+        self.environ = core.environ
+        self.get = core.get
+        self.in_thread = core.pool.run
 
     async def run_command(self, command: Command[T]) -> T:
         """Run a command's handler, log the result and return it.
@@ -72,7 +75,7 @@ class CommandContext:
         """
         handler = HANDLERS[type(command)]
         try:
-            if command.needs_write_access() and self.core.fleet.stance is not EngineRole.HOST:
+            if command.needs_write_access() and not self.core.fleet.is_host:
                 result = command.build_refusal(self.core.fleet.stance_why)
             else:
                 result = await handler.run(self, command)
@@ -83,6 +86,7 @@ class CommandContext:
         finally:
             if handler.rescan:
                 self.core.rescan_requested.set()
+        # Refusals and failures are logged too.
         for line in event_log.describe_command_result(command, result, handler.log, self.origin):
             self.core.log_event(*line)
         return result

@@ -44,7 +44,7 @@ TICK_SECS = 2.0
 LAST_SEEN_SECS = 60.0
 """How often the operator's `last_seen` is updated (as for rows, LIV-04)."""
 _POOL_THREADS = 8
-_EXECUTORS = ("registry", "look", "count", "inbox", "send", "search", "desk", "watch", "log", "sessions", "prompts")
+_EXECUTORS = ("registry", "look", "count", "inbox", "send", "search", "storage", "watch", "log", "sessions", "prompts")
 
 
 class EngineOptions(NamedTuple):
@@ -52,22 +52,32 @@ class EngineOptions(NamedTuple):
 
     socket_path: str = ""
     has_window: bool = True
-    """Its own process shows a dashboard."""
+    """Whether the engine's own process shows a dashboard."""
     reads_git: bool = False
+    """Whether the engine tracks the agents' git status for open dashboards."""
     tick_s: float = TICK_SECS
     stamp_s: float = LAST_SEEN_SECS
+    """The seconds between updates of `last_seen` in the registry."""
 
 
 class EngineCore:
-    """The shared state of one engine. Use it only from the event loop."""
+    """The shared state of one engine. Use it only from the event loop.
+
+    The core holds the current fleet and its listeners, the event log, the named worker threads, and one instance of
+    each feature's components (see `get`).
+    """
 
     def __init__(
         self, home: CommHome, environ: Mapping[str, str], initial_fleet: Fleet, options: EngineOptions | None = None
     ) -> None:
-        self.home, self.environ, self.options = home, environ, options or EngineOptions()
+        self.home = home
+        self.environ = environ
+        self.options = options or EngineOptions()
         self.fleet = initial_fleet
         """The newest fleet; `update_fleet` and `apply_event` replace it."""
-        self.event_buffer, self.log_pending = event_log.EventLogBuffer(), asyncio.Event()
+        self.event_buffer = event_log.EventLogBuffer()
+        self.log_pending = asyncio.Event()
+        """Set when the event log has lines that are not yet in its file."""
         self.home_ready = asyncio.Event()
         """Set once the comm home may be read."""
         self.rescan_requested = asyncio.Event()
@@ -77,7 +87,10 @@ class EngineCore:
         self.may_write.set()
         self.joining = asyncio.Lock()
         """Held while the operator joins, because the list may show its entry before the join has finished."""
-        self._pauses = self._writing = 0
+        self._pauses = 0
+        """How many callers have paused the engine's registry writes."""
+        self._writing = 0
+        """How many calls of `run_registry_write` are in progress."""
         self.turns = TurnEvents(lambda: self.fleet, home.clock)
         self._listeners: list[Callable[[], None]] = [self.turns.note_fleet_change]
         self.executors = {name: SingleThreadExecutor(name) for name in _EXECUTORS}
@@ -88,7 +101,8 @@ class EngineCore:
     def get(self, create: Callable[[EngineCore], T]) -> T:
         """Return this engine's one instance of a component. `create`, a class or function, makes it on first use.
 
-        If it has a `close` method, that is called when the engine stops, before those of the components that it uses.
+        If the component has a `close` method, it is called when the engine stops. A component is closed before those
+        that it uses.
         """
         if create not in self._components:
             self._components[create] = create(self)
@@ -103,8 +117,13 @@ class EngineCore:
         async with AsyncExitStack() as stack:  # last in, first out, and on after a failure
             stack.push_async_callback(self._close_threads)
             for component in self._components.values():
-                if close := getattr(component, "close", None):
-                    (stack.push_async_callback if iscoroutinefunction(close) else stack.callback)(close)
+                close = getattr(component, "close", None)
+                if not close:
+                    continue
+                if iscoroutinefunction(close):
+                    stack.push_async_callback(close)
+                else:
+                    stack.callback(close)
 
     async def _close_threads(self) -> None:
         self.pool.close()
@@ -136,11 +155,10 @@ class EngineCore:
 
     def apply_event(self, event: FleetEvent) -> None:
         """Apply an event to the agents' state, log it if needed, and call the listeners if the change is visible."""
-        if (
-            isinstance(event, ServiceRecovered) and not self.fleet.faults
-        ):  # every service reports this after every round
-            return
-        before, after = self.fleet, apply_event_to_fleet(self.fleet, event)
+        if isinstance(event, ServiceRecovered) and not self.fleet.faults:
+            return  # a shortcut, since every service reports this after every round
+        before = self.fleet
+        after = apply_event_to_fleet(self.fleet, event)
         line = event_log.describe_event(before, event, after)
         if line is not None:
             at = event.at if isinstance(event, LogOnlyEvent) else None
@@ -149,6 +167,7 @@ class EngineCore:
             self.log_pending.set()
         self.fleet = after
         if after.revision != before.revision:
+            # A copy, because a listener may unsubscribe while it is called.
             for changed in tuple(self._listeners):
                 changed()
 
@@ -169,6 +188,7 @@ class EngineCore:
             try:
                 return function()
             finally:
+                # The lock keeps its removals by thread, so they must be collected here, in the thread that wrote.
                 cleared.extend(registry_lock.pop_holders_of_removed_stale_locks(get_ident()))
 
         self._writing += 1

@@ -55,7 +55,7 @@ def main(home: CommHome, socket: str = "", *, while_rows: bool = False, replace:
     """
     preload.import_reachable_modules(__name__)
     manager = SystemdNotifier(os.environ)
-    hosting = EngineWriteLock(home, os.environ, "", socket, what="daemon")
+    hosting = EngineWriteLock(home, os.environ, "", socket, process_kind="daemon")
     if replace:
         _replace_older_daemon(home, hosting)
     error = _acquire_daemon_lock(home, hosting)
@@ -75,6 +75,7 @@ def _replace_older_daemon(home: CommHome, hosting: EngineWriteLock) -> None:
     The lock is polled rapidly, so that an open dashboard of the older version does not take it first.
     """
     old = daemon_lock.find_current_lock_holder(home, os.environ)
+    # Before each signal, check that the lock still belongs to the same old daemon.
     for signum in (signal.SIGTERM, signal.SIGKILL):
         if (
             old.process_kind != "daemon"
@@ -90,7 +91,11 @@ def _replace_older_daemon(home: CommHome, hosting: EngineWriteLock) -> None:
 
 
 def _acquire_daemon_lock(home: CommHome, hosting: EngineWriteLock) -> str:
-    """Take the daemon lock, waiting for a previous engine to exit. Return the error, or "" on success."""
+    """Take the daemon lock, waiting for a previous engine to exit. Return the error, or "" on success.
+
+    A closing dashboard starts this daemon before it releases the lock, so there is no timeout while our parent holds
+    it.
+    """
     deadline = home.clock.monotonic() + PREDECESSOR_SECS
     while True:
         role = hosting.try_lock_and_decide_role()
@@ -100,15 +105,26 @@ def _acquire_daemon_lock(home: CommHome, hosting: EngineWriteLock) -> str:
             return listener.format_in_use_error(hosting.path)
         if role.role is EngineRole.READ_ONLY:
             return role.reason
+        if _is_lock_held_by_parent_dashboard(home):
+            deadline = home.clock.monotonic() + PREDECESSOR_SECS
         if home.clock.monotonic() >= deadline:
             return f"{paths.daemon_state_folder(os.environ)}: {role.reason}"
         home.clock.sleep(PREDECESSOR_POLL_SECS)
 
 
+def _is_lock_held_by_parent_dashboard(home: CommHome) -> bool:
+    holder = daemon_lock.read_last_lock_holder(home, os.environ)
+    return holder.process_kind == "dashboard" and holder.pid == str(os.getppid())
+
+
 async def _run_engine_until_signal(
     home: CommHome, hosting: EngineWriteLock, manager: SystemdNotifier, *, while_rows: bool
 ) -> str:
-    """Run the engine until a signal arrives. Return the error, or "" after a clean stop."""
+    """Run the engine until a signal arrives. Return the error, or "" after a clean stop.
+
+    Two watchers can also stop it: one when the daemon lock is lost, and with `while_rows` one when nothing needs the
+    daemon any more. systemd is told that the daemon is ready only once the socket listens.
+    """
     stop = asyncio.Event()
     loop = asyncio.get_running_loop()
     for signum in _SIGNALS:
@@ -130,6 +146,7 @@ async def _run_engine_until_signal(
             await manager.ping_watchdog(stop)
             for task in watchers:
                 task.cancel()
+            # `ping_watchdog` has returned because `stop` was set. Of its causes, only a lost lock is an error.
             if not hosting.is_still_held():
                 error = (
                     f"{paths.daemon_lock_path(os.environ)} is gone or belongs to another daemon, so this daemon exits"
@@ -185,7 +202,9 @@ class SystemdNotifier:
     def __init__(self, environ: MutableMapping[str, str]) -> None:
         """Read systemd's variables and remove them from the environment, so that agents do not inherit them."""
         address = environ.pop("NOTIFY_SOCKET", "")
-        period, pid = environ.pop("WATCHDOG_USEC", ""), environ.pop("WATCHDOG_PID", "")
+        period = environ.pop("WATCHDOG_USEC", "")
+        pid = environ.pop("WATCHDOG_PID", "")
+        # A leading `@` names a socket in Linux's abstract namespace.
         self._address = "\0" + address[1:] if address.startswith("@") else address
         is_ours = not pid or pid == str(os.getpid())
         self._period_s = int(period) / 1e6 if is_ours and period.isdecimal() else 0.0
@@ -200,7 +219,7 @@ class SystemdNotifier:
 
     async def ping_watchdog(self, stop: asyncio.Event) -> None:
         """Send a watchdog ping twice per watchdog period until `stop` is set."""
-        pause = self._period_s / 2 or None
+        pause = self._period_s / 2 if self._period_s else None
         while not stop.is_set():
             await wait_for_event(stop, pause)
             if not stop.is_set():
@@ -211,7 +230,8 @@ class _DaemonLogWriter:
     """Copies every line of the engine's event log to `sotd.log` as it arrives."""
 
     def __init__(self, home: CommHome, engine: Engine) -> None:
-        self._home, self._engine = home, engine
+        self._home = home
+        self._engine = engine
         self._disk = SingleThreadExecutor("sotd-log")
         self._changed = asyncio.Event()
         self._written = 0

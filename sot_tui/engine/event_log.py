@@ -53,7 +53,8 @@ _ORIGINS = {
     CommandOriginChannel.SOCKET: "by a command",
     CommandOriginChannel.PHONE: "by a push button",
 }
-BURST, REFILL_SECS = 20, 600.0
+BURST = 20
+REFILL_SECS = 600.0
 """`BURST` refusals are logged in a row, and after that one every `REFILL_SECS`."""
 
 
@@ -63,6 +64,7 @@ class EventLogLineContent(NamedTuple):
     topic: EventTopic
     text: str
     good: bool = True
+    """False if the line reports a failure or a refusal."""
 
 
 def describe_event(before: Fleet, event: FleetEvent, after: Fleet) -> EventLogLineContent | None:
@@ -71,25 +73,14 @@ def describe_event(before: Fleet, event: FleetEvent, after: Fleet) -> EventLogLi
         case LogOnlyEvent(topic, text, good):
             return EventLogLineContent(topic, text, good)
         case ServiceFailed(service, message):
+            # A service that is retried fails again and again, but each message is logged once.
             known = any((failure.duty, failure.sentence) == (service, message) for failure in before.faults)
             return None if known else EventLogLineContent(EventTopic.DUTY, f"{service}: {message}", good=False)
         case ServiceRecovered(service):
             failed = any(failure.duty == service for failure in before.faults)
             return EventLogLineContent(EventTopic.DUTY, f"{service}: it works again") if failed else None
-        case RegistryLoadFailed(_, reason, _):
-            known = before.registry.reading is RegistryReadStatus.UNREADABLE and before.registry.why == reason
-            return (
-                None
-                if known
-                else EventLogLineContent(EventTopic.REGISTRY, f"it could not be read: {reason}", good=False)
-            )
-        case RegistryLoaded():
-            previous = before.registry.reading
-            return (
-                EventLogLineContent(EventTopic.REGISTRY, "it can be read again")
-                if previous is RegistryReadStatus.UNREADABLE
-                else None
-            )
+        case RegistryLoadFailed() | RegistryLoaded():
+            return _describe_registry_read(before, event)
         case RegistryLockInspected():
             return _describe_registry_lock_change(before, after)
         case EngineRoleDecided(role, reason) if (role, reason) != (before.stance, before.stance_why):
@@ -98,8 +89,20 @@ def describe_event(before: Fleet, event: FleetEvent, after: Fleet) -> EventLogLi
             return None
 
 
+def _describe_registry_read(before: Fleet, event: RegistryLoadFailed | RegistryLoaded) -> EventLogLineContent | None:
+    """Return a line only if the outcome differs from that of the last read, since the registry is polled."""
+    was_unreadable = before.registry.reading is RegistryReadStatus.UNREADABLE
+    if isinstance(event, RegistryLoaded):
+        return EventLogLineContent(EventTopic.REGISTRY, "it can be read again") if was_unreadable else None
+    if was_unreadable and before.registry.why == event.reason:
+        return None
+    return EventLogLineContent(EventTopic.REGISTRY, f"it could not be read: {event.reason}", good=False)
+
+
 def _describe_registry_lock_change(before: Fleet, after: Fleet) -> EventLogLineContent | None:
-    previous, current = before.lock, after.lock
+    """Return a line if the registry lock has become stuck, is stuck with a new holder, or has recovered; else None."""
+    previous = before.lock
+    current = after.lock
     if current.is_stuck and (not previous.is_stuck or previous.record != current.record):
         who = f" by {current.holder}" if current.holder else ""
         age = format_age(current.held_seconds(current.looked_at))
@@ -117,7 +120,8 @@ def _describe_registry_lock_change(before: Fleet, after: Fleet) -> EventLogLineC
 
 def describe_command_origin(origin: CommandOrigin) -> str:
     """Return where a command came from, such as "by a command (pid 4242, pts/3)"."""
-    process = ", ".join(filter(None, (f"pid {origin.pid}" if origin.pid else "", origin.terminal)))
+    pid = f"pid {origin.pid}" if origin.pid else ""
+    process = ", ".join(filter(None, (pid, origin.terminal)))
     source = f"{_ORIGINS[origin.via]} on {origin.machine}, over ssh" if origin.machine else _ORIGINS[origin.via]
     return f"{source} ({process})" if process else source
 
@@ -197,7 +201,9 @@ class RefusalLogRateLimiter:
     """
 
     def __init__(self) -> None:
-        self._tokens, self._updated, self._omitted = float(BURST), 0.0, 0
+        self._tokens = float(BURST)
+        self._updated = 0.0
+        self._omitted = 0
 
     def build_refusal_log_line(
         self, action: str, origin: CommandOrigin, reason: str, now: float
@@ -206,7 +212,8 @@ class RefusalLogRateLimiter:
 
         Skipped refusals are counted, and the next line reports the count. `now` is a time on the monotonic clock.
         """
-        self._tokens, self._updated = min(BURST, self._tokens + (now - self._updated) / REFILL_SECS), now
+        self._tokens = min(BURST, self._tokens + (now - self._updated) / REFILL_SECS)
+        self._updated = now
         if self._tokens < 1:
             self._omitted += 1
             return None

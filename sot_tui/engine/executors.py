@@ -48,11 +48,12 @@ class SingleThreadExecutor:
     async def close(self, within: float) -> bool:
         """Wait up to `within` seconds for queued work to finish, then stop the thread. Return whether it finished."""
         try:
+            # Jobs run in order, so all earlier ones have finished once this one has.
             await asyncio.wait_for(self.run(_do_nothing), within)
         except TimeoutError:
             return False
         finally:
-            self._work.put(None)
+            self._work.put(None)  # ends the thread
         return True
 
 
@@ -63,7 +64,8 @@ class GrowingThreadPool:
     """
 
     def __init__(self, name: str, limit: int) -> None:
-        self.name, self._limit = name, limit
+        self.name = name
+        self._limit = limit
         self._work: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
         self._thread_count = 0
         self._in_flight = 0
@@ -87,8 +89,9 @@ class GrowingThreadPool:
 
     def close(self) -> None:
         """Let every thread exit after its current work. Work submitted later starts a new thread."""
-        made, self._thread_count = self._thread_count, 0
-        for _ in range(made):
+        thread_count = self._thread_count
+        self._thread_count = 0
+        for _ in range(thread_count):
             self._work.put(None)
 
     def _decrement_unfinished_job_count(self) -> None:

@@ -151,11 +151,9 @@ def apply_event_to_fleet(fleet: Fleet, event: FleetEvent) -> Fleet:
             return fleet
         case _:
             assert_never(event)
-    return (
-        after._replace(revision=fleet.revision + 1)
-        if _strip_fields_changing_every_poll(fleet) != _strip_fields_changing_every_poll(after)
-        else after
-    )
+    if _strip_fields_changing_every_poll(fleet) == _strip_fields_changing_every_poll(after):
+        return after
+    return after._replace(revision=fleet.revision + 1)
 
 
 def _strip_fields_changing_every_poll(fleet: Fleet) -> tuple[Fleet, bool]:
@@ -189,11 +187,13 @@ def _apply_mail_counts(fleet: Fleet, counts: Mapping[str, InboxSummary]) -> Flee
         old = fleet.get_mail(handle)
         # A failed count is not 0: the last good numbers stay, and `trust` marks them as stale.
         good = new.trust is MailCountStatus.COUNTED
-        mail[handle] = new if good else new._replace(unread=old.unread, oldest=old.oldest, total=old.total)
+        kept = new._replace(unread=old.unread, oldest=old.oldest, total=old.total)
+        mail[handle] = new if good else kept._replace(asked=old.asked, newest_at=old.newest_at)
     return fleet._replace(mail=MappingProxyType(mail))
 
 
 def _apply_service_failure(fleet: Fleet, service: str, message: str, at: float) -> Fleet:
+    # A service that fails again keeps the time of its first failure.
     since = next((failure.since for failure in fleet.faults if failure.duty == service), at)
     others = (failure for failure in fleet.faults if failure.duty != service)
     return fleet._replace(faults=(*others, ServiceFailure(service, message, since)))

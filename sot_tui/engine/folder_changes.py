@@ -7,13 +7,15 @@ short. Without inotify, as on macOS, `is_set` lengthens the step once the folder
 
 from __future__ import annotations
 
+import asyncio
 import ctypes
 import os
 import select
 import sys
 import threading
 import time
-from contextlib import aclosing, suppress
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.base import real_paths
@@ -46,17 +48,25 @@ class _BlockingStopEvent:
     """
 
     def __init__(self, folders: Collection[str], secs: float, step_ms: int = STEP_MS) -> None:
-        self._quiet_wait_ms, self.last_change = max(0, QUIET_STEP_MS - step_ms), time.monotonic()
-        self._secs, self._is_set, self._awake = secs, False, -_MAX_BACKOFF_STEPS
-        self._waiting, self._poll = threading.Lock(), select.poll()
+        self._quiet_wait_ms = max(0, QUIET_STEP_MS - step_ms)
+        self.last_change = time.monotonic()
+        self._secs = secs
+        self._is_set = False
+        self._awake = -_MAX_BACKOFF_STEPS
+        """Above 0, the steps left without blocking. From 0 down, it counts the quiet steps since then."""
+        self._waiting = threading.Lock()
+        self._poll = select.poll()
         self._stop_reader, self._stop_writer = os.pipe()
         self.events = _open_inotify(folders)
-        for descriptor in (self._stop_reader,) if self.events is None else (self.events, self._stop_reader):
-            self._poll.register(descriptor, select.POLLIN)
+        """The inotify descriptor; None if inotify is unavailable."""
+        if self.events is not None:
+            self._poll.register(self.events, select.POLLIN)
+        self._poll.register(self._stop_reader, select.POLLIN)
 
     def set(self) -> None:
         if not self._is_set:
             self._is_set = True
+            # The byte wakes a blocked `is_set`, and the lock keeps the descriptors open until that has returned.
             os.write(self._stop_writer, b".")
             with self._waiting:
                 for descriptor in (self._stop_writer, self._stop_reader, self.events):
@@ -64,12 +74,15 @@ class _BlockingStopEvent:
                         os.close(descriptor)
 
     def is_set(self) -> bool:
+        """Return whether the watcher must stop. If nothing is happening, first block in the watcher's thread."""
         with self._waiting:
             if self.events is not None and not self._is_set:
                 self._awake -= 1
+                # Each quiet step blocks four times as long as the one before.
                 block_ms = min(self._secs * 1000, STEP_MS * 4 ** min(1 - self._awake, _MAX_BACKOFF_STEPS))
                 if self._poll.poll(0 if self._awake > 0 else block_ms):
                     self._awake = _AWAKE_STEPS
+                    # The events only wake this thread, so they are read and discarded.
                     with suppress(BlockingIOError):
                         os.read(self.events, 1 << 16)
             elif not self._is_set and time.monotonic() - self.last_change >= QUIET_AFTER_SECS:
@@ -104,7 +117,7 @@ async def watch_folders(
     Continuous changes are batched for at most `debounce_ms`. `step_ms` is the polling step where inotify is
     unavailable. Paths are spelled as in `folders`, although macOS reports real ones (`/private/var` for `/var`).
     """
-    from watchfiles import awatch  # noqa: PLC0415  (not needed to draw the first list)
+    from watchfiles import watch  # noqa: PLC0415  (not needed to draw the first list)
 
     spellings: dict[str, list[str]] = {}
     for folder in folders:
@@ -112,13 +125,14 @@ async def watch_folders(
 
     def list_path_aliases(path: str) -> list[str]:
         parent, name = os.path.split(path)
-        return [*spellings.get(path, ()), *(f"{folder}/{name}" for folder in spellings.get(parent, ()))] or [path]
+        aliases = [*spellings.get(path, ()), *(f"{folder}/{name}" for folder in spellings.get(parent, ()))]
+        return aliases or [path]
 
     def passes_watch_filter(change: Change, path: str) -> bool:
         return watch_filter is None or any(watch_filter(change, spelled) for spelled in list_path_aliases(path))
 
     stop = _BlockingStopEvent(folders, secs, step_ms)
-    changes = awatch(
+    changes = watch(
         *spellings,
         watch_filter=passes_watch_filter,
         step=step_ms if stop.events is None else STEP_MS,
@@ -128,11 +142,18 @@ async def watch_folders(
         yield_on_timeout=True,
         recursive=False,
     )
+    # `watchfiles.awatch` is not used: since anyio 4.17, cancelling it waits for the thread, which is blocked on `stop`.
+    # This thread is not a daemon, because one that is still in native code can crash the interpreter's exit.
+    thread = ThreadPoolExecutor(max_workers=1, thread_name_prefix="sot-watch")
     try:
-        async with aclosing(changes):
-            async for batch in changes:
-                if batch:
-                    stop.last_change = time.monotonic()
-                yield {spelled for _, path in batch for spelled in list_path_aliases(path)}
+        while True:
+            batch = await asyncio.wrap_future(thread.submit(next, changes, None))
+            if batch is None:
+                return
+            if batch:
+                stop.last_change = time.monotonic()
+            yield {spelled for _, path in batch for spelled in list_path_aliases(path)}
     finally:
         stop.set()
+        thread.submit(changes.close)  # it runs after a pending `next` has seen `stop`
+        thread.shutdown(wait=False)

@@ -33,6 +33,8 @@ if TYPE_CHECKING:
 
 DAEMON_START_SECS = 3.0
 """How long the daemon gets to take over; it usually needs one second."""
+TAKE_OVER_SECS = 3.0
+"""How long another open dashboard gets to take over, before a daemon is started after all."""
 _TASKS_STAY = "Planned tasks start without the dashboard"
 POLL_SECS = 0.05
 RUNNING_PHASES = frozenset(
@@ -65,11 +67,14 @@ def count_agents_needing_daemon(fleet: Fleet, now: float) -> int:
 
 def _has_work_for_other_terminals(fleet: Fleet, now: float) -> bool:
     """Return whether an agent that we did not start has a prompt to receive, or a check to come."""
-    return any(
-        (agent.queue.prompts and not agent.queue.paused) or (agent.check and readiness.takes_a_place(agent, now))
-        for agent in get_roster(fleet)
-        if agent.session
-    ) or any(check.state is CheckState.CHECKING for check in fleet.checks.values())
+    for agent in get_roster(fleet):
+        if not agent.session:
+            continue
+        if agent.queue.prompts and not agent.queue.paused:
+            return True
+        if agent.check and readiness.takes_a_place(agent, now):
+            return True
+    return any(check.state is CheckState.CHECKING for check in fleet.checks.values())
 
 
 def is_daemon_needed_after_exit(fleet: Fleet, now: float) -> bool:
@@ -89,65 +94,103 @@ def is_daemon_needed_after_exit(fleet: Fleet, now: float) -> bool:
     )
 
 
-def _describe_running_agents(rows: int) -> str:
-    return (
-        f"Your {rows} agents keep running"
-        if rows > 1
-        else "Your agent keeps running"
-        if rows
-        else "No agents are running"
-    )
+def _describe_running_agents(count: int) -> str:
+    if not count:
+        return "No agents are running"
+    return "Your agent keeps running" if count == 1 else f"Your {count} agents keep running"
+
+
+def _describe_what_goes_on(fleet: Fleet, now: float) -> str:
+    """Return the start of the exit message: what continues after the dashboard has closed."""
+    running = count_agents_needing_daemon(fleet, now)
+    parts = [_describe_running_agents(running)] if running else []
+    if count_pending_merges(fleet.merges):
+        parts.append("The merge queue continues")
+    if fleet.planned:
+        parts.append(_TASKS_STAY)
+    if parts:
+        return ". ".join(parts)
+    if _has_work_for_other_terminals(fleet, now):
+        return "Queued prompts and checks go on"
+    return "Away mode stays on" if fleet.away else _describe_running_agents(0)
+
+
+def _describe_what_stops(fleet: Fleet, now: float) -> str:
+    """Return the greatest loss if no daemon takes over, or ""."""
+    status = _describe_what_goes_on(fleet, now)
+    running = count_agents_needing_daemon(fleet, now)
+    if fleet.planned:
+        return 'No planned task starts until you open sot-tui again, as on_leave is "never"'
+    if count_pending_merges(fleet.merges):
+        return 'The merge queue is paused until you open sot-tui again, as on_leave is "never"'
+    if not running and _has_work_for_other_terminals(fleet, now):
+        return 'Queued prompts and checks wait until you open sot-tui, as on_leave is "never"'
+    if fleet.away:
+        return f'{status}, but on_leave is "never": no push has buttons until you open sot-tui again'
+    if count_external_agents_needing_daemon(fleet, now):
+        return f"{status}, but no message can be sent until you open sot-tui again"
+    if running:
+        return f"{status}, but idle agents are not told of new messages until you open sot-tui again"
+    return ""
 
 
 class DaemonHandover:
-    """Starts a background daemon when a dashboard exits, and composes the exit message."""
+    """Starts a background daemon when a dashboard exits, and composes the exit message.
+
+    The order matters. `start_daemon_if_needed` runs while the dashboard still holds the daemon lock, and
+    `wait_for_daemon` after it has released it. Each step leaves its outcome in `exit_message`.
+    """
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], blocking: ThreadRunner) -> None:
-        self._home, self._environ, self._blocking = home, environ, blocking
+        self._home = home
+        self._environ = environ
+        self._blocking = blocking
         self._daemon: subprocess.Popen[bytes] | None = None
         self._status_text = ""
         self.exit_message = ""
         """The message to print once the terminal is restored; empty if there is none."""
 
-    async def start_daemon_if_needed(self, fleet: Fleet, on_leave: str) -> None:
+    @property
+    def has_started_daemon(self) -> bool:
+        return self._daemon is not None
+
+    async def start_daemon_if_needed(self, fleet: Fleet, on_leave: str, *, is_complete: bool = True) -> None:
         """Start a background daemon as the dashboard exits, if the `on_leave` setting calls for one.
 
-        With `on_leave = "rows"`, it is started only if an agent depends on it, a merge is queued or the user is away.
+        With `on_leave = "rows"`, it is started only if there is work for it, or if the fleet is not complete enough to
+        tell. Such a daemon exits by itself once it has nothing to do.
         """
         now = self._home.clock.now()
-        running = count_agents_needing_daemon(fleet, now)
-        self._status_text = "Away mode stays on" if fleet.away and not running else _describe_running_agents(running)
-        if is_only_queued := not running and _has_work_for_other_terminals(fleet, now):
-            self._status_text = "Queued prompts and checks go on"
-        if merges := count_pending_merges(fleet.merges):
-            self._status_text = f"{self._status_text}. " * bool(running) + "The merge queue continues"
-        if fleet.planned:
-            self._status_text = f"{self._status_text}. " * bool(running or merges) + _TASKS_STAY
-        if on_leave == "never" or (on_leave == "rows" and not is_daemon_needed_after_exit(fleet, now)):
-            if fleet.planned:
-                self.exit_message = 'No planned task starts until you open sot-tui again, as on_leave is "never"'
-            elif merges:
-                self.exit_message = 'The merge queue is paused until you open sot-tui again, as on_leave is "never"'
-            elif is_only_queued:
-                self.exit_message = 'Queued prompts and checks wait until you open sot-tui, as on_leave is "never"'
-            elif fleet.away:
-                self.exit_message = (
-                    f'{self._status_text}, but on_leave is "never": no push has buttons until you open sot-tui again'
-                )
-            elif count_external_agents_needing_daemon(fleet, now):
-                self.exit_message = f"{self._status_text}, but no message can be sent until you open sot-tui again"
-            elif running:
-                self.exit_message = (
-                    f"{self._status_text}, but idle agents are not told of new messages until you open sot-tui again"
-                )
+        self._status_text = _describe_what_goes_on(fleet, now) if is_complete else "Any agents and tasks go on"
+        is_needed = not is_complete or is_daemon_needed_after_exit(fleet, now)
+        if on_leave == "never" or (on_leave == "rows" and not is_needed):
+            self.exit_message = _describe_what_stops(fleet, now)
             return
         await self._blocking(self._start_daemon, () if on_leave == "always" else ("--while-rows",))
+
+    async def wait_for_other_engine(self) -> bool:
+        """Return whether another process takes the lock in time. Call this after releasing it."""
+        deadline = self._home.clock.monotonic() + TAKE_OVER_SECS
+        while not (await self._blocking(daemon_lock.find_current_lock_holder, self._home, self._environ)).pid:
+            if self._home.clock.monotonic() >= deadline:
+                return False
+            await asyncio.sleep(POLL_SECS)
+        return True
+
+    def describe_unfinished_exit(self) -> str:
+        """Return the exit message for a dashboard whose engine has not stopped in time."""
+        cut_short = "The dashboard did not close in time and was cut short"
+        if self._daemon and self._daemon.poll() is None:
+            return f"{cut_short}. The background service takes over"
+        return f"{cut_short}. Agents keep running, but tasks and prompts wait until you run sot-tui or `sotd restart`"
 
     async def set_agents_still_running_message(self, fleet: Fleet) -> None:
         """Set an exit message that says how many agents keep running, if a background daemon is running any."""
         running = count_agents_needing_daemon(fleet, self._home.clock.now())
         holder = await self._blocking(lambda: daemon_lock.read_last_lock_holder(self._home, self._environ))
-        parts = [_describe_running_agents(running)] * bool(running) + [_TASKS_STAY] * bool(fleet.planned)
+        parts = [_describe_running_agents(running)] if running else []
+        if fleet.planned:
+            parts.append(_TASKS_STAY)
         if parts and holder.process_kind == "daemon":
             self.exit_message = f"{'. '.join(parts)}. Run sot-tui to come back"
 
@@ -169,7 +212,8 @@ class DaemonHandover:
 
     async def wait_for_daemon(self) -> None:
         """Wait for the new daemon to take over, and set the exit message. Call this after releasing the lock."""
-        daemon, log = self._daemon, paths.daemon_log_path(self._environ)
+        daemon = self._daemon
+        log = paths.daemon_log_path(self._environ)
         if daemon is None:
             return
         deadline = self._home.clock.monotonic() + DAEMON_START_SECS
@@ -191,5 +235,5 @@ class DaemonHandover:
 
     def _is_daemon_ready(self, pid: int) -> bool:
         """Return whether the new daemon holds the lock and is listening, so the user's next command can use it."""
-        listens = bool(endpoints.find_running_engine(self._home, self._environ))
+        listens = endpoints.is_engine_listening(self._home, self._environ)
         return listens and daemon_lock.read_last_lock_holder(self._home, self._environ).pid == str(pid)

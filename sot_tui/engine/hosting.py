@@ -1,9 +1,12 @@
-"""Decides whether this engine may write (it is then called the host) or is read-only.
+"""Decides an engine's role, which says whether it may write.
 
-There is one host per state directory and machine: the engine that holds the daemon lock. Any other engine on that
-directory is read-only until the host exits. It updates no `last_seen` time, marks no mail as read and writes no file,
-and it refuses commands that would write, giving the reason. A dashboard never tries to take the lock if it was opened
-read-only, inside an agent terminal or by an agent.
+* `HOST` holds the daemon lock, and is the only engine that writes. There is one per state directory and machine.
+* `VIEWER` is read-only until the host exits, and then takes over.
+* `READ_ONLY` never takes over. Its dashboard was opened read-only, inside an agent terminal or by an agent, or the lock
+  or the state folder cannot be used.
+
+A read-only engine updates no `last_seen` time, marks no mail as read and writes no file. It refuses commands that would
+write, giving the reason.
 """
 
 from __future__ import annotations
@@ -25,11 +28,11 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
 
-HOST_TRY_SECS = 1.0
+TAKE_OVER_RETRY_SECS = 1.0
 """How often a read-only engine tries to take over. A takeover must take at most three seconds."""
-QUERY_SECS = 1.0
+VERSION_QUERY_SECS = 1.0
 """The timeout for asking another program's daemon for its version."""
-READ_ONLY = "this dashboard was opened read-only (--readonly)"
+READ_ONLY_REQUESTED = "this dashboard was opened read-only (--readonly)"
 """The reason shown when the user asked for read-only mode."""
 
 
@@ -40,11 +43,12 @@ def get_read_only_reason(home: CommHome, *, requested: bool) -> str:
     consent (SUB-03).
     """
     if requested:
-        return READ_ONLY
-    verdict = ancestry.analyze_ancestry(ancestry.read_process_and_ancestors(home, home.procs.pid()), "")
-    if verdict.agents:
-        return f"this dashboard was started by {verdict.agents[0]}, an agent, so it is read-only"
-    if verdict.verdict is ancestry.TerminalAncestryCheckResult.UNREAD:
+        return READ_ONLY_REQUESTED
+    ancestors = ancestry.read_process_and_ancestors(home, home.procs.pid())
+    analysis = ancestry.analyze_ancestry(ancestors, row="")
+    if analysis.agents:
+        return f"this dashboard was started by {analysis.agents[0]}, an agent, so it is read-only"
+    if analysis.verdict is ancestry.TerminalAncestryCheckResult.UNREAD:
         return "it is not clear who started this dashboard, so it is read-only"
     reason = ancestry.explain_why_process_is_not_user(home, home.procs.pid())
     return f"this dashboard is read-only: {reason}" if reason else ""
@@ -60,20 +64,20 @@ class EngineWriteLock:
         read_only_reason: str,
         socket: str = "",
         *,
-        what: str = "dashboard",
+        process_kind: str = "dashboard",
     ) -> None:
-        """`what` names this process: "dashboard" or "daemon". Other processes see it when they find the lock held."""
+        """`process_kind` is "dashboard" or "daemon". Other processes see it when they find the lock held."""
         self._home = home
         self._environ = environ
         self._read_only_reason = read_only_reason
         self._held: daemon_lock.HeldDaemonLock | None = None
         self.path = socket or endpoints.socket_path_for_label(home, environ, get_daemon_label(environ))
         """The path of the hosting engine's control socket."""
-        self._process_kind = what
-        self._advice = "; stop it first" if what == "daemon" else "; this one is read-only until it ends"
+        self._process_kind = process_kind
+        self._advice_suffix = "; stop it first" if process_kind == "daemon" else "; this one is read-only until it ends"
         self._other_daemon = ""
         self.rejection_reason = ""
-        """Why the hosting engine rejects this process's window; empty if it was not asked."""
+        """Why the host refused this dashboard's connection, or "". `window/host_or_client.py` sets it."""
 
     @property
     def is_other_daemon_listening(self) -> bool:
@@ -81,37 +85,44 @@ class EngineWriteLock:
         return bool(self._other_daemon)
 
     def try_lock_and_decide_role(self) -> EngineRoleDecided:
-        """Try once to take the daemon lock. Return the engine's role: host (may write) on success, else read-only."""
+        """Try once to take the daemon lock. Return the engine's role: host (may write) on success, else read-only.
+
+        `VIEWER` means that another process is in the way, so the caller should try again. `READ_ONLY` is final.
+        """
         if self._read_only_reason:
             return EngineRoleDecided(EngineRole.READ_ONLY, self._read_only_reason)
-        if self._held is None:
-            lock = daemon_lock.try_acquire_daemon_lock(self._home, self._environ, self._process_kind)
-            if isinstance(lock, daemon_lock.DaemonLockUnavailable):
-                prefix = "" if self._process_kind == "daemon" else "this dashboard is read-only: "
-                return EngineRoleDecided(EngineRole.READ_ONLY, f"{prefix}{lock.reason}")
-            if isinstance(lock, daemon_lock.DaemonLockHolder):
-                return EngineRoleDecided(EngineRole.VIEWER, self._describe_lock_holder(lock))
-            other_daemon = self._describe_daemon_without_lock()
-            if other_daemon:
-                daemon_lock.release_daemon_lock(self._home, lock)
-                return EngineRoleDecided(EngineRole.VIEWER, other_daemon)
-            try:
-                machine_name.store_machine_name(self._home.disk, self._environ, self._home.procs)
-            except json_file.NewerFormatError as error:
-                daemon_lock.release_daemon_lock(self._home, lock)
-                return EngineRoleDecided(
-                    EngineRole.READ_ONLY, f"{paths.daemon_state_folder(self._environ)} is left alone: {error.strerror}"
-                )
-            except (OSError, UnicodeError):
-                pass  # a full disk must not keep the engine from starting; the next start tries again
-            self._held = lock
+        if self._held is not None:
+            return EngineRoleDecided(EngineRole.HOST)
+        lock = daemon_lock.try_acquire_daemon_lock(self._home, self._environ, self._process_kind)
+        if isinstance(lock, daemon_lock.DaemonLockUnavailable):
+            prefix = "" if self._process_kind == "daemon" else "this dashboard is read-only: "
+            return EngineRoleDecided(EngineRole.READ_ONLY, f"{prefix}{lock.reason}")
+        if isinstance(lock, daemon_lock.DaemonLockHolder):
+            return EngineRoleDecided(EngineRole.VIEWER, self._describe_lock_holder(lock))
+        return self._keep_or_release(lock)
+
+    def _keep_or_release(self, lock: daemon_lock.HeldDaemonLock) -> EngineRoleDecided:
+        """Keep a new lock, unless another daemon serves the socket or a newer version owns the files."""
+        other_daemon = self._probe_for_other_daemon()
+        if other_daemon:
+            daemon_lock.release_daemon_lock(self._home, lock)
+            return EngineRoleDecided(EngineRole.VIEWER, other_daemon)
+        try:
+            machine_name.store_machine_name(self._home.disk, self._environ, self._home.procs)
+        except json_file.NewerFormatError as error:
+            daemon_lock.release_daemon_lock(self._home, lock)
+            state_folder = paths.daemon_state_folder(self._environ)
+            return EngineRoleDecided(EngineRole.READ_ONLY, f"{state_folder} is left alone: {error.strerror}")
+        except (OSError, UnicodeError):
+            pass  # a full disk must not keep the engine from starting; the next start tries again
+        self._held = lock
         return EngineRoleDecided(EngineRole.HOST)
 
-    def _describe_daemon_without_lock(self) -> str:
-        """Describe a daemon that serves the control socket without holding the daemon lock; empty if there is none.
+    def _probe_for_other_daemon(self) -> str:
+        """Probe the control socket, and describe the daemon that serves it; empty if there is none.
 
         Such a daemon belongs to another program or uses another state directory. It started first and has its own agent
-        terminals, so this engine stays read-only.
+        terminals, so this engine stays read-only. The result is remembered for `is_other_daemon_listening`.
         """
         try:
             state = listener.probe_socket(self._home, self.path)
@@ -121,7 +132,7 @@ class EngineWriteLock:
             self._other_daemon = ""
             return ""
         self._other_daemon = self._other_daemon or _describe_other_daemon(self._home, self._environ, self.path)
-        return f"{self._other_daemon}{self._advice}"
+        return f"{self._other_daemon}{self._advice_suffix}"
 
     def is_still_held(self) -> bool:
         """Return whether this process still holds the daemon lock. A lock whose file was deleted does not count."""
@@ -134,13 +145,19 @@ class EngineWriteLock:
             self._held = None
 
     def _describe_lock_holder(self, holder: daemon_lock.DaemonLockHolder) -> str:
-        if not holder.pid and (other_daemon := self._describe_daemon_without_lock()):
-            return other_daemon  # another program's daemon holds the lock
-        what = "daemon" if holder.process_kind == "daemon" else "dashboard"
-        who = f"the {what} of pid {holder.pid}" if holder.pid else "another dashboard"
-        what = "hosts" if holder.home in {"", self._home.path} else f"hosts {holder.home}"
+        """Return why this engine cannot host: who holds the lock, and what the user can do about it.
+
+        For example: "the dashboard of pid 812 hosts; stop it first".
+        """
+        if not holder.pid:  # our own engines write their pid, so the holder may be another program's daemon
+            other_daemon = self._probe_for_other_daemon()
+            if other_daemon:
+                return other_daemon
+        kind = "daemon" if holder.process_kind == "daemon" else "dashboard"
+        who = f"the {kind} of pid {holder.pid}" if holder.pid else "another dashboard"
+        hosts = "hosts" if holder.home in {"", self._home.path} else f"hosts {holder.home}"
         rejection = f" and serves no window here: {self.rejection_reason}" if self.rejection_reason else ""
-        return f"{who} {what}{rejection}{self._advice}"
+        return f"{who} {hosts}{rejection}{self._advice_suffix}"
 
 
 def get_daemon_label(environ: Mapping[str, str]) -> str:
@@ -154,10 +171,11 @@ def _describe_other_daemon(home: CommHome, environ: Mapping[str, str], path: str
     Advice is added if that daemon uses a different mail folder (comm home).
     """
     try:
-        caller = wire.ClientIdentity(names.get_configured_host_name(environ, home.procs), "", "cli")
+        host = names.get_configured_host_name(environ, home.procs)
     except SotError:
         return f"another daemon serves {path}"
-    answer = wire.send_request(home.clock, f"unix:{path}", caller, "version.query", {}, QUERY_SECS)
+    caller = wire.ClientIdentity(host=host, name="", role="cli")
+    answer = wire.send_request(home.clock, f"unix:{path}", caller, "version.query", {}, VERSION_QUERY_SECS)
     about = answer.payload.get("daemon") if isinstance(answer, wire.DaemonResponse) else None
     if not isinstance(about, dict):
         return f"another daemon serves {path}"

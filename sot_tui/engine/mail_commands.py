@@ -15,7 +15,6 @@ from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import EngineRole
 from sot_tui.session import announced_mail, scratch
 
 if TYPE_CHECKING:
@@ -25,7 +24,8 @@ if TYPE_CHECKING:
 @command_handler(mail.SendMessage, log=EventTopic.MAIL)
 async def _send_message(context: CommandContext, command: mail.SendMessage) -> CommandOutcome:
     await context.core.wait_for_user_registration()
-    if answer := mail_questions.parse_quoted_answer(context.core.fleet, command):
+    answer = mail_questions.parse_quoted_answer(context.core.fleet, command)
+    if answer:
         return await context.run_command(answer)
     return await context.core.run_in_thread("send", context.get(create_mail_service).send, command.to, command.text)
 
@@ -40,13 +40,13 @@ async def _send_broadcast(context: CommandContext, command: mail.SendBroadcast) 
 async def _read_inbox(context: CommandContext, command: mail.ReadInbox) -> mail.MessagePage:
     if command.poll:
         await context.core.wait_for_user_registration()
-    if context.core.fleet.stance is not EngineRole.HOST:  # only the engine that hosts may move a cursor
+    if not context.core.fleet.is_host:  # only the engine that hosts may move a cursor
         command = replace(command, poll=False)
     page = await context.core.run_in_thread("inbox", context.get(create_mail_service).read_inbox_page, command)
-    if (wakes := context.get(TerminalServices).wakes) is not None:
-        page = replace(
-            page, letters=tuple(replace(message, rung=wakes.was_woken_for_message(message)) for message in page.letters)
-        )
+    wakes = context.get(TerminalServices).wakes
+    if wakes is not None:
+        messages = tuple(replace(message, rung=wakes.was_woken_for_message(message)) for message in page.letters)
+        page = replace(page, letters=messages)
     return await _flag_messages_announced_to_agent(context, page)
 
 
@@ -55,9 +55,9 @@ async def _flag_messages_announced_to_agent(context: CommandContext, page: mail.
     session = get_roster(context.core.fleet).at_address(page.handle).session
     if session is None:
         return page
-    mark = await context.core.run_in_thread(
-        "inbox", lambda: scratch.read_file(context.home, announced_mail.mail_notice_record_file_name(session.id))[:18]
-    )
+    file_name = announced_mail.mail_notice_record_file_name(session.id)
+    mark = await context.core.run_in_thread("inbox", lambda: scratch.read_file(context.home, file_name)[:18])
+    # The record is the number of the last announced line. One beyond the inbox's end is not about this inbox.
     last = int(mark) if mark.isdecimal() and int(mark) <= page.total else 0
     messages = (
         replace(message, rung=mail.YesNoUnknown.YES)
@@ -96,7 +96,7 @@ async def _mark_message_opened(context: CommandContext, command: mail.MarkMessag
 
 @command_handler(mail.LoadDrafts, rescan=False)
 async def _load_drafts(context: CommandContext, _command: mail.LoadDrafts) -> mail.SavedDraftList:
-    return await context.core.run_in_thread("desk", context.get(open_window_store).load_drafts)
+    return await context.core.run_in_thread("storage", context.get(open_window_store).load_drafts)
 
 
 @command_handler(mail.SaveDraft, rescan=False)
@@ -111,10 +111,11 @@ async def _delete_draft(context: CommandContext, command: mail.DeleteDraft) -> C
 
 @command_handler(mail.CreateTempFileForEditor, rescan=False)
 async def _write_editor_file(context: CommandContext, command: mail.CreateTempFileForEditor) -> mail.EditorTempFile:
-    if (message := command.letter) is not None:
-        return await context.core.run_in_thread("desk", context.get(create_mail_service).write_editor_file, message)
+    message = command.letter
+    if message is not None:
+        return await context.core.run_in_thread("storage", context.get(create_mail_service).write_editor_file, message)
     return await context.core.run_in_thread(
-        "desk", context.get(open_window_store).create_editor_file, command.text.encode("utf-8", "replace")
+        "storage", context.get(open_window_store).create_editor_file, command.text.encode("utf-8", "replace")
     )
 
 
@@ -123,10 +124,10 @@ async def _read_and_remove_editor_file(
     context: CommandContext, command: mail.ReadAndDeleteEditorFile
 ) -> mail.MessageBody:
     return await context.core.run_in_thread(
-        "desk", context.get(open_window_store).read_and_remove_editor_file, command.sheet
+        "storage", context.get(open_window_store).read_and_remove_editor_file, command.sheet
     )
 
 
 async def _save_mail_state_in_thread(context: CommandContext, write: Callable[[], str]) -> CommandOutcome:
-    error = await context.core.run_in_thread("desk", write)
+    error = await context.core.run_in_thread("storage", write)
     return CommandOutcome(not error, error)

@@ -26,13 +26,20 @@ DECISIONS_SECS = 2.0
 
 
 class NotificationServices:
-    """Sends push notifications and receives phone answers. To keep startup fast, it waits until agents are scanned."""
+    """Sends push notifications and receives phone answers. To keep startup fast, it waits until agents are scanned.
+
+    Each public coroutine except `close` is a service of its own. They share one `PushService`, which is created only
+    once a topic is configured.
+    """
 
     def __init__(self, core: EngineCore) -> None:
-        self._do = CommandContext(core, CommandOrigin(CommandOriginChannel.PHONE)).run_command
-        self._set_phone_enabled = core.get(RegistryHeartbeatSender).set_phone_answers_enabled
-        self._core, self._home, self._environ = core, core.home, core.environ
-        self._first_scan_done, self._window = core.get(MessageFolderScanner).first_scan_done, core.options.has_window
+        self._run_command = CommandContext(core, CommandOrigin(CommandOriginChannel.PHONE)).run_command
+        self._keep_user_reachable = core.get(RegistryHeartbeatSender).keep_user_reachable
+        self._core = core
+        self._home = core.home
+        self._environ = core.environ
+        self._first_scan_done = core.get(MessageFolderScanner).first_scan_done
+        self._window = core.options.has_window
         self._pusher: PushService | None = None
         self._pusher_ready = asyncio.Event()
         self._decided = asyncio.Event()
@@ -52,7 +59,7 @@ class NotificationServices:
 
         engine_kind = "dashboard" if self._window else "daemon"
         target = partial(running_senders.resolve_engine_push_topic, self._home, self._environ, engine_kind)
-        while (push_target := await self._core.run_in_thread("desk", target)) is None:
+        while (push_target := await self._core.run_in_thread("storage", target)) is None:
             await wait_for_next_poll(SENDER_SECS, self._decided)
             self._decided.clear()
         from sot_tui.engine.pushing import PushService  # noqa: PLC0415  (most users have no push notifications)
@@ -98,24 +105,26 @@ class NotificationServices:
 
     async def receive_agent_hook_events(self, mark_healthy: Callable[[], None]) -> None:
         """Receive events from agents' hooks, if push notifications are on and no other process receives them."""
-        await (await self._wait_for_push_service()).serve_hook_push_requests(mark_healthy)
+        pusher = await self._wait_for_push_service()
+        await pusher.serve_hook_push_requests(mark_healthy)
 
     async def receive_phone_answers(self, mark_healthy: Callable[[], None]) -> None:
         """Receive answers from the user's phone while that feature is enabled."""
         await self._pusher_ready.wait()
         while pusher := self._pusher:
             pusher.switched.clear()
-            self._set_phone_enabled(bool(pusher.switch))
             if pusher.switch:
+                self._keep_user_reachable()
                 from sot_tui.engine.answers import phone  # noqa: PLC0415  (off for most users)
 
-                await phone.run_phone_button_service(self._core, self._do, pusher, mark_healthy)
+                await phone.run_phone_button_service(self._core, self._run_command, pusher, mark_healthy)
             mark_healthy()
             await pusher.switched.wait()
 
     async def send_pushes_for_engine_events(self, mark_healthy: Callable[[], None]) -> None:
         """Send push notifications for the events that concern the user and that no agent hook reports."""
-        pusher, changed = await self._wait_for_push_service(), asyncio.Event()
+        pusher = await self._wait_for_push_service()
+        changed = asyncio.Event()
         with self._core.listening(changed.set):
             await pusher.send_pushes_for_engine_events(changed, mark_healthy)
 

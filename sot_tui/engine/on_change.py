@@ -35,13 +35,16 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.core import EngineCore
 
-MAX_CONCURRENT, MAX_WAITING, MAX_VALUE_CHARS = 4, 200, 1000
+MAX_CONCURRENT = 4
+MAX_WAITING = 200
+MAX_VALUE_CHARS = 1000
 
 
 async def run_state_change_commands(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
     """Run the user's configured command whenever an agent's state changes, until cancelled."""
     await core.get(TerminalServices).loaded.wait()
-    stopping, pool = threading.Event(), GrowingThreadPool("on-change", MAX_CONCURRENT)
+    stopping = threading.Event()
+    pool = GrowingThreadPool("on-change", MAX_CONCURRENT)
     runner = JobRunner(MAX_CONCURRENT)
 
     def log_result(key: str, variables: dict[str, str], error: str) -> None:
@@ -63,8 +66,9 @@ async def run_state_change_commands(core: EngineCore, mark_healthy: Callable[[],
             while True:
                 mark_healthy()
                 change = await changes.get()
-                if core.settings.config.values.get(key := f"on_{change.state.value}"):
-                    marks = await core.run_in_thread("desk", UserPreferencesFile(core.home, core.environ).read)
+                key = f"on_{change.state.value}"
+                if core.settings.config.values.get(key):
+                    marks = await core.run_in_thread("storage", UserPreferencesFile(core.home, core.environ).read)
                     variables = _build_command_environment(change, marks, core.home.clock.now())
                     if runner.count() < MAX_WAITING:
                         runner.submit(os.urandom(8).hex(), partial(run_command, key, variables))
@@ -77,14 +81,19 @@ async def run_state_change_commands(core: EngineCore, mark_healthy: Callable[[],
 
 
 def _build_command_environment(change: TurnEvent, marks: UserMarks, now: float) -> dict[str, str]:
-    fleet, agent = change.fleet, change.agent
-    row, session, verdict = agent.row, agent.session, agent.status(now)
+    """Return the `SOT_*` variables that describe a state change to the user's command. Each value is one safe line."""
+    fleet = change.fleet
+    agent = change.agent
+    row = agent.row
+    session = agent.session
+    verdict = agent.status(now)
+    since = verdict.since if verdict.since and not change.has_left else now
     label = labels.build_agent_label(fleet, agent, marks)
     variables = {
         "STATE": change.state.value,
         "PREVIOUS_STATE": change.previous.value if change.previous else "",
         "SUMMARY": SESSION_ENDED if change.has_left else build_display_status(fleet, agent, now).summary,
-        "SINCE": format_timestamp(now if change.has_left else verdict.since or now),
+        "SINCE": format_timestamp(since),
         "UNTIL": format_timestamp(verdict.until) if verdict.until else "",
         "NAME": label.name,
         "TITLE": label.title,
@@ -117,9 +126,12 @@ def _run_command(
     except (OSError, ValueError) as error:
         return f"could not start: {error}"
     deadline = core.home.clock.monotonic() + secs
+    # The wait is made in short steps, so that a stopping engine is noticed.
     while core.home.clock.monotonic() < deadline and not stopping.is_set():
         with suppress(subprocess.TimeoutExpired):
-            return f"failed (exit {code})" if (code := process.wait(0.5)) else ""
+            code = process.wait(0.5)
+            return f"failed (exit {code})" if code else ""
+    # The command has a session of its own, so this also ends what it has started.
     with suppress(OSError, subprocess.TimeoutExpired):
         os.killpg(process.pid, signal.SIGKILL)
         process.wait(1)

@@ -40,6 +40,10 @@ async def open_terminal_viewer(
 
 
 def _read_last_screen_and_exit_status(disk: Disk, folder: str, reason: str) -> TerminalUnavailable:
+    """Explain from a terminal's folder why it cannot be viewed live, with its last screen if the agent has ended.
+
+    `reason` is why the connection failed. It is the answer while the terminal's process still holds its lock.
+    """
     try:
         if capsule_start.is_terminal_lock_held(disk, folder):
             return TerminalUnavailable(reason)
@@ -54,6 +58,5 @@ def _read_last_screen_and_exit_status(disk: Disk, folder: str, reason: str) -> T
         return TerminalUnavailable(unreadable.message)
     except OSError as error:  # the row's lock could not be checked
         return TerminalUnavailable(f"{folder} could not be looked at: {error.strerror}")
-    return TerminalUnavailable(
-        record.exit_description + ("" if screen else "; no screen was kept"), screen, record.ended
-    )
+    description = record.exit_description if screen else f"{record.exit_description}; no screen was kept"
+    return TerminalUnavailable(description, screen, record.ended)

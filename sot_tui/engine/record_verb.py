@@ -68,14 +68,18 @@ class _TerminalRecording(NamedTuple):
 
 def main(argv: list[str]) -> int:
     """Make a recording; the exit code is 0, 1 (nothing was recorded) or 2 (usage)."""
-    arguments, program = list(argv), []
+    arguments = list(argv)
+    program = []
     if "--" in arguments:
         index = arguments.index("--")
-        arguments, program = arguments[:index], arguments[index + 1 :]
+        program = arguments[index + 1 :]
+        arguments = arguments[:index]
     flags, arguments, error = options.parse_args(arguments, USAGE)
     extra_words = [value for _, value in flags]
     is_row = not program
-    if error or len(arguments) != (2 if is_row else 1) or (is_row and arguments[0].endswith(".cast")):
+    expected_count = 2 if is_row else 1
+    is_agent_missing = is_row and bool(arguments) and arguments[0].endswith(".cast")
+    if error or len(arguments) != expected_count or is_agent_missing:
         error = error or "give an agent and a file, or a file and a program"
         sys.stderr.write(f"sot-tui record: {error}\n{USAGE}")
         return ExitCode.USAGE
@@ -84,12 +88,8 @@ def main(argv: list[str]) -> int:
     if os.path.lexists(file):
         raise RecordingFailed(f"{file} is there already; nothing was recorded")
     cast = _read_agent_terminal_recording(home, arguments[0]) if is_row else _run_and_record_program(program)
-    write_recording(
-        file,
-        cast.columns,
-        cast.lines,
-        anonymise_recording(cast.events, [*_list_identifying_names(home, os.environ), *extra_words]),
-    )
+    words = [*_list_identifying_names(home, os.environ), *extra_words]
+    write_recording(file, cast.columns, cast.lines, anonymise_recording(cast.events, words))
     sys.stderr.write(f"{file}: {len(cast.events)} events. Read it before you share it.\n")
     return ExitCode.OK
 
@@ -103,6 +103,7 @@ def anonymise_recording(events: Iterable[RecordedEvent], words: Iterable[str]) -
     longest_first = sorted({word for word in words if len(word) >= _MIN_WORD_CHARS}, key=len, reverse=True)
     pattern = re.compile("|".join([*map(re.escape, longest_first), _SECRETS.pattern]), re.IGNORECASE)
     scrubbed_data: dict[int, str] = {}
+    # Output and input are each joined, replaced as one text, and cut again at the same places.
     for kind in ("o", "i"):
         of_kind = [(index, data) for index, (_, event_kind, data) in enumerate(originals) if event_kind == kind]
         text = pattern.sub(lambda match: _make_same_length_placeholder(match[0]), "".join(data for _, data in of_kind))
@@ -113,9 +114,16 @@ def anonymise_recording(events: Iterable[RecordedEvent], words: Iterable[str]) -
     return [(at, kind, scrubbed_data.get(index, data)) for index, (at, kind, data) in enumerate(originals)]
 
 
+def _get_end_time(events: list[RecordedEvent]) -> float:
+    if not events:
+        return 0.0
+    seconds, _, _ = events[-1]
+    return seconds
+
+
 def write_recording(file: str, columns: int, lines: int, events: list[RecordedEvent]) -> None:
     """Write a recording with an end marker to a new file. Fails if the file exists."""
-    end = events[-1][0] if events else 0.0
+    end = _get_end_time(events)
     header = {"version": 2, "width": columns, "height": lines, "duration": round(end, 3)}
     records = [header, *([round(at, 3), kind, data] for at, kind, data in events), [round(end, 3), "m", "end"]]
     try:
@@ -152,20 +160,16 @@ def _read_agent_terminal_recording(home: CommHome, handle: str) -> _TerminalReco
     run = run_folder.read_current_run_id(home.disk, folder)
     if not run:
         raise RecordingFailed(f"@{handle} has never run; nothing was recorded")
-    if not run_folder.is_recording_enabled(home.disk) and not home.disk.exists(
-        run_folder.recording_file_path(folder, run)
-    ):
+    path = run_folder.recording_file_path(folder, run)
+    if not run_folder.is_recording_enabled(home.disk) and not home.disk.exists(path):
         raise RecordingFailed(f"recordings are off by {paths.settings_file(os.environ)}; nothing was recorded")
-    columns, lines, events = screen_verb.read_recording(run_folder.recording_file_path(folder, run))
+    columns, lines, events = screen_verb.read_recording(path)
+    # Without a clear or a reset, the first screen is drawn over one that the recording does not have.
     if events and not any("\x1b[2J" in data or "\x1bc" in data for _, kind, data in events if kind == "o"):
         sys.stderr.write("note: the recording begins in the middle of the run; its first screen may not be whole\n")
     # The current time on the recording's clock is unknown, but the file's mtime tells how long it has been quiet.
-    end = events[-1][0] if events else 0.0
-    return _TerminalRecording(
-        columns,
-        lines,
-        [*events, (end + _seconds_since_modified(run_folder.recording_file_path(folder, run)), "m", "asked")],
-    )
+    end = _get_end_time(events)
+    return _TerminalRecording(columns, lines, [*events, (end + _seconds_since_modified(path), "m", "asked")])
 
 
 def _seconds_since_modified(path: str) -> float:

@@ -13,7 +13,6 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import CommandOutcome, RemoteAgentScreen
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.fleet.status.display import DONE_ON_OTHER_MACHINE
-from sot_tui.fleet.values import Agent, EngineRole, Fleet
 from sot_tui.wire import client as wire, endpoints
 from sot_tui.wire.topology import NoRouteToMachine
 
@@ -22,12 +21,14 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.core import EngineCore
+    from sot_tui.fleet.values import Agent, Fleet
 
 REQUEST_SECS = 5.0
 """How long another machine has to reply. Opening an ssh connection takes one or two seconds."""
 MAX_CONCURRENT = 8
 """How many machines are queried concurrently, so that a dead one does not delay the others."""
-LINES_LIMIT, LINE_CHARS = 500, 1000
+LINES_LIMIT = 500
+LINE_CHARS = 1000
 """The largest remote screen that is shown; a row's panel is far smaller."""
 
 
@@ -35,7 +36,8 @@ class RemoteScreenClient:
     """Sends requests about agent terminals (rows) to the daemons on other machines."""
 
     def __init__(self, core: EngineCore) -> None:
-        self._home, self._environ = core.home, core.environ
+        self._home = core.home
+        self._environ = core.environ
         self._work = GrowingThreadPool("far", MAX_CONCURRENT)
 
     def close(self) -> None:
@@ -61,7 +63,7 @@ class RemoteScreenClient:
                     f"{sanitize_line(wire.format_payload_for_error(answer.payload))}"
                 )
             )
-        if viewed and agent.done and fleet.stance is EngineRole.HOST:
+        if viewed and agent.done and fleet.is_host:
             await self.mark_turn_seen(fleet, handle)  # the result shows up in the registry
         return RemoteAgentScreen(tuple(line[:LINE_CHARS] for line in lines[:LINES_LIMIT]))
 
@@ -80,6 +82,7 @@ class RemoteScreenClient:
     async def _request_in_thread(
         self, fleet: Fleet, agent: Agent, op: str, payload: dict[str, object]
     ) -> wire.DaemonResponse | str:
+        """Return the reply of the daemon on the agent's machine, or an error message."""
         return await self._work.run(
             lambda: _send_request_to_agent_machine(self._home, self._environ, fleet.host, agent, op, payload)
         )

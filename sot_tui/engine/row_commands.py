@@ -21,7 +21,8 @@ from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.conditions.prompt_intake import send_first_task
 from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.engine.remote_rows import RemoteScreenClient
-from sot_tui.engine.rows import agent_shell, environment_origin, launch, new_row, start_checks
+from sot_tui.engine.rows import launch, new_row, start_checks
+from sot_tui.engine.rows.environment import agent_environment, agent_shell, environment_origin
 from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.terminals.starting import build_refusal_result, log_warnings, start_terminal
@@ -40,13 +41,13 @@ if TYPE_CHECKING:
 
 @command_handler(CreateRow, log=EventTopic.ROW)
 async def _create_terminal(context: CommandContext, command: CreateRow) -> StartRowResult:
+    """Start an agent, and queue its task as the first prompt."""
     result = await _prepare_and_start_terminal(context, context.get(TerminalServices).require_rows(), command)
     if result.good:
         context.get(TerminalServices).forget_interrupted_turn(result.row)
         key = make_terminal_agent_id(result.row)
-        if (
-            command.instead_of and key in context.core.fleet.queues
-        ):  # the queued prompts were written for another conversation
+        # The queued prompts were written for another conversation.
+        if command.instead_of and key in context.core.fleet.queues:
             await context.run_command(SetPromptQueuePaused(key))
         if command.task.strip():
             await send_first_task(context, key, command.task)
@@ -55,7 +56,8 @@ async def _create_terminal(context: CommandContext, command: CreateRow) -> Start
 
 async def _prepare_and_start_terminal(context: CommandContext, rows: RowManager, command: CreateRow) -> StartRowResult:
     """Start an agent terminal (row), first finding its past conversation and creating its worktree if requested."""
-    home, environ = context.home, context.environ
+    home = context.home
+    environ = context.environ
     if command.past:
         complete = partial(
             validate_and_fill_resume_request,
@@ -83,9 +85,15 @@ async def _prepare_and_start_terminal(context: CommandContext, rows: RowManager,
 
 @command_handler(command_types.OpenShell, log=EventTopic.ROW)
 async def _open_shell(context: CommandContext, command: command_types.OpenShell) -> StartRowResult:
+    """Open a shell beside an agent or in a folder, or return the shell that is already open there.
+
+    `command.beside` is a terminal's key or an absolute path. If the agent works in a folder below its project's root,
+    the shell starts there.
+    """
     rows = context.get(TerminalServices).require_rows()
-    async with context.get(TerminalServices).opening_shell:
-        if row := rows.find_terminal(command.beside):
+    async with context.get(TerminalServices).opening_shell:  # or two requests could each open a shell
+        row = rows.find_terminal(command.beside)
+        if row:
             agent = get_roster(context.core.fleet).find_in_terminal(row.id)
             entered = agent.work_folder if agent else ""
             folder = entered if entered.startswith(f"{row.root}/") else row.folder
@@ -114,7 +122,10 @@ async def _stop_agent_or_remove_terminal(
     row = rows.find_terminal(command.row)
     if row is None:
         return CommandOutcome.failure(f"there is no agent {command.row}; nothing was ended")
-    ended = await (rows.stop_and_remove_terminal(row.id) if command.remove else rows.stop_agent(row.id, ENDED_BY_USER))
+    if command.remove:
+        ended: object = await rows.stop_and_remove_terminal(row.id)
+    else:
+        ended = await rows.stop_agent(row.id, ENDED_BY_USER)
     if isinstance(ended, TerminalRequestRefused):
         return CommandOutcome.failure(ended.sentence)
     context.get(TerminalServices).forget_interrupted_turn(command.row)
@@ -124,11 +135,8 @@ async def _stop_agent_or_remove_terminal(
 
 @command_handler(command_types.ResumeRow, log=EventTopic.ROW)
 async def _resume_terminal(context: CommandContext, command: command_types.ResumeRow) -> CommandOutcome:
-    row = (
-        await context.get(TerminalServices)
-        .require_rows()
-        .restarts.restart_agent(command.row, command.asker, command.size)
-    )
+    rows = context.get(TerminalServices).require_rows()
+    row = await rows.restarts.restart_agent(command.row, command.asker, command.size)
     if isinstance(row, TerminalRequestRefused):
         return CommandOutcome.failure(row.sentence)
     return CommandOutcome(good=True, sentence=f"agent '{row.label}' is running again")
@@ -166,16 +174,17 @@ async def _list_shell_warnings(context: CommandContext, command: command_types.L
 async def _suggest_folders_for_new_agent(
     context: CommandContext, command: command_types.ListFolders
 ) -> command_types.FolderSuggestions:
-    home, environ, fleet = context.home, context.environ, context.core.fleet
-    login = (
-        await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.asker)
-        if context.origin.machine
-        else None
-    )
+    home = context.home
+    environ = context.environ
+    fleet = context.core.fleet
+    login = None
+    if context.origin.machine:
+        login = await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.asker)
 
     def build_folder_suggestions() -> command_types.FolderSuggestions:
         # Some agents may be only on the caller's PATH.
-        callers_path = (login or processes.read_selected_env_vars(command.asker, ["PATH"]) or {}).get("PATH", "")
+        callers_env = login or processes.read_selected_env_vars(command.asker, ["PATH"]) or {}
+        callers_path = callers_env.get("PATH", "")
         path = f"{callers_path}:{environ.get('PATH', os.defpath)}"
         folders = new_row.list_folder_completions({**environ, "PATH": path}, fleet, command.prefix)
         return new_row.suggest_project_and_unused_worktrees(home, environ, fleet, folders, command.prefix)
@@ -190,40 +199,48 @@ async def _suggest_folders_for_new_agent(
 def validate_and_fill_resume_request(
     home: CommHome,
     environ: Mapping[str, str],
-    engine_info: launch.EngineLocations,
+    engine_info: agent_environment.EngineLocations,
     request: CreateRow,
     present: Iterable[Row],
 ) -> CreateRow | TerminalRequestRefused:
-    """Validate a request to resume a conversation, and fill in its folder, account, arguments and mail address."""
-    past, table = request.past, catalog.get_agent_definition(request.agent)
+    """Validate a request to resume a conversation, and fill in its folder, account, arguments and mail address.
+
+    Nothing is changed here, so that a refusal comes before any running agent is stopped.
+    """
+    past = request.past
+    definition = catalog.get_agent_definition(request.agent)
     if past is None or not conversations.is_valid_conversation_id(past.id) or not past.folder.isprintable():
         return TerminalRequestRefused("no_conversation", "That is no conversation's id")
-    if not conversations.can_resume_conversation(table, past.folder, past.id):
-        return TerminalRequestRefused("no_conversation", f"{table.name} has deleted or archived this conversation")
-    if refused := start_checks.check_folder_path_valid(request.root):
+    if not conversations.can_resume_conversation(definition, past.folder, past.id):
+        return TerminalRequestRefused("no_conversation", f"{definition.name} has deleted or archived this conversation")
+    refused = start_checks.check_folder_path_valid(request.root)
+    if refused:
         return refused
     try:
-        row = Row("", "", "", request.root, 0, request.agent, past=past)
+        # A trial plan for a terminal that does not exist, to learn whether the agent could be started.
+        row = Row(id="", slug="", label="", root=request.root, created=0, agent=request.agent, past=past)
         caller_env = environment_origin.resolve_agent_environment(home, environ, request.asker)
         launch.plan_launch(home, row, agent_shell.read_for_terminal(home, caller_env, row), engine_info, resumes=False)
     except launch.AgentUnavailable as unavailable:
         return TerminalRequestRefused("unsupported_agent_on_this_host", str(unavailable))
-    accounts = {os.path.realpath(folder): name for name, folder in catalog.list_account_folders(table, environ).items()}
-    project, entries, handle = identity.find_project(home, {}, request.root), registry.read_registry(home), ""
+    accounts = {
+        os.path.realpath(folder): name for name, folder in catalog.list_account_folders(definition, environ).items()
+    }
+    project = identity.find_project(home, {}, request.root)
+    entries = registry.read_registry(home)
+    handle = ""
     if not request.worktree and not isinstance(entries, registry.RegistryReadFailed):
-        if ended := start_checks.find_ended_terminal_of_project(present, project.root):
-            registry.remove_row_entries(
-                entries, ended.id, ended.agent_name, engine_info.host
-            )  # in memory only, to free its handle
+        ended = start_checks.find_ended_terminal_of_project(present, project.root)
+        if ended:  # it is removed in memory only, to free its handle
+            registry.remove_row_entries(entries, ended.id, ended.agent_name, engine_info.host)
         # The session that began the conversation may have joined, and keeps its handle.
         handle = AddressOwnerLookup(home, environ, project).first_free_handle(
             entries, names.get_case_preserved_host_name(environ, home.procs), entries.entries_by_handle
         )
     root = spawning.resolve_folder_unless_project_root(project, request.root) or project.root
+    rows_folder = os.path.dirname(paths.row_folder(environ, "x"))
     try:
-        extra = conversations.read_last_used_extra_arguments(
-            home, os.path.dirname(paths.row_folder(environ, "x")), request.agent, past.id
-        )
+        extra = conversations.read_last_used_extra_arguments(home, rows_folder, request.agent, past.id)
     except OSError as error:
         return TerminalRequestRefused(
             "no_conversation", f"Its arguments could not be read: {error.filename}: {error.strerror}"
@@ -242,9 +259,8 @@ async def switch_conversation(rows: RowManager, request: CreateRow) -> StartRowR
         folder = "" if request.root == row.root else request.root
         changes = {"agent": request.agent, "account": request.account, "folder": folder, "command": (), "task": ""}
         changes |= {"arguments": request.arguments, "program": row.program if row.agent == request.agent else ""}
-        row = await rows.change_launch_settings(
-            row.id, past=request.past, **changes
-        ) or await rows.restarts.restart_agent(row.id, request.asker, request.size)
+        refusal = await rows.change_launch_settings(row.id, past=request.past, **changes)
+        row = refusal or await rows.restarts.restart_agent(row.id, request.asker, request.size)
     if isinstance(row, TerminalRequestRefused):
         return StartRowResult(good=False, sentence=row.sentence, code=row.code)
     return StartRowResult(good=True, sentence=f"agent '{row.label}' switched to another conversation", row=row.id)

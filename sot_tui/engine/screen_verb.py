@@ -46,11 +46,12 @@ def main(argv: list[str]) -> int:
     parsed = options.parse_args(argv, USAGE)
     if parsed.error or len(parsed.positionals) != 1:
         return _report_usage_error(parsed.error or "one recording is needed")
-    as_json, every = parsed.has_option("--json"), parsed.has_option("--every")
+    as_json = parsed.has_option("--json")
+    every = parsed.has_option("--every")
     try:
         at = float(parsed.values_by_option_name["--at"].removesuffix("s")) if parsed.has_option("--at") else None
     except ValueError:
-        at = math.nan
+        at = math.nan  # refused below, together with "inf" and "nan"
     if not math.isfinite(at or 0):
         return _report_usage_error("--at wants a number of seconds, like 4.2")
     if every and at is not None:
@@ -60,6 +61,7 @@ def main(argv: list[str]) -> int:
         last = None
         for last in replay.iter_recording_snapshots(columns, lines, events):
             _print_json(last)
+        # `--every` promises one more line, for the end.
         if last is not None:
             _print_json(last)
         return ExitCode.OK

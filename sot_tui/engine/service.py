@@ -11,11 +11,11 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Self, TypeVar
 
-from sot_tui.base import about, config, paths
+from sot_tui.base import about, config, paths, start_lock
 from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry_lock
 from sot_tui.engine import event_log, mail_commands, notifications, on_change, row_commands
-from sot_tui.engine.answers import away, commands as door_commands, identical, services as door_services
+from sot_tui.engine.answers import away, commands as answer_commands, identical, services as answer_services
 from sot_tui.engine.checks import commands as check_commands
 from sot_tui.engine.checks.absence import AbsenceTracker
 from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic, TerminalUnavailable
@@ -31,14 +31,16 @@ from sot_tui.engine.home import commands as home_commands
 from sot_tui.engine.home.heartbeats import RegistryHeartbeatSender
 from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.home.initializer import MailFolderInitializer
-from sot_tui.engine.hosting import HOST_TRY_SECS, EngineWriteLock
+from sot_tui.engine.hosting import TAKE_OVER_RETRY_SECS, EngineWriteLock
+from sot_tui.engine.lifecycle import commands as lifecycle_commands, task_mail
 from sot_tui.engine.limits import continuing as limit_commands
 from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.engine.merges import commands as merge_commands, send_back
 from sot_tui.engine.planned import commands as planned_commands, stay_awake
 from sot_tui.engine.prompts import attaching, commands as prompt_commands, completions as prompt_completions
+from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.pulls import commands as pull_request_commands
-from sot_tui.engine.service_supervisor import ServiceSupervisor
+from sot_tui.engine.service_supervisor import ServiceSupervisor, wait_for_event
 from sot_tui.engine.system import free_memory, machine_setup
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.window_state_store import open_window_store
@@ -62,13 +64,14 @@ T = TypeVar("T")
 FEATURES = (
     attaching,
     check_commands,
-    door_commands,
-    door_services,
+    answer_commands,
+    answer_services,
     free_memory,
     git_commands,
     history_commands,
     home_commands,
     identical,
+    lifecycle_commands,
     limit_commands,
     machine_setup,
     mail_commands,
@@ -83,6 +86,7 @@ FEATURES = (
     pull_request_commands,
     row_commands,
     stay_awake,
+    task_mail,
     waiting_prompts,
 )
 """Importing them registers every command's handler and every service."""
@@ -101,13 +105,20 @@ _INHERITED_FIELDS = (
     "merges",
     "planned",
     "checks",
+    "started_tasks",
+    "decisions",
     "reviews",
 )
 """The fleet fields that a new engine copies from the previous one."""
 
 
 class Engine:
-    """Runs the background services in this process, for one message folder. Use it as an async context manager."""
+    """Runs the background services in this process, for one message folder. Use it as an async context manager.
+
+    On entry the engine tries to take the daemon lock. With the lock it is the host, and starts every service, the
+    control socket and the link to the hub. Without it, only services that do not write are started. If another process
+    holds the lock, the engine keeps trying, and starts the rest once it succeeds.
+    """
 
     def __init__(  # noqa: PLR0913  (dependencies, and overrides for tests)
         self,
@@ -132,7 +143,8 @@ class Engine:
         `last` is the final state of the previous engine, if this one replaces it. Those agents stay listed until the
         first scan, so that the selection in the dashboard does not move.
         """
-        self._home, self._environ = home, environ
+        self._home = home
+        self._environ = environ
         self._hosting = hosting or EngineWriteLock(home, environ, read_only_reason)
         initial = Fleet(
             home=home.path,
@@ -151,13 +163,15 @@ class Engine:
         self.serving = asyncio.Event()
         """Set while the control socket accepts requests."""
         self._link: HubLink | None = None
-        self._window, self._why_not_user = window, why_not_user
+        self._window = window
+        self._why_not_user = why_not_user
         self.windows = 0
         """The number of the user's windows in other processes."""
         self._group = asyncio.TaskGroup()
         self._services = ServiceSupervisor(self._group, home.clock, self.core.apply_event)
         self._refusals = event_log.RefusalLogRateLimiter()
-        self._scanner, self._stamps = core.get(MessageFolderScanner), core.get(RegistryHeartbeatSender)
+        self._scanner = core.get(MessageFolderScanner)
+        self._stamps = core.get(RegistryHeartbeatSender)
         self._scanner.after_scan.append(self._check_settings_and_user_address)
         self._terminals = core.get(TerminalServices)
         self._terminals.on_loaded.append(self._register_terminals_with_server)
@@ -170,7 +184,7 @@ class Engine:
         await self._group.__aenter__()
         registry_lock.pop_holders_of_removed_stale_locks()  # discard those from before this engine started
         self._report_settings_warnings()
-        marks = await self.core.run_in_thread("desk", lambda: snoozes.read_snoozes(self._home, self._environ))
+        marks = await self.core.run_in_thread("storage", lambda: snoozes.read_snoozes(self._home, self._environ))
         self.core.update_fleet(aside=marks.by_handle)
         if marks.error:
             self.core.apply_event(ServiceFailed("aside", marks.error, self._home.clock.now()))
@@ -185,11 +199,12 @@ class Engine:
     ) -> None:
         """Stop all services, and let a write in progress finish."""
         try:
+            await self.core.get(PromptDispatcher).finish_deliveries()
             if self.server is not None:
                 await self.server.drain()
-            self._services.stop_all()
+            await self._services.stop_all()
             await self._group.__aexit__(None, None, None)
-            if self.fleet.stance is EngineRole.HOST:
+            if self.fleet.is_host:
                 self.core.log_event(EventTopic.ENGINE, "stopped")
                 with suppress(SotError):  # there is nowhere left to report it
                     await self._write_event_log()
@@ -198,6 +213,13 @@ class Engine:
                 self._link.close()
         finally:
             self._hosting.release()
+
+    async def wait_until_loaded(self, secs: float) -> bool:
+        """Wait until the fleet of a hosting engine holds the stored terminals, and return whether it does.
+
+        Tasks, queues and merges are single files, whose reading begins at the same moment and ends earlier.
+        """
+        return await wait_for_event(self._terminals.loaded, secs)
 
     # -- the `engine.client.EngineClient` interface --------------------------------------------------------------------
 
@@ -216,6 +238,9 @@ class Engine:
     async def run_command(self, command: Command[T], origin: CommandOrigin = IN_PROCESS) -> T:
         """Run a command. The caller's permission to send it must already have been checked."""
         return await CommandContext(self.core, origin).run_command(command)
+
+    def keep_user_reachable(self) -> None:
+        self._stamps.keep_user_reachable()
 
     def log_refused_caller(self, action: str, origin: CommandOrigin, reason: str) -> None:
         """Log that a caller was refused. `action` is a command name, or describes what the caller tried."""
@@ -236,10 +261,10 @@ class Engine:
         role = await self.core.run_in_thread("registry", self._hosting.try_lock_and_decide_role)
         if role.role is EngineRole.HOST:  # before a window learns of the role and loads the drafts
             recover = self.core.get(MailFolderInitializer).recover_after_folder_move
-            for event in await self.core.run_in_thread("desk", recover):
+            for event in await self.core.run_in_thread("storage", recover):
                 self.core.apply_event(event)
         self.core.apply_event(role)
-        hosts = self.fleet.stance is EngineRole.HOST
+        hosts = self.fleet.is_host
         self.core.get(create_mail_service).read_only = self.core.get(open_window_store).read_only = not hosts
         self._start_due_services()
         if hosts:
@@ -251,12 +276,14 @@ class Engine:
             self._stamps.publish_configured_user_address()
         if not hosts:
             self.core.home_ready.set()
+            start_lock.release()
 
     def _start_due_services(self) -> None:
         """Start the features' services that the engine's role and the settings call for, unless they run already."""
-        may_write = self.fleet.stance is EngineRole.HOST
+        may_write = self.fleet.is_host
         for name, service in sorted(SERVICES.items()):
-            if (may_write or not service.writes) and service.only_if(self.core) and not self._services.is_started(name):
+            is_allowed = may_write or not service.writes
+            if is_allowed and service.only_if(self.core) and not self._services.is_started(name):
                 self._services.start(name, partial(service.run, self.core))
 
     def _set_open_dashboard_count(self, count: int) -> None:
@@ -272,7 +299,7 @@ class Engine:
         Once that succeeds, the services that write are started in this process.
         """
         while self.fleet.stance is EngineRole.VIEWER:
-            await asyncio.sleep(HOST_TRY_SECS)
+            await asyncio.sleep(TAKE_OVER_RETRY_SECS)
             await self._try_to_become_main_engine()
             mark_healthy()
         await asyncio.Event().wait()
@@ -326,7 +353,8 @@ class Engine:
         for failure in self.fleet.faults:
             if failure.duty.partition(",")[0] == "settings":
                 self.core.apply_event(ServiceRecovered(failure.duty))
-        for number, warning in enumerate(warnings := self.config.warnings, 1):
+        warnings = self.config.warnings
+        for number, warning in enumerate(warnings, 1):
             # Each warning gets its own name, so that one does not replace another.
             name = "settings" if len(warnings) == 1 else f"settings, {number} of {len(warnings)}"
             self.core.apply_event(ServiceFailed(name, warning, self._home.clock.now()))
@@ -357,11 +385,13 @@ class Engine:
 
         def on_listening() -> None:
             self.serving.set()
+            start_lock.release()
             mark_healthy()
 
         try:
             await server.serve(on_listening)
         finally:
+            start_lock.release()  # also if it could not listen
             self._set_open_dashboard_count(0)
             self.serving.clear()
             self.server = None

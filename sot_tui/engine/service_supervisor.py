@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 FIRST_BACKOFF_SECS = 0.5
 """Seconds before the first restart of a service. Each consecutive failure doubles the delay."""
 MAX_BACKOFF_SECS = 30.0
+CANCEL_AGAIN_SECS = 3.0
+"""How long a cancelled service may clean up. One that runs longer has probably lost its cancellation."""
 SHARED_TICK_SECS = 2.0
 """Periodic checks run at multiples of this, because waking the process costs more than most of them do."""
 
@@ -46,9 +48,16 @@ class ServiceSupervisor:
     def is_started(self, name: str) -> bool:
         return any(task.get_name() == f"sot-{name}" for task in self._tasks)
 
-    def stop_all(self) -> None:
-        for task in self._tasks:
-            task.cancel()
+    async def stop_all(self) -> None:
+        """Cancel the services until all have ended.
+
+        Cancelling once is not enough: a task group swallows a cancellation that comes with a child's failure, and the
+        service would then be restarted.
+        """
+        while running := [task for task in self._tasks if not task.done()]:
+            for task in running:
+                task.cancel()
+            await asyncio.wait(running, timeout=CANCEL_AGAIN_SECS)
 
     async def _run_with_restarts(self, name: str, service: Callable[[Callable[[], None]], Awaitable[None]]) -> None:
         pause = FIRST_BACKOFF_SECS
@@ -101,7 +110,10 @@ async def wait_for_next_poll(seconds: float, event: asyncio.Event | None = None)
     The sleep is shortened so that all polling services wake up at the same moments.
     """
     delay = align_delay_with_other_pollers(seconds, asyncio.get_running_loop().time())
-    await (asyncio.sleep(delay) if event is None else wait_for_event(event, delay))
+    if event is None:
+        await asyncio.sleep(delay)
+    else:
+        await wait_for_event(event, delay)
 
 
 async def wait_for_any_event(*events: asyncio.Event) -> None:

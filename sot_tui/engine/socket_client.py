@@ -60,14 +60,18 @@ class EngineConnectFailure(NamedTuple):
 async def connect_to_engine(
     home: CommHome, environ: Mapping[str, str], path: str, blocking: ThreadRunner
 ) -> EngineSocketClient | EngineConnectFailure:
-    """Connect to the engine that listens at `path` on this machine, and wait for its current state."""
+    """Connect to the engine that listens at `path` on this machine, and wait for its current state.
+
+    An expected failure is returned, not raised. It has `may_start_soon` set if nothing listens yet.
+    """
     try:
         async with asyncio.timeout(HANDSHAKE_SECS):
             host = await blocking(lambda: names.get_configured_host_name(environ, home.procs))
             reader, writer = await asyncio.open_unix_connection(path, limit=wire.FRAME_LIMIT + 1)
             client = EngineSocketClient(home, environ, reader, writer, blocking)
             try:
-                peers.require_peer_is_same_user(socket := writer.get_extra_info("socket"))
+                socket = writer.get_extra_info("socket")
+                peers.require_peer_is_same_user(socket)
                 client.why_stopped = partial(wire.format_advice_if_engine_suspended, peers.get_peer_pid(socket))
                 refusal = await client.handshake(host)
             except BaseException:
@@ -90,7 +94,11 @@ async def connect_to_engine(
 
 
 class EngineSocketClient(WindowClient):
-    """One connection to an engine in another process. Call `handshake` first."""
+    """One connection to an engine in another process. Call `handshake` first.
+
+    Background tasks read the engine's frames and watch for its silence. `fleet` is the last fleet received, with this
+    window's warnings added, and marked read-only while the engine is silent or gone.
+    """
 
     _too_large_message = "frame envelope is {size} bytes; cap is {limit}"
 
@@ -103,14 +111,17 @@ class EngineSocketClient(WindowClient):
         blocking: ThreadRunner,
     ) -> None:
         super().__init__()
-        self._home, self._environ, self._blocking = home, environ, blocking
+        self._home = home
+        self._environ = environ
+        self._blocking = blocking
         self._writer = writer
         self.fleet = Fleet()
         """The engine's fleet, plus this window's own warnings."""
         self.why_stopped: Callable[[], str | None] = lambda: None
         """Returns a message if the engine's process is known to be stopped, else None."""
         self._listeners: list[Callable[[], None]] = []
-        self._changed, self._fleet_arrived = asyncio.Event(), asyncio.Event()
+        self._changed = asyncio.Event()
+        self._fleet_arrived = asyncio.Event()
         self._decoding_error: json_values.JsonDecodingError | None = None
         self._version_warning = ""
         self._own_warnings: tuple[ServiceFailure, ...] = ()
@@ -122,8 +133,13 @@ class EngineSocketClient(WindowClient):
         return lambda: self._listeners.remove(changed)
 
     async def run_command(self, command: Command[T]) -> T:
-        """Have the engine run a command, and return its result."""
-        if stopped := self.why_stopped():
+        """Have the engine run a command, and return its result.
+
+        Errors become results. A *refusal* means that the command certainly did not run, and a *failure* that it may
+        have.
+        """
+        stopped = self.why_stopped()
+        if stopped:
             return command.build_refusal(f"the engine cannot answer: {stopped}")
         try:
             return await self.decode_result(command, await self.send_command(command))
@@ -164,16 +180,20 @@ class EngineSocketClient(WindowClient):
             "comm_home": self._home.path,
         }
         welcome = await self.request("hello", hello)
-        if refusal := wire.DaemonResponse(welcome).error_message:
+        refusal = wire.DaemonResponse(welcome).error_message
+        if refusal:
             return refusal
-        if not isinstance(comm_home := welcome.get("comm_home"), str):
+        comm_home = welcome.get("comm_home")
+        if not isinstance(comm_home, str):
             return "it is another daemon, which serves no window"
         if comm_home != self._home.path:
             return f"it serves the message folder {comm_home}"
-        if refusal := wire.DaemonResponse(await self.request("tui.window", {})).error_message:
+        refusal = wire.DaemonResponse(await self.request("tui.window", {})).error_message
+        if refusal:
             return refusal
         advice = await self._blocking(lambda: versions.format_upgrade_advice(self._home, self._environ))
-        if (version := welcome.get("app_version")) != _get_app_version_at_startup():
+        version = welcome.get("app_version")
+        if version != _get_app_version_at_startup():
             self._version_warning = sanitize_line(
                 f"versions {version} and {_get_app_version_at_startup()} are both running: {advice}"
             )
@@ -217,12 +237,14 @@ class EngineSocketClient(WindowClient):
         self._publish_fleet()
 
     async def _start_following(self) -> None:
+        """Get the first fleet and keep it up to date, by pushes from the engine or else by fetching it."""
         try:
             await self.wait_for_fleet(self.follow_fleet())
         except UnknownToDaemon:  # releases 5de0a98 and 59f187a cannot push
             await self._fetch_fleet()
             self._tasks.append(asyncio.create_task(self._fetch_after_each_change(), name="sot-remote-fleet"))
         except MachineUnreachable as error:
+            # If a fleet that could not be decoded ended the connection, that is the more useful error.
             raise self._decoding_error or error from None
 
     async def _fetch_after_each_change(self) -> None:
@@ -241,7 +263,10 @@ class EngineSocketClient(WindowClient):
         await self._receive_delta(text)
 
     async def _warn_while_engine_is_silent(self) -> None:
-        """It counts its rounds, not clock time, so that the time for which this process is suspended is ignored."""
+        """Mark the fleet as read-only while the engine sends none, and disconnect after `RESPONSE_SECS`.
+
+        Rounds are counted instead of clock time, so that the time for which this process is suspended is ignored.
+        """
         overdue = 0
         while True:
             self._fleet_arrived.clear()
@@ -251,7 +276,8 @@ class EngineSocketClient(WindowClient):
                 self._disconnect(f"the engine did not answer within {RESPONSE_SECS:g} s")
             if self.lost.is_set():
                 return
-            if overdue and (stopped := self.why_stopped()):
+            stopped = self.why_stopped() if overdue else None
+            if stopped:
                 self._publish_fleet(f"the engine cannot answer: {stopped}")
             elif overdue >= LATE_SECS:
                 late = f"the engine has not answered for {LATE_SECS:g} s"
@@ -268,7 +294,8 @@ class EngineSocketClient(WindowClient):
 
     def _publish_fleet(self, why_read_only: str | None = None) -> None:
         """Expose the latest state received from the engine as `fleet`, and notify the listeners if it has changed."""
-        before, fleet = self.fleet, self._received
+        before = self.fleet
+        fleet = self._received
         if self._own_warnings:
             fleet = fleet._replace(faults=fleet.faults + self._own_warnings)
         if why_read_only is not None:

@@ -33,7 +33,8 @@ class TurnEvents:
     """Each listener has a queue of its own, so one that is slow or fails affects no other."""
 
     def __init__(self, get_fleet: Callable[[], Fleet], clock: Clock) -> None:
-        self._get_fleet, self._clock = get_fleet, clock
+        self._get_fleet = get_fleet
+        self._clock = clock
         self._changed = asyncio.Event()
         self._listeners: dict[asyncio.Queue[TurnEvent], tuple[Turn, ...]] = {}
         self._tracker: TurnTracker | None = None
@@ -90,7 +91,9 @@ class TurnEvents:
                 await self._changed.wait()
 
     def _publish(self) -> None:
-        for event in self._tracker.update(self._get_fleet(), self._clock.now()) if self._tracker else ():
+        if self._tracker is None:
+            return
+        for event in self._tracker.update(self._get_fleet(), self._clock.now()):
             for queue, kinds in self._listeners.items():
                 if event.kind in kinds:
                     queue.put_nowait(event)

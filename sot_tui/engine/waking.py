@@ -10,21 +10,18 @@ gets at most an Enter. No other code types without a request from the user, and 
 from __future__ import annotations
 
 import asyncio
-import re
-from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents import catalog, conversations, terminal_status
-from sot_tui.base import paths
+from sot_tui.agents import catalog, terminal_status
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.errors import UnreadableError
 from sot_tui.comm import inbox, registry
 from sot_tui.comm.registry_json import Registry
 from sot_tui.engine.client import InboxMessage, MessageKind, YesNoUnknown
-from sot_tui.engine.rows import launch
+from sot_tui.engine.mail.vim_settings import VimSettingsReader
 from sot_tui.engine.rows.row import FINAL_PHASES, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_next_poll
-from sot_tui.fleet import wake_reasons
+from sot_tui.fleet import mail_notice_failures
 from sot_tui.fleet.values import MailNoticeFailure
 from sot_tui.session import announced_mail as marks
 from sot_tui.wake import policy, prompt
@@ -63,9 +60,6 @@ FIRST_CHECK_SECS = 10.0
 """How long the daemon's first check of a row may take, since output or a dialog can delay it."""
 LOG_AFTER_SECS = 60.0
 """A reason for not waking a row is logged once it has lasted this long."""
-_SETS_VIM = re.compile(rb'"editorMode"\s*:\s*"vim"|"vimMode"\s*:\s*true')
-SETTINGS_LIMIT = 1 << 24
-"""The most bytes read from an agent's settings file."""
 
 BUSY = "its inbox is being written"
 HANDLE_CONFLICT = "two agents claim this address"
@@ -85,9 +79,17 @@ class AnnouncedInboxRange(NamedTuple):
 
 
 class WakeService:
-    """The service that wakes this daemon's agents when they have unread mail."""
+    """The service that wakes this daemon's agents when they have unread mail.
 
-    def __init__(
+    Each address gets at most one task at a time. The task counts the unread mail, asks `wake.policy` whether a wake is
+    due, and runs a `WakeAttempt` against the terminal's screen. A wake has two steps, the line and then Enter, and a
+    dialog or the user can interrupt it in between. So the service remembers for each address which mail it has
+    announced, whether Enter is still owed, and why the last attempt stopped.
+
+    A *claimant* is a terminal that has not ended and uses the address. An address with several is never woken.
+    """
+
+    def __init__(  # noqa: PLR0913  (the callbacks keep it apart from the engine's core)
         self,
         home: CommHome,
         environ: Mapping[str, str],
@@ -97,30 +99,42 @@ class WakeService:
         log: Callable[[str, bool], None],
         on_reasons: Callable[[Mapping[str, MailNoticeFailure]], None],
         get_notifiable: Callable[[], Mapping[str, Session]] = dict,
+        explain_hold: Callable[[str], str] = lambda _: "",
     ) -> None:
         """Set up the service without starting it.
 
         `blocking` runs disk work in threads, and `log` logs a line. `on_reasons` is called with the reason why each
         agent could not be woken. `get_notifiable` returns the sessions that have a second way to learn of new mail,
         besides typing. Before typing to such a session, this service marks its mail as announced, so that it is not
-        notified twice.
+        notified twice. `explain_hold` says why mail may not start a turn of the agent at an address.
         """
         self._get_notifiable = get_notifiable
-        self._home, self._environ, self._rows = home, environ, rows
-        self._blocking, self._log, self._on_reasons = blocking, log, on_reasons
+        self._explain_hold = explain_hold
+        self._home = home
+        self._environ = environ
+        self._rows = rows
+        self._blocking = blocking
+        self._log = log
+        self._on_reasons = on_reasons
         self._last_wakes: dict[str, LastWakeRecord] = {}
         self._spans: dict[str, list[AnnouncedInboxRange]] = {}
+        """For each address, the inbox lines that its recent wakes announced."""
         self._idle_periods: dict[str, policy.ScreenStillnessTracker] = {}
+        """For each address, how long its screen has been still. This carries over from one attempt to the next."""
         self._first_check_deadlines: dict[str, float] = {}
         """For each run, the deadline until which this daemon's first check is still pending."""
-        self._vim: set[str] = set()
+        self._runs_in_vim_mode: set[str] = set()
         """The runs whose screen has shown a vim mode."""
         self._reasons: dict[str, MailNoticeFailure] = {}
-        self._empty: dict[str, tuple[object, ...]] = {}
-        """File signatures of the mailboxes that had no unread mail. They are counted again only after they change."""
+        """For each address with unread mail, why it has not been woken."""
+        self._empty_mailboxes: dict[str, tuple[object, ...]] = {}
+        """The fingerprints of the mailboxes that had no unread mail. They are counted again only after they change."""
         self._logged: set[str] = set()
-        self._last_saved: tuple[dict[str, MailNoticeFailure], float] = ({}, float("-inf"))
-        self._settings: dict[str, tuple[object, bool]] = {}
+        """The addresses whose current reason has already been logged."""
+        self._saved_reasons: dict[str, MailNoticeFailure] = {}
+        """The reasons that were last written to disk."""
+        self._reasons_saved_at = float("-inf")
+        self._vim_settings = VimSettingsReader(home, environ)
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._slots = asyncio.Semaphore(MAX_CONCURRENT)
 
@@ -130,9 +144,10 @@ class WakeService:
         """Check the agents for unread mail until cancelled. `hint` is set when mail may have arrived."""
         try:
             while True:
-                self.check_all_terminals_for_mail(
-                    await self._blocking(self._read_mailbox_fingerprints, tuple(self._empty)) if self._empty else {}
-                )
+                fingerprints = {}
+                if self._empty_mailboxes:
+                    fingerprints = await self._blocking(self._read_mailbox_fingerprints, tuple(self._empty_mailboxes))
+                self.check_all_terminals_for_mail(fingerprints)
                 await self._save_reasons_for_not_waking()
                 mark_healthy()
                 await wait_for_next_poll(TICK_SECS, hint)
@@ -147,11 +162,11 @@ class WakeService:
     def _read_mailbox_fingerprints(self, handles: tuple[str, ...]) -> dict[str, object]:
         return {handle: inbox.read_inbox_and_cursor_fingerprint(self._home, handle) for handle in handles}
 
-    def check_all_terminals_for_mail(self, signatures: Mapping[str, object]) -> None:
+    def check_all_terminals_for_mail(self, fingerprints: Mapping[str, object]) -> None:
         """Start a background check for unread mail for each agent, unless one is already running for it.
 
-        `signatures` maps each address to a value that changes whenever its inbox does. An agent is normally skipped if
-        it had no unread mail and that value is unchanged.
+        `fingerprints` maps each address to a value that changes whenever its inbox does. An agent is normally skipped
+        if it had no unread mail and that value is unchanged.
         """
         claimed: dict[str, list[Row]] = {}
         for row in self._rows.list_rows():
@@ -164,8 +179,12 @@ class WakeService:
             task = self._tasks.get(handle)
             if task is not None and not task.done():
                 continue
-            still_empty = handle in self._empty and signatures.get(handle) == self._empty[handle]
-            if still_empty and handle not in self._last_wakes and not self._is_recently_discovered_agent(claimants[0]):
+            is_still_empty = (
+                handle in self._empty_mailboxes and fingerprints.get(handle) == self._empty_mailboxes[handle]
+            )
+            # An earlier wake may still owe its Enter, and only a check can complete or forget it.
+            has_nothing_to_do = is_still_empty and handle not in self._last_wakes
+            if has_nothing_to_do and not self._is_first_check_pending(claimants[0]):
                 self._set_reason_for_not_waking(handle, "")
             else:
                 self._tasks[handle] = asyncio.create_task(
@@ -174,7 +193,7 @@ class WakeService:
         for stale_handle in self._tasks.keys() - claimed.keys():
             if self._tasks[stale_handle].done():
                 del self._tasks[stale_handle]
-                self._empty.pop(stale_handle, None)
+                self._empty_mailboxes.pop(stale_handle, None)
 
     def was_woken_for_message(self, message: InboxMessage) -> YesNoUnknown:
         """Return whether this daemon woke the recipient to read this message: yes, no or unknown.
@@ -184,6 +203,7 @@ class WakeService:
         spans = self._spans.get(message.inbox, [])
         if any(span.first <= message.line <= span.last for span in spans):
             return YesNoUnknown.YES
+        # The wake-up for an older message may have been forgotten.
         if len(spans) == SPANS_KEPT and message.line < spans[0].first:
             return YesNoUnknown.UNKNOWN
         is_waiting = message.kind is MessageKind.DIRECTED and not message.read and message.inbox in self._reasons
@@ -198,56 +218,64 @@ class WakeService:
             message = error.strerror if isinstance(error, OSError) else f"{type(error).__name__}: {error}"
             self._set_reason_for_not_waking(handle, f"its wake failed: {message}")
 
-    def _is_recently_discovered_agent(self, row: Row) -> bool:
-        return self._monotonic_now() < self._first_check_deadlines.setdefault(
-            row.run, self._monotonic_now() + FIRST_CHECK_SECS
-        )
+    def _is_first_check_pending(self, row: Row) -> bool:
+        """Return whether this daemon's first check of the terminal is still due. The first call starts its deadline."""
+        deadline = self._first_check_deadlines.setdefault(row.run, self._monotonic_now() + FIRST_CHECK_SECS)
+        return self._monotonic_now() < deadline
 
     async def _wake_agent_if_mail_unread(self, handle: str, claimants: list[Row]) -> None:
+        """Check one address, make one attempt to wake its agent if that is due, and record why it was not woken."""
         row = claimants[0]
-        is_first = self._is_recently_discovered_agent(row)
-        # Read the signature first, so that a line that arrives in between is counted at the next tick.
-        signature = await self._blocking(inbox.read_inbox_and_cursor_fingerprint, self._home, handle)
-        counted = await self._blocking(inbox.count_unread, self._home, handle)
-        if not isinstance(counted, inbox.UnreadCount):
-            self._set_reason_for_not_waking(
-                handle, BUSY if isinstance(counted, inbox.InboxBusy) else f"its mail is not counted: {counted.why}"
-            )
+        is_first_check = self._is_first_check_pending(row)
+        counted = await self._count_unread_mail(handle)
+        if counted is None:
             return
-        self._empty.pop(handle, None)
-        if not counted.unread:
-            self._empty[handle] = signature
-        blocker = self._explain_why_agent_cannot_be_woken(claimants) if counted.unread else ""
-        if (
-            blocker
-            or row.phase is not TerminalPhase.READY
-            or len(claimants) > 1
-            or not catalog.get_agent_definition(row.agent).woken
-        ):
+        blocker = ""
+        if counted.unread:
+            blocker = self._explain_hold(handle) or self._explain_why_agent_cannot_be_woken(claimants)
+        # An agent without unread mail has no `blocker` to report, but its terminal may be off limits all the same.
+        if blocker or not _can_type_into_terminal(claimants):
             self._set_reason_for_not_waking(handle, blocker)
             return
-        session = self._find_session_to_notify_of_mail(handle, counted)
-        if session and not await self._blocking(marks.has_mail_since_last_notice, self._home, session, counted):
-            self._last_wakes[handle] = LastWakeRecord(
-                counted.newest, self._monotonic_now()
-            )  # already notified: only the reminder is left
+        session_id = self._find_session_to_notify_of_mail(handle, counted)
+        if session_id:
+            has_unannounced = await self._blocking(marks.has_mail_since_last_notice, self._home, session_id, counted)
+            if not has_unannounced:
+                # The session has been notified in another way. Count that as a wake, so that only the reminder is left.
+                self._last_wakes[handle] = LastWakeRecord(counted.newest, self._monotonic_now())
         due = policy.choose_next_wake_action(
             counted.unread, counted.newest, self._last_wakes.get(handle), self._monotonic_now()
         )
         if due is ScheduledWakeAction.FORGET:
             self._last_wakes.pop(handle, None)
-        if due in {ScheduledWakeAction.NOTHING, ScheduledWakeAction.FORGET} and not is_first:
+        is_nothing_due = due in {ScheduledWakeAction.NOTHING, ScheduledWakeAction.FORGET}
+        # A new daemon looks once even if nothing is due: the last one may have typed the line but no Enter.
+        if is_nothing_due and not is_first_check:
             last_wake = self._last_wakes.get(handle)
-            self._set_reason_for_not_waking(
-                handle, ENTER_PENDING if counted.unread and last_wake is not None and last_wake.enter_pending else ""
-            )
+            needs_enter = last_wake is not None and last_wake.enter_pending
+            reason = ENTER_PENDING if counted.unread and needs_enter else ""
+            self._set_reason_for_not_waking(handle, reason)
             return
         goal = WakeAttemptMode.WAKE if due is ScheduledWakeAction.WAKE else WakeAttemptMode.COMPLETE
         async with self._slots:
             reason = await self._attempt_wake(row, handle, counted, goal)
         if not reason:
-            self._first_check_deadlines[row.run] = self._monotonic_now()
+            self._first_check_deadlines[row.run] = self._monotonic_now()  # the first check is no longer pending
         self._set_reason_for_not_waking(handle, reason if counted.unread else "")
+
+    async def _count_unread_mail(self, handle: str) -> inbox.UnreadCount | None:
+        """Count an address's unread mail and remember if there is none. On failure, record why and return None."""
+        # Read the fingerprint first, so that a line that arrives in between is counted at the next tick.
+        fingerprint = await self._blocking(inbox.read_inbox_and_cursor_fingerprint, self._home, handle)
+        counted = await self._blocking(inbox.count_unread, self._home, handle)
+        if not isinstance(counted, inbox.UnreadCount):
+            reason = BUSY if isinstance(counted, inbox.InboxBusy) else f"its mail is not counted: {counted.why}"
+            self._set_reason_for_not_waking(handle, reason)
+            return None
+        self._empty_mailboxes.pop(handle, None)
+        if not counted.unread:
+            self._empty_mailboxes[handle] = fingerprint
+        return counted
 
     def _find_session_to_notify_of_mail(self, handle: str, counted: inbox.UnreadCount) -> str:
         """Return the session id of an agent that has new mail and can be notified without typing.
@@ -255,10 +283,13 @@ class WakeService:
         Returns "" if it has no mail that is new since it was last woken, or can only be woken through its terminal.
         """
         last_wake = self._last_wakes.get(handle)
-        is_new = counted.unread and (
-            last_wake is None or (counted.newest > last_wake.newest and not last_wake.enter_pending)
-        )
-        session = self._get_notifiable().get(handle) if is_new else None
+        if not counted.unread:
+            return ""
+        if last_wake is not None:
+            has_newer_mail = counted.newest > last_wake.newest
+            if not has_newer_mail or last_wake.enter_pending:
+                return ""
+        session = self._get_notifiable().get(handle)
         return session.id if session else ""
 
     def _explain_why_agent_cannot_be_woken(self, claimants: list[Row]) -> str:
@@ -267,9 +298,8 @@ class WakeService:
             return HANDLE_CONFLICT
         row = claimants[0]
         if not catalog.get_agent_definition(row.agent).woken:
-            return policy.why_typing_is_forbidden(
-                AgentStateForWakeDecision("shell" if row.agent == "none" else row.agent)
-            )
+            program = "shell" if row.agent == catalog.SHELL.key else row.agent
+            return policy.why_typing_is_forbidden(AgentStateForWakeDecision(program))
         return "" if row.phase is TerminalPhase.READY else f"{NOT_READY} ({row.phase.value})"
 
     async def _attempt_wake(self, row: Row, handle: str, counted: inbox.UnreadCount, goal: WakeAttemptMode) -> str:
@@ -280,63 +310,72 @@ class WakeService:
         facts = await self._blocking(self._read_wake_policy_inputs, row, handle)
         if isinstance(facts, str):
             return facts
-        typist = WakeAttempt(goal, facts, self._monotonic_now(), self._idle_periods.get(handle, UNSEEN))
+        attempt = WakeAttempt(goal, facts, self._monotonic_now(), self._idle_periods.get(handle, UNSEEN))
         while True:
             snapshot = await self._rows.screens.read_screen(row.id)
             if isinstance(snapshot, TerminalRequestRefused):
-                return self._finish_wake_attempt(handle, typist, snapshot.sentence)
+                return self._finish_wake_attempt(handle, attempt, snapshot.sentence)
             if prompt.read_claude_input_box_state(snapshot.screen).vim:
-                self._vim.add(row.run)
-            match typist.choose_next_step(_build_terminal_observation(snapshot), self._monotonic_now()):
+                self._runs_in_vim_mode.add(row.run)
+            match attempt.choose_next_step(_build_terminal_observation(snapshot), self._monotonic_now()):
                 case WaitAndRecheckStep():
                     await asyncio.sleep(SCREEN_POLL_SECS)
                 case TypeNewMailNoticeStep():
-                    if await self._type_wake_up_prompt(row, handle, typist, snapshot, counted) is None:
+                    is_still_wanted = await self._type_wake_up_prompt(row, handle, attempt, snapshot, counted)
+                    if not is_still_wanted:
                         return READ_MEANWHILE
                 case PressEnterStep():
-                    await self._press_enter(row, handle, typist, snapshot, counted)
+                    await self._press_enter(row, handle, attempt, snapshot, counted)
                 case EndWakeAttemptStep(reason):
-                    return self._finish_wake_attempt(handle, typist, reason)
+                    return self._finish_wake_attempt(handle, attempt, reason)
 
     async def _type_wake_up_prompt(
-        self, row: Row, handle: str, typist: WakeAttempt, snapshot: TerminalSnapshot, counted: inbox.UnreadCount
-    ) -> AnnouncedInboxRange | None:
-        """Type the wake-up line into an agent's terminal, if its mail is still unread.
+        self, row: Row, handle: str, attempt: WakeAttempt, snapshot: TerminalSnapshot, counted: inbox.UnreadCount
+    ) -> bool:
+        """Type the wake-up line into an agent's terminal. Return False if the line is no longer wanted.
 
-        Returns the range of inbox lines that hold that mail, or None if nothing was typed.
+        Watching the screen took time, so the mail is counted and the policy is asked once more. If the screen has
+        changed since `snapshot`, nothing is typed and the step is rolled back, so that the attempt looks again.
         """
         recounted = await self._blocking(inbox.count_unread, self._home, handle)
         facts = await self._blocking(self._read_wake_policy_inputs, row, handle)
-        if not isinstance(recounted, inbox.UnreadCount) or not recounted.unread or isinstance(facts, str):
-            return None
-        if policy.why_typing_is_forbidden(facts):
-            return None
-        session = self._find_session_to_notify_of_mail(handle, recounted)
-        if session and not await self._blocking(marks.try_claim_unread_mail_notice, self._home, session, recounted):
-            return None
-        span = AnnouncedInboxRange(recounted.newest - recounted.unread + 1, max(recounted.newest, counted.newest))
+        if not isinstance(recounted, inbox.UnreadCount) or not recounted.unread:
+            return False
+        if isinstance(facts, str):  # an error message: the agent's registry entry could not be read
+            return False
+        if policy.why_typing_is_forbidden(facts) or self._explain_hold(handle):
+            return False
+        session_id = self._find_session_to_notify_of_mail(handle, recounted)
+        if session_id:
+            # The session's hooks can announce the same mail. Only whoever claims the notice first may give it.
+            has_claimed = await self._blocking(marks.try_claim_unread_mail_notice, self._home, session_id, recounted)
+            if not has_claimed:
+                return False
+        first_unread = recounted.newest - recounted.unread + 1
+        span = AnnouncedInboxRange(first=first_unread, last=max(recounted.newest, counted.newest))
         # Record the wake before typing, so that the line is never typed twice, whatever happens meanwhile.
         previous = self._last_wakes.get(handle)
         self._last_wakes[handle] = LastWakeRecord(span.last, self._monotonic_now(), enter_pending=True)
         error = await self._rows.screens.type_if_screen_unchanged(row.id, prompt.WAKE_LINE.encode(), snapshot)
         if error:
-            typist.roll_back_unperformed_step()
-            if session:
-                await self._blocking(marks.forget_last_mail_notice, self._home, session)
+            attempt.roll_back_unperformed_step()
+            if session_id:
+                await self._blocking(marks.forget_last_mail_notice, self._home, session_id)
             if previous is None:
                 del self._last_wakes[handle]
             else:
                 self._last_wakes[handle] = previous
         else:
             self._spans[handle] = [*self._spans.get(handle, ()), span][-SPANS_KEPT:]
-        return span
+        return True
 
     async def _press_enter(
-        self, row: Row, handle: str, typist: WakeAttempt, snapshot: TerminalSnapshot, counted: inbox.UnreadCount
+        self, row: Row, handle: str, attempt: WakeAttempt, snapshot: TerminalSnapshot, counted: inbox.UnreadCount
     ) -> None:
+        """Submit the typed line if the screen is unchanged, and record the wake. Otherwise the attempt looks again."""
         error = await self._rows.screens.type_if_screen_unchanged(row.id, b"\r", snapshot)
         if error:
-            typist.roll_back_unperformed_step()
+            attempt.roll_back_unperformed_step()
             return
         now = self._monotonic_now()
         previous = self._last_wakes.get(handle)
@@ -346,16 +385,18 @@ class WakeService:
             self._last_wakes[handle] = LastWakeRecord(counted.newest, now, not_before=now + policy.ENTER_AGAIN_SECS)
         self._log(f"agent '{row.slug}': woke @{handle}, {counted.unread} unread", True)
 
-    def _finish_wake_attempt(self, handle: str, typist: WakeAttempt, reason: str) -> str:
+    def _finish_wake_attempt(self, handle: str, attempt: WakeAttempt, reason: str) -> str:
         """Save the state that an attempt to wake an agent has left, such as a typed line that still needs Enter.
 
         Return `reason` (why the attempt stopped) unchanged, for the caller to pass on.
         """
-        self._idle_periods[handle] = typist.rest
+        self._idle_periods[handle] = attempt.rest
         last_wake = self._last_wakes.get(handle)
-        if last_wake is not None and typist.enter_pending and not last_wake.enter_pending:
+        if last_wake is None:
+            return reason
+        if attempt.enter_pending and not last_wake.enter_pending:
             self._last_wakes[handle] = last_wake._replace(enter_pending=True)
-        elif last_wake is not None and typist.found_free:
+        elif attempt.found_free:
             # The line has left the input box, so no Enter is pending. The same mail is announced again only after ten
             # minutes.
             self._last_wakes[handle] = last_wake._replace(enter_pending=False)
@@ -372,58 +413,17 @@ class WakeService:
         if entry is None:
             return NO_ENTRY
         now = self._home.clock.now()
-        stop_at, status_at = parse_timestamp(entry.get("stop_at")), parse_timestamp(entry.get("status_at"))
-        floor = entry.get("floor") and status_at is not None
+        stop_at = parse_timestamp(entry.get("stop_at"))
+        status_at = parse_timestamp(entry.get("status_at"))
+        # The protocol's `floor` field is set while a turn runs.
+        turn_started_at = status_at if entry.get("floor") else None
         return AgentStateForWakeDecision(
             agent=row.agent,
-            vim=row.run in self._vim or self._is_vim_configured(row),
+            vim=row.run in self._runs_in_vim_mode or self._vim_settings.is_vim_configured(row),
             stop_age=None if stop_at is None else now - stop_at,
-            floor_age=now - status_at if floor and status_at is not None else None,
+            floor_age=None if turn_started_at is None else now - turn_started_at,
             dialog=bool(entry.get("dialog") or entry.get("question")),
         )
-
-    def _is_vim_configured(self, row: Row) -> bool:
-        """Return whether any settings file that the agent reads enables vim mode."""
-        home = self._environ.get("HOME", "")
-        config_dir = launch.choose_account(catalog.DEFAULT, self._environ, row.account).get("CLAUDE_CONFIG_DIR", "")
-        settings_dir = config_dir or f"{home}/.claude"
-        global_file = f"{config_dir or home}/.claude.json"
-        project = f"{row.cwd}/.claude"
-        files = (
-            global_file,
-            f"{settings_dir}/settings.json",
-            f"{project}/settings.json",
-            f"{project}/settings.local.json",
-        )
-        row_dir = ""  # the row's environment may name a different folder from the engine's
-        with suppress(OSError):
-            row_dir = conversations.read_stored_agent_config_folder(
-                self._home, paths.row_folder(self._environ, row.id), row.agent
-            )
-        row_files = (f"{row_dir}/.claude.json", f"{row_dir}/settings.json", f"{row_dir}.json") if row_dir else ()
-        return any(self._is_vim_enabled_in_file_cached(name) for name in (*files, *row_files))
-
-    def _is_vim_enabled_in_file_cached(self, path: str) -> bool:
-        disk = self._home.disk
-        try:
-            file_stat = disk.stat_following_links(path)
-        except OSError:
-            return False
-        signature = (file_stat.st_mtime_ns, file_stat.st_size, file_stat.st_ino)
-        cached = self._settings.get(path)
-        if cached is None or cached[0] != signature:
-            cached = self._settings[path] = (signature, self._is_vim_enabled_in_file(path))
-        return cached[1]
-
-    def _is_vim_enabled_in_file(self, path: str) -> bool:
-        """Return whether a settings file enables vim mode.
-
-        An unreadable file gives False. That is safe, because the screen is checked after typing and before Enter.
-        """
-        try:
-            return _SETS_VIM.search(self._home.disk.read_with_size_limit(path, SETTINGS_LIMIT)) is not None
-        except OSError:
-            return False
 
     # -- reporting -----------------------------------------------------------------------------------------------------
 
@@ -448,12 +448,14 @@ class WakeService:
     async def _save_reasons_for_not_waking(self) -> None:
         """Save why agents with unread mail were not woken, so that commands can show it without the daemon."""
         now = self._monotonic_now()
-        if self._reasons == self._last_saved[0] and now - self._last_saved[1] < wake_reasons.REWRITE_SECS:
+        is_file_recent = now - self._reasons_saved_at < mail_notice_failures.REWRITE_SECS
+        if is_file_recent and self._reasons == self._saved_reasons:
             return
-        self._last_saved = (dict(self._reasons), now)
+        self._saved_reasons = dict(self._reasons)
+        self._reasons_saved_at = now
         try:
             await self._blocking(
-                wake_reasons.write_mail_notice_failures, self._home, self._environ, self._last_saved[0]
+                mail_notice_failures.write_mail_notice_failures, self._home, self._environ, self._saved_reasons
             )
         except UnreadableError as error:
             self._log(error.message, False)
@@ -462,12 +464,20 @@ class WakeService:
         return self._home.clock.monotonic()
 
 
+def _can_type_into_terminal(claimants: list[Row]) -> bool:
+    """Return whether an address belongs to just one terminal, which is ready and runs a kind of agent that we wake."""
+    if len(claimants) > 1:
+        return False
+    row = claimants[0]
+    return row.phase is TerminalPhase.READY and catalog.get_agent_definition(row.agent).woken
+
+
 def _build_terminal_observation(snapshot: TerminalSnapshot) -> TerminalObservation:
     return TerminalObservation(
-        snapshot.screen,
-        snapshot.lag,
-        snapshot.synchronizing,
-        snapshot.queued,
-        snapshot.person_s,
-        terminal_status.terminal_status_to_status_report(snapshot.signs),
+        screen=snapshot.screen,
+        lag=snapshot.lag,
+        synchronizing=snapshot.synchronizing,
+        queued=snapshot.queued,
+        user_idle_s=snapshot.person_s,
+        report=terminal_status.terminal_status_to_status_report(snapshot.signs),
     )

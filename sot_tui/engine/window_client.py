@@ -44,7 +44,7 @@ class CollectedReply(NamedTuple):
 
 
 class DaemonRefusal(Exception):
-    """The daemon answered a request with an error. Its text is untrusted."""
+    """The daemon answered a request with an error. The error's text is untrusted."""
 
 
 class UnknownToDaemon(DaemonRefusal):
@@ -62,6 +62,9 @@ class WindowClient(ABC):
     """One connection to a daemon. Once `lost` is set, every request fails.
 
     A subclass opens the streams, runs `_read_frames`, says hello, and decides when silence means a dead connection.
+
+    The client matches responses to its pending requests by id. The daemon pushes the fleet as changes (deltas), which
+    are applied to the last fleet received.
     """
 
     _max_reply_chars: float = math.inf
@@ -74,8 +77,11 @@ class WindowClient(ABC):
         self._pending: dict[int, asyncio.Future[dict[str, Any]]] = {}
         self._last_id = 0
         self._has_answered = False
-        self._received, self._has_fleet = Fleet(), asyncio.Event()
+        self._received = Fleet()
+        """The fleet as the daemon last sent it."""
+        self._has_fleet = asyncio.Event()
         self._delta_parts: list[str] = []
+        """The parts received so far of a change that did not fit into one frame."""
 
     # -- the fleet -----------------------------------------------------------------------------------------------------
 
@@ -91,13 +97,16 @@ class WindowClient(ABC):
             raise self.error
 
     async def _receive_delta_part(self, payload: dict[str, Any]) -> None:
-        if not isinstance(text := payload.get("json"), str) or not text:
+        text = payload.get("json")
+        if not isinstance(text, str) or not text:
             raise ValueError("a change holds no text")
         self._delta_parts.append(text)
         if sum(max(len(part), _MIN_PART_CHARS) for part in self._delta_parts) > self._max_reply_chars:
             raise ValueError("a change is too long")
+        # Only the last part of a change carries the time.
         if payload.get("now") is not None:
-            text, self._delta_parts = "".join(self._delta_parts), []
+            text = "".join(self._delta_parts)
+            self._delta_parts = []
             await self._receive_delta(text)
 
     async def _receive_delta(self, text: str) -> None:
@@ -136,7 +145,8 @@ class WindowClient(ABC):
         """Send a request at once and return the future of its response. Raises RequestNotSent."""
         self._last_id += 1
         self._write_frame(self._last_id, "req", op, payload)
-        response = self._pending[self._last_id] = asyncio.get_running_loop().create_future()
+        response: asyncio.Future[dict[str, Any]] = asyncio.get_running_loop().create_future()
+        self._pending[self._last_id] = response
         return response
 
     def send_event(self, op: str, payload: Mapping[str, Any]) -> None:
@@ -148,8 +158,12 @@ class WindowClient(ABC):
         return await self.send_request(op, payload)
 
     async def request_and_collect_reply(self, op: str, payload: Mapping[str, Any]) -> CollectedReply:
-        """Send a request and collect all parts of its reply. Raises MachineUnreachable or RequestNotSent."""
-        first = part = await self.request(op, payload)
+        """Send a request and collect all parts of its reply. Raises MachineUnreachable or RequestNotSent.
+
+        A reply that does not fit into one frame has a ticket in `more`, with which the next part is requested.
+        """
+        first = await self.request(op, payload)
+        part = first
         texts: list[str] = []
         length = 0
         while isinstance(text := part.get("json"), str):
@@ -163,7 +177,8 @@ class WindowClient(ABC):
                 part = await self.request("tui.more", {"ticket": part["more"]})
             except RequestNotSent:
                 raise self.error from None  # the request itself was sent
-            if error := wire.DaemonResponse(part).error_message:
+            error = wire.DaemonResponse(part).error_message
+            if error:
                 first = {**first, "error": error}
         return CollectedReply(wire.DaemonResponse(first), "".join(texts))
 
@@ -185,6 +200,7 @@ class WindowClient(ABC):
         while chunk := await reader.read(_CHUNK):
             self._on_bytes()
             buffer += chunk
+            # The last piece is an incomplete line. A buffer that gained no line break is not searched again.
             *lines, buffer = buffer.split(b"\n") if b"\n" in chunk else [buffer]
             if len(buffer) > wire.FRAME_LIMIT:
                 raise ValueError("a line is too long")

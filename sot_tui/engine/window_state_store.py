@@ -49,6 +49,10 @@ class WindowStateStore:
     """Stores the user's drafts, which messages they have opened, and temporary files for an external editor.
 
     Methods block, and may be called from any thread.
+
+    The store caches two records, both guarded by one lock. *Marks* identify the messages that the user has opened, each
+    as (inbox, line number, hash). *Unopened* messages have appeared in a list but have not been opened. Drafts are not
+    cached. A draft's `slot` is the key under which it is stored.
     """
 
     def __init__(self, home: CommHome, own_state: str) -> None:
@@ -58,9 +62,11 @@ class WindowStateStore:
         self.folder = f"{own_state}/{_hash_mail_folder_path(home)}"
         self._lock = threading.Lock()
         self._marks: dict[tuple[str, int, str], None] | None = None
+        """The marks, oldest first, as an ordered set; None until their file has been read."""
         self._unopened: dict[str, dict[tuple[int, str], UnopenedMessage]] | None = None
         self._unopened_signature: tuple[int, ...] = ()
         self._swept = False
+        """Whether the editor files of exited dashboards have been deleted yet."""
         self.read_only = False
         """If set, nothing is written, not even for cleanup."""
 
@@ -73,14 +79,18 @@ class WindowStateStore:
             if folder == self.folder or not former_names.resolves_to_current_mail_folder(self._home, self._base, old):
                 continue
             self._make_folder(f"{self.folder}/drafts")
-            for name in self._disk.listdir(f"{folder}/drafts") if self._disk.exists(f"{folder}/drafts") else ():
-                if isinstance(draft := self._read_draft(f"{folder}/drafts/{name}"), SavedDraft):
+            names = self._disk.listdir(f"{folder}/drafts") if self._disk.exists(f"{folder}/drafts") else []
+            for name in names:
+                draft = self._read_draft(f"{folder}/drafts/{name}")
+                if isinstance(draft, SavedDraft):
                     while self._disk.exists(self._draft_path(draft.slot)):  # keep both drafts, as with two windows
                         draft = replace(draft, slot=f"{draft.slot}#")
                     self._write_draft(draft)
+                    # The copy must be on disk before the original is deleted.
                     self._disk.flush_folder(f"{self.folder}/drafts")
                     self._disk.unlink(f"{folder}/drafts/{name}")
-            if marks := self._read_file_or_empty(f"{folder}/opened"):
+            marks = self._read_file_or_empty(f"{folder}/opened")
+            if marks:
                 with self._lock:
                     self._append_to_file(f"{self.folder}/opened", f"\n{marks.decode('utf-8', 'replace')}\n")
                     self._marks = None
@@ -100,12 +110,12 @@ class WindowStateStore:
             if key in marks:
                 return ""
             marks[key] = None
-            self._update_unopened_messages(
-                message.inbox, (), (UnopenedMessage(message.line, message.mark, message.at),)
-            )
+            opened = UnopenedMessage(message.line, message.mark, message.at)
+            self._update_unopened_messages(message.inbox, added=(), removed=(opened,))
             try:
                 self._make_folder(self.folder)
                 self._append_to_file(f"{self.folder}/opened", _format_opened_message_key(key))
+                # Twice the limit, so that the file is rewritten only rarely.
                 if len(marks) > 2 * MARKS_LIMIT:
                     self._write_opened_message_keys(marks)
             except OSError as error:
@@ -136,7 +146,7 @@ class WindowStateStore:
                 for message in messages
                 if message.kind is MessageKind.DIRECTED and (message.inbox, message.line, message.mark) not in marks
             ]
-            return self._update_unopened_messages(handle, added, ())
+            return self._update_unopened_messages(handle, added, removed=())
 
     def remove_unopened_messages(self, handle: str, removed: Iterable[UnopenedMessage]) -> str:
         """Clear the "not yet opened" flag of these messages. Return an error message, or "" on success.
@@ -144,7 +154,7 @@ class WindowStateStore:
         Use it for messages that are no longer in the inbox, or that are already counted as unread.
         """
         with self._lock:
-            return self._update_unopened_messages(handle, (), removed)
+            return self._update_unopened_messages(handle, added=(), removed=removed)
 
     def _update_unopened_messages(
         self, handle: str, added: Iterable[UnopenedMessage], removed: Iterable[UnopenedMessage]
@@ -190,9 +200,8 @@ class WindowStateStore:
     def _load_opened_message_keys(self) -> dict[tuple[str, int, str], None]:
         if self._marks is None:
             data = self._read_file_or_empty(f"{self.folder}/opened")
-            keys = [
-                key for line in data.decode("utf-8", "replace").split("\n") if (key := _parse_opened_message_key(line))
-            ]
+            lines = data.decode("utf-8", "replace").split("\n")
+            keys = list(filter(None, map(_parse_opened_message_key, lines)))
             self._marks = dict.fromkeys(keys)
             needs_rewrite = len(keys) > MARKS_LIMIT or (data and not data.endswith(b"\n"))
             if needs_rewrite and not self.read_only:
@@ -288,9 +297,8 @@ class WindowStateStore:
     def read_and_remove_editor_file(self, editor_file: EditorTempFile) -> MessageBody:
         """Return the text that an editor saved, and remove the file. A file that cannot be read back is kept."""
         path = os.path.normpath(editor_file.path)
-        if path != editor_file.path or os.path.dirname(os.path.dirname(path)) != os.path.normpath(
-            f"{self.folder}/sheets"
-        ):
+        editor_folder = os.path.normpath(f"{self.folder}/sheets")
+        if path != editor_file.path or os.path.dirname(os.path.dirname(path)) != editor_folder:
             # The path may come from another process, and its folder is about to be removed.
             return MessageBody(fault=f"this is no sheet of this engine: {editor_file.path}")
         try:
@@ -333,6 +341,7 @@ class WindowStateStore:
             self._make_folder(os.path.dirname(path))
             with suppress(FileExistsError):  # another dashboard created it first
                 self._disk.mkdir(path)
+        # The folder's name is a hash, so this file records which mail folder it belongs to.
         if path == self.folder:
             self._replace_file(
                 f"{self.folder}/{former_names.HOME_FILE}", f"{self._home.path}\n".encode(errors="surrogateescape")
@@ -371,13 +380,18 @@ def _short_hash(text: str) -> str:
 
 
 def _format_opened_message_key(key: tuple[str, int, str]) -> str:
-    return f"{key[0]} {key[1]} {key[2]}\n"
+    inbox, line, mark = key
+    return f"{inbox} {line} {mark}\n"
 
 
 def _parse_opened_message_key(line: str) -> tuple[str, int, str] | None:
+    """Return the inbox, line number and hash in a line of the `opened` file; None if the line is damaged."""
     inbox, _, rest = line.partition(" ")
     number, _, mark = rest.partition(" ")
-    return (inbox, int(number), mark) if inbox and mark and number.isdecimal() and len(number) < 19 else None
+    is_number = number.isdecimal() and len(number) < 19  # no real line number is longer, and `int` refuses huge ones
+    if not (inbox and mark and is_number):
+        return None
+    return inbox, int(number), mark
 
 
 def _parse_draft(fields: dict[str, Any]) -> SavedDraft:

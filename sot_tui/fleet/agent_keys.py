@@ -7,16 +7,20 @@ from __future__ import annotations
 
 from sot_tui.agents import catalog
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import short_hash
 from sot_tui.fleet.terminals import agent_kind_in_terminal
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.values import RowSnapshot
 
-PLUGIN, SERVER = "plugin", "server"
+PLUGIN = "plugin"
+SERVER = "server"
 """The values of `AgentDefinition.prompts_by` that need no terminal."""
 
-_ROW, _SESSION, _PROCESS = "row:", "session:", "process:"
+_ROW = "row:"
+_SESSION = "session:"
+_PROCESS = "process:"
 
 
 def make_terminal_agent_id(row: str) -> str:
@@ -31,6 +35,11 @@ def parse_terminal_id(key: str) -> str:
 
 def make_planned_task_id(unique: str) -> str:
     return f"task:{unique}"
+
+
+def make_unplanned_task_id(folder: str) -> str:
+    """Return the id of a task that was started by hand. It is the work in that folder, whichever agent does it."""
+    return make_planned_task_id(short_hash(ascii(folder)))
 
 
 def make_conversation_key(session: Session) -> str:

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.handle_links import HandleSessionLink
     from sot_tui.base.git.check import WorkCheck
     from sot_tui.fleet.evidence import DerivedAgentState
+    from sot_tui.fleet.lifecycle.records import Decision, StartedTask
     from sot_tui.fleet.planned.values import PlannedTask
     from sot_tui.fleet.values import (
         Agent,
@@ -37,10 +38,12 @@ if TYPE_CHECKING:
 OWN_TIMER_SECS = 240.0
 """How long after a limit's reset we rely on the agent's own timer. Claude Code's takes about 90 s."""
 
-_NO_ROW = RowSnapshot("", "", "", "", "", "")
+_NO_ROW = RowSnapshot(id="", slug="", label="", root="", agent="", phase="")
 
 
 class _AgentParts(NamedTuple):
+    """The fields of `AgentView`. They are a class of their own because a named tuple cannot hold its caches."""
+
     id: str
     """Unique on its machine. It stays the same when the agent gains or loses an address in one of our terminals."""
     wire_key: str
@@ -48,7 +51,7 @@ class _AgentParts(NamedTuple):
     entry: Agent
     """The registry entry, or `NO_ENTRY`."""
     row: RowSnapshot | None
-    """Its terminal, if this machine's engine runs it."""
+    """The agent's terminal, if this machine's engine runs it."""
     session: Session | None
     link: HandleSessionLink
     host: str
@@ -57,21 +60,25 @@ class _AgentParts(NamedTuple):
     """This is the user's own inbox, which is listed like an agent."""
     mail: InboxSummary
     mailed_questions: tuple[PendingAgentRequest, ...]
-    """Its open questions to the user. The user's own view has those of senders that are not listed."""
+    """The agent's open questions to the user. The user's own view has those of senders that are not listed."""
     all_requests: tuple[PendingAgentRequest, ...]
-    """What it has asked through a hook or a server, oldest first."""
+    """What the agent has asked through a hook or a server, oldest first."""
     snooze: AgentStateWhenSnoozed | None
     """The stored snooze, which may have lapsed."""
     live_secs: float
     doubt_secs: float
     stuck_queue: PromptQueue | None
-    """Its queue, if a prompt could not be delivered and the user must act."""
+    """The agent's prompt queue, if a prompt could not be delivered and the user must act."""
     queue: PromptQueue
     pull_request: PullRequestStatus
     check: WorkCheck | None = None
-    """It may be from an earlier turn, so read it with `get_current_check`."""
+    """The stored check. It may be from an earlier turn, so read it with `get_current_check`."""
     planned: PlannedTask | None = None
-    """The task that it stands for until that starts. It then has no other parts."""
+    """Set if the view stands for a planned task that has not started. The other parts are then empty."""
+    started: StartedTask | None = None
+    """The planned task that the agent was started for."""
+    decision: Decision | None = None
+    """The user's acceptance or rejection. It may be about an earlier version, so use `get_task_status`."""
 
 
 class AgentView(_AgentParts):
@@ -83,6 +90,7 @@ class AgentView(_AgentParts):
     # Both threads fill these caches, so each is set in one assignment.
     _evidence: AgentStateInputs | None = None
     _status: tuple[float, float, DerivedAgentState] | None = None
+    """The cached state, as (valid from, valid until, state)."""
 
     def __hash__(self) -> int:
         return hash(self.id)
@@ -95,8 +103,14 @@ class AgentView(_AgentParts):
 
     @property
     def address(self) -> str:
-        """Its mail address (handle); empty if it is not registered."""
+        """The agent's mail address (handle); empty if it is not registered."""
         return self.entry.handle
+
+    @property
+    def task_id(self) -> str:
+        """The task's id. Unlike the agent's `id`, it lasts from the plan to the landing, and through an undo."""
+        task = self.planned or self.started
+        return task.id if task else agent_keys.make_unplanned_task_id(self.work_folder)
 
     @property
     def kind(self) -> str:
@@ -105,7 +119,7 @@ class AgentView(_AgentParts):
 
     @property
     def is_bare_session(self) -> bool:
-        """Whether it is known only by its session: it has no address, and runs outside sot-tui's terminals."""
+        """Whether the agent is known only by its session: it has no address, and runs outside our terminals."""
         return self.session is not None and self.row is None and not self.is_registered
 
     @property
@@ -117,21 +131,26 @@ class AgentView(_AgentParts):
             return self.planned.listed_as
         if self.row:
             return self.row.label or self.row.slug
-        session, project = self.session or NO_SESSION, self.repo
+        session = self.session or NO_SESSION
+        project = self.repo
+        # A session name that already begins with the project's name would only repeat it.
         if session.name.casefold().startswith(project.casefold()):
             return session.name or session.agent
         return "/".join(filter(None, (project, session.name)))
 
     @property
     def mention(self) -> str:
-        """How a message refers to it: `@address`, `agent 'label'` or `session 'label'`."""
+        """How a message refers to the agent: `@address`, `agent 'label'` or `session 'label'`."""
         if self.is_registered:
             return f"@{self.address}"
         return f"{'agent' if self.row else 'session'} '{self.label}'"
 
     @property
     def conversation_key(self) -> str:
-        """A key that still finds it after a resume. Empty without a session, and in our terminals, where `id` does."""
+        """A key that still finds the agent after a resume.
+
+        It is empty without a session, and in our terminals, where `id` already lasts through a resume.
+        """
         return agent_keys.make_conversation_key(self.session) if self.session and not self.row else ""
 
     @property
@@ -167,7 +186,8 @@ class AgentView(_AgentParts):
 
         For an agent that has ended, the worktree is the last one that its hooks reported.
         """
-        session, root = self.session, self.root
+        session = self.session
+        root = self.root
         entered = session.worktree if session and session.worktree != root else ""
         return entered or self.stray_folder or self.link.worktree or root
 
@@ -177,7 +197,8 @@ class AgentView(_AgentParts):
 
         Codex's own list of conversations can open one in any project, for example after a No to its question of trust.
         """
-        row, session = self.row, self.session
+        row = self.row
+        session = self.session
         if not (row and row.is_agent and session and session.door == BY_SERVER and session.folder):
             return ""
         # The terminal's root is as the user gave it, and the registered one has its links resolved. macOS ignores case.
@@ -191,7 +212,10 @@ class AgentView(_AgentParts):
 
     @property
     def is_resting(self) -> bool:
-        """Whether we have stopped it because its task is finished. It reads as before, and a prompt resumes it."""
+        """Whether we have stopped the agent because its task is finished.
+
+        It is shown as before, and a prompt resumes it.
+        """
         return self.row is not None and self.row.last_session is not None
 
     @property
@@ -207,7 +231,7 @@ class AgentView(_AgentParts):
 
     @property
     def lacks_our_hooks(self) -> bool:
-        """Whether it can only be prompted through our plugin, and shows no sign of having our hooks or that plugin."""
+        """Whether the agent can only be prompted through our plugin, and shows no sign of that or of our hooks."""
         session = self.session
         return session is not None and not session.door and agent_keys.is_queue_tied_to_process(self.queue_key)
 
@@ -224,7 +248,8 @@ class AgentView(_AgentParts):
 
     def has_open_dialog(self, now: float) -> bool:
         """Return whether a dialog must be answered before it can be prompted. A question in plain text is no dialog."""
-        status, requests = self.status(now), self.requests
+        status = self.status(now)
+        requests = self.requests
         if status.reported is not State.BLOCKED or status.fact == "question" or status.source == MAIL:
             return False
         # Outside our terminals, rejecting Codex's plan leaves no trace. Only the next prompt clears the request.
@@ -274,15 +299,19 @@ class AgentView(_AgentParts):
 
 
 def _collect_evidence(agent: AgentView) -> AgentStateInputs:
-    row, session = agent.row or _NO_ROW, agent.session or NO_SESSION
-    report, session_report = row.report, session.report
+    """Gather the inputs for `derive_agent_state`. A pending request counts as the session's report of a dialog."""
+    row = agent.row or _NO_ROW
+    session = agent.session or NO_SESSION
+    report = row.report
+    session_report = session.report
     if agent.all_requests and agent.requests:
         request = agent.requests[0]  # it has the text, and is the only evidence if a hook hides the dialog
         session_report = StatusReport(BLOCKED, request.title, ASKED, request.since, request.kind)
         if session.report.is_blocked:
             session_report = session_report._replace(source=session.report.source, since=session.report.since)
         is_hidden = request.asker or catalog.get_agent_definition(session.agent).hook_hides_dialog
-        report = NO_REPORT if is_hidden and not report.is_blocked else report
+        if is_hidden and not report.is_blocked:
+            report = NO_REPORT  # the terminal cannot know of this request, so its report must not win
     if agent.row and session.unseen and _can_report_finished_turns(row, session):
         session = session._replace(unseen=False)  # the terminal knows whether it was viewed
     return AgentStateInputs(  # by position, which is several times faster

@@ -11,6 +11,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import explanation, labels, usage
 from sot_tui.fleet.checks.current import get_check_to_show
 from sot_tui.fleet.checks.wording import check_as_json
+from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.planned.conditions import format_condition
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import (
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.lifecycle.phases import TaskStatus
     from sot_tui.fleet.planned.values import PlannedTask
     from sot_tui.fleet.status.attention import AttentionItem
     from sot_tui.fleet.user_marks import UserMarks
@@ -46,6 +48,7 @@ def serialize_fleet(fleet: Fleet, now: float, marks: UserMarks | None = None) ->
     counts = compute_dashboard_header_counts(fleet, now)
     agents = sort_agents(fleet, now)
     version = fleet.registry.version
+    # In Python a bool is an int, but `true` is not a version.
     is_valid_version = isinstance(version, int) and not isinstance(version, bool) and abs(version) < _VERSION_LIMIT
     return {
         "home": fleet.home,
@@ -62,7 +65,11 @@ def serialize_fleet(fleet: Fleet, now: float, marks: UserMarks | None = None) ->
         "needs_you": [serialize_attention_item(need) for need in collect_attention_items(fleet, now)],
         "registry_lock": _serialize_registry_lock(fleet.lock, now),
         "agents": [serialize_agent(fleet, agent, now, marks) for agent in agents if not agent.is_bare_session],
-        "planned": [_serialize_planned_task(task, now) for line in get_roster(fleet).planned if (task := line.planned)],
+        "planned": [
+            _serialize_planned_task(agent.planned, now) | _serialize_phase(agent, get_task_status(fleet, agent, now))
+            for agent in get_roster(fleet).planned
+            if agent.planned
+        ],
         "sessions": [
             {**serialize_agent(fleet, agent, now, marks), **_serialize_session(agent.session)}
             for agent in agents
@@ -74,9 +81,14 @@ def serialize_fleet(fleet: Fleet, now: float, marks: UserMarks | None = None) ->
 def serialize_agent(fleet: Fleet, agent: AgentView, now: float, marks: UserMarks | None = None) -> dict[str, Any]:
     """Serialize one agent. Its address (`handle`) is null if it is not in the agent registry."""
     row = agent.row
-    status, verdict, session = build_display_status(fleet, agent, now), agent.status(now), agent.session
-    need, queue = get_reason_agent_needs_user(fleet, agent, now), agent.queue
+    status = build_display_status(fleet, agent, now)
+    verdict = agent.status(now)
+    session = agent.session
+    need = get_reason_agent_needs_user(fleet, agent, now)
+    queue = agent.queue
     label = labels.build_agent_label(fleet, agent, marks)
+    task = get_task_status(fleet, agent, now)
+    recorded_fact = agent.entry.fact if agent.entry.state is verdict.reported else ""
     return {
         "handle": agent.address if agent.is_registered else None,
         "listed_as": label.name,
@@ -97,7 +109,7 @@ def serialize_agent(fleet: Fleet, agent: AgentView, now: float, marks: UserMarks
         "live": agent.is_live(now),
         "last_seen": agent.entry.last_seen or None,
         "done": agent.entry.done,
-        "fact": verdict.fact or (agent.entry.fact if agent.entry.state is verdict.reported else "") or None,
+        "fact": verdict.fact or recorded_fact or None,
         "turn_by": agent.entry.by or None,
         "mail": _serialize_mail(agent.mail),
         "queue": {"count": len(queue.prompts), "paused": queue.paused or None},
@@ -108,9 +120,10 @@ def serialize_agent(fleet: Fleet, agent: AgentView, now: float, marks: UserMarks
         ],
         "row": agent.workspace_id or (row.id if row else None),
         "run": _serialize_terminal_process(row),
-        "session": session and _serialize_session(session),
-        "usage": session and usage.serialize_usage(session.usage, now),
-        "check": check_as_json(get_check_to_show(agent, now)),
+        "session": _serialize_session(session) if session else None,
+        "usage": usage.serialize_usage(session.usage, now) if session else None,
+        **_serialize_phase(agent, task),
+        "check": check_as_json(get_check_to_show(agent, now), task),
         "review": review_as_json(fleet.reviews.get(agent.work_folder)) if fleet.reviews and agent.is_local else None,
         "limited_until": _format_timestamp(verdict.until or None),
         "repo": agent.repo or None,
@@ -118,6 +131,12 @@ def serialize_agent(fleet: Fleet, agent: AgentView, now: float, marks: UserMarks
         "work_folder": agent.work_folder or None,
         "expertise": list(agent.entry.expertise),
     }
+
+
+def _serialize_phase(agent: AgentView, task: TaskStatus | None) -> dict[str, Any]:
+    if task is None:
+        return {"task_id": None, "phase": None, "phase_reason": None}
+    return {"task_id": agent.task_id, "phase": task.phase.value, "phase_reason": task.reason}
 
 
 def _serialize_planned_task(task: PlannedTask, now: float) -> dict[str, Any]:
@@ -162,11 +181,11 @@ def _serialize_session(session: Session) -> dict[str, Any]:
 
 def serialize_attention_item(need: AttentionItem) -> dict[str, Any]:
     agent = need.agent
-    session = agent and agent.session
+    session = agent.session if agent else None
     return {
         "kind": need.why.name.lower(),
         "handle": agent.address if agent and agent.is_registered else None,
-        "row": (agent and agent.workspace_id) or None,
+        "row": agent.workspace_id if agent and agent.workspace_id else None,
         "session_id": session.id if session else None,
         "words": need.why.value,
         "since": _format_timestamp(need.since),
@@ -174,22 +193,24 @@ def serialize_attention_item(need: AttentionItem) -> dict[str, Any]:
 
 
 def _serialize_mail(mail: InboxSummary) -> dict[str, Any]:
+    is_counted = mail.trust is MailCountStatus.COUNTED
+    problem = None if is_counted else mail.trust.value
     return {
-        "counted": mail.trust is MailCountStatus.COUNTED,
-        "unread": mail.unread if mail.trust is MailCountStatus.COUNTED else None,
+        "counted": is_counted,
+        "unread": mail.unread if is_counted else None,
         "waiting": mail.waiting,
         "oldest": mail.oldest or None,
-        "words": mail.words or (None if mail.trust is MailCountStatus.COUNTED else mail.trust.value),
+        "words": mail.words or problem,
     }
 
 
 def _serialize_registry_lock(lock: RegistryLockState, now: float) -> dict[str, Any]:
-    held = lock.phase is not RegistryLockPhase.FREE
+    has_age = lock.phase not in {RegistryLockPhase.FREE, RegistryLockPhase.UNKNOWN}
     return {
         "state": lock.phase.value,
         "record": lock.record or None,
         "holder": lock.holder or None,
-        "age_s": int(lock.held_seconds(now)) if held else None,
+        "age_s": int(lock.held_seconds(now)) if has_age else None,
         "dead": lock.dead,
         "verdict": lock.verdict or None,
         "recovery": lock.recovery or None,

@@ -54,14 +54,18 @@ START_SECS = 30.0
 FIRST_HEARTBEAT_SECS = 90.0
 """The same for one that has never been seen. The daemon's first heartbeat for it can take a minute."""
 
-PROCESS, REGISTRY, NONE = "process", "registry", "none"
+PROCESS = "process"
+REGISTRY = "registry"
+NONE = "none"
 """Sources of evidence, in addition to those in `agents.report`."""
 
 NO_STATUS = "no status reported yet"
 NO_REASON = "its turn failed; its terminal says why"
 SESSION_ENDED = "its session has ended"
 CUT_OFF = "its turn was cut off when its terminal ended"
-NO_ENTRY, NO_LINK, NO_SESSION = Agent(""), HandleSessionLink(), Session("", "")
+NO_ENTRY = Agent("")
+NO_LINK = HandleSessionLink()
+NO_SESSION = Session("", "")
 
 _NEVER = float("inf")
 _DIALOG_SUMMARIES = {"permission": "asks for a permission", "question": "asks a question"}
@@ -76,27 +80,36 @@ class AgentStateInputs(NamedTuple):
     session_report: StatusReport = NO_REPORT
     """The status from the agent's session file or server."""
     report: StatusReport = NO_REPORT
+    """The status that the agent sent to its terminal."""
     screen: StatusReport = NO_REPORT
+    """The status that was read from the text on its screen."""
     ended: str = ""
-    """How the row's run ended."""
+    """How the row's run ended; empty while it runs."""
     running: str | None = None
+    """The row's foreground program, if that is no agent: its name, or "" for a shell at its prompt."""
     since: float = 0.0
+    """When the run ended, or when the `running` program started; 0 if unknown."""
     in_row: bool = False
+    """Whether the agent runs in one of sot-tui's terminals."""
     usage: SessionUsage = NO_USAGE
     interrupted: float = 0.0
+    """The time of a turn that the end of the run cut off, or that sot-tui stopped; 0 if there is none."""
     session: Session = NO_SESSION
     """Provides the transcript's text, and whether the user has seen the last answer."""
     is_user: bool = False
     is_out_of_reach: bool = False
-    """All that is known of it is the file of a session in a container or on another machine."""
+    """All that is known of the agent is the file of a session in a container or on another machine."""
     mailed_questions: tuple[PendingAgentRequest, ...] = ()
     live_secs: float | None = None
     """How long a heartbeat lasts; None if the agent sends none."""
     doubt_secs: float = DOUBT_SECS
+    """How old a registry entry that says "working" may be before it is doubted."""
     agent_phase: str = ""
     """The row's phase, if it was started as an agent."""
     started: float = 0.0
+    """When the row's program was last started; 0 if unknown."""
     stop_reason: str = ""
+    """Why sot-tui stopped the agent's turn; empty if it did not."""
 
     @property
     def status_note(self) -> str:
@@ -129,16 +142,17 @@ class DerivedAgentState(NamedTuple):
     fact: str = ""
     """The registry fact that determined the state."""
     unsure: bool = False
+    """The source cannot distinguish working from waiting for a permission."""
     until: float = 0.0
     """When the usage limit resets; 0 if unknown."""
     masked: State | None = None
     """The state that the sources give, if `state` is another: the agent is offline, malformed or the user."""
     is_starting: bool = False
-    """It was started so recently that its first heartbeat or status may still be to come."""
+    """The agent was started so recently that its first heartbeat or status may still be to come."""
     is_offline: bool = False
-    """It is registered, has no recent heartbeat, and is not starting."""
+    """The agent is registered, has no recent heartbeat, and is not starting."""
     is_doubted: bool = False
-    """It is said to be working, but only by an old registry entry or an unsure guess."""
+    """The agent is said to be working, but only by an old registry entry or an unsure guess."""
 
     @property
     def reported(self) -> State:
@@ -146,9 +160,14 @@ class DerivedAgentState(NamedTuple):
         return self.masked or self.state
 
     @property
+    def is_at_dialog(self) -> bool:
+        """Whether the agent waits for the user at a dialog, and not with a question recorded in the registry."""
+        return self.state is State.BLOCKED and self.fact != "question"
+
+    @property
     def is_mid_turn(self) -> bool:
-        """Whether it works, or waits for an answer to go on. A question in its final answer has ended the turn."""
-        return self.state is State.WORKING or (self.state is State.BLOCKED and self.fact != "question")
+        """Whether the agent works or waits at a dialog. A question in its final answer has ended the turn."""
+        return self.state is State.WORKING or self.is_at_dialog
 
     @property
     def is_temporary_stop(self) -> bool:
@@ -156,6 +175,11 @@ class DerivedAgentState(NamedTuple):
         if self.state is State.ERROR:
             return limit_messages.is_passing_error_message(self.summary)
         return self.state is State.LIMITED
+
+    @property
+    def is_logged_out(self) -> bool:
+        """Whether its turn failed because its login or API key was refused."""
+        return self.state is State.ERROR and limit_messages.is_login_message(self.summary)
 
     @property
     def statement(self) -> tuple[object, ...]:
@@ -168,13 +192,18 @@ class DerivedAgentState(NamedTuple):
 
 
 class Moment:
-    """The current time. It notes the deadlines that it is compared with, so that a result can be cached safely."""
+    """The current time, which notes every deadline that it is compared with.
+
+    A state can change by the mere passing of time, as when a heartbeat expires. The nearest deadlines on both sides
+    tell the caller for how long it may cache a result.
+    """
 
     __slots__ = ("now", "since", "until")
 
     def __init__(self, now: float) -> None:
         self.now = now
-        self.since, self.until = -_NEVER, _NEVER
+        self.since = -_NEVER
+        self.until = _NEVER
         """Every comparison so far gives the same answer from `since` to just before `until`."""
 
     def note_deadline(self, deadline: float) -> None:
@@ -201,7 +230,9 @@ def derive_agent_state(evidence: AgentStateInputs, moment: Moment) -> DerivedAge
     elif _lacks_heartbeat(evidence, moment):
         verdict = verdict._replace(is_offline=True)
     if verdict.state is State.WORKING:
-        is_old = verdict.source == REGISTRY and moment.has_reached((verdict.since or -_NEVER) + evidence.doubt_secs)
+        # An entry without a readable time counts as infinitely old.
+        written_at = verdict.since or -_NEVER
+        is_old = verdict.source == REGISTRY and moment.has_reached(written_at + evidence.doubt_secs)
         if is_old or verdict.unsure:
             verdict = verdict._replace(is_doubted=True)
     mask = _find_masking_state(evidence, verdict)
@@ -210,7 +241,8 @@ def derive_agent_state(evidence: AgentStateInputs, moment: Moment) -> DerivedAge
 
 def derive_task_state(task: PlannedTask, moment: Moment) -> DerivedAgentState:
     """Return the state of a task that has not started."""
-    moment.note_deadline(task.when.at - DAY_SECS + 1)  # from then on its time needs no date
+    # The summary shows the start time with a date until it is less than a day away, so the text changes then.
+    moment.note_deadline(task.when.at - DAY_SECS + 1)
     state = State.ERROR if task.held_since else State.WAITING
     return DerivedAgentState(state, task.describe_wait(moment.now), FILE, task.held_since or None)
 
@@ -221,6 +253,7 @@ def derive_lasting_state(evidence: AgentStateInputs) -> DerivedAgentState:
 
 
 def _is_starting(evidence: AgentStateInputs, moment: Moment) -> bool:
+    """Return whether an agent is being started or set up, or began so recently that its silence is normal."""
     if evidence.in_row and evidence.agent_phase != "ready":
         return evidence.agent_phase == "starting"
     if evidence.report.kind == SETTING_UP:
@@ -238,96 +271,120 @@ def is_newly_registered(entry: Agent, moment: Moment) -> bool:
 
 
 def _lacks_heartbeat(evidence: AgentStateInputs, moment: Moment) -> bool:
-    last_seen, live_secs = evidence.entry.last_seen, evidence.live_secs
+    """Return whether an agent that should send heartbeats has no recent one, and note when that will change."""
+    last_seen = evidence.entry.last_seen
+    live_secs = evidence.live_secs
     if live_secs is None:
         return False
-    if (seen := parse_timestamp(last_seen)) is not None:
+    seen = parse_timestamp(last_seen)
+    if seen is not None:
         moment.note_deadline(seen + live_secs)
-    elif last_seen:  # an impossible date still counts as a heartbeat, and expires at an unknown time
-        moment.since = moment.until = moment.now
+    elif last_seen:
+        # An impossible date still counts as a heartbeat. When it expires is unknown, so nothing may be cached.
+        moment.since = moment.now
+        moment.until = moment.now
     return not is_last_seen_recent(last_seen, moment.now, live_secs)
 
 
 def _find_masking_state(evidence: AgentStateInputs, verdict: DerivedAgentState) -> State | None:
+    """Return the state to show in place of the reported one (you, silent or offline), or None if there is none."""
     if evidence.is_user:
         return State.YOU
     if evidence.entry.malformed:
         return State.SILENT
     if not verdict.is_offline:
         return None
-    is_remembered = verdict.source in {REGISTRY, NONE, MAIL} or (verdict.state is State.ENDED and not evidence.in_row)
-    return State.STALE if is_remembered else None
+    # Only a state that may be left over gives way to "offline". A terminal or a session is evidence of the present.
+    has_no_live_source = verdict.source in {REGISTRY, NONE, MAIL}
+    has_ended_outside_row = verdict.state is State.ENDED and not evidence.in_row
+    return State.STALE if has_no_live_source or has_ended_outside_row else None
 
 
 def _derive_reported_state(evidence: AgentStateInputs, moment: Moment) -> DerivedAgentState:
+    """Return the state of the agent's turn, unless something outside the turn overrides it.
+
+    Those are: a session that is out of reach, a running set-up, a stop with a recorded reason, and an open question by
+    mail. A session out of reach still shows its dialog or error for `UNPROVED_NEED_SECS`.
+    """
     if evidence.is_out_of_reach:
         report = evidence.session.report
-        if not (report.is_blocked or report.state == ERROR) or moment.has_reached(report.since + UNPROVED_NEED_SECS):
+        needs_user = report.is_blocked or report.state == ERROR
+        if not needs_user or moment.has_reached(report.since + UNPROVED_NEED_SECS):
             summary = f"last {report.state or 'seen'}, in a container or on another machine"
             return DerivedAgentState(State.ELSEWHERE, summary, FILE, report.since or None)
     if evidence.report.kind == SETTING_UP:
         return DerivedAgentState(State.SILENT, "setting up", evidence.report.source, evidence.report.since)
     verdict = _derive_state_of_turn(evidence, moment)
-    if evidence.stop_reason and not (evidence.ended or evidence.report.is_blocked):
+    is_stopped_by_us = bool(evidence.stop_reason) and not evidence.ended
+    if is_stopped_by_us and not evidence.report.is_blocked:
         verdict = DerivedAgentState(State.INTERRUPTED, evidence.stop_reason, PROCESS, evidence.interrupted)
-    if not evidence.mailed_questions or evidence.ended or evidence.is_user:
+    can_wait_for_answer = not evidence.ended and not evidence.is_user
+    if not evidence.mailed_questions or not can_wait_for_answer:
         return verdict
-    if verdict.state is State.BLOCKED and verdict.fact != "question":  # a dialog comes first
+    if verdict.is_at_dialog:  # an open dialog is shown before a question by mail
         return verdict
     question = evidence.mailed_questions[0]
     return DerivedAgentState(State.BLOCKED, question.title, MAIL, question.since or None)
 
 
 def _derive_state_of_turn(evidence: AgentStateInputs, moment: Moment) -> DerivedAgentState:
-    verdict, session_report = _derive_state_ignoring_usage_limit(evidence, moment), evidence.session_report
-    if (
-        verdict.state is State.BLOCKED
-        and evidence.best_status_report.vague
-        and session_report.state == ERROR
-        and evidence.usage.refused_until
-    ):
-        verdict = DerivedAgentState(
-            State.ERROR, session_report.says, session_report.source, session_report.since
-        )  # the limit caused the dialog
-    if verdict.state is State.ERROR or verdict.fact == "question":  # a hook can only record a failure as a question
-        is_limit = limit_messages.is_usage_limit_message(verdict.summary)
-    else:
-        is_limit = (
-            verdict.state is State.BLOCKED
-            and evidence.screen.kind == limit_messages.DIALOG
-            and not evidence.best_status_report.kind
-        )
-    if not is_limit:
+    """Return the turn's state, changed to `LIMITED` with a reset time if a usage limit caused its error or dialog."""
+    verdict = _derive_state_ignoring_usage_limit(evidence, moment)
+    session_report = evidence.session_report
+    is_at_unnamed_dialog = verdict.state is State.BLOCKED and evidence.best_status_report.vague
+    was_refused_by_limit = session_report.state == ERROR and bool(evidence.usage.refused_until)
+    if is_at_unnamed_dialog and was_refused_by_limit:
+        # The agent opened this dialog because a usage limit refused its turn, so the failure is what counts.
+        verdict = DerivedAgentState(State.ERROR, session_report.says, session_report.source, session_report.since)
+    if not _is_caused_by_usage_limit(evidence, verdict):
         return verdict
-    since = verdict.since or 0.0
-    spent = max(
-        (window.resets for window in evidence.usage.windows if window.used >= 100 and window.resets > since),
-        default=0.0,
-    )
-    until = evidence.usage.refused_until or spent or limit_messages.parse_usage_limit_reset_time(verdict.summary, since)
-    return verdict._replace(state=State.LIMITED, until=until, fact="")
+    return verdict._replace(state=State.LIMITED, until=_find_usage_limit_reset(evidence, verdict), fact="")
+
+
+def _is_caused_by_usage_limit(evidence: AgentStateInputs, verdict: DerivedAgentState) -> bool:
+    # The registry has no fact for a failed turn, so a hook records the failure's message as a question.
+    if verdict.state is State.ERROR or verdict.fact == "question":
+        return limit_messages.is_usage_limit_message(verdict.summary)
+    if verdict.state is not State.BLOCKED:
+        return False
+    # The screen is believed only if the best source does not name a kind of dialog itself.
+    return evidence.screen.kind == limit_messages.DIALOG and not evidence.best_status_report.kind
+
+
+def _find_usage_limit_reset(evidence: AgentStateInputs, verdict: DerivedAgentState) -> float:
+    """Return when the usage limit that stopped an agent resets; 0 if unknown.
+
+    The agent's own figures come first. The time in its message is the last resort.
+    """
+    if evidence.usage.refused_until:
+        return evidence.usage.refused_until
+    stopped_at = verdict.since or 0.0
+    spent_windows = [window for window in evidence.usage.windows if window.used >= 100]  # in percent
+    last_reset = max((window.resets for window in spent_windows if window.resets > stopped_at), default=0.0)
+    return last_reset or limit_messages.parse_usage_limit_reset_time(verdict.summary, stopped_at)
 
 
 def _derive_state_ignoring_usage_limit(evidence: AgentStateInputs, moment: Moment) -> DerivedAgentState:
-    entry, report = evidence.entry, evidence.best_status_report
+    """Return the state from the first case that applies, in the order that the module's docstring gives."""
+    entry = evidence.entry
+    report = evidence.best_status_report
     if evidence.ended:
         summary = f"{evidence.ended}, in the middle of a turn" if evidence.interrupted else evidence.ended
         return DerivedAgentState(State.ENDED, evidence.stop_reason or summary, PROCESS, evidence.since or None)
     if report.is_blocked or evidence.screen.is_blocked:
         return _derive_blocked_state(report, evidence.screen, entry)
-    if report.state == IDLE and report.source != REPORT and evidence.session_report.state == ERROR:
-        report = evidence.session_report  # a window title or progress bar does not show how a turn ended
+    # A window title or progress bar shows that a turn has ended, but not how. The session file may say that it failed.
+    looks_idle = report.state == IDLE and report.source != REPORT
+    if looks_idle and evidence.session_report.state == ERROR:
+        report = evidence.session_report
     if report.state == ERROR:
-        return DerivedAgentState(
-            State.ERROR,
-            report.says or _get_turn_failure_reason(evidence.session_report),
-            report.source,
-            report.since or None,
-            report.says,
-        )
+        reason = report.says or _get_turn_failure_reason(evidence.session_report)
+        return DerivedAgentState(State.ERROR, reason, report.source, report.since or None, agent_text=report.says)
     busy = active_background_tasks(report, moment) if report.parts else []
     # If the session file cannot distinguish work from a permission prompt, the hook's `dialog` fact decides.
-    if (report.state == WORKING and not (report.unsure and entry.fact == "dialog")) or busy:
+    has_hook_seen_dialog = report.unsure and entry.fact == "dialog"
+    is_turn_running = report.state == WORKING and not has_hook_seen_dialog
+    if is_turn_running or busy:
         return _derive_working_state(evidence, report, busy)
     if evidence.interrupted:
         return DerivedAgentState(State.INTERRUPTED, CUT_OFF, PROCESS, evidence.interrupted)
@@ -337,7 +394,7 @@ def _derive_state_ignoring_usage_limit(evidence: AgentStateInputs, moment: Momen
         return _derive_state_after_exit(evidence)
     if entry.state is not None:
         return DerivedAgentState(
-            entry.state, entry.summary, REGISTRY, parse_timestamp(entry.status_at), "", entry.fact, False
+            entry.state, entry.summary, REGISTRY, parse_timestamp(entry.status_at), fact=entry.fact
         )
     return _derive_state_if_none_reported(evidence)
 
@@ -347,18 +404,21 @@ def derive_state_ignoring_background_tasks(report: StatusReport) -> State:
 
     This decides when to notify the agent of mail, which need not wait for those tasks.
     """
-    return _derive_state_ignoring_usage_limit(
-        AgentStateInputs(report=report._replace(parts=())), Moment(report.since)
-    ).state
+    evidence = AgentStateInputs(report=report._replace(parts=()))
+    return _derive_state_ignoring_usage_limit(evidence, Moment(report.since)).state
 
 
 def active_background_tasks(report: StatusReport, moment: Moment) -> list[BackgroundTask]:
     """Return the background tasks that count as work: sub-agents, and recent commands that are not servers."""
-    return [
-        part
-        for part in report.parts
-        if not part.command or not (part.port or moment.has_reached(part.since + COMMAND_SECS))
-    ]
+    return [part for part in report.parts if _counts_as_work(part, moment)]
+
+
+def _counts_as_work(task: BackgroundTask, moment: Moment) -> bool:
+    if not task.command:
+        return True
+    if task.port:  # a server
+        return False
+    return not moment.has_reached(task.since + COMMAND_SECS)
 
 
 def _with_background_commands(report: StatusReport, session_report: StatusReport) -> StatusReport:
@@ -378,22 +438,35 @@ def _with_background_commands(report: StatusReport, session_report: StatusReport
 
 
 def _derive_blocked_state(report: StatusReport, screen: StatusReport, entry: Agent) -> DerivedAgentState:
+    """Return `BLOCKED` with the best text for the dialog: the agent's own, the screen's, a hook's, or a generic one."""
     if not report.is_blocked:
         report = screen
+    # The dialog belongs to the agent itself, or else to one of its background tasks.
     asker = report if report.state == BLOCKED else next(part for part in report.parts if part.state == BLOCKED)
-    fallback = screen.says if screen.is_blocked else entry.summary if entry.state is State.BLOCKED else ""
-    summary = (fallback or asker.says) if asker is report and report.vague else (asker.says or fallback)
+    if screen.is_blocked:
+        fallback = screen.says
+    elif entry.state is State.BLOCKED:
+        fallback = entry.summary
+    else:
+        fallback = ""
+    summary = asker.says or fallback
+    is_own_text_vague = asker is report and report.vague
+    if is_own_text_vague and fallback:
+        summary = fallback  # the report does not say what is asked, but the screen or a hook does
     summary = summary or _DIALOG_SUMMARIES.get(report.kind, "waits for your answer")
     return DerivedAgentState(State.BLOCKED, summary, report.source, asker.since or None, asker.says)
 
 
 def _get_turn_failure_reason(session_report: StatusReport) -> str:
-    return (session_report.says if session_report.state == ERROR else "") or NO_REASON
+    if session_report.state == ERROR and session_report.says:
+        return session_report.says
+    return NO_REASON
 
 
 def _derive_working_state(
     evidence: AgentStateInputs, report: StatusReport, busy: list[BackgroundTask]
 ) -> DerivedAgentState:
+    """Return `WORKING` for a running turn, or for the background tasks in `busy` if only they still run."""
     if report.unsure:
         summary = f"running, or asking to run: {report.says}"
     elif report.state == WORKING:
@@ -411,27 +484,29 @@ def _derive_state_after_turn_end(evidence: AgentStateInputs, report: StatusRepor
     exception: a turn that no hook recorded is DONE if the agent reports so, or if the user has not seen its answer.
     """
     session = evidence.session
-    state = (
-        State.DONE
-        if (report.state == DONE or session.unseen) and not _have_hooks_recorded_latest_turn(evidence)
-        else State.IDLE
-    )
-    summary = session.answer or ("" if report.parts else report.says) or evidence.status_note
+    has_result = report.state == DONE or session.unseen
+    state = State.DONE if has_result and not _have_hooks_recorded_latest_turn(evidence) else State.IDLE
+    reported_text = "" if report.parts else report.says
+    summary = session.answer or reported_text or evidence.status_note
     since = session.finished if session.unseen else report.since
-    verdict = _derive_state_from_registry(evidence, report.source) or DerivedAgentState(
-        state, summary, report.source, since or None, report.says
-    )
+    verdict = _derive_state_from_registry(evidence, report.source)
+    if verdict is None:
+        verdict = DerivedAgentState(state, summary, report.source, since or None, report.says)
     servers = [f"serving on port {part.port}" for part in report.parts if part.port]
     others = [part for part in report.parts if not part.port]
-    rest = [f"still running: {_describe_background_tasks(others)}"] if others else []
-    return verdict._replace(summary=" · ".join(filter(None, (verdict.summary, *servers, *rest))))
+    still_running = f"still running: {_describe_background_tasks(others)}" if others else ""
+    phrases = (verdict.summary, *servers, still_running)
+    return verdict._replace(summary=" · ".join(filter(None, phrases)))
 
 
 def _have_hooks_recorded_latest_turn(evidence: AgentStateInputs) -> bool:
     """Return whether the agent's registry entry is up to date, that is, its hooks have recorded its latest turn."""
     entry = evidence.entry
+    if entry.state is None:
+        return False
     if entry.state is not State.IDLE:
-        return entry.state is not None
+        return True
+    # An idle entry may date from before the turn.
     written = parse_timestamp(entry.status_at)
     return written is None or written >= int(evidence.session.turn_started)  # timestamps have whole seconds
 
@@ -441,18 +516,21 @@ def _derive_state_from_registry(evidence: AgentStateInputs, source: str) -> Deri
 
     A question that was asked in a dialog is ignored once the dialog has closed, whether or not it was answered.
     """
-    entry, since = evidence.entry, parse_timestamp(evidence.entry.status_at)
-    if entry.question is not None and (
-        not evidence.link.asked or entry.question[:QUESTION_CHARS] != evidence.link.asked
-    ):
+    entry = evidence.entry
+    since = parse_timestamp(entry.status_at)
+    if entry.question is not None and not _was_asked_in_dialog(entry.question, evidence.link):
         return DerivedAgentState(State.BLOCKED, entry.question, source, since, fact="question")
     if entry.waiting is not None:
         return DerivedAgentState(State.WAITING, entry.waiting, source, since, fact="waiting")
-    return (
-        DerivedAgentState(State.DONE, evidence.session.answer or evidence.status_note, source, since, fact="done")
-        if entry.done
-        else None
-    )
+    if entry.done:
+        summary = evidence.session.answer or evidence.status_note
+        return DerivedAgentState(State.DONE, summary, source, since, fact="done")
+    return None
+
+
+def _was_asked_in_dialog(question: str, link: HandleSessionLink) -> bool:
+    """Return whether the registry's question is the one whose start a hook stored when a dialog opened."""
+    return bool(link.asked) and question[:QUESTION_CHARS] == link.asked
 
 
 def _derive_state_after_exit(evidence: AgentStateInputs) -> DerivedAgentState:
@@ -461,10 +539,12 @@ def _derive_state_after_exit(evidence: AgentStateInputs) -> DerivedAgentState:
     A state in its registry entry, such as an open question, takes precedence. Otherwise, if the agent ran in a sot-tui
     terminal that is still open, that terminal's state is used. Otherwise the state is ENDED.
     """
-    ended = DerivedAgentState(State.ENDED, SESSION_ENDED, PROCESS, parse_timestamp(evidence.entry.last_seen))
-    return _derive_state_from_registry(evidence, REGISTRY) or (
-        _derive_state_if_none_reported(evidence) if evidence.in_row else ended
-    )
+    recorded = _derive_state_from_registry(evidence, REGISTRY)
+    if recorded:
+        return recorded
+    if evidence.in_row:
+        return _derive_state_if_none_reported(evidence)
+    return DerivedAgentState(State.ENDED, SESSION_ENDED, PROCESS, parse_timestamp(evidence.entry.last_seen))
 
 
 def _derive_state_if_none_reported(evidence: AgentStateInputs) -> DerivedAgentState:

@@ -10,6 +10,8 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import facts
 from sot_tui.fleet import notice_policy, usage
 from sot_tui.fleet.evidence import NONE, PROCESS, DerivedAgentState
+from sot_tui.fleet.lifecycle.phases import Phase
+from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.status.attention import get_attention_item_ignoring_snooze, is_snoozed
 from sot_tui.fleet.status.display import DONE_ON_OTHER_MACHINE
 from sot_tui.fleet.terminals import describe_how_program_ended, get_terminal_program_name
@@ -44,14 +46,18 @@ _STATE_PHRASES = {
     State.IDLE: "that it is idle",
     State.ELSEWHERE: "that it is not on this machine; it may have ended",
 }
+# `--json` prints the labels, so these keep the spelling that earlier releases gave them.
+_TERMINAL_LABEL = "row"
+_NOTICE_FAILURE_LABEL = "wake"
+_SNOOZE_LABEL = "set aside"
 _DISPLAY_LABELS = {
     "live": "reachable",
     "alerted by": "mail alert",
     "mail": "messages",
-    "row": "terminal",
+    _TERMINAL_LABEL: "terminal",
     "root": "folder",
-    "wake": "not told",
-    "set aside": "snoozed",
+    _NOTICE_FAILURE_LABEL: "not told",
+    _SNOOZE_LABEL: "snoozed",
 }
 
 
@@ -64,33 +70,63 @@ class StateExplanationLine(NamedTuple):
 
 def explain_agent_state(fleet: Fleet, agent: AgentView, now: float) -> tuple[StateExplanationLine, ...]:
     """Explain an agent's state, followed by details such as its liveness, mail, usage and location."""
-    reasons = [StateExplanationLine("why", _explain_state(agent, now))]
-    need = get_attention_item_ignoring_snooze(fleet, agent, now)
-    if need is not None and is_snoozed(agent):
-        reasons.append(StateExplanationLine("set aside", f"by you, until something changes: {need.why.value}"))
-    elif need is not None:
-        reasons.append(StateExplanationLine("needs you", need.why.value))
+    lines = [StateExplanationLine("why", _explain_state(agent, now))]
+    lines += _explain_phase_and_need(fleet, agent, now)
     if agent.is_registered:
-        reasons.append(StateExplanationLine("live", _describe_liveness(agent, now)))
-        reasons.append(StateExplanationLine("mail", _describe_mail(agent.mail, ended=has_session_ended(agent, now))))
-    session = agent.session
-    reasons += map(StateExplanationLine._make, usage.describe_usage(session.usage, now) if session else ())
-    if agent.address in fleet.unwoken and (
-        notice_policy.is_notified_by_typed_prompt(agent) or not (session and session.door)
-    ):
-        reasons.append(StateExplanationLine("wake", _describe_mail_notice_failure(fleet.unwoken[agent.address], now)))
-    if agent.workspace_id or agent.row is not None:
-        reasons.append(StateExplanationLine("row", _describe_agent_terminal(agent)))
-    elif session is not None:
-        reasons.append(StateExplanationLine("runs", describe_where_session_runs(session)))
-    reasons.append(StateExplanationLine("root", agent.root or "unknown"))
-    if (
-        agent.is_registered
-        and not has_session_ended(agent, now)
-        and (way := notice_policy.describe_notification_method(agent))
-    ):
-        reasons.append(StateExplanationLine("alerted by", way))
-    return tuple(reasons)
+        lines.append(StateExplanationLine("live", _describe_liveness(agent, now)))
+        lines.append(StateExplanationLine("mail", _describe_mail(agent.mail, ended=has_session_ended(agent, now))))
+    if agent.session:
+        lines += [StateExplanationLine(label, text) for label, text in usage.describe_usage(agent.session.usage, now)]
+    notice_failure = _find_mail_notice_failure(fleet, agent)
+    if notice_failure is not None:
+        lines.append(StateExplanationLine(_NOTICE_FAILURE_LABEL, _describe_mail_notice_failure(notice_failure, now)))
+    lines += _explain_location(agent)
+    if agent.is_registered and not has_session_ended(agent, now):
+        method = notice_policy.describe_notification_method(agent)
+        if method:
+            lines.append(StateExplanationLine("alerted by", method))
+    return tuple(lines)
+
+
+def _explain_phase_and_need(fleet: Fleet, agent: AgentView, now: float) -> list[StateExplanationLine]:
+    """Say which phase the agent's task is in, and why the agent needs the user. Either line may be absent."""
+    lines = []
+    need = get_attention_item_ignoring_snooze(fleet, agent, now)
+    task = get_task_status(fleet, agent, now)
+    if task:
+        advice = f". Next: {task.advice}" if task.advice else ""
+        lines.append(StateExplanationLine("phase", f"{task.phase.label}, because {task.reason.rstrip('.')}{advice}"))
+    if need is not None:
+        has_problem = task is not None and task.phase is Phase.NEEDS_YOU and task.is_finished
+        why = f"it {task.cause.value}" if task and has_problem else need.why.value
+        if is_snoozed(agent):
+            lines.append(StateExplanationLine(_SNOOZE_LABEL, f"by you, until something changes: {why}"))
+        else:
+            lines.append(StateExplanationLine("needs you", why))
+    return lines
+
+
+def _find_mail_notice_failure(fleet: Fleet, agent: AgentView) -> MailNoticeFailure | None:
+    """Return why a notice of new mail could not be typed to the agent, unless it is notified in another way."""
+    failure = fleet.unwoken.get(agent.address)
+    if failure is None:
+        return None
+    has_channel = bool(agent.session and agent.session.door)
+    if notice_policy.is_notified_by_typed_prompt(agent) or not has_channel:
+        return failure
+    return None
+
+
+def _explain_location(agent: AgentView) -> list[StateExplanationLine]:
+    """Say in which terminal the agent runs, if that is known, and in which folder."""
+    lines = []
+    is_in_our_terminal = bool(agent.workspace_id) or agent.row is not None
+    if is_in_our_terminal:
+        lines.append(StateExplanationLine(_TERMINAL_LABEL, _describe_agent_terminal(agent)))
+    elif agent.session is not None:
+        lines.append(StateExplanationLine("runs", describe_where_session_runs(agent.session)))
+    lines.append(StateExplanationLine("root", agent.root or "unknown"))
+    return lines
 
 
 def translate_explain_label_for_display(label: str) -> str:
@@ -120,11 +156,12 @@ def describe_where_session_runs(session: Session) -> str:
     return f"{name} {place} (pid {session.pid})"
 
 
-def _describe_mail_notice_failure(unwoken: MailNoticeFailure, now: float) -> str:
-    return f"not told of its messages: {unwoken.reason}, for {format_age(max(0.0, now - unwoken.since))}"
+def _describe_mail_notice_failure(failure: MailNoticeFailure, now: float) -> str:
+    return f"not told of its messages: {failure.reason}, for {format_age(max(0.0, now - failure.since))}"
 
 
 def _explain_state(agent: AgentView, now: float) -> str:
+    """Return the `why` line: which source gave the agent's state, when, and any reason to doubt it."""
     if agent.entry.malformed:
         return "its entry in the address book is not a JSON object"
     if agent.is_user:
@@ -134,27 +171,33 @@ def _explain_state(agent: AgentView, now: float) -> str:
         return "it was just started, and has not reported a status yet"
     if derived.source == NONE:
         return "no status has come from its terminal, its session file or a hook"
-    evidence, since = _describe_reason_for_state(agent, derived), derived.since
+    evidence = _describe_reason_for_state(agent, derived)
+    since = derived.since
     if derived.state is State.STALE:
         return f"it was not seen for ten minutes or more; before that: {evidence}"
-    when = (
-        f"{format_age(now - since)} ago (at {_format_local_time(since)})" if since is not None else "at an unknown time"
-    )
-    if since is None and derived.source == PROCESS:
+    if since is not None:
+        when = f"{format_age(now - since)} ago (at {_format_local_time(since)})"
+    elif derived.source == PROCESS:
         return evidence
-    caveat = ""
-    if derived.is_doubted:
-        caveat = (
-            "; it does not log requests for permission"
-            if derived.unsure
-            else "; no heartbeat since, so it may have stopped"
-        )
+    else:
+        when = "at an unknown time"
+    caveat = _describe_doubt(agent, derived)
+    return f"{evidence}, {when}; {caveat}" if caveat else f"{evidence}, {when}"
+
+
+def _describe_doubt(agent: AgentView, derived: DerivedAgentState) -> str:
+    """Return a reason not to rely on the agent's state, or "" if there is none."""
     if derived.reported is State.DONE and not agent.is_local:
-        caveat = f"; {DONE_ON_OTHER_MACHINE}"
-    return f"{evidence}, {when}{caveat}"
+        return DONE_ON_OTHER_MACHINE
+    if not derived.is_doubted:
+        return ""
+    if derived.unsure:
+        return "it does not log requests for permission"
+    return "no heartbeat since, so it may have stopped"
 
 
 def _describe_reason_for_state(agent: AgentView, derived: DerivedAgentState) -> str:
+    """Say what the deciding source reported. A registry fact is more exact than a state, so it is preferred."""
     if derived.source == PROCESS:
         return "its process is gone" if derived.reported is State.ENDED else "no agent runs in its terminal"
     if derived.source in _SOURCE_PHRASES and not derived.fact:
@@ -169,14 +212,15 @@ def _describe_reason_for_state(agent: AgentView, derived: DerivedAgentState) -> 
 
 
 def _describe_agent_terminal(agent: AgentView) -> str:
-    row = agent.row
-    if row is None:
+    terminal = agent.row
+    if terminal is None:
         return agent.workspace_id
-    handle = f"address @{row.handle}" if row.handle and not agent.is_registered else ""
-    status = (
-        () if describe_how_program_ended(row) else (row.phase, row.ended, row.error)
-    )  # the summary already describes an ended row
-    parts = (row.id, f"'{row.label or row.slug}'", get_terminal_program_name(row), *status, handle)
+    parts = [terminal.id, f"'{terminal.label or terminal.slug}'", get_terminal_program_name(terminal)]
+    # The summary already describes a terminal whose program has ended.
+    if not describe_how_program_ended(terminal):
+        parts += [terminal.phase, terminal.ended, terminal.error]
+    if terminal.handle and not agent.is_registered:
+        parts.append(f"address @{terminal.handle}")
     return " · ".join(part for part in parts if part)
 
 
@@ -185,6 +229,7 @@ def _format_local_time(at: float) -> str:
 
 
 def _describe_liveness(agent: AgentView, now: float) -> str:
+    """Say whether messages to the agent are accepted. That depends on when it was last seen, not on its process."""
     last_seen = parse_timestamp(agent.entry.last_seen)
     if not agent.is_live(now) and agent.status(now).is_starting:
         return "not yet: it is starting"
@@ -203,7 +248,8 @@ def _describe_liveness(agent: AgentView, now: float) -> str:
 
 def _describe_mail(mail: InboxSummary, *, ended: bool) -> str:
     if mail.trust is MailCountStatus.COUNTED:
-        text = f"{mail.unread} {READER_ENDED if ended else 'unread'}" if mail.unread else "nothing unread"
+        unread = READER_ENDED if ended else "unread"
+        text = f"{mail.unread} {unread}" if mail.unread else "nothing unread"
         return f"{text} · {mail.waiting} listed, not opened yet" if mail.waiting else text
     if mail.trust is MailCountStatus.FAULT:
         return f"could not be counted: {mail.words}"

@@ -54,9 +54,8 @@ def find_data_under_old_host_or_path(
     for old in sorted({*find_dashboard_state_folders(home, state).values(), *marked}):
         if any(old.startswith(f"{old_home}/") for old_home in homes):
             continue  # `sotd moved` recovers these too
-        if _is_missing_path(
-            home, _get_redirect_if_mail_folder_moved(home, state, old)
-        ) and not resolves_to_current_mail_folder(home, state, old):
+        target = _get_redirect_if_mail_folder_moved(home, state, old)
+        if _is_missing_path(home, target) and not resolves_to_current_mail_folder(home, state, old):
             problem = f"drafts or marks are kept for {old}, which is gone"
             command = f"ln -sfn {shell_quote(home.path)} {shell_quote(get_mail_folder_redirect_path(state, old))}"
             yield f"{problem}; to have them here, run this, then reopen the dashboard or run `sotd restart`", command
@@ -81,10 +80,11 @@ def resolves_to_current_mail_folder(home: CommHome, state: str, old: str) -> boo
 
     If a symlink at `get_mail_folder_redirect_path` records that the folder has moved, that link is followed too.
     """
+    if not old.startswith("/"):
+        return False
     with suppress(OSError, ValueError):
-        return old.startswith("/") and home.disk.real_path(
-            _get_redirect_if_mail_folder_moved(home, state, old)
-        ) == home.disk.real_path(home.path)
+        target = _get_redirect_if_mail_folder_moved(home, state, old)
+        return home.disk.real_path(target) == home.disk.real_path(home.path)
     return False
 
 
@@ -103,6 +103,7 @@ def migrate_snoozes_and_unopened_mail(home: CommHome, environ: Mapping[str, str]
         ]
         for old in earlier:
             for handle, old_mark in by_home.pop(old).items():
+                # A newer snooze wins over an old one. Lists of unopened messages are joined, with the old ones first.
                 mark = by_home.setdefault(current_key, {}).setdefault(handle, old_mark)
                 if isinstance(old_mark, list) and isinstance(mark, list):
                     mark[:0] = [item for item in old_mark if item not in mark]
@@ -137,7 +138,8 @@ def _find_previous_home_folders(home: CommHome, environ: Mapping[str, str], host
     They are inferred from recorded project paths. `/old/me` counts if it is now missing or a symlink, and a project
     recorded as `/old/me/src/shop` now exists as `~/src/shop`.
     """
-    current_home, snapshot = home.disk.real_path(paths.home_folder(environ)), registry.read_registry(home)
+    current_home = home.disk.real_path(paths.home_folder(environ))
+    snapshot = registry.read_registry(home)
     files = [path for path in _list_folder(home, paths.row_config_folder(environ, host)) if path.endswith(".toml")]
     rows = {jsonline.get_str(config.read_toml(path, home.disk)[0] or {}, "project_root") for path in files}
     entries = (
@@ -150,8 +152,10 @@ def _find_previous_home_folders(home: CommHome, environ: Mapping[str, str], host
         if not root.startswith("/") or root.startswith(f"{current_home}/"):
             continue
         parts = root.rstrip("/").split("/")
+        # Try each leading part of the path as the old home folder, shortest first.
         for cut in range(2, len(parts)):
-            old, moved = "/".join(parts[:cut]), "/".join([current_home, *parts[cut:]])
+            old = "/".join(parts[:cut])
+            moved = "/".join([current_home, *parts[cut:]])
             with suppress(OSError, ValueError):
                 # Registry entries outlive temporary folders, so one matching name such as `src` is not enough.
                 is_distinctive = root in rows or len(parts) - cut > 1 or moved == home.disk.real_path(home.path)

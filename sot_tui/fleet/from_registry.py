@@ -52,7 +52,8 @@ _NO_AGENTS = ParsedRegistryAgents()
 
 def parse_registry_agents(snapshot: Registry, previous: ParsedRegistryAgents = _NO_AGENTS) -> ParsedRegistryAgents:
     """Parse the registry's entries into agents. An entry that is unchanged since `previous` is not parsed again."""
-    texts, previous_texts = snapshot.get_raw_json_of_unparsed_entries(), previous.texts
+    texts = snapshot.get_raw_json_of_unparsed_entries()
+    previous_texts = previous.texts
     agents = {
         handle: previous.agents[handle]
         if handle in texts and previous_texts.get(handle) == texts[handle]
@@ -119,11 +120,11 @@ def parse_agent(handle: str, entry: object) -> Agent:
         name for name in facts.FACTS if name != "note" and entry.get(name) is not None and entry[name] is not False
     ]
     summary = _get_string_field(entry, "summary")
-    if recorded is None and (
-        set_facts or entry.get("status_at") == ""
-    ):  # the reference implementation shows this as idle
+    if recorded is None and (set_facts or entry.get("status_at") == ""):
+        # The reference implementation shows an entry with an empty `status_at` as idle.
         derived = facts.derive_work_state(entry)
-        recorded, summary = _STATES_BY_NAME[derived.state], derived.summary
+        recorded = _STATES_BY_NAME[derived.state]
+        summary = derived.summary
     return Agent(
         handle,
         host=_get_string_field(entry, "host"),
@@ -157,4 +158,6 @@ def _get_string_list_field(entry: dict[str, Any], key: str) -> tuple[str, ...]:
 
 
 def _find_field_that_set_state(state: State | None, set_facts: list[str]) -> str:
-    return next((name for name in _FACTS_BY_STATE.get(state, ()) if name in set_facts), "") if state else ""
+    if state is None:
+        return ""
+    return next((name for name in _FACTS_BY_STATE.get(state, ()) if name in set_facts), "")

@@ -20,6 +20,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.paths import split_worktree_path
 from sot_tui.comm import names
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.fleet.identity_cache import cache_last_result
 from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import CONVERSATION, AgentAnnotations, UserMarks
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
 YOU = "You"
 SEPARATOR = " · "
 _INNER_WORKTREE = re.compile(r"/([^/]+)/\.(?:claude/)?worktrees/([^/]+)$")
+"""Captures the project and the worktree's name in a path such as `/src/shop/.claude/worktrees/login`."""
 _GENERATED = re.compile(r"term\d*|[0-9a-f]{6}")
 """The infix that a join adds between project and machine to make a handle unique."""
 
@@ -67,9 +69,9 @@ class AgentLabel(NamedTuple):
     @property
     def kind_and_location(self) -> str:
         """The agent's kind and location, such as "Codex in tmux 2:api"."""
-        return " ".join(
-            filter(None, (self.kind, self.place and f"in {self.place}", self.machine and f"on {self.machine}"))
-        )
+        place = f"in {self.place}" if self.place else ""
+        machine = f"on {self.machine}" if self.machine else ""
+        return " ".join(filter(None, (self.kind, place, machine)))
 
 
 class Project(NamedTuple):
@@ -82,14 +84,19 @@ class Project(NamedTuple):
 
 def find_project(agent: AgentView, name: str, machine: str) -> Project:
     """Return an agent's project. One without a folder is a project of its own, called `name`."""
-    root = agent.planned.project if agent.planned else agent.row.root if agent.row else agent.root
+    if agent.planned:
+        root = agent.planned.project
+    elif agent.row:
+        root = agent.row.root
+    else:
+        root = agent.root
     return _find_project_of_folder(root, name, machine)
 
 
 @lru_cache(8192)
 def _find_project_of_folder(root: str, name: str, machine: str) -> Project:
-    parent, own = os.path.split(split_worktree_path(root)[1] or root)
-    project = own.partition("-wt-")[0]
+    parent, folder_name = os.path.split(split_worktree_path(root)[1] or root)
+    project = folder_name.partition("-wt-")[0]  # a worktree beside its project is called PROJECT-wt-NAME
     return Project(project or name, machine, os.path.join(parent, project))
 
 
@@ -109,24 +116,40 @@ def build_agent_label_from_unique_name(agent: AgentView, name: str, title_from_u
     """
     if agent.planned:
         return AgentLabel(name, agent.planned.title, agent.planned.agent)
-    row, session = agent.row, agent.session
-    kind = session.agent if session else (row.runs or row.agent * row.is_agent) if row else ""
+    row = agent.row
+    session = agent.session
     return AgentLabel(
         name,
-        title_from_user or _find_title(agent),
-        kind,
-        session.place if session and not row else "",
-        "" if agent.is_local else _short_host_name(agent),
+        title=title_from_user or _find_title(agent),
+        agent=_find_agent_kind(agent),
+        place=session.place if session and not row else "",
+        machine="" if agent.is_local else _short_host_name(agent),
     )
+
+
+def _find_agent_kind(agent: AgentView) -> str:
+    if agent.session:
+        return agent.session.agent
+    row = agent.row
+    if row is None:
+        return ""
+    if row.runs:
+        return row.runs
+    return row.agent if row.is_agent else ""
 
 
 def _find_title(agent: AgentView) -> str:
     """Return the user's title for an agent's task, else that of its conversation, else the start of its task."""
-    row, session = agent.row, agent.session
-    title, task = session.title if session else "", row.task if row else ""
+    row = agent.row
+    session = agent.session
+    if row and row.title:
+        return row.title
+    title = session.title if session else ""
+    task = row.task if row else ""
+    # A title that is only the shortened task says less than the task itself.
     is_cut_task = title.endswith("…") and task.startswith(title[:-1])
     has_no_conversation = not (title or (session and session.transcript))
-    return (row.title if row else "") or (task if is_cut_task or has_no_conversation else title)
+    return task if is_cut_task or has_no_conversation else title
 
 
 def get_user_marks(fleet: Fleet, agent: AgentView, marks: UserMarks, machine: str = "") -> AgentAnnotations:
@@ -145,7 +168,8 @@ def find_user_marks_key(fleet: Fleet, agent: AgentView, marks: UserMarks, machin
     conversation = prefix_key_with_machine(machine, agent.conversation_key) if marks.by_key else ""
     if not conversation:
         return own_key
-    if key := marks.find_key_for_conversation(conversation):
+    key = marks.find_key_for_conversation(conversation)
+    if key:
         return key
     owner = marks.get_saved_preference(CONVERSATION, own_key)
     return conversation if owner and get_roster(fleet).find(split_machine_and_key(owner)[1]) else own_key
@@ -153,8 +177,10 @@ def find_user_marks_key(fleet: Fleet, agent: AgentView, marks: UserMarks, machin
 
 def list_topics(agent: AgentView) -> tuple[str, ...]:
     """Return what is known of an agent's subject: its task's title and first line, and its conversation's title."""
-    row, session = agent.row, agent.session
-    return tuple(filter(None, (*((row.title, row.task) if row else ()), session.title if session else "")))
+    topics = [agent.row.title, agent.row.task] if agent.row else []
+    if agent.session:
+        topics.append(agent.session.title)
+    return tuple(filter(None, topics))
 
 
 def display_name(fleet: Fleet, agent: AgentView) -> str:
@@ -162,19 +188,12 @@ def display_name(fleet: Fleet, agent: AgentView) -> str:
     return get_display_names_by_key(fleet).get(agent.id) or get_name_before_disambiguation(fleet, agent)
 
 
-_cached: list[tuple[Fleet, Mapping[str, str]]] = []
-
-
+@cache_last_result
 def get_display_names_by_key(fleet: Fleet) -> Mapping[str, str]:
     """Return {agent id: unique display name} for all agents. Cached, since it is called once per agent."""
-    for cached_fleet, unique_names in _cached:
-        if cached_fleet is fleet:
-            return unique_names
-    unique_names = assign_unique_names(
+    return assign_unique_names(
         (agent, get_name_before_disambiguation(fleet, agent)) for agent in get_roster(fleet).listed
     )
-    _cached[:] = [(fleet, unique_names)]
-    return unique_names
 
 
 def assign_unique_names(projects: Iterable[tuple[AgentView, str]]) -> dict[str, str]:
@@ -184,7 +203,10 @@ def assign_unique_names(projects: Iterable[tuple[AgentView, str]]) -> dict[str, 
         groups.setdefault(project, []).append(agent)
     unique_names: dict[str, str] = {}
     for project, group in groups.items():
-        unique_names |= _disambiguate_agent_names(project, group) if group[1:] else {group[0].id: project}
+        if len(group) > 1:
+            unique_names |= _disambiguate_agent_names(project, group)
+        else:
+            unique_names[group[0].id] = project
     # A qualified name can still equal another project's name. Fall back to the address or id, which is unique.
     uses = Counter(unique_names.values())
     for agent in chain.from_iterable(groups.values()):
@@ -205,12 +227,15 @@ def get_name_before_disambiguation(fleet: Fleet, agent: AgentView) -> str:
     row = agent.row
     if row and row.beside:
         owner = get_roster(fleet).find_in_terminal(row.beside)
-        return f"{get_name_before_disambiguation(fleet, owner) if owner else os.path.basename(row.beside)}/shell"
+        owner_name = get_name_before_disambiguation(fleet, owner) if owner else os.path.basename(row.beside)
+        return f"{owner_name}/shell"
     hosts = (agent.host, fleet.address_host if agent.is_local else "")
     if row:
         handle = agent.address or row.handle
-        is_chosen = handle and _strip_host_suffix(handle, hosts) == handle
-        return _format_worktree_name_with_repository(handle if is_chosen else row.label or row.slug, row.root)
+        # A generated address ends with the machine's name, so any other was chosen by the user.
+        is_chosen = bool(handle) and _strip_host_suffix(handle, hosts) == handle
+        name = handle if is_chosen else (row.label or row.slug)
+        return _format_worktree_name_with_repository(name, row.root)
     session = agent.session
     if session and (not agent.is_registered or _is_generated_handle(agent.address, hosts, agent.root)):
         folder = session.folder or agent.root
@@ -241,8 +266,11 @@ def _compile_host_suffix_pattern(hosts: tuple[str, ...]) -> re.Pattern[str]:
 @lru_cache(8192)
 def _is_generated_handle(handle: str, hosts: tuple[str, ...], root: str) -> bool:
     """Return whether an agent's address (handle) was generated from its folder name rather than chosen by the user."""
-    stem, folder = _strip_host_suffix(handle, hosts), os.path.basename(root)
-    base = names.sanitize_name_for_handle(folder, names.BASE_LIMIT)
+    stem = _strip_host_suffix(handle, hosts)
+    folder = os.path.basename(root)
+    base = names.derive_handle_base(folder)
+    if not f"{stem}-".startswith(f"{base}-"):  # the fallback addresses of a worktree have its name cut as a whole
+        base = names.sanitize_name_for_handle(folder, names.BASE_LIMIT)
     if stem == handle or not folder or not f"{stem}-".startswith(f"{base}-"):
         return False
     middle = stem[len(base) + 1 :]
@@ -281,6 +309,7 @@ def _disambiguate_agent_names(project: str, group: list[AgentView]) -> dict[str,
     unique_names: dict[str, str] = {}
     for name, alike in by_name.items():
         first, *others = sorted(alike, key=lambda agent: _rank_agent_for_name_conflict(agent, name))
+        # The plain name goes only to a clear winner. After a tie, all of them get a suffix.
         if not others or _rank_agent_for_name_conflict(first, name) < _rank_agent_for_name_conflict(others[0], name):
             unique_names[first.id] = name
         else:
@@ -296,7 +325,7 @@ def _get_folder_agent_is_named_after(agent: AgentView) -> str:
     Otherwise a session in a subfolder would be renamed when it registers.
     """
     session = None if agent.row else agent.session
-    return (session.folder if session else "") or agent.root
+    return session.folder if session and session.folder else agent.root
 
 
 def _rank_agent_for_name_conflict(agent: AgentView, name: str) -> int:
@@ -305,13 +334,11 @@ def _rank_agent_for_name_conflict(agent: AgentView, name: str) -> int:
     The order is: an agent whose address (handle) matches the name, an agent in a sot-tui terminal, a session running
     elsewhere, a leftover registry entry.
     """
-    claims = (
-        agent.is_user or agent.wire_key == name,
-        agent.row,
-        agent.session,
-        True,
-    )
-    return next(rank for rank, claim in enumerate(claims) if claim)
+    if agent.is_user or agent.wire_key == name:
+        return 0
+    if agent.row:
+        return 1
+    return 2 if agent.session else 3
 
 
 def _make_names_unique_with_suffixes(name: str, agents: list[AgentView]) -> dict[str, str]:
@@ -330,11 +357,14 @@ def _make_names_unique_with_suffixes(name: str, agents: list[AgentView]) -> dict
         return session.terminal.replace("/", "") if session and session.door != BY_SERVER else ""
 
     def get_stable_id(agent: AgentView) -> str:
-        row, session = agent.row, agent.session
+        row = agent.row
+        session = agent.session
         if row:
             return row.id
+        if session is None:
+            return ""
         # Claude Code gets a new session id on /clear but keeps its pid. Threads of one server share a pid.
-        return (str(session.pid) if session.pid and session.door != BY_SERVER else session.id) if session else ""
+        return str(session.pid) if session.pid and session.door != BY_SERVER else session.id
 
     suffixes: tuple[Callable[[AgentView], str], ...] = (
         get_agent_kind,
@@ -346,6 +376,7 @@ def _make_names_unique_with_suffixes(name: str, agents: list[AgentView]) -> dict
     for suffix_of in suffixes:
         uses = Counter(map(suffix_of, agents))
         for agent in agents:
-            if (suffix := suffix_of(agent)) and uses[suffix] == 1:
+            suffix = suffix_of(agent)
+            if suffix and uses[suffix] == 1:
                 unique_names.setdefault(agent.id, f"{name}~{suffix}")
     return {agent.id: unique_names.get(agent.id, agent.wire_key) for agent in agents}

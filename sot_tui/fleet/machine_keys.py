@@ -13,12 +13,15 @@ def prefix_key_with_machine(machine: str, key: str) -> str:
 def split_machine_and_key(key: str) -> tuple[str, str]:
     """Split `@atlas/KEY` into the machine and the agent's key. The machine is "" for a key without a prefix."""
     machine, slash, own_key = key.partition("/")
-    return (machine[1:], own_key) if slash and machine[1:] and machine[0] == "@" else ("", key)
+    if slash and machine.startswith("@") and machine != "@":
+        return machine.removeprefix("@"), own_key
+    return "", key
 
 
 def name_machine(text: str, machine: str) -> str:
     """Reword an engine's sentence for a reader on another machine, to whom "this machine" means their own."""
     if not machine:
         return text
+    # With a function as the replacement, `re.sub` reads no escapes in the machine's name.
     text = re.sub(r"\bsot-tui(?= (?:service|despawn|doctor|setup)\b)", lambda _: f"sot-tui --on {machine}", text)
     return re.sub(r"\b[Tt]his machine\b", lambda _: machine, text)

@@ -10,6 +10,9 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+UNDOING = "Undoing"
+"""Begins the text of a merge while it is being undone. That is only published, and never stored."""
+
 
 class MergeState(Enum):
     """The stage that a queued merge has reached."""
@@ -19,7 +22,7 @@ class MergeState(Enum):
     MERGED = "merged"
     FAILED = "failed"
     HANDED_BACK = "handed back"
-    """It failed, and the user has asked the agent to fix that."""
+    """The merge failed, and the user has asked the agent to fix that."""
     CANCELLED = "cancelled"
     UNDONE = "undone"
 
@@ -41,17 +44,25 @@ class MergeQueueEntry(NamedTuple):
     text: str = ""
     """The current step of a running merge, or the result of a finished one."""
     since: float = 0.0
-    """When it entered this state."""
+    """When the merge entered this state."""
     has_fix_prompt: bool = False
-    """It failed for a reason that the agent can fix."""
+    """The merge failed for a reason that the agent can fix."""
     commit: str = ""
-    """The commit that it moved the target to."""
+    """The commit that the merge moved the target to."""
     is_held: bool = False
-    """It failed only because it follows a task that did not land."""
+    """The merge failed only because it follows a task that did not land."""
+    title: str = ""
+    request_branch: str = ""
+    """The branch of the combined pull request that has the work and is still under way. The state is then `MERGED`."""
+    is_for_request: bool = False
 
     @property
     def is_pending(self) -> bool:
         return self.state in {MergeState.WAITING, MergeState.RUNNING}
+
+    @property
+    def is_being_undone(self) -> bool:
+        return self.state is MergeState.MERGED and self.text.startswith(UNDOING)
 
     @property
     def is_unresolved(self) -> bool:
@@ -73,7 +84,8 @@ class MergedTask(NamedTuple):
     title: str = ""
     conversation: str = ""
     account: str = ""
-    """With these, it is resumed if the merge is undone. They are as in `Session`."""
+    """`conversation` and `account` are as in `Session`. They let the agent be resumed if the merge is undone."""
+    task_id: str = ""
 
 
 def count_pending_merges(merges: Mapping[str, MergeQueueEntry]) -> int:

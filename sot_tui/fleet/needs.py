@@ -8,14 +8,15 @@ from __future__ import annotations
 import os
 import re
 
-from sot_tui.agents.doors.effects import CHOICE, classify_option_effect_by_label
-from sot_tui.agents.doors.request_form import QUESTION
+from sot_tui.agents.channels.effects import CHOICE, classify_option_effect_by_label
+from sot_tui.agents.channels.request_form import QUESTION
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
 from sot_tui.fleet import explanation, labels
 from sot_tui.fleet.checks.current import get_current_check
-from sot_tui.fleet.checks.wording import describe_check_in_full
+from sot_tui.fleet.checks.wording import describe_check_in_full, needs_a_look
+from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, collect_attention_items
 from sot_tui.fleet.status.display import build_display_status
@@ -64,20 +65,35 @@ def list_items_needing_user(
         agent = need.agent
         dialog = by_keys.get(agent.id) if agent else None
         requests = _merge_dialog_into_matching_request(list(agent.all_requests), dialog) if agent else []
+        # A need without a request, such as a finished turn, is listed as a request that has no answers.
         if not requests and not (agent and agent.status(now).source == MAIL):
             summary = (build_display_status(fleet, agent, now).summary if agent else "") or need.why.value
             facts = (agent.wire_key, need.why.name, need.since) if agent else ("", need.why.name, None)
             need_id = make_attention_item_id(*facts)
             check = get_current_check(agent, now) if agent else None
-            lines = (summary, describe_check_in_full(check)) if check and check.needs_a_look else (summary,)
-            plain = PendingAgentRequest(need_id, "", "", need.since or 0.0, need.why.name.lower(), summary, lines, ())
+            task = get_task_status(fleet, agent, now) if agent else None
+            is_warning = check is not None and needs_a_look(check, task)
+            lines = (summary, describe_check_in_full(check, task)) if check and is_warning else (summary,)
+            plain = PendingAgentRequest(
+                need_id,
+                session="",
+                door="",
+                since=need.since or 0.0,
+                kind=need.why.name.lower(),
+                title=summary,
+                lines=lines,
+                options=(),
+            )
             requests = [dialog or plain]
-        requests += agent.mailed_questions if agent else []
+        if agent:
+            requests += agent.mailed_questions
         needs += [
             _serialize_pending_request(fleet, agent, request, is_blocked=need.why is AttentionReason.BLOCKED)
             for request in requests
         ]
-    if operator := get_roster(fleet).find(fleet.operator):
+    # Questions from senders that are not listed are kept with the user's own inbox.
+    operator = get_roster(fleet).find(fleet.operator)
+    if operator:
         listed_ids = {need["id"] for need in needs}
         recent = (question for question in operator.mailed_questions if now - question.since < UNLISTED_SECS)
         needs += [
@@ -103,6 +119,7 @@ def _merge_dialog_into_matching_request(
         for request in requests
         if dialog_contains_text(dialog.lines, get_request_command_or_file(request.command, request.paths))
     ]
+    # One command can contain another, so the longest match wins.
     same = max(
         matches,
         key=lambda request: len(get_request_command_or_file(request.command, request.paths)),
@@ -114,25 +131,31 @@ def _merge_dialog_into_matching_request(
 def _serialize_pending_request(
     fleet: Fleet, agent: AgentView | None, request: PendingAgentRequest, *, is_blocked: bool
 ) -> dict[str, Any]:
+    """Return one item of `sot-tui needs --json`.
+
+    `door` is the channel through which an answer reaches the agent. It is null if the request takes no answer.
+    """
     if request.door == MAIL:
         agent = get_roster(fleet).at_address(request.session)
-    row, session = (agent.row, agent.session) if agent else (None, None)
-    where = (
-        f"terminal '{row.label}'"
-        if row
-        else explanation.describe_where_session_runs(session)
-        if session
-        else agent and agent.host
-    )
+    row = agent.row if agent else None
+    session = agent.session if agent else None
+    if session:
+        program = session.agent
+        folder = session.folder
+    else:
+        program = get_terminal_program_name(row)
+        folder = agent.root if agent else ""
+    where = _describe_where_to_answer(agent) if agent and is_blocked else ""
+    channel = request.door if request.options or request.words else ""
     return {
         "id": request.id,
         "kind": request.kind,
         "name": labels.display_name(fleet, agent) if agent else REGISTRY_NAME,
         "handle": agent.address if agent and agent.is_registered else None,
         "row": row.id if row else None,
-        "agent": session.agent if session else get_terminal_program_name(row) or None,
+        "agent": program if session or program else None,
         "session": session.id if session else None,
-        "folder": (session.folder if session else agent and agent.root) or None,
+        "folder": folder or None,
         "subagent": request.asker or None,
         "since": format_timestamp(request.since) if request.since else None,
         "title": request.title,
@@ -140,9 +163,17 @@ def _serialize_pending_request(
         "answers": _serialize_answers(request),
         "several": request.several,
         "words": request.words or None,
-        "door": (request.door or None) if request.options or request.words else None,
-        "where": (where or None) if is_blocked else None,
+        "door": channel or None,
+        "where": where or None,
     }
+
+
+def _describe_where_to_answer(agent: AgentView) -> str:
+    if agent.row:
+        return f"terminal '{agent.row.label}'"
+    if agent.session:
+        return explanation.describe_where_session_runs(agent.session)
+    return agent.host
 
 
 def _serialize_answers(request: PendingAgentRequest) -> list[dict[str, Any]]:

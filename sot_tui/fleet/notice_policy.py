@@ -28,6 +28,14 @@ def is_notified_by_typed_prompt(agent: AgentView) -> bool:
     return catalog.get_agent_definition(row.agent).woken if row else False
 
 
+def does_new_mail_start_turn(agent: AgentView) -> bool:
+    """Return whether this agent gets notified of new mail, which makes it start a turn."""
+    has_channel = bool(agent.is_registered and agent.session and agent.session.door)
+    if agent.started:  # a planned task has no channel while it rests, or while it is being resumed
+        has_channel = has_channel or bool(catalog.get_agent_definition(agent.kind).server)
+    return has_channel or is_notified_by_typed_prompt(agent)
+
+
 def find_sessions_notifiable_without_typing(fleet: Fleet) -> dict[str, Session]:
     """Return the sessions that can be told of new mail without typing into their terminal, keyed by mail address."""
     agents = (agent for agent in get_roster(fleet) if agent.is_registered) if fleet.sessions else ()
@@ -48,7 +56,8 @@ def can_notification_start_turn(session: Session, *, in_turn: bool) -> bool:
 
 def describe_notification_method(agent: AgentView) -> str:
     """Describe how an agent is notified of mail. Returns "" if nothing is known about its session."""
-    session, row = agent.session, agent.row
+    session = agent.session
+    row = agent.row
     channel = _CHANNEL_LABELS.get(session.door, "") if session else ""
     if is_notified_by_typed_prompt(agent):
         return (
@@ -58,5 +67,6 @@ def describe_notification_method(agent: AgentView) -> str:
         )
     if channel:
         return f"{channel}, once its turn is over; after an Esc, not before your next prompt"
-    agent_key = session.agent if session else row.agent if row else ""
+    started_as = row.agent if row else ""
+    agent_key = session.agent if session else started_as
     return "its hooks, in its next turn; it cannot be told while it is idle" if agent_key in catalog.WITH_HOOKS else ""

@@ -18,14 +18,17 @@ def list_agent_folders_and_activity(fleet: Fleet, now: float, names: Mapping[str
     """Return every agent's folder and activity. Remote agents are included, because they may share the folder."""
     occupants = []
     for agent in get_roster(fleet):
-        row, state = agent.row, agent.status(now).state
+        row = agent.row
+        state = agent.status(now).state
         at_prompt = state is State.SHELL and row is not None and not row.running
         folder = agent.work_folder
+        if row is not None and folder == agent.root:
+            folder = row.root
         if state is not State.YOU:
             occupants.append(
                 AgentOrShellInFolder(
                     names.get(agent.id) or agent.mention,
-                    folder if row is None or folder != agent.root else row.root,
+                    folder,
                     agent.address,
                     row.id if row else "",
                     in_turn=agent.status(now).is_mid_turn,

@@ -6,7 +6,7 @@ user.
 
 from __future__ import annotations
 
-from sot_tui.agents.doors.request_form import OWN_WORDS, QUESTION
+from sot_tui.agents.channels.request_form import OWN_WORDS, QUESTION
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import questions
@@ -48,21 +48,21 @@ def convert_mailed_question_to_request(question: questions.AgentToAgentQuestion)
     """Convert a question that an agent mailed to the user into a `PendingAgentRequest`, like those from dialogs."""
     lines = tuple(question.text.split("\n"))
     return PendingAgentRequest(
-        question.id,
-        question.asker,
-        MAIL,
-        question.since,
-        QUESTION,
-        question.one_line_title,
-        lines,
-        question.choices,
-        OWN_WORDS,
+        id=question.id,
+        session=question.asker,
+        door=MAIL,
+        since=question.since,
+        kind=QUESTION,
+        title=question.one_line_title,
+        lines=lines,
+        options=question.choices,
+        words=OWN_WORDS,
     )
 
 
-def read_reply_log_size(home: CommHome, operator: str) -> int:
-    """Return a number that changes whenever the user answers a question that an agent has mailed."""
+def read_reply_log_size(home: CommHome, handle: str) -> int:
+    """Return a number that changes whenever `handle` replies to a question that an agent has mailed."""
     try:
-        return home.disk.stat(questions.reply_log_path(home, operator)).st_size
+        return home.disk.stat(questions.reply_log_path(home, handle)).st_size
     except OSError:
         return 0

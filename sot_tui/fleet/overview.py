@@ -1,12 +1,13 @@
 """Builds the overview: the sorted agent list, with each entry's label, state and section. No I/O.
 
-Agents that need the user come first: questions and failures, oldest first, then finished work. That and the rest are
-sorted by project, so that entries do not move when their summary or age changes.
+Agents that need the user come first: questions and failures, oldest first, then finished turns. The other tasks follow
+by their phases. They and the rest are sorted by project, so that entries do not move when their summary or age changes.
 """
 
 from __future__ import annotations
 
 import os
+from collections import Counter
 from enum import IntEnum
 from operator import attrgetter
 
@@ -14,9 +15,13 @@ from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import get_current_check
+from sot_tui.fleet.lifecycle.phases import Cause, Phase, TaskStatus
+from sot_tui.fleet.lifecycle.records import Decision
+from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, get_reason_agent_needs_user, is_snoozed
+from sot_tui.fleet.status.stopped_agents import list_agents_with_same_expired_login
 from sot_tui.fleet.status.unmerged import find_unmerged_work
 from sot_tui.fleet.terminals import classify_terminal_program, get_terminal_program_name
 from sot_tui.fleet.values import Fleet, RegistryReadStatus, State
@@ -51,9 +56,9 @@ STOPPED_REASONS = (
     AttentionReason.INTERRUPTED,
     AttentionReason.UNDELIVERED,
     AttentionReason.HELD,
+    AttentionReason.STALLED,
 )
 """The reasons that mean an agent cannot continue because something went wrong."""
-_FAILURES = frozenset({CheckState.FAILED, CheckState.BASE_FAILS})
 _URGENCY = {
     AttentionReason.BLOCKED: 0,
     **dict.fromkeys(STOPPED_REASONS, 1),
@@ -62,34 +67,63 @@ _URGENCY = {
     AttentionReason.DEAF: 3,
     AttentionReason.MAIL: 4,
 }
+"""The rank of each need among the agents that need the user. The lowest is listed first."""
 _BUSY = (State.WORKING, State.WAITING)
 _AT_REST = (State.DONE, State.IDLE, State.ENDED)
+_CAN_BE_TAKEN_AS_IT_IS = (Cause.DEAD_END, Cause.NO_TURN, Cause.STOPPED_BY_USER, Cause.PAUSED_PROMPTS)
+"""The reasons for which a task may stop short with work that the user can still review and accept."""
 _CAPTION_CHARS = 48
+"""About how many characters of a title are quoted in a sentence."""
 
 
 class AgentListSection(IntEnum):
-    """A section of the agent list: needs, work that was seen but not merged, working, planned or inactive agents.
-
-    The `is:` filter accepts both a section's label and its member name.
-    """
+    """A section of the agent list. The `is:` filter accepts both a section's label and its member name."""
 
     NEEDS = 0
-    UNMERGED = 1
-    WORKING = 2
-    PLANNED = 3
-    QUIET = 4
+    REVIEW = 1
+    ACCEPTED = 2
+    LANDING = 3
+    WORKING = 4
+    PLANNED = 5
+    QUIET = 6
 
     @property
     def label(self) -> str:
         """The section's name as shown to the user."""
+        if self is AgentListSection.REVIEW:
+            return Phase.TO_REVIEW.label
         return "inactive" if self is AgentListSection.QUIET else self.name.lower()
 
 
+UNMERGED_SECTIONS = frozenset({AgentListSection.REVIEW, AgentListSection.ACCEPTED, AgentListSection.LANDING})
+_SECTION_OF_PHASE = {
+    Phase.TO_REVIEW: AgentListSection.REVIEW,
+    Phase.ACCEPTED: AgentListSection.ACCEPTED,
+    Phase.LANDING: AgentListSection.LANDING,
+}
 _NO_PROJECT = labels.Project("", "", "")
-SortKey = tuple[AgentListSection, int, float, str, str]
+
+
+class SortKey(NamedTuple):
+    """An entry's position in the agent list. The fields are compared in this order."""
+
+    section: AgentListSection
+    rank: int
+    """The rank within the section."""
+    since: float
+    """A time, or 0 if it plays no part."""
+    project: str
+    """A text that orders by project."""
+    identity: str
+
+
+_UNSORTED = SortKey(AgentListSection.QUIET, 0, 0.0, "", "")
+"""The sort key of an entry that is still being built. The real one is computed from the entry's other fields."""
 
 
 class AgentListEntry(NamedTuple):
+    """One line of the agent list: an agent or planned task, with all that is needed to sort and draw it."""
+
     agent: AgentView
     label: labels.AgentLabel
     state: State
@@ -107,9 +141,22 @@ class AgentListEntry(NamedTuple):
     follows: str = ""
     """The folder of the task that this one builds on, or waits for."""
     has_result: bool = False
-    """It is a finished task: at rest, with work that is checked or not merged yet."""
+    """The entry is a finished task: at rest, with work that is checked or not merged yet."""
     check: WorkCheck | None = None
-    """The check of its last turn."""
+    """The check of the agent's last turn."""
+    task: TaskStatus | None = None
+    """The phase of the agent's task; None if the agent has no work that could land."""
+
+    @property
+    def awaits_decision(self) -> bool:
+        """Whether it is a task whose move is the user's, and which they have neither accepted nor put aside."""
+        is_users_move = self.task is not None and self.task.phase in {Phase.NEEDS_YOU, Phase.TO_REVIEW}
+        return is_users_move and self.sort_key.section <= AgentListSection.REVIEW
+
+    @property
+    def has_page(self) -> bool:
+        """Whether the entry's review opens with what was asked and answered, and leads on to the next task."""
+        return self.has_result or self.awaits_decision
 
     @property
     def state_label(self) -> str:
@@ -131,21 +178,28 @@ class AgentListEntry(NamedTuple):
 
     @property
     def short_name(self) -> str:
-        """Its name without its project and machine, such as `search` for `shop/search@atlas`."""
+        """The agent's name without its project and machine, such as `search` for `shop/search@atlas`."""
         name = self.name.removesuffix(f"@{self.project.machine}")
-        return name.rpartition(f"{self.project.name}/")[2].removeprefix(f"{self.project.name}~")
+        _, _, after_project = name.rpartition(f"{self.project.name}/")
+        return after_project.removeprefix(f"{self.project.name}~")
 
     @property
     def is_named_after_project(self) -> bool:
-        """Whether it has only its project's name, and a program by which it can be called instead."""
-        name = os.path.basename(self.name.partition("@")[0].partition("~")[0])
-        return name == self.project.name and bool(self.label.agent or self.agent.row)
+        """Whether the agent's name is just its project's, so that its program is the better thing to call it by."""
+        # A name can have a machine after `@`, a suffix after `~`, and folders in front.
+        without_machine, _, _ = self.name.partition("@")
+        without_suffix, _, _ = without_machine.partition("~")
+        return os.path.basename(without_suffix) == self.project.name and bool(self.label.agent or self.agent.row)
 
     @property
     def title(self) -> str:
-        """What its line is called within its project."""
-        is_agent = self.is_named_after_project and self.program_is_agent
-        return self.label.title or (self.program if is_agent else self.short_name)
+        """The entry's title under its project's heading."""
+        if self.label.title:
+            return self.label.title
+        # The heading already names the project, so an agent with the same name is called by its program.
+        if self.is_named_after_project and self.program_is_agent:
+            return self.program
+        return self.short_name
 
     @property
     def program(self) -> str:
@@ -157,8 +211,8 @@ class AgentListEntry(NamedTuple):
 
     @property
     def caption(self) -> str:
-        """How a dialog or a message refers to it: `“Rate limiter”`, `Codex in shop` or `shop/search`."""
-        machine = f" on {self.project.machine}" * bool(self.project.machine)
+        """How a dialog or a message refers to the agent: `“Rate limiter”`, `Codex in shop` or `shop/search`."""
+        machine = f" on {self.project.machine}" if self.project.machine else ""
         if self.label.title:
             return quote_title(self.label.title) + machine
         name = self.name.removesuffix(f"@{self.project.machine}")
@@ -168,8 +222,12 @@ class AgentListEntry(NamedTuple):
 def quote_title(title: str) -> str:
     """Return a title for use in a sentence. A long one keeps its end too, because tasks often begin alike."""
     if len(title) > _CAPTION_CHARS + 2:
-        head, tail = title[: _CAPTION_CHARS // 2 + 1], title[-_CAPTION_CHARS // 2 - 1 :]
-        title = f"{head.rpartition(' ')[0] or head}…{tail.partition(' ')[2] or tail}"
+        head = title[: _CAPTION_CHARS // 2 + 1]
+        tail = title[-_CAPTION_CHARS // 2 - 1 :]
+        # Leave out the words that the cuts went through, unless there are no others.
+        head_words, _, _ = head.rpartition(" ")
+        _, _, tail_words = tail.partition(" ")
+        title = f"{head_words or head}…{tail_words or tail}"
     return f"“{title}”"
 
 
@@ -202,50 +260,164 @@ def build_agent_list_entry(
     """
     identity = prefix_key_with_machine(machine, agent.id)
     mark = labels.get_user_marks(fleet, agent, marks, machine)
-    state, need = agent.status(now).state, get_reason_agent_needs_user(fleet, agent, now)
+    state = agent.status(now).state
+    decided = _with_marked_acceptance(fleet, agent, mark) if mark.accepted else agent
+    task = get_task_status(fleet, decided, now)
+    phase = task.phase if task else None
+    need = get_reason_agent_needs_user(fleet, decided, now)
     why = need.why if need else None
-    if mark.unseen and why is None and state not in _BUSY and not is_snoozed(agent):
-        state, why = State.DONE, AttentionReason.DONE
-    label = labels.build_agent_label_from_unique_name(agent, f"{name}@{machine}" if machine else name, mark.name)
+    if why is AttentionReason.DONE and phase is Phase.CHECKING:
+        why = None  # it is the user's move once the check has a result
+    # An agent that the user has marked as unseen is listed as finished again.
+    is_quiet = why is None and state not in _BUSY
+    if mark.unseen and is_quiet and not is_snoozed(agent):
+        state = State.DONE
+        why = AttentionReason.DONE
+    full_name = f"{name}@{machine}" if machine else name
+    label = labels.build_agent_label_from_unique_name(agent, full_name, mark.name)
     is_starting = _is_starting(agent, state, now)
-    project, check = labels.find_project(agent, name, machine or label.machine), get_current_check(agent, now)
+    project = labels.find_project(agent, name, machine or label.machine)
+    check = get_current_check(agent, now)
     stacked_on = find_unmerged_work(fleet).get(agent.work_folder) if fleet.git and agent.is_local else None
-    is_at_rest = state in _AT_REST and why not in STOPPED_REASONS and not (is_starting or agent.planned)
+    follows = agent.planned.when.folder if agent.planned else (stacked_on or "")
+    can_have_result = not is_starting and why is not AttentionReason.CRASHED
+    entry = AgentListEntry(
+        agent=agent,
+        label=label,
+        state=state,
+        why=why,
+        mark=mark,
+        sort_key=_UNSORTED,
+        machine=machine,
+        identity=identity,
+        is_starting=is_starting,
+        project=project,
+        follows=follows,
+        has_result=can_have_result and _has_result(task, state, check),
+        check=check,
+        task=task,
+    )
+    needed_since = need.since if need and need.since else 0.0
+    return entry._replace(sort_key=_build_sort_key(fleet, entry, name, needed_since, now))
+
+
+def _build_sort_key(fleet: Fleet, entry: AgentListEntry, name: str, needed_since: float, now: float) -> SortKey:
+    """Return an entry's position in the list. `name` is the agent's unique name on its own machine."""
+    agent = entry.agent
+    why = entry.why
+    task = entry.task
+    check = entry.check
+    phase = task.phase if task else None
+    result_section = _find_section_of_result(agent, phase, why, check) if entry.has_result else None
     # NUL sorts first, which keeps a repository next to its worktrees. Within a project the name decides, because the
     # id can change when a session gets an address.
-    group = f"{project.name.casefold()}\0{project.machine}\0{project.folder}\0"
-    place = group + labels.get_name_before_disambiguation(fleet, agent).casefold().replace("/", "\0") + f"\0\0{name}"
-    if why is AttentionReason.DONE and check and (check.held or check.state in _FAILURES):
-        sort_key = (AgentListSection.NEEDS, _URGENCY[AttentionReason.ERROR], check.merge_order, place, identity)
-    elif why is AttentionReason.DONE or (why is None and is_at_rest and stacked_on is not None):
-        at = check.merge_order if check else (need and need.since) or 0.0
-        section = AgentListSection.NEEDS if why else AgentListSection.UNMERGED
-        sort_key = (section, _URGENCY[AttentionReason.DONE], 0.0, f"{group}{at:020.3f}{place}", identity)
-    elif why is not None:
-        sort_key = (AgentListSection.NEEDS, _URGENCY[why], (need and need.since) or 0.0, place, identity)
-    elif agent.planned:
-        sort_key = (AgentListSection.PLANNED, agent.planned.position, 0.0, place, identity)
-    else:
-        rank = 2 if state is State.YOU else -1 if state is State.LIMITED else int(not mark.pinned)
-        is_busy = state in _BUSY or (is_starting and (agent.queue.due_prompts or (agent.row and agent.row.task)))
-        sort_key = (AgentListSection.WORKING if is_busy else AgentListSection.QUIET, rank, 0.0, place, identity)
-    follows = agent.planned.when.folder if agent.planned else stacked_on or ""
-    has_result = is_at_rest and (check is not None or stacked_on is not None)
-    return AgentListEntry(
-        agent, label, state, why, mark, sort_key, machine, identity, is_starting, project, follows, has_result, check
-    )
+    project = entry.project
+    by_project = f"{project.name.casefold()}\0{project.machine}\0{project.folder}\0"
+    name_parts = labels.get_name_before_disambiguation(fleet, agent).casefold().replace("/", "\0")
+    by_name = f"{by_project}{name_parts}\0\0{name}"
+
+    # A finished task that still needs the user sorts with the questions if it asks one, or else with the failures.
+    if why is AttentionReason.DONE and task and phase is Phase.NEEDS_YOU:
+        sorts_as = AttentionReason.BLOCKED if task.cause is Cause.QUESTION else AttentionReason.ERROR
+        merge_order = check.merge_order if check else 0.0
+        return SortKey(AgentListSection.NEEDS, _URGENCY[sorts_as], merge_order, by_name, entry.identity)
+    if result_section or why is AttentionReason.DONE:
+        # Looking at a finished task ends its need. So the need's time must not order it, or it would move when viewed.
+        finished_at = 0.0 if result_section else needed_since
+        order_time = check.merge_order if check else finished_at
+        # The time is padded into the text, so that it orders the work within each project.
+        by_time = f"{by_project}{order_time:020.3f}{by_name}"
+        section = result_section or AgentListSection.NEEDS
+        return SortKey(section, _URGENCY[AttentionReason.DONE], 0.0, by_time, entry.identity)
+    if why is not None:
+        return SortKey(AgentListSection.NEEDS, _URGENCY[why], needed_since, by_name, entry.identity)
+    # Of the agents that share an expired login, only one needs the user. The others are listed after that one.
+    if login_need := _find_need_of_shared_login(fleet, agent, now):
+        failed_at = agent.status(now).since or 0.0
+        return SortKey(AgentListSection.NEEDS, _URGENCY[login_need], failed_at, by_name, entry.identity)
+    if agent.planned:
+        return SortKey(AgentListSection.PLANNED, agent.planned.position, 0.0, by_name, entry.identity)
+    rank = _rank_within_section(entry.state, is_pinned=entry.mark.pinned)
+    section = AgentListSection.WORKING if _is_busy(entry) else AgentListSection.QUIET
+    return SortKey(section, rank, 0.0, by_name, entry.identity)
+
+
+def _is_busy(entry: AgentListEntry) -> bool:
+    """Return whether an agent is working, is being checked, or has just started and is about to get a task."""
+    if entry.task and entry.task.phase in {Phase.WORKING, Phase.CHECKING}:
+        return True
+    if entry.state in _BUSY and not entry.has_result:
+        return True
+    if not entry.is_starting:
+        return False
+    row = entry.agent.row
+    was_started_with_task = bool(row and row.task)
+    return was_started_with_task or bool(entry.agent.queue.due_prompts)
+
+
+def _find_need_of_shared_login(fleet: Fleet, agent: AgentView, now: float) -> AttentionReason | None:
+    """Return the need of the agent that reports this agent's expired login, or None if either of them is snoozed."""
+    if not agent.status(now).is_logged_out or is_snoozed(agent):
+        return None
+    reporting_agent = list_agents_with_same_expired_login(fleet, agent, now)[0]
+    need = get_reason_agent_needs_user(fleet, reporting_agent, now)
+    return need.why if need else None
+
+
+def _find_section_of_result(
+    agent: AgentView, phase: Phase | None, why: AttentionReason | None, check: WorkCheck | None
+) -> AgentListSection | None:
+    """Return the section that a finished task has by its phase, or None if its agent's state decides."""
+    if why not in {None, AttentionReason.DONE}:  # a question or a failure comes before the phase
+        return None
+    if why and phase is Phase.LANDING:
+        return None
+    if phase is Phase.NEEDS_YOU:
+        # If the agent has no need and is not snoozed, the user stopped the task, and may take its work as it is.
+        return None if why or is_snoozed(agent) else AgentListSection.REVIEW
+    if phase is Phase.ACCEPTED and check and check.state is CheckState.NO_CHANGES:
+        return None  # nothing is left to do
+    return _SECTION_OF_PHASE.get(phase) if phase else None
+
+
+def _with_marked_acceptance(fleet: Fleet, agent: AgentView, mark: AgentAnnotations) -> AgentView:
+    """Return an agent with the acceptance that this dashboard holds for it, until its engine has stored that."""
+    git = fleet.git.get(agent.work_folder)
+    version = mark.accepted_version if git and git.has_work_version(mark.accepted_version) else ""
+    always = float("inf")  # a mark has no time
+    return agent._replace(decision=Decision(mark.accepted_version, at=always, version=version, read_at=always))
+
+
+def _has_result(task: TaskStatus | None, state: State, check: WorkCheck | None) -> bool:
+    """Return whether an agent is at rest with work to review. Work that stopped short may be taken as it is."""
+    if task is None:
+        return check is not None and state in _AT_REST
+    is_over = task.is_finished or task.phase is Phase.CHECKING or task.cause in _CAN_BE_TAKEN_AS_IT_IS
+    return is_over and (state in _AT_REST or state is State.WAITING)
+
+
+def _rank_within_section(state: State, *, is_pinned: bool) -> int:
+    """Rank an agent that does not need the user: limited ones first, then pinned ones, and the user's inbox last."""
+    if state is State.YOU:
+        return 2
+    if state is State.LIMITED:
+        return -1
+    return 0 if is_pinned else 1
 
 
 def _is_starting(agent: AgentView, state: State, now: float) -> bool:
     """Return whether a new agent has no status yet, or is idle only because its task has not reached it."""
-    row, session, queue = agent.row, agent.session, agent.queue
-    if state is not State.IDLE or not (row and row.task):
+    row = agent.row
+    session = agent.session
+    queue = agent.queue
+    is_idle_with_task = state is State.IDLE and bool(row and row.task)
+    if not is_idle_with_task:
         return state is State.SILENT and agent.status(now).is_starting
-    has_had_turn = session and (session.turn_started or session.answer)
-    is_task_on_its_way = (queue.due_prompts and not queue.paused) or (
-        not queue.prompts and agent.status(now).is_starting
-    )
-    return bool(is_task_on_its_way) and not has_had_turn
+    if session and (session.turn_started or session.answer):  # it has begun a turn, so the task has reached it
+        return False
+    if queue.prompts:
+        return bool(queue.due_prompts) and not queue.paused
+    return agent.status(now).is_starting
 
 
 def sort_entries_into_agent_list(entries: Iterable[AgentListEntry]) -> AgentListSnapshot:
@@ -266,20 +438,28 @@ def combine_agent_lists(
     entries = dict(local.entries)
     for fleet, listed, clock_offset in remote:
         for entry in listed.entries.values():
-            if not entry.agent.is_local or (entry.state is State.YOU and not entry.why):
+            is_quiet_user_inbox = entry.state is State.YOU and not entry.why
+            if not entry.agent.is_local or is_quiet_user_inbox:
                 continue
-            shared = local.entries.get(entry.agent.address)  # it has no terminal here, so that is its id
-            if shared and shared.label.machine and shared.agent.host.lower() == fleet.host.lower():
-                entries.pop(shared.identity, None)
-            section, rank, since, project, _ = entry.sort_key
-            sort_key = (section, rank, since and since + clock_offset, project, entry.identity)
+            # With a shared registry, the local list has the agent too. With no terminal here, its id is its address.
+            duplicate = local.entries.get(entry.agent.address)
+            if duplicate and _runs_on_remote_host(duplicate, fleet.host):
+                entries.pop(duplicate.identity, None)
+            since = entry.sort_key.since
+            if since:  # 0 means that the time plays no part in the order
+                since += clock_offset
+            sort_key = entry.sort_key._replace(since=since, identity=entry.identity)
             entries[entry.identity] = entry._replace(sort_key=sort_key)
     ordered = sorted(entries.values(), key=lambda entry: entry.sort_key)
     return AgentListSnapshot({entry.identity: entry for entry in ordered}, count_agents_needing_user(ordered))
 
 
+def _runs_on_remote_host(entry: AgentListEntry, host: str) -> bool:
+    return bool(entry.label.machine) and entry.agent.host.lower() == host.lower()
+
+
 def count_agents_needing_user(entries: Iterable[AgentListEntry]) -> int:
-    return sum(entry.why is not AttentionReason.MAIL for entry in entries if entry.why)
+    return sum(1 for entry in entries if entry.why and entry.why is not AttentionReason.MAIL)
 
 
 def describe_why_user_is_needed(why: AttentionReason) -> str:
@@ -288,7 +468,9 @@ def describe_why_user_is_needed(why: AttentionReason) -> str:
 
 def format_waiting_agent_count(count: int) -> str:
     """Format the number of agents waiting for the user as "2 need you", or "Nobody needs you"."""
-    return f"{count} need{'s' if count == 1 else ''} you" if count else "Nobody needs you"
+    if not count:
+        return "Nobody needs you"
+    return "1 needs you" if count == 1 else f"{count} need you"
 
 
 def format_window_title(
@@ -298,13 +480,27 @@ def format_window_title(
 
     `unseen_machines` are phrases to add to the title, about machines whose agents' states are unknown.
     """
-    reading, counts = fleet.registry.reading, [*unseen_machines]
+    reading = fleet.registry.reading
+    phrases = [*unseen_machines]
     if reading is RegistryReadStatus.UNREADABLE:
-        counts.insert(0, "the address book cannot be read")
-    if overview.needs or not (counts or reading is RegistryReadStatus.NOT_YET):
-        counts.insert(0, format_waiting_agent_count(overview.needs).lower())
+        phrases.insert(0, "the address book cannot be read")
+    entries = overview.entries.values()
+    sections = Counter(entry.sort_key.section for entry in entries)
+    # As in the top bar, a task that is listed under its phase is not counted again as a need.
+    needs_listed_by_phase = sum(1 for entry in entries if entry.why and entry.sort_key.section in UNMERGED_SECTIONS)
+    needs = overview.needs - needs_listed_by_phase
+    if sections[AgentListSection.REVIEW]:
+        phrases.append(f"{sections[AgentListSection.REVIEW]} {AgentListSection.REVIEW.label}")
+    # "Nobody needs you" is only said if nothing waits for a review, and the state of every agent is known.
+    has_nothing_to_report = not phrases and not overview.needs
+    is_all_clear = has_nothing_to_report and reading is not RegistryReadStatus.NOT_YET
+    if needs or is_all_clear:
+        phrases.insert(0, format_waiting_agent_count(needs).lower())
     if messages:
-        counts.append(f"{messages} message{'s' * (messages > 1)}")
-    if working := sum(entry.sort_key[0] is AgentListSection.WORKING for entry in overview.entries.values()):
-        counts.append(f"{working} working")
-    return ": ".join(filter(None, (f"sot {fleet.host}".rstrip(), ", ".join(counts))))
+        phrases.append(f"{messages} messages" if messages > 1 else f"{messages} message")
+    working = sections[AgentListSection.WORKING]
+    if working:
+        phrases.append(f"{working} working")
+    title = f"sot {fleet.host}".rstrip()
+    status = ", ".join(phrases)
+    return f"{title}: {status}" if status else title

@@ -41,6 +41,8 @@ class ProcessUsingInboxLock(NamedTuple):
 
 
 class InboxLockHolders(NamedTuple):
+    """The processes that hold, or wait for, the lock of one agent's inbox."""
+
     handle: str
     holders: tuple[ProcessUsingInboxLock, ...]
     """One writer, or any number of readers; empty when only a waiter was seen."""
@@ -89,8 +91,10 @@ def carry_over_lock_first_seen_times(previous: InboxLockScan, current: InboxLock
     locks = []
     for lock in current.held:
         earlier = previous_by_handle.get(lock.handle)
-        is_unchanged = earlier is not None and earlier.holders == lock.holders
-        locks.append(lock._replace(first_mono=earlier.first_mono) if earlier is not None and is_unchanged else lock)
+        if earlier is not None and earlier.holders == lock.holders:
+            locks.append(lock._replace(first_mono=earlier.first_mono))
+        else:
+            locks.append(lock)
     return current._replace(held=tuple(locks))
 
 
@@ -145,6 +149,10 @@ def _list_lock_files(home: CommHome) -> list[str]:
 def _find_kernel_locks_on_file(
     home: CommHome, path: str, mount: Mount | None, by_file: dict[tuple[tuple[int, int], int], list[KernelLockEntry]]
 ) -> list[KernelLockEntry]:
+    """Return the kernel's entries for a lock file, which it lists by device and inode.
+
+    Both the device from `stat` and that of the mount are tried, because they differ on some file systems.
+    """
     try:
         status = home.disk.stat(path)
     except FileNotFoundError:

@@ -15,7 +15,10 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
 
-BY_USER, AGENT_ENDED, UNDELIVERED, INTERRUPTED = "user", "ended", "undelivered", "interrupted"
+BY_USER = "user"
+AGENT_ENDED = "ended"
+UNDELIVERED = "undelivered"
+INTERRUPTED = "interrupted"
 """The values of `StoredPromptQueue.hold`."""
 
 _FILE_BYTES = 1 << 26
@@ -23,6 +26,8 @@ _PAUSED_FOR_OLDER_RELEASES = "a newer sot-tui queued prompts for later; resuming
 
 
 class StoredPrompt(NamedTuple):
+    """One queued prompt as stored on disk, with the state of its delivery."""
+
     id: str
     text: str
     queued_at: float = 0.0
@@ -32,15 +37,17 @@ class StoredPrompt(NamedTuple):
     """The user sent this prompt to an idle agent while the queue was paused."""
     first_task: bool = False
     when: StartCondition = NOW
-    """What it waits for, behind the prompts that do not. It becomes `NOW` once the condition is met."""
+    """What the prompt waits for; `NOW` once that is met. Prompts without a condition go ahead of it."""
     obstacle: str = ""
     needs_user: bool = False
-    """The last `ConditionVerdict` on `when`."""
+    """`obstacle` and `needs_user` are from the last `ConditionVerdict` on `when`."""
     continuation: Continuation | None = None
     ignores_limit: bool = False
-    """The user wants it sent although the agent is at a usage limit."""
+    """The user wants the prompt sent although the agent is at a usage limit."""
     attach: bool = False
-    """The user wrote it, and it has attachments or mentions files."""
+    """The user wrote the prompt, and it has attachments or mentions files."""
+    attempted_at: float = 0.0
+    """When `attempt` began. In the agent's log, only its time tells a prompt from an earlier one with the same text."""
 
 
 class StoredPromptQueue(NamedTuple):
@@ -73,21 +80,27 @@ class StoredPromptQueue(NamedTuple):
         return self._replace(prompts=prompts, hold=hold, paused=reason, awaits_typing=False)
 
     def to_prompt_queue(self, waiting: str = "", line: str = "") -> PromptQueue:
-        """Convert to a `PromptQueue`, the read-only form that the dashboard shows."""
+        """Convert to a `PromptQueue`, the read-only form that the dashboard shows.
+
+        `waiting` is what delays the next prompt. `line` is the agent's wire key, which is passed on only if the queue
+        is stuck and needs the user.
+        """
         prompts = tuple(
             QueuedPrompt(prompt.id, prompt.text, prompt.queued_at, bool(prompt.attempt), prompt.when)
             for prompt in self.prompts
         )
         if self.hold == UNDELIVERED:
-            return PromptQueue(prompts, self.paused, "", line)
+            return PromptQueue(prompts, self.paused, stuck_line=line)
         if self.stuck:
-            return PromptQueue(prompts, self.paused, self.stuck, line)
+            return PromptQueue(prompts, self.paused, waiting=self.stuck, stuck_line=line)
         continuation = self.continuation
         paused = "" if continuation and not self.hold else self.paused  # that pause ends without the user
-        if held := next((prompt.obstacle for prompt in self.prompts if prompt.needs_user), ""):
-            return PromptQueue(prompts, paused, held, line, continuation)
-        waiting = waiting or next((prompt.obstacle for prompt in self.prompts[:1]), "")
-        return PromptQueue(prompts, paused, waiting, "", continuation)
+        obstacle = next((prompt.obstacle for prompt in self.prompts if prompt.needs_user), "")
+        if obstacle:
+            return PromptQueue(prompts, paused, waiting=obstacle, stuck_line=line, continuation=continuation)
+        if self.prompts and not waiting:
+            waiting = self.prompts[0].obstacle
+        return PromptQueue(prompts, paused, waiting=waiting, continuation=continuation)
 
 
 class QueueFileContents(NamedTuple):
@@ -119,7 +132,10 @@ def write_queue_file(home: CommHome, environ: Mapping[str, str], stored: QueueFi
 
 
 def _encode_queue(queue: StoredPromptQueue) -> object:
-    """An older release ignores conditions, so it is shown a queue that the user paused. `actual` has the real one."""
+    """Encode a queue so that an older release cannot send its prompts too early.
+
+    Such a release ignores conditions, so it is shown a queue that the user paused. `actual` has the real one.
+    """
     if not any(prompt.when.kind or prompt.continuation for prompt in queue.prompts):
         return encode_value(queue)
     prompts = tuple(prompt._replace(skips_pause=False) for prompt in queue.prompts)

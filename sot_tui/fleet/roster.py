@@ -13,6 +13,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import agent_keys
 from sot_tui.fleet.agent_view import AgentView
 from sot_tui.fleet.evidence import NO_ENTRY, NO_LINK
+from sot_tui.fleet.lifecycle.records import StartedTask, identify_list
 from sot_tui.fleet.planned.values import STARTING_NOTE, PlannedTask
 from sot_tui.fleet.terminals import ACTIVE_PHASES
 from sot_tui.fleet.values import NO_QUEUE, Agent, Fleet, PendingAgentRequest, RowSnapshot
@@ -22,9 +23,21 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from sot_tui.agents.sessions.session import Session
+    from sot_tui.base.git.check import WorkCheck
 
+# The fleet's "busy" fields change often and its "quiet" ones seldom. While the quiet ones stay, shortcuts apply.
 _BUSY_FIELDS = ("rows", "sessions", "mail")
-_QUIET_FIELDS = ("links", "requests", "aside", "queues", "pull_requests", "checks", "planned")
+_QUIET_FIELDS = (
+    "links",
+    "requests",
+    "aside",
+    "queues",
+    "pull_requests",
+    "checks",
+    "planned",
+    "started_tasks",
+    "decisions",
+)
 JOINED_FIELDS = ("agents", *_BUSY_FIELDS, *_QUIET_FIELDS)
 """The fields of the fleet that are shared out among the views."""
 _read_busy_fields = attrgetter(*_BUSY_FIELDS)
@@ -32,7 +45,8 @@ _read_quiet_fields = attrgetter(*_QUIET_FIELDS, "host", "operator", "live_secs",
 _read_place = attrgetter("host", "workspace_id", "root")
 """The fields of a registry entry that decide what is joined to it."""
 
-_CACHED_REVISIONS, _CACHED_MACHINES = 3, 64
+_CACHED_REVISIONS = 3
+_CACHED_MACHINES = 64
 _recent: dict[tuple[str, str], tuple[tuple[Fleet, Roster], ...]] = {}
 """The newest rosters of each machine. A window's thread may be a revision or two behind the engine's."""
 
@@ -44,15 +58,31 @@ def get_roster(fleet: Fleet) -> Roster:
     for known, roster in recent:
         if known is fleet:
             return roster
-    roster = recent[0][1].advance_to(fleet) if recent else Roster(fleet, {})
+    if recent:
+        _, latest = recent[0]
+        roster = latest.advance_to(fleet)
+    else:
+        roster = Roster(fleet, {})
     if not recent and len(_recent) >= _CACHED_MACHINES:
         _recent.clear()
     _recent[machine] = ((fleet, roster), *recent[: _CACHED_REVISIONS - 1])
     return roster
 
 
+def _with_kept_answer(session: Session | None, check: WorkCheck) -> Session | None:
+    """Return the session with the task's own answer, if its last turn only replied to mail and changed no file."""
+    end = check.turn_end
+    if session and check.is_kept and end.answer and session.finished == check.turn:
+        return session._replace(answer=end.answer, answer_end=end.answer_end)
+    return session
+
+
 class Roster:
-    """One machine's agents: the registered ones, then the other terminals, then the other sessions."""
+    """One machine's agents: the registered ones, then the other terminals, then the other sessions.
+
+    It holds one `AgentView` for each, under its id and its wire key. Two threads may read a roster, so it never changes
+    once it is in use: `advance_to` returns another.
+    """
 
     def __init__(self, fleet: Fleet, earlier: Mapping[str, AgentView], *, is_rest_same: bool = False) -> None:
         """Join a fleet. The views in `earlier` are reused where they still hold.
@@ -62,12 +92,14 @@ class Roster:
         self._fleet = fleet
         self._by_key: dict[str, AgentView] = {}
         self._agents: list[AgentView] = []
+        # Both are built in reverse, so that the first of several with the same key wins.
         self._rows_by_address = {row.handle: row for row in reversed([*fleet.rows.values()]) if row.handle}
         self._stuck = {queue.stuck_line: queue for queue in reversed([*fleet.queues.values()]) if queue.stuck_line}
         self._questions: dict[str, tuple[PendingAgentRequest, ...]] = {}
         for question in fleet.get_mail(fleet.operator).questions:
             asker = question.session if question.session in fleet.agents else fleet.operator
             self._questions[asker] = (*self._questions.get(asker, ()), question)
+        self._starting = {task.folder: task for task in fleet.planned.values() if task.note == STARTING_NOTE}
         self._add_agents(earlier, is_rest_same=is_rest_same)
         self.planned = [
             earlier[key] if is_rest_same and key in earlier else self._join(key, NO_ENTRY, None)._replace(planned=task)
@@ -78,7 +110,7 @@ class Roster:
         self._by_key |= {task.id: task for task in self.planned}
 
     def _has_terminal(self, task: PlannedTask) -> bool:
-        """A task is planned until its start is complete, but its agent's line takes over as soon as there is one."""
+        """Return whether a task that is being started already has its terminal, whose line then replaces the task's."""
         rows = self._fleet.rows.values() if task.note == STARTING_NOTE else ()
         return any(row.root == task.folder and row.task and row.phase in ACTIVE_PHASES for row in rows)
 
@@ -124,6 +156,7 @@ class Roster:
         if is_rest_same and _read_busy_fields(fleet) == _read_busy_fields(self._fleet):
             if fleet.agents is self._fleet.agents:
                 return self
+            # A shallow copy: the other thread may still be reading this roster.
             patched = object.__new__(Roster)
             vars(patched).update(vars(self))
             if patched._replace_entries(fleet):
@@ -132,35 +165,34 @@ class Roster:
 
     def _replace_entries(self, fleet: Fleet) -> bool:
         """Take over new statuses and heartbeats, the most frequent change. Return False if a new join is needed."""
-        before, self._fleet = self._fleet.agents, fleet
+        before = self._fleet.agents
+        self._fleet = fleet
         if list(before) != list(fleet.agents):
             return False
         entries = list(fleet.agents.values())
-        self._agents, self._by_key = self._agents.copy(), self._by_key.copy()
+        self._agents = self._agents.copy()
+        self._by_key = self._by_key.copy()
+        # These iterators find the positions of the replaced entries without a Python loop over all of them.
         for position in compress(count(), map(is_not, entries, before.values())):
-            agent, entry = self._agents[position], entries[position]
+            agent = self._agents[position]
+            entry = entries[position]
             if _read_place(entry) != _read_place(agent.entry):
                 return False
             if entry != agent.entry:
-                agent = self._agents[position] = agent._replace(entry=entry)
+                agent = agent._replace(entry=entry)
+                self._agents[position] = agent
                 self._by_key[agent.wire_key] = self._by_key[agent.id] = agent
         return True
 
     def _add_agents(self, earlier: Mapping[str, AgentView], *, is_rest_same: bool) -> None:
-        fleet = self._fleet
+        """Add a view for each agent, reusing the one from `earlier` if nothing about the agent has changed."""
         for key, entry, row in self._iter_sources():
             agent = earlier.get(key)
             # A shortcut for long registries, in which most agents are only an entry and an inbox.
-            if not (
-                is_rest_same
-                and agent
-                and (agent.entry is entry or agent.entry == entry)
-                and agent.mail == fleet.get_mail(key)
-                and not (row or agent.row or agent.session or agent.mailed_questions or key in self._questions)
-                and not (fleet.sessions and self._find_session(key, entry))
-            ):
+            if agent is None or not is_rest_same or row or not self._is_unchanged_bare_entry(agent, key, entry):
                 joined = self._join(key, entry, row)
-                agent = agent if agent and agent == joined else joined
+                if agent is None or agent != joined:  # an equal view is kept, with the state that it has cached
+                    agent = joined
             self._agents.append(agent)
             self._by_key[key] = self._by_key[agent.id] = agent
 
@@ -171,43 +203,79 @@ class Roster:
             row = fleet.rows.get(entry.workspace_id) if entry.workspace_id else self._rows_by_address.get(address)
             yield address, entry, row if row and fleet.is_local(entry) else None
         for row in fleet.rows.values():
-            if (key := agent_keys.make_terminal_agent_id(row.id)) not in self._by_key:
+            key = agent_keys.make_terminal_agent_id(row.id)
+            if key not in self._by_key:
                 yield key, NO_ENTRY, row
         for key in fleet.sessions:
             if agent_keys.is_conversation_key(key) and key not in self._by_key:
                 yield key, NO_ENTRY, None
 
+    def _is_unchanged_bare_entry(self, earlier: AgentView, key: str, entry: Agent) -> bool:
+        """Return whether an agent had and has only a registry entry and an inbox, and neither has changed."""
+        if earlier.entry is not entry and earlier.entry != entry:
+            return False
+        if earlier.mail != self._fleet.get_mail(key):
+            return False
+        if earlier.row or earlier.session or earlier.mailed_questions or key in self._questions:
+            return False
+        return not (self._fleet.sessions and self._find_session(key, entry))
+
     def _join(self, key: str, entry: Agent, row: RowSnapshot | None) -> AgentView:
+        """Build the view of one agent from its registry entry and terminal, and all that the fleet has for them."""
         fleet = self._fleet
         is_local = entry is NO_ENTRY or fleet.is_local(entry)
-        session = (row.last_session if row else None) or (self._find_session(key, entry) if is_local else None)
+        if row and row.last_session:  # a resting agent has no process, and is shown with the session that it had
+            session: Session | None = row.last_session
+        else:
+            session = self._find_session(key, entry) if is_local else None
         # If several registry entries name one terminal, the first is its agent.
         is_terminals_agent = row and not self.find_in_terminal(row.id)
-        agent = AgentView(
-            agent_keys.make_terminal_agent_id(row.id) if row and is_terminals_agent else key,
+        agent_id = agent_keys.make_terminal_agent_id(row.id) if row and is_terminals_agent else key
+        link = fleet.links.get(key, NO_LINK) if is_local else NO_LINK
+        host = fleet.host if entry is NO_ENTRY else entry.host
+        is_user = key == fleet.operator
+        mail = fleet.get_mail(key)
+        mailed_questions = self._questions.get(key, ())
+        requests = self._find_requests(session) if session else ()
+        snooze = fleet.aside.get(key)
+        stuck_queue = self._stuck.get(key)
+        queue = fleet.queues.get(agent_keys.make_queue_key(row, session), NO_QUEUE) if fleet.queues else NO_QUEUE
+        agent = AgentView(  # by position, which is faster
+            agent_id,
             key,
             entry,
             row,
             session,
-            fleet.links.get(key, NO_LINK) if is_local else NO_LINK,
-            fleet.host if entry is NO_ENTRY else entry.host,
+            link,
+            host,
             is_local,
-            key == fleet.operator,
-            fleet.get_mail(key),
-            self._questions.get(key, ()),
-            self._find_requests(session) if session else (),
-            fleet.aside.get(key),
+            is_user,
+            mail,
+            mailed_questions,
+            requests,
+            snooze,
             fleet.live_secs,
             fleet.doubt_secs,
-            self._stuck.get(key),
-            fleet.queues.get(agent_keys.make_queue_key(row, session), NO_QUEUE) if fleet.queues else NO_QUEUE,
+            stuck_queue,
+            queue,
             NO_PULL_REQUEST,
         )
         if agent.id in fleet.checks:
-            agent = agent._replace(check=fleet.checks[agent.id])
+            check = fleet.checks[agent.id]
+            agent = agent._replace(check=check, session=_with_kept_answer(session, check))
+        if row and is_terminals_agent and (started := self._find_started_task(agent.id, row)):
+            agent = agent._replace(started=started)
+        if fleet.decisions and is_local and not agent.is_user and agent.task_id in fleet.decisions:
+            agent = agent._replace(decision=fleet.decisions[agent.task_id])
         if fleet.pull_requests and is_local and not agent.is_user:
             return agent._replace(pull_request=fleet.pull_requests.get(agent.work_folder, NO_PULL_REQUEST))
         return agent
+
+    def _find_started_task(self, agent_id: str, row: RowSnapshot) -> StartedTask | None:
+        task = self._starting.get(row.root) if row.task else None
+        if task:  # its terminal is stored with it only once the start is complete
+            return StartedTask(task.id, identify_list(task), is_looked_after=True, prompt_id=task.prompt_id)
+        return self._fleet.started_tasks.get(agent_id)
 
     def _find_session(self, key: str, entry: Agent) -> Session | None:
         terminal = entry.workspace_id

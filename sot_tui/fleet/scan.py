@@ -8,7 +8,7 @@ a shared lock on the inbox while reading it.
 from __future__ import annotations
 
 import os
-from contextlib import closing, suppress
+from contextlib import closing, contextmanager, suppress
 from types import MappingProxyType
 
 from sot_tui.agents import report
@@ -23,7 +23,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import inbox, lock_inspection, names, registry
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.registry import Registry, RegistryReadFailed
-from sot_tui.fleet import from_registry, session_matching, snoozes, unopened_mail, wake_reasons
+from sot_tui.fleet import from_registry, mail_notice_failures, session_matching, snoozes, unopened_mail
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.reviews import read_reviews
 from sot_tui.fleet.values import (
@@ -40,10 +40,11 @@ from sot_tui.fleet.values import (
 from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterator, Mapping
     from typing import Any
 
     from sot_tui.comm.home import CommHome
+    from sot_tui.fleet.queue_file import StoredPromptQueue
 
 COUNT_WAIT_SECS = 0.2
 """How long counting waits for an inbox that is being written. The next scan retries."""
@@ -108,95 +109,150 @@ def read_snapshot_of_all_agents(
 
     Raises UsageError for an invalid environment variable, and RefusedError if the machine has no host name.
     """
-    from sot_tui.fleet import open_questions  # noqa: PLC0415  (not needed for the first frame)
-    from sot_tui.github.cache import PullRequestCache  # noqa: PLC0415  (as above)
-
     snapshot = registry.read_registry(home)
     if isinstance(snapshot, RegistryReadFailed):
         return snapshot
-    scanned = read_agent_states(home, environ, settings, snapshot)
+    fleet = read_agent_states(home, environ, settings, snapshot)
+    mail = _read_mail_of_all_addresses(home, environ, fleet)
+    lock = _inspect_registry_lock_twice_if_stuck(home)
+    fleet = fleet._replace(mail=MappingProxyType(mail), lock=lock, aside=snoozes.read_snoozes(home, environ).by_handle)
+    return add_pull_requests_and_held_mail(home, environ, fleet)
+
+
+def add_pull_requests_and_held_mail(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> Fleet:
+    """Add the facts of a task's phase that `read_agent_states` leaves out, because no agent's state depends on them."""
+    from sot_tui.github.cache import PullRequestCache  # noqa: PLC0415  (not needed for the first frame)
+
+    pull_requests = PullRequestCache(home, environ).read().get_pull_request_status_by_folder()
+    notice_failures = mail_notice_failures.read_mail_notice_failures(home, environ)
+    return fleet._replace(pull_requests=MappingProxyType(pull_requests), unwoken=MappingProxyType(notice_failures))
+
+
+def _read_mail_of_all_addresses(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> dict[str, InboxSummary]:
+    """Summarize each registered inbox. The user's also lists the questions that they have not answered."""
+    from sot_tui.fleet import open_questions  # noqa: PLC0415  (not needed for the first frame)
+    from sot_tui.fleet.status import peer_mail  # noqa: PLC0415  (as above)
+
     unopened = unopened_mail.read_unopened_messages(home, paths.tui_state_folder(environ))
-    handles = filter(names.is_file_safe_handle, scanned.agents)
-    counts = {
-        name: unopened_mail.with_unopened_message_count(count_unread_mail(home, name), unopened.get(name, ()))
-        for name in handles
-    }
-    if (operator := scanned.operator) in counts:
-        counts[operator] = open_questions.with_unanswered_mail_questions(
-            home, operator, counts[operator], unopened.get(operator, ()), counts
+    user = fleet.operator
+    summaries = {}
+    for handle in filter(names.is_file_safe_handle, fleet.agents):
+        summary = unopened_mail.with_unopened_message_count(count_unread_mail(home, handle), unopened.get(handle, ()))
+        if handle != user:
+            summary = peer_mail.read_peer_mail(home, handle, summary)
+        summaries[handle] = summary
+    if user in summaries:
+        summaries[user] = open_questions.with_unanswered_mail_questions(
+            home, user, summaries[user], unopened.get(user, ()), summaries
         )
-    return scanned._replace(
-        mail=MappingProxyType(counts),
-        lock=_inspect_registry_lock_twice_if_stuck(home),
-        pull_requests=MappingProxyType(PullRequestCache(home, environ).read().get_pull_request_status_by_folder()),
-        aside=snoozes.read_snoozes(home, environ).by_handle,
-        unwoken=MappingProxyType(wake_reasons.read_mail_notice_failures(home, environ)),
-    )
+    return summaries
 
 
 def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Config, snapshot: Registry) -> Fleet:
-    """Read only what determines agents' states: registry entries, terminals and sessions.
+    """Read what decides each agent's state and its task's phase: terminals, sessions, queued prompts and task files.
 
-    Raises like `read_snapshot_of_all_agents`.
+    A source that cannot be read is reported in the result's `faults`. Raises like `read_snapshot_of_all_agents`, which
+    adds the other inboxes, the registry lock, pull requests, snoozes and mail notice failures.
     """
-    from sot_tui.fleet import open_questions, queue_file  # noqa: PLC0415  (as above)
-    from sot_tui.fleet.checks.check_file import read_checks  # noqa: PLC0415  (as above)
+    fleet = from_registry.build_fleet_from_registry(home, environ, settings, snapshot)
+    fleet = _with_questions_to_user(home, fleet)
+
+    # Read the sources, and collect an error message for each that fails.
+    terminals = fetch_terminals_from_daemon(home, environ, fleet.host)
+    with closing(SessionScanner(home, environ, settings.get_str("agent_folders"))) as scanner:
+        sessions = scanner.scan_sessions()
+        links = handle_links.read_address_to_session_links(home, environ, fleet.agents)
+    queues, queue_error = _read_prompt_queues(home, environ)
+    fleet, errors = _with_task_files(home, environ, fleet)
+    errors["prompts"] = queue_error
+    if terminals is None:
+        errors["rows"] = "the background service did not list its agents, so they are missing here"
+    errors["sessions"] = scanner.error
+    if terminals == () and _has_local_terminals(environ, fleet):
+        errors["daemon"] = _NO_DAEMON
+    faults = tuple(ServiceFailure(service, message, home.clock.now()) for service, message in errors.items() if message)
+
+    # Join them. The terminals come first, because each later step looks them up.
+    fleet = fleet._replace(rows={terminal.id: terminal for terminal in terminals or ()}, links=links, faults=faults)
+    fleet = fleet._replace(sessions=session_matching.match_sessions_to_agents(fleet, sessions, links, home.clock.now()))
+    fleet = fleet._replace(mail={**fleet.mail, **_read_mail_of_terminals(home, fleet)})
+    return _with_prompt_queues(fleet, queues)
+
+
+def _with_questions_to_user(home: CommHome, fleet: Fleet) -> Fleet:
+    """Add the unanswered questions in the user's inbox, because an agent that has asked one is waiting."""
+    from sot_tui.fleet import open_questions  # noqa: PLC0415  (not needed for the first frame)
+
+    if fleet.operator not in fleet.agents:
+        return fleet
+    summary = open_questions.with_unanswered_mail_questions(
+        home, fleet.operator, InboxSummary(), unopened_messages=(), listed=()
+    )
+    return fleet._replace(mail={fleet.operator: summary})
+
+
+def _read_prompt_queues(home: CommHome, environ: Mapping[str, str]) -> tuple[Mapping[str, StoredPromptQueue], str]:
+    """Return the stored prompt queues, and an error message that is empty if they could be read."""
+    from sot_tui.fleet import queue_file  # noqa: PLC0415  (not needed for the first frame)
+
+    try:
+        return queue_file.read_queue_file(home, environ).queues, ""
+    except OSError as error:
+        return {}, f"the queued prompts could not be read: {error.strerror}"
+
+
+def _with_prompt_queues(fleet: Fleet, queues: Mapping[str, StoredPromptQueue]) -> Fleet:
+    """Add the prompt queues, each marked with the agent that it belongs to."""
+    wire_keys = {agent.queue_key: agent.wire_key for agent in get_roster(fleet)} if queues else {}
+    return fleet._replace(
+        queues={key: queue.to_prompt_queue(line=wire_keys.get(key, "")) for key, queue in queues.items()}
+    )
+
+
+def _with_task_files(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> tuple[Fleet, dict[str, str]]:
+    """Add the planned tasks, decisions, checks, reviews and merges.
+
+    Also returns an error message for each service, which is empty if its files could be read.
+    """
+    from sot_tui.fleet.checks.check_file import read_checks  # noqa: PLC0415  (not needed for the first frame)
+    from sot_tui.fleet.lifecycle.decision_file import read_decisions  # noqa: PLC0415  (as above)
+    from sot_tui.fleet.lifecycle.merge_file import read_merges  # noqa: PLC0415  (as above)
     from sot_tui.fleet.planned import task_file  # noqa: PLC0415  (as above)
 
-    scanned = from_registry.build_fleet_from_registry(home, environ, settings, snapshot)
-    if scanned.operator in scanned.agents:
-        scanned = scanned._replace(
-            mail={
-                scanned.operator: open_questions.with_unanswered_mail_questions(
-                    home, scanned.operator, InboxSummary(), (), ()
-                )
-            }
-        )
-    daemon_rows = fetch_terminals_from_daemon(home, environ, scanned.host)
-    machine = SessionScanner(home, environ, settings.get_str("agent_folders"))
+    errors = dict.fromkeys(("reviewers", "checks", "merges", "planned tasks"), "")  # in the order that they are shown
+    with _noting_unreadable_file(errors, "planned tasks"):
+        tasks = task_file.read_task_file(home, environ)
+        fleet = fleet._replace(planned=tasks.planned, started_tasks=tasks.started)
+        fleet = fleet._replace(decisions=read_decisions(home, environ))
+    with _noting_unreadable_file(errors, "checks"):
+        checks = read_checks(home, environ)
+        if checks and endpoints.find_running_engine(home, environ):  # only an engine notices that a result has lapsed
+            fleet = fleet._replace(checks=checks)
+    with _noting_unreadable_file(errors, "reviewers"):
+        fleet = fleet._replace(reviews=read_reviews(home, environ))
+    with _noting_unreadable_file(errors, "merges"):
+        fleet = fleet._replace(merges=read_merges(home.disk, environ))
+    return fleet, errors
+
+
+@contextmanager
+def _noting_unreadable_file(errors: dict[str, str], service: str) -> Iterator[None]:
     try:
-        sessions = machine.scan_sessions()
-        linked = handle_links.read_address_to_session_links(home, environ, scanned.agents)
-    finally:
-        machine.close()
-    try:
-        queues, queue_error = queue_file.read_queue_file(home, environ).queues, ""
-    except OSError as error:
-        queues, queue_error = {}, f"the queued prompts could not be read: {error.strerror}"
-    try:
-        scanned, task_error = scanned._replace(planned=task_file.read_task_file(home, environ).planned), ""
+        yield
     except UnreadableError as error:
-        task_error = error.message
-    try:
-        checks, check_error = read_checks(home, environ), ""
-    except UnreadableError as error:
-        checks, check_error = {}, error.message
-    if checks and endpoints.find_running_engine(home, environ):  # only an engine notices that a result has lapsed
-        scanned = scanned._replace(checks=checks)
-    try:
-        scanned, review_error = scanned._replace(reviews=read_reviews(home, environ)), ""
-    except UnreadableError as error:
-        review_error = error.message
-    errors = {
-        "reviewers": review_error,
-        "checks": check_error,
-        "planned tasks": task_error,
-        "prompts": queue_error,
-        "rows": "the background service did not list its agents, so they are missing here"
-        if daemon_rows is None
-        else "",
-        "sessions": machine.error,
-        "daemon": _NO_DAEMON if daemon_rows == () and _has_local_terminals(environ, scanned) else "",
+        errors[service] = error.message
+
+
+def _read_mail_of_terminals(home: CommHome, fleet: Fleet) -> dict[str, InboxSummary]:
+    """Read the inboxes of the agents in our terminals, because the phase of a task depends on its mail."""
+    from sot_tui.fleet.status.peer_mail import read_peer_mail  # noqa: PLC0415  (not needed for the first frame)
+
+    handles = (handle for handle, entry in fleet.agents.items() if entry.workspace_id in fleet.rows)
+    return {
+        handle: read_peer_mail(home, handle, count_unread_mail(home, handle, locked=False))
+        for handle in handles
+        if names.is_file_safe_handle(handle) and handle != fleet.operator
     }
-    faults = tuple(ServiceFailure(service, message, home.clock.now()) for service, message in errors.items() if message)
-    scanned = scanned._replace(rows={row.id: row for row in daemon_rows or ()}, links=linked, faults=faults)
-    scanned = scanned._replace(
-        sessions=session_matching.match_sessions_to_agents(scanned, sessions, linked, home.clock.now())
-    )
-    lines = {agent.queue_key: agent.wire_key for agent in get_roster(scanned)} if queues else {}
-    return scanned._replace(
-        queues={key: queue.to_prompt_queue(line=lines.get(key, "")) for key, queue in queues.items()}
-    )
 
 
 def add_external_agents_to_startup_snapshot(
@@ -236,6 +292,7 @@ def fetch_terminals_from_daemon(
     from sot_tui.wire import client as wire  # noqa: PLC0415  (only needed if a daemon is running)
 
     caller = wire.build_client_identity(environ, host, "", home.path)
+    # A daemon that does not know `tui.rows` still answers the protocol's own op, with fewer fields.
     for op, key, parse_row in (
         ("tui.rows", "rows", _parse_terminal),
         ("workspace.list", "workspaces", _parse_legacy_terminal),
@@ -248,13 +305,14 @@ def fetch_terminals_from_daemon(
     return None
 
 
-def _has_local_terminals(environ: Mapping[str, str], scanned: Fleet) -> bool:
+def _has_local_terminals(environ: Mapping[str, str], fleet: Fleet) -> bool:
     """Return whether any registered agent runs in a terminal (row) whose socket exists on this machine."""
-    row_ids = (agent.workspace_id for agent in scanned.agents.values() if names.is_file_safe_handle(agent.workspace_id))
+    row_ids = (agent.workspace_id for agent in fleet.agents.values() if names.is_file_safe_handle(agent.workspace_id))
     return any(os.path.exists(paths.capsule_socket_path(paths.row_folder(environ, row))) for row in row_ids)
 
 
 def _parse_terminal(payload: Any) -> RowSnapshot:
+    # A newer daemon may append fields that this release does not know.
     row = RowSnapshot(*payload[: len(RowSnapshot._fields)])
     return row._replace(
         report=report.status_report_from_json(row.report),

@@ -29,16 +29,18 @@ def match_sessions_to_agents(
     fleet: Fleet, sessions: Iterable[Session], links: Mapping[str, HandleSessionLink], now: float
 ) -> dict[str, Session]:
     """Match each session to an entry of the agent list. Returns a mapping from the entry's key to the session."""
-    newest = sorted(sessions, key=lambda item: (item.elsewhere, -item.report.since))
+    newest = sorted(sessions, key=lambda session: (session.elsewhere, -session.report.since))
     if not newest:
         return {}
-    local_agents = [item for item in fleet.agents.values() if fleet.is_local(item) and item.handle != fleet.operator]
-    rows = {*fleet.rows, *(item.workspace_id for item in local_agents if item.workspace_id)}
-    rowless = sorted((item for item in local_agents if not item.workspace_id), key=lambda item: item.joined)
-    linked = {links[item.handle].session: item.handle for item in rowless if item.handle in links}
-    by_process = {
-        (link.session, link.pid): item.handle for item in rowless if (link := links.get(item.handle)) and link.pid
-    }
+    local_agents = [
+        entry for entry in fleet.agents.values() if fleet.is_local(entry) and entry.handle != fleet.operator
+    ]
+    rows = {*fleet.rows, *(entry.workspace_id for entry in local_agents if entry.workspace_id)}
+    # Oldest first, so that the latest address to join with a session wins in the mappings below.
+    rowless = sorted((entry for entry in local_agents if not entry.workspace_id), key=lambda entry: entry.joined)
+    rowless_links = {entry.handle: links[entry.handle] for entry in rowless if entry.handle in links}
+    linked = {link.session: handle for handle, link in rowless_links.items()}
+    by_process = {(link.session, link.pid): handle for handle, link in rowless_links.items() if link.pid}
     # If a conversation is open twice, the handle stays with the process that joined under it.
     taken = {by_process.get((session.id, session.pid)) for session in newest}
     linked = {session_id: handle for session_id, handle in linked.items() if handle not in taken}
@@ -52,15 +54,17 @@ def match_sessions_to_agents(
         else:
             unmatched.append(session)
     if any(session.elsewhere for session in unmatched):
-        conversations = {item.workspace_id: links[item.handle].session for item in local_agents if item.handle in links}
+        conversations = {
+            entry.workspace_id: links[entry.handle].session for entry in local_agents if entry.handle in links
+        }
         for row, session in _match_container_sessions(fleet, matched, unmatched, conversations, now):
             unmatched.remove(session)
             if not describe_how_program_ended(row):  # a killed container leaves its session file behind
                 matched[make_terminal_agent_id(row.id)] = session._replace(row=row.id)
-    available = [item for item in rowless if item.handle not in matched and item.root and fleet.is_live(item, now)]
-    available = [item for item in available if item.handle not in links or not links[item.handle].gone]
-    for session in sorted(unmatched, key=lambda item: item.pid):
-        handles = [item.handle for item in available if item.root == session.folder]
+    available = [entry for entry in rowless if entry.handle not in matched and entry.root and fleet.is_live(entry, now)]
+    available = [entry for entry in available if entry.handle not in links or not links[entry.handle].gone]
+    for session in sorted(unmatched, key=lambda session: session.pid):
+        handles = [entry.handle for entry in available if entry.root == session.folder]
         if session.door == BY_SERVER:  # on a shared server, a linked handle belongs to its thread only
             handles = [handle for handle in handles if handle not in links or not links[handle].session]
         alone = sum(other.folder == session.folder for other in unmatched) == 1 and not session.elsewhere
@@ -85,6 +89,7 @@ def _match_container_sessions(
         if _could_session_run_in_terminal(fleet, row, session, conversations.get(row.id, ""), now)
     ]
     pairs: list[tuple[RowSnapshot, Session]] = []
+    # A matching conversation id comes first, then the closest time. Each terminal and session is paired once.
     for *_, row, session in sorted(candidates, key=lambda candidate: candidate[:2]):
         if all(row is not paired_row and session is not paired for paired_row, paired in pairs):
             pairs.append((row, session))

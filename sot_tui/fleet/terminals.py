@@ -17,13 +17,17 @@ _ENDED_PHASES = {"stopped": "it is not running", "ended_no_respawn": "its run ha
 
 def get_terminal_program_name(row: RowSnapshot | None) -> str:
     """Return the name of the program in a terminal: an agent kind such as `codex`, `shell`, or a command."""
-    return "" if row is None else catalog.SHELL.name if row.agent == catalog.SHELL.key else row.agent
+    if row is None:
+        return ""
+    return catalog.SHELL.name if row.agent == catalog.SHELL.key else row.agent
 
 
 def classify_terminal_program(row: RowSnapshot | None) -> str:
     """Return whether a terminal (row) runs an "agent", a "shell" or a "command"."""
     program = get_terminal_program_name(row)
-    return "shell" if program == "shell" else "agent" if program in {"", *catalog.BUILT_IN} else "command"
+    if program == "shell":
+        return "shell"
+    return "agent" if program in {"", *catalog.BUILT_IN} else "command"
 
 
 def describe_how_program_ended(row: RowSnapshot | None) -> str:
@@ -40,5 +44,11 @@ def agent_kind_in_terminal(row: RowSnapshot | None) -> str:
     """Return the kind of agent (such as `codex`) that runs in a sot-tui terminal, or "" if there is none."""
     if row is None:
         return ""
-    reporting = catalog.find_agent_by_app_name(row.report.app) if row.running != "" else None
-    return row.agent if row.is_agent else row.runs or (reporting.key if reporting else "")
+    if row.is_agent:
+        return row.agent
+    if row.runs:
+        return row.runs
+    if row.running == "":  # the shell is back at its prompt, so any report is left over
+        return ""
+    reporting = catalog.find_agent_by_app_name(row.report.app)
+    return reporting.key if reporting else ""

@@ -3,6 +3,9 @@
 Evidence of one change can arrive from several sources, at different times, and again after a restart. The change is
 still reported only once, when its details have arrived. What happened before tracking began is not reported, so work
 that must survive a restart also looks at each agent's status when it starts.
+
+A status is "settled" once its details, such as a failure's reason, have arrived or the wait for them is over. A "stir"
+is any sign of activity, reported at once and without that wait.
 """
 
 from __future__ import annotations
@@ -44,22 +47,24 @@ class Turn(Enum):
     """What happened to an agent."""
 
     STARTED = auto()
-    """It began a turn. Going on after a dialog is the same turn."""
+    """The agent began a turn. Going on after a dialog is the same turn."""
     ENDED = auto()
-    """Its turn is over, and the state says how. It comes again if a turn that ended as idle gets its outcome late."""
+    """The turn is over, and the state says how. Sent again if a turn that ended as idle gets its outcome late."""
     ASKS = auto()
-    """It opened a dialog, or ended its turn with a question. In the second case no `ENDED` follows."""
+    """The agent opened a dialog, or ended its turn with a question. In the second case no `ENDED` follows."""
     LIMITED = auto()
     """A usage limit ended its turn. No `ENDED` follows."""
     CHANGED = auto()
-    """It has any new state. For a usage limit, this comes for only one agent of the plan."""
+    """The agent has any new state. For a usage limit, this is sent for only one agent of the plan."""
     NEEDS = auto()
     """The list shows a new need, of any host's agent. A stuck lock is a need of the user's own line."""
     STIRRED = auto()
-    """An early hint for caches: it may have done something. This is not settled, and comes several times in a turn."""
+    """An early hint for caches: the agent may have done something. Sent at once, and several times in a turn."""
 
 
 class TurnEvent(NamedTuple):
+    """Something that happened to an agent, with its state now and its last settled state before that."""
+
     kind: Turn
     agent: AgentView
     state: State
@@ -67,7 +72,7 @@ class TurnEvent(NamedTuple):
     fleet: Fleet
     """The fleet that `agent` is from."""
     has_left: bool = False
-    """Its session has ended, so `agent` and `fleet` are from just before that."""
+    """The agent's session has ended, so `agent` and `fleet` are from just before that."""
     need: AttentionItem | None = None
 
 
@@ -92,20 +97,26 @@ class _AgentHistory:
 
 
 class TurnTracker:
-    """Compares each fleet with those before it."""
+    """Turns a series of fleet snapshots into events, by comparing each with those before it.
+
+    It keeps an `_AgentHistory` under each alias of each local agent, and the needs and usage limits that it has
+    reported. Call `update` with every new fleet, and again at `due_at`.
+    """
 
     def __init__(self, fleet: Fleet, now: float, rows: Collection[str], kinds: Collection[Turn] = tuple(Turn)) -> None:
         self.kinds = set(kinds)
         """The kinds of event that somebody wants. Work for the others may be skipped."""
         self.ignore_the_past(now, rows)
-        self._fleet, self._now = fleet, now
+        self._fleet = fleet
+        self._now = now
         self._histories: dict[str, _AgentHistory] = {}
         self._limits: set[str] = set()
         self._left: set[str] = set()
         """Agents whose session's end was already reported. The registry may reflect it later."""
         self._needs: set[tuple[str, AttentionReason]] | None = None
         """None until the agents have been read in full."""
-        self._roster, self._rests_until = get_roster(fleet), now
+        self._roster = get_roster(fleet)
+        self._rests_until = now
         """Until then, comparing this roster again would find nothing."""
         self.due_at = now
         """When to call `update` again, even if the fleet has not changed."""
@@ -113,14 +124,17 @@ class TurnTracker:
 
     def ignore_the_past(self, now: float, rows: Collection[str]) -> None:
         """Report nothing from before `now`. A dialog on the first screen of one of `rows` is assumed to be that old."""
-        self._started_at, self._unread_rows = now, set(rows)
+        self._started_at = now
+        self._unread_rows = set(rows)
         self._rests_until = now
 
     def update(self, fleet: Fleet, now: float) -> list[TurnEvent]:
         """Return the events since the last call."""
         before = self._fleet
         is_at_rest = self._now <= now < self._rests_until and get_roster(fleet) is self._roster
-        self._fleet, self._now, self.due_at = fleet, now, now + SETTLE_SECS
+        self._fleet = fleet
+        self._now = now
+        self.due_at = now + SETTLE_SECS
         events = self._compare_turns(before) if self.kinds - {Turn.NEEDS} and not is_at_rest else []
         return [*events, *self._compare_needs()]
 
@@ -132,6 +146,7 @@ class TurnTracker:
         return agent.id in self._histories and self._histories[agent.id].in_turn
 
     def _compare_needs(self) -> Iterator[TurnEvent]:
+        """Yield an event for each need that the last fully read fleet did not have. The first read yields none."""
         fleet = self._fleet
         if Turn.NEEDS not in self.kinds:
             self._needs = None
@@ -140,7 +155,8 @@ class TurnTracker:
             self._needs = set()  # without a registry there are no needs, so the first one is new
         if fleet.registry.reading is not RegistryReadStatus.PRESENT or not fleet.mail.keys() >= fleet.agents.keys():
             return  # a need that comes back after a failed read is not new
-        known, self._needs = self._needs, set()
+        known = self._needs
+        self._needs = set()
         for need in collect_attention_items(fleet, self._now):
             # A limit is one need, whichever of its agents stands for it.
             aliases = _list_aliases(need.agent) if need.agent and need.why is not AttentionReason.LIMITED else [""]
@@ -151,22 +167,29 @@ class TurnTracker:
                 yield TurnEvent(Turn.NEEDS, agent, agent.status(self._now).reported, None, fleet, need=need)
 
     def _compare_turns(self, before: Fleet) -> list[TurnEvent]:
-        fleet, now = self._fleet, self._now
-        earlier, self._histories = self._histories, {}
+        """Return the events of all local agents, and work out until when nothing can change without a new fleet."""
+        fleet = self._fleet
+        now = self._now
+        earlier = self._histories
+        self._histories = {}
         events: list[TurnEvent] = []
-        self._roster, deadlines = get_roster(fleet), [float("inf")]
+        self._roster = get_roster(fleet)
+        deadlines = [float("inf")]
         for agent in self._roster:
             if not agent.is_local or agent.is_user:
                 continue
-            aliases, status = _list_aliases(agent), agent.status(now)
+            aliases = _list_aliases(agent)
+            status = agent.status(now)
             history = next(filter(None, map(earlier.get, aliases)), None)
             if history is None and agent.row:  # a second address has joined in the terminal
                 history = earlier.get(make_terminal_agent_id(agent.row.id))
+            # A view caches its status, so the same object means that nothing has changed.
             if history is None or history.examined is not status:
                 history = history.copy() if history else _AgentHistory()  # two agents can inherit one history
                 events += self._examine(agent, status, history, before)
             for alias in aliases:
                 self._histories[alias] = history
+            # An unsettled or limited agent can cause an event without any news, so it is compared again each time.
             is_settled = history.examined and status.reported is not State.LIMITED
             deadlines.append(agent.status_expires_at(now) if is_settled else now)
         self._rests_until = min(deadlines)
@@ -182,15 +205,23 @@ class TurnTracker:
     def _examine(
         self, agent: AgentView, status: DerivedAgentState, history: _AgentHistory, before: Fleet
     ) -> Iterator[TurnEvent]:
-        row, session, previous = agent.row, agent.session, history.settled
+        """Yield one agent's events for its current status, and update its history.
+
+        A status is no news if it is a dialog that was on the screen before tracking began, if it repeats one seen
+        earlier, or if it is the end of a session that `_find_ended_sessions` has already reported.
+        """
+        row = agent.row
+        session = agent.session
+        previous = history.settled
         event = TurnEvent(Turn.STIRRED, agent, status.reported, previous.reported if previous else None, self._fleet)
         history.examined = status
-        activity = (agent.work_folder, status.state, agent.entry.status_at, session and session.finished)
+        activity = (agent.work_folder, status.state, agent.entry.status_at, session.finished if session else None)
         if activity != history.activity:
             history.activity = activity
             yield event
-        if row and row.beside:
+        if row and row.beside:  # a side shell has no turns
             return
+        # Wait for the details. A placeholder for the previous state keeps the status new until they arrive.
         if _is_status_text_pending(status, session) and self._wait_until((status.since or 0.0) + SETTLE_SECS, history):
             history.settled = previous or status._replace(state=State.SILENT, masked=None)
             return
@@ -201,18 +232,23 @@ class TurnTracker:
         has_left = not (row or session) and (agent.id in self._left or agent.id in before.sessions)
         is_reported = status.reported is State.ENDED and has_left
         is_news = not (is_old or is_repeat or is_reported) and self._is_new_state(previous, status)
-        history.settled, history.signatures[status.reported] = status, signature
+        history.settled = status
+        history.signatures[status.reported] = signature
         if is_news:
             yield event._replace(kind=Turn.CHANGED)
         if is_reported:
             history.in_turn = False
-        elif kind := self._follow_turn(status, history, is_news=is_news):
+            return
+        kind = self._follow_turn(status, history, is_news=is_news)
+        if kind:
             yield event._replace(kind=kind)
 
     def _follow_turn(self, status: DerivedAgentState, history: _AgentHistory, *, is_news: bool) -> Turn | None:
         """Record whether the agent is in a turn, and return the step of the turn that it has just taken."""
-        state, was_in_turn = status.reported, history.in_turn
-        idle_since, history.idle_since = history.idle_since or self._now, None
+        state = status.reported
+        was_in_turn = history.in_turn
+        idle_since = history.idle_since or self._now
+        history.idle_since = None
         if state in _UNKNOWN:
             return None
         # A dialog begins no turn: agents also ask at their start, for example about trust.
@@ -227,14 +263,18 @@ class TurnTracker:
             return Turn.ASKS if is_news else None
         if is_news and state in _OUTCOMES:
             return Turn.ENDED
+        # The agent is idle, but its hooks may still record how the turn ended.
         if was_in_turn and self._wait_until(idle_since + TURN_END_SECS, history):
-            history.in_turn, history.idle_since = True, idle_since
+            history.in_turn = True
+            history.idle_since = idle_since
             return None
         return Turn.ENDED if was_in_turn else None
 
     def _follow_limit(self, status: DerivedAgentState, history: _AgentHistory) -> Turn | None:
+        """Return `Turn.LIMITED` once for each stop at a usage limit, and otherwise None."""
         if history.is_limit_reported or not self._is_recent(status):
             return None
+        # The reset time can arrive a moment after the limit itself.
         if not status.until and self._wait_until((status.since or 0.0) + SETTLE_SECS, history):
             return None
         history.is_limit_reported = True
@@ -244,7 +284,8 @@ class TurnTracker:
         """Return whether the deadline is still ahead. If so, the agent is examined again by then."""
         if self._now >= deadline:
             return False
-        self.due_at, history.examined = min(self.due_at, deadline), None
+        self.due_at = min(self.due_at, deadline)
+        history.examined = None
         return True
 
     def _find_ended_sessions(self, before: Fleet, earlier: Mapping[str, _AgentHistory]) -> Iterator[TurnEvent]:
@@ -257,20 +298,30 @@ class TurnTracker:
             return
         running = {key for session in fleet.sessions.values() for key in (session.id, session.pid) if key}
         for key, session in before.sessions.items():
-            agent = None if session.id in running or session.pid in running else get_roster(before).find(key)
-            if agent and not agent.row and (history := earlier.get(agent.id)) and history.settled:
+            if session.id in running or session.pid in running:
+                continue
+            agent = get_roster(before).find(key)
+            if agent is None or agent.row:
+                continue
+            history = earlier.get(agent.id)
+            if history and history.settled:
                 self._left.add(agent.id)
-                for kind in (Turn.CHANGED, Turn.ENDED) if history.in_turn else (Turn.CHANGED,):
+                kinds = (Turn.CHANGED, Turn.ENDED) if history.in_turn else (Turn.CHANGED,)
+                for kind in kinds:
                     yield TurnEvent(kind, agent, State.ENDED, history.settled.reported, before, has_left=True)
 
     def _is_recent(self, status: DerivedAgentState) -> bool:
-        return (status.since or 0.0) >= (int(self._started_at) if status.source == REGISTRY else self._started_at)
+        # Registry timestamps have whole seconds.
+        started_at = int(self._started_at) if status.source == REGISTRY else self._started_at
+        return (status.since or 0.0) >= started_at
 
     def _is_new_state(self, previous: DerivedAgentState | None, status: DerivedAgentState) -> bool:
+        """Return whether a status is a change to report. Usage limits are not: they are reported once for a plan."""
         if status.reported is State.LIMITED or not self._is_recent(status):
             return False
         if previous is None or previous.reported is not status.reported:
             return True
+        # The same state is news again only if the same source gives it both a new time and a new text.
         return (
             (previous.source, previous.fact) == (status.source, status.fact)
             and status.source not in {SCREEN, TITLE}
@@ -287,7 +338,8 @@ def list_settled_needs(fleet: Fleet, now: float) -> Iterator[tuple[str, AgentVie
     """
     for key in dict.fromkeys((*map(make_terminal_agent_id, fleet.rows), *fleet.sessions)):
         agent = get_roster(fleet).find(key)
-        if agent and (need := get_reason_agent_needs_user(fleet, agent, now)) and need.since:
+        need = get_reason_agent_needs_user(fleet, agent, now) if agent else None
+        if agent and need and need.since:
             is_pending = need.why is AttentionReason.ERROR and _is_status_text_pending(agent.status(now), agent.session)
             if not is_pending or now >= need.since + SETTLE_SECS:
                 yield key, agent, need

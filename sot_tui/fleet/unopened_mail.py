@@ -44,7 +44,7 @@ def read_unopened_messages(home: CommHome, own_state: str) -> dict[str, tuple[Un
     if not isinstance(stored, dict):
         return {}
     return {
-        handle: tuple(message for row in rows if (message := _parse_unopened_message(row)) is not None)
+        handle: tuple(filter(None, map(_parse_unopened_message, rows)))
         for handle, rows in stored.items()
         if isinstance(rows, list)
     }
@@ -66,11 +66,11 @@ def write_unopened_messages(home: CommHome, own_state: str, by_handle: Mapping[s
 def record_messages_as_unopened(home: CommHome, own_state: str, handle: str, batch: UnreadMessageBatch) -> None:
     """Record the messages that `poll` has just listed for the user as unopened. Raises UnreadableError."""
     unopened = read_unopened_messages(home, own_state)
-    fresh = {
-        UnopenedMessage(number, cursor.compute_line_checksum(line), frame.ts)
-        for number, line in enumerate(batch.lines, batch.start + 1)
-        if frames.is_message_addressed_to(line, handle) and (frame := frames.parse_inbox_line(line))
-    }
+    fresh = set()
+    for number, line in enumerate(batch.lines, batch.start + 1):
+        frame = frames.parse_inbox_line(line) if frames.is_message_addressed_to(line, handle) else None
+        if frame:
+            fresh.add(UnopenedMessage(number, cursor.compute_line_checksum(line), frame.ts))
     if fresh:
         write_unopened_messages(home, own_state, {**unopened, handle: sorted(fresh.union(unopened.get(handle, ())))})
 

@@ -23,7 +23,8 @@ if TYPE_CHECKING:
 HIGH_PERCENT = 80
 """The percentage above which usage is highlighted."""
 FRESH_SECS = 60
-_HOURS_ALONE_SECS, _WEEKDAY_SECS = 12 * 3600, 6 * 86400
+_HOURS_ALONE_SECS = 12 * 3600
+_WEEKDAY_SECS = 6 * 86400
 
 
 class UsagePlan(NamedTuple):
@@ -44,9 +45,12 @@ class UsagePlan(NamedTuple):
 
 def format_local_time(timestamp: float, now: float) -> str:
     """Format a local time, adding the weekday or date only if it is not close to now."""
-    distance, local = abs(timestamp - now), time.localtime(timestamp)
-    near = distance < _HOURS_ALONE_SECS or local[:3] == time.localtime(now)[:3]
-    return time.strftime("%H:%M" if near else "%a %H:%M" if distance < _WEEKDAY_SECS else "%b %d %H:%M", local)
+    distance = abs(timestamp - now)
+    local = time.localtime(timestamp)
+    is_today = local[:3] == time.localtime(now)[:3]
+    if distance < _HOURS_ALONE_SECS or is_today:
+        return time.strftime("%H:%M", local)
+    return time.strftime("%a %H:%M" if distance < _WEEKDAY_SECS else "%b %d %H:%M", local)
 
 
 def format_usage_limit_summary(until: float, text: str, now: float) -> str:
@@ -70,12 +74,10 @@ def find_highest_usage_window_per_plan(fleet: Fleet, now: float) -> dict[UsagePl
         (UsagePlan(session.agent, session.account), window)
         for session in fleet.sessions.values()
         for window in session.usage.windows
+        if window.has_not_reset_yet(now)
     ]
-    by_plan = dict(
-        sorted(
-            (pair for pair in windows if pair[1].has_not_reset_yet(now)), key=lambda pair: (pair[1].used, pair[1].at)
-        )
-    )
+    windows.sort(key=lambda pair: (pair[1].used, pair[1].at))
+    by_plan = dict(windows)  # of a plan's windows, the last and highest remains
     return dict(sorted(by_plan.items(), key=lambda pair: pair[1].used))
 
 
@@ -90,15 +92,19 @@ def format_top_bar_usage(fleet: Fleet, now: float) -> tuple[list[str], bool]:
     plan, window = plans.popitem()
     age = f" ({format_age(now - window.at)} ago)" if now - window.at >= FRESH_SECS else ""
     has_others = plans or any(session.agent != plan.agent for session in fleet.sessions.values())
-    text = f"{int(window.used)}% of your {f'{plan.display_name} ' if has_others else ''}plan used{age}"
-    high = window.used > HIGH_PERCENT
-    return [text + _format_reset_time(window, now) * high, text, f"plan {int(window.used)}%{age}"], high
+    plan_name = f"{plan.display_name} " if has_others else ""
+    text = f"{int(window.used)}% of your {plan_name}plan used{age}"
+    is_high = window.used > HIGH_PERCENT
+    reset_time = _format_reset_time(window, now) if is_high else ""
+    return [text + reset_time, text, f"plan {int(window.used)}%{age}"], is_high
 
 
 def format_context_usage_if_high(session: Session | None, *, short: bool) -> str:
     """Format a session's context usage if it is high, otherwise return ""."""
     used = session.usage.context if session else None
-    return f" {'' if short else 'context '}{int(used)}%" if used and used > HIGH_PERCENT else ""
+    if not (used and used > HIGH_PERCENT):
+        return ""
+    return f" {int(used)}%" if short else f" context {int(used)}%"
 
 
 def format_rate_limit_usage(window: RateLimitWindow, now: float) -> str:
@@ -115,7 +121,8 @@ def describe_usage(usage: SessionUsage, now: float) -> Iterator[tuple[str, str]]
     """
     if usage.at:
         used = "" if usage.context is None else f"{int(usage.context)}% used ({format_age(now - usage.at)} ago)"
-        yield from (("model", usage.model or "not known"), ("context", used or "not known"))
+        yield "model", usage.model or "not known"
+        yield "context", used or "not known"
         for window in usage.windows:
             label = {0: "plan", WEEK: "week"}.get(window.minutes, f"{window.minutes / 60:.3g} hours")
             yield label, format_rate_limit_usage(window, now)

@@ -33,7 +33,11 @@ class AgentAnnotations(NamedTuple):
     unseen: bool = False
     """The user has marked the agent's finished work as unseen again."""
     accepted: str = ""
-    """The version of its work that the user has accepted."""
+    """The version of its work that the user has accepted, until an engine has stored that."""
+
+    @property
+    def accepted_version(self) -> str:
+        return self.accepted.removesuffix("+")  # earlier releases add it while a conflict is resolved
 
 
 class UserMarks(NamedTuple):
@@ -83,7 +87,8 @@ class UserPreferencesFile:
         self._file = JsonFile(home.disk, self.path)
 
     def read(self) -> UserMarks:
-        parse, advice = stored_as(dict[str, dict[str, object]], "marks"), "move it away to save names and notes again"
+        parse = stored_as(dict[str, dict[str, object]], "marks")
+        advice = "move it away to save names and notes again"
         try:
             return UserMarks(self._file.read_or_default_only_if_missing(parse, {}, advice))
         except UnreadableError as error:

@@ -13,6 +13,7 @@ from sot_tui.base.git.check import WorkCheck  # noqa: TC001  (as above)
 from sot_tui.base.git.status import GitStatus  # noqa: TC001  (as above)
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
+from sot_tui.fleet.lifecycle.records import Decision, StartedTask  # noqa: TC001  (as above)
 from sot_tui.fleet.merges import MergedTask, MergeQueueEntry  # noqa: TC001  (as above)
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.fleet.planned.values import PlannedTask  # noqa: TC001  (as above)
@@ -26,10 +27,15 @@ DOUBT_SECS = 300
 """The default age at which a `working` state becomes uncertain. A running turn sends a heartbeat about once a minute.
 """
 
-HOOK, SERVER, KEYS = "hook", "server", "keys"
-"""The answer channels."""
+HOOK = "hook"
+SERVER = "server"
+KEYS = "keys"
+"""The answer channels: a waiting hook, the agent's server, or keys pressed in its terminal."""
 MAIL = "mail"
 """The answer channel, and the evidence source, of a question sent with `sot-tui ask`."""
+
+CONTINUE_PROMPT = "continue"
+"""What an agent is sent to go on with a turn that was stopped."""
 
 STUCK_LOCK_SECS = 2.0
 """A registry lock held for longer than this is reported to the user."""
@@ -103,7 +109,7 @@ class Agent(NamedTuple):
     label: str = ""
     """Always empty. The field is part of the released window protocol."""
     question: str | None = None
-    """This and the next field are facts that outlast a turn, regardless of the state; None if unset."""
+    """`question` and `waiting` are facts that outlast a turn, regardless of the state; None if unset."""
     waiting: str | None = None
     note: str = ""
 
@@ -155,9 +161,11 @@ class RowSnapshot(NamedTuple):
     title: str = ""
     """The user's own title for that task, if it came from a list."""
     stop_reason: str = ""
-    """Why we stopped its turn, at the time `interrupted`; empty if we did not."""
+    """Why we stopped the agent's turn, at the time `interrupted`; empty if we did not."""
     last_session: Session | None = None
-    """Its session as it was, if we stopped the agent because its task is finished."""
+    """The agent's session as it was, if we stopped the agent because its task is finished."""
+    is_unchecked: bool = False
+    """A new engine has yet to learn whether its program runs. Until then its phase is `stopped`."""
 
 
 class Continuation(NamedTuple):
@@ -210,6 +218,7 @@ class PendingAgentRequest(NamedTuple):
     session: str
     """The session id; the row id for an on-screen dialog; the sender's handle for mail."""
     door: str
+    """The channel through which the request is answered. Released windows and `--json` know it by this name."""
     since: float
     kind: str
     title: str
@@ -223,7 +232,7 @@ class PendingAgentRequest(NamedTuple):
     asker: str = ""
     """The sub-agent that asks; empty for the session itself."""
     effects: tuple[str, ...] = ()
-    """The effect of each option (`agents/doors/effects.py`); empty where only the labels are known."""
+    """The effect of each option (`agents/channels/effects.py`); empty where only the labels are known."""
     body_format: str = ""
     """`diff` or `markdown` if the lines from `body_start` on are in that format."""
     body_start: int = 0
@@ -250,8 +259,21 @@ class MailCountStatus(Enum):
     FAULT = "could not be counted"
 
 
+class PeerQuestion(NamedTuple):
+    """A question from the address `asker` to the agent `to` that has had no reply yet. Its title is untrusted."""
+
+    id: str
+    asker: str
+    to: str
+    title: str
+    since: float
+
+
 class InboxSummary(NamedTuple):
-    """The message counts and open questions of one inbox."""
+    """The message counts and open questions of one inbox.
+
+    `trust` says whether the last count succeeded, and so whether the numbers are current.
+    """
 
     trust: MailCountStatus = MailCountStatus.UNKNOWN
     unread: int = 0
@@ -270,6 +292,10 @@ class InboxSummary(NamedTuple):
     """The open questions to the user, oldest first; empty for other handles."""
     not_news: int = 0
     """How many of the unread and waiting messages are questions that are answered, or shown as needs."""
+    asked: tuple[PeerQuestion, ...] = ()
+    """The open questions to an agent, oldest first; empty for the user."""
+    newest_at: float = 0.0
+    """When an agent's newest unread message was sent; 0 from an engine that does not resume tasks for mail."""
 
     @property
     def unseen_count(self) -> int:
@@ -390,9 +416,13 @@ class RegistryLockRemoval(NamedTuple):
 
 
 class ServiceFailure(NamedTuple):
-    """An ongoing failure of one of the engine's services."""
+    """An ongoing failure of one of the engine's services.
+
+    `duty` is the service's name, and `sentence` is the error message for the user.
+    """
 
     duty: str
+    """The name of the service that failed. Released windows read it under this name."""
     sentence: str
     since: float
 
@@ -453,16 +483,23 @@ class Fleet(NamedTuple):
     live_secs: float = LIVE_SECS
     doubt_secs: float = DOUBT_SECS
     aside: Mapping[str, AgentStateWhenSnoozed] = MappingProxyType({})
-    """Snoozes by handle. Each applies only while the agent's state and mail are unchanged."""
+    """The snoozes, by handle. Each applies only while the agent's state and mail are unchanged.
+
+    Released windows read them under this name.
+    """
     stance: EngineRole = EngineRole.HOST
+    """The engine's role. Released windows read it under this name; code usually asks `is_host`."""
     stance_why: str = ""
     """Why this engine does not write, in one sentence; empty for the host."""
     events: int = 0
     """The number of events logged so far."""
     rows: Mapping[str, RowSnapshot] = MappingProxyType({})
-    """The local daemon's rows by id, sorted by slug."""
+    """The local daemon's terminals by id, sorted by slug. The protocol calls a terminal a row."""
     unwoken: Mapping[str, MailNoticeFailure] = MappingProxyType({})
-    """Why the rows with unread mail are not woken, by handle."""
+    """The mail notice failures, by handle: why an agent has not been told of its unread mail.
+
+    Released windows read them under this name.
+    """
     sessions: Mapping[str, Session] = MappingProxyType({})
     """The sessions discovered on this machine, by the id of the agent that each belongs to."""
     links: Mapping[str, HandleSessionLink] = MappingProxyType({})
@@ -488,16 +525,27 @@ class Fleet(NamedTuple):
     planned: Mapping[str, PlannedTask] = MappingProxyType({})
     """The tasks that wait to start, by id."""
     checks: Mapping[str, WorkCheck] = MappingProxyType({})
-    """By `AgentView.id`. One may be from an earlier turn, so read it with `get_current_check`."""
+    """The checks by `AgentView.id`. One may be from an earlier turn, so read it with `get_current_check`."""
     hand_overs: Mapping[str, str] = MappingProxyType({})
     """The successor's key for each terminal whose agent is being replaced."""
     reviews: Mapping[str, AgentReview] = MappingProxyType({})
     """The reviews that were requested from agents, by work folder."""
     absence: Absence = Absence()
     merged_tasks: Mapping[str, MergedTask] = MappingProxyType({})
-    """By the id that their agent had."""
+    """The tasks that were merged and removed, by the id that their agent had."""
     allowed: tuple[str, ...] = ()
     """The ids of the requests that the user has allowed, and whose agents wait for a place."""
+    started_tasks: Mapping[str, StartedTask] = MappingProxyType({})
+    """The planned tasks that have an agent, by that agent's id."""
+    decisions: Mapping[str, Decision] = MappingProxyType({})
+    """What the user has accepted or rejected, by `AgentView.task_id`."""
+    keeps_decisions: bool = False
+    """The engine stores acceptances. With an earlier release, each dashboard keeps them among its marks."""
+
+    @property
+    def is_host(self) -> bool:
+        """Whether this engine runs the services and may write."""
+        return self.stance is EngineRole.HOST
 
     def get_mail(self, handle: str) -> InboxSummary:
         """Return the mail counts of an address (handle), or an empty summary if its inbox has not been counted."""

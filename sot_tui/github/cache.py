@@ -1,5 +1,7 @@
 """The cache file of fetched pull requests, shared by all processes. It also stores when each repository was queried.
 
+The combined pull requests that are under way are here too, on whatever forge.
+
 Earlier versions used `pulls.json`. That file is read until the new one has been written, and is never changed.
 """
 
@@ -9,10 +11,17 @@ import os
 from contextlib import contextmanager
 
 from sot_tui.base import paths
-from sot_tui.base.json_file import JsonFile
+from sot_tui.base.json_file import DamagedFileError, JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.github.values import GitHubRepository, PullRequest, PullRequestStatus
+from sot_tui.github.values import (
+    CLOSED,
+    CombinedRequest,
+    CombinedRequestPart,
+    GitHubRepository,
+    PullRequest,
+    PullRequestStatus,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -36,6 +45,7 @@ class CachedRepositoryPullRequests(NamedTuple):
     pulls: tuple[PullRequest, ...] = ()
     allowance_left: float = 1.0
     """The share of the user's hourly points that was left at the last answer."""
+    combined: tuple[CombinedRequest, ...] = ()
 
 
 class FolderPullRequestLink(NamedTuple):
@@ -68,7 +78,49 @@ class PullRequestCacheContents(NamedTuple):
             pull = next((pull._replace(commits=()) for pull in cached.pulls if pull.number == link.number), None)
             if pull or cached.error:
                 statuses[folder] = PullRequestStatus(pull, link.head, cached.fetched_at, cached.error)
+        for git_dir, request in self.list_combined_requests():
+            statuses |= self._get_statuses_of_parts(git_dir, request)
         return statuses
+
+    def _get_statuses_of_parts(self, git_dir: str, request: CombinedRequest) -> dict[str, PullRequestStatus]:
+        """Return a status for each task of a combined request, by its agent's folder. A closed request gives none."""
+        cached = self.repositories[git_dir]
+        pull = self.get_pull(git_dir, request.number)
+        if pull and pull.state == CLOSED:
+            return {}
+        error = cached.error if pull else ""
+        if request.error:
+            error = f"{request.upstream_name} could not be fetched: {request.error}"
+        statuses = {}
+        for position, task in enumerate(request.tasks):
+            # One failed check is one need, so only the first task carries the feedback.
+            shown = None
+            if pull:
+                shown = pull._replace(commits=(), feedback=() if position else pull.feedback)
+            part = CombinedRequestPart(request.branch, request.url, task.head, request.sent_at, position)
+            statuses[task.agent_folder] = PullRequestStatus(shown, request.commit, cached.fetched_at, error, part)
+        return statuses
+
+    def get_pull(self, git_dir: str, number: int) -> PullRequest | None:
+        cached = self.repositories.get(git_dir, CachedRepositoryPullRequests())
+        return next((pull for pull in cached.pulls if pull.number == number), None)
+
+    def list_combined_requests(self) -> list[tuple[str, CombinedRequest]]:
+        """Return each combined request that is under way, as (the git folder of its clone, the request)."""
+        return [(git_dir, request) for git_dir, cached in self.repositories.items() for request in cached.combined]
+
+    def find_combined_request(self, folder: str) -> CombinedRequest | None:
+        """Return the combined request that holds the work of a worktree, or of the agent in `folder`."""
+        for _, request in self.list_combined_requests():
+            if any(folder in {task.folder, task.agent_folder} for task in request.tasks):
+                return request
+        return None
+
+    def list_followed_numbers(self, git_dir: str) -> set[int]:
+        """Return the numbers of a clone's pull requests that hold the work of an agent."""
+        combined = self.repositories.get(git_dir, CachedRepositoryPullRequests()).combined
+        linked = {link.number for link in self.links.values() if link.git_dir == git_dir}
+        return linked | {request.number for request in combined}
 
 
 class PullRequestCache:
@@ -81,8 +133,18 @@ class PullRequestCache:
         self._legacy_file = JsonFile(home.disk, f"{folder}/pulls.json")
 
     def read(self) -> PullRequestCacheContents:
-        """Return everything that is cached. A damaged file counts as empty."""
-        contents = self._file.read_or_default(_parse_pull_request_cache, None)
+        """Return everything that is cached. A file that is damaged or cannot be read counts as empty."""
+        try:
+            return self._read_unless_unreadable()
+        except OSError:
+            return PullRequestCacheContents({}, {})
+
+    def _read_unless_unreadable(self) -> PullRequestCacheContents:
+        """Like `read`, but raises OSError if the file may be intact. Its combined requests cannot be fetched again."""
+        try:
+            contents = self._file.read(_parse_pull_request_cache)
+        except (FileNotFoundError, DamagedFileError):
+            contents = None
         if contents is None:
             return self._legacy_file.read_or_default(_parse_legacy_pull_request_cache, PullRequestCacheContents({}, {}))
         return contents
@@ -94,7 +156,7 @@ class PullRequestCache:
     def edit_under_lock(self) -> Iterator[PullRequestCacheContents]:
         """Lock the file and yield its contents, then write them back if they were changed. Raises OSError."""
         with self._file.hold_lock():
-            before = self.read()
+            before = self._read_unless_unreadable()
             contents = PullRequestCacheContents(dict(before.repositories), dict(before.links))
             yield contents
             if contents != before:
@@ -103,27 +165,65 @@ class PullRequestCache:
     def mark_feedback_handled(self, folder: str, feedback_ids: tuple[str, ...]) -> None:
         """Record that the user has dismissed this pull request feedback, or sent it to the agent. Raises OSError."""
         with self.edit_under_lock() as contents:
-            if (link := contents.links.get(folder)) and (cached := contents.repositories.get(link.git_dir)):
-                pulls = (
-                    pull._replace(handled=tuple(item for item in pull.feedback if item in feedback_ids + pull.handled))
-                    if pull.number == link.number
-                    else pull
-                    for pull in cached.pulls
-                )
-                contents.repositories[link.git_dir] = cached._replace(pulls=tuple(pulls))
+            link = contents.links.get(folder)
+            for git_dir, request in contents.list_combined_requests():
+                if any(task.agent_folder == folder for task in request.tasks):
+                    link = FolderPullRequestLink(git_dir, request.number)
+            cached = contents.repositories.get(link.git_dir) if link else None
+            if link is None or cached is None:
+                return
+            pulls = (_mark_handled(pull, feedback_ids) if pull.number == link.number else pull for pull in cached.pulls)
+            contents.repositories[link.git_dir] = cached._replace(pulls=tuple(pulls))
+
+    def store_combined_request(
+        self, git_dir: str, request: CombinedRequest, project: GitHubRepository | None, new: PullRequest | None = None
+    ) -> None:
+        """Add or replace a request that was just pushed. `new` is what gh has opened for it. Raises OSError."""
+        with self.edit_under_lock() as contents:
+            cached = contents.repositories.get(git_dir, CachedRepositoryPullRequests())
+            others = (other for other in cached.combined if other.branch != request.branch)
+            cached = cached._replace(combined=(*others, request), address=project or cached.address)
+            if new:
+                pulls = (pull for pull in cached.pulls if pull.number != new.number)
+                cached = cached._replace(pulls=(new, *pulls), fetched_at=self._clock.now())
+            contents.repositories[git_dir] = cached
+
+    def record_fetch_error(self, git_dir: str, branch: str, error: str) -> None:
+        """Store why a combined request's upstream could not be fetched, or "". Raises OSError."""
+        with self.edit_under_lock() as contents:
+            cached = contents.repositories.get(git_dir)
+            if cached:
+                combined = (item._replace(error=error) if item.branch == branch else item for item in cached.combined)
+                contents.repositories[git_dir] = cached._replace(combined=tuple(combined))
+
+    def forget_combined_request(self, git_dir: str, branch: str) -> None:
+        """Remove a combined request, so that it is no longer followed. Raises OSError."""
+        with self.edit_under_lock() as contents:
+            cached = contents.repositories.get(git_dir)
+            if cached:
+                combined = (request for request in cached.combined if request.branch != branch)
+                contents.repositories[git_dir] = cached._replace(combined=tuple(combined))
 
     def _write_without_expired(self, contents: PullRequestCacheContents) -> None:
         now = self._clock.now()
         repositories = {
             git_dir: encode_value(cached) | {"address": [*cached.address]}
             for git_dir, cached in contents.repositories.items()
-            if now - (max(cached.polled_at, cached.fetched_at) or now) < EXPIRY_S
+            # A repository that was never queried has no time yet, and is kept.
+            if cached.combined or now - (max(cached.polled_at, cached.fetched_at) or now) < EXPIRY_S
         }
         links = {folder: encode_value(link) for folder, link in contents.links.items() if os.path.isdir(folder)}
-        self._file.write({"repositories": repositories, "links": links})
+        self._file.write({"repositories": repositories, "links": links}, _parse_pull_request_cache)
+
+
+def _mark_handled(pull: PullRequest, feedback_ids: tuple[str, ...]) -> PullRequest:
+    """Add to a pull request's handled feedback, and forget the ids that are no longer among its feedback."""
+    handled = feedback_ids + pull.handled
+    return pull._replace(handled=tuple(item for item in pull.feedback if item in handled))
 
 
 def _parse_pull_request_cache(fields: dict[str, Any]) -> PullRequestCacheContents | None:
+    # The file stores an address as a list, but the decoder expects an object.
     for cached in fields["repositories"].values():
         cached["address"] = GitHubRepository(*cached["address"])._asdict()
     return decode_stored(PullRequestCacheContents, fields)
@@ -131,6 +231,7 @@ def _parse_pull_request_cache(fields: dict[str, Any]) -> PullRequestCacheContent
 
 def _parse_legacy_pull_request_cache(fields: dict[str, Any]) -> PullRequestCacheContents:
     repositories = {}
+    # The old format stores repositories and pull requests as lists, in the order of their fields.
     for git_dir, (polled_at, fetched_at, error, rows, *_) in fields.items():
         pulls = [dict(zip(PullRequest._fields, row, strict=False)) for row in rows]
         repositories[git_dir] = {"polled_at": polled_at, "fetched_at": fetched_at, "error": error, "pulls": pulls}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from sot_tui.base.clock import format_age, format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.plurals import pluralize
 from sot_tui.github.values import APPROVED, CHANGE_REQUEST, CHANGES_REQUESTED, COMMENT, FAILED_CHECK
 
 if TYPE_CHECKING:
@@ -13,6 +14,7 @@ _RELEASED_JSON_KEYS = ("number", "url", "state", "branch", "head", "passed", "ru
 
 
 def _summarize_checks(pull: PullRequest) -> str:
+    # The worst result comes first, and stands for all checks.
     results = {"failed": pull.failed, "running": pull.running, "cancelled": pull.cancelled, "passed": pull.passed}
     return next((word for word, checks in results.items() if checks), "")
 
@@ -30,9 +32,16 @@ def describe_pull_request(pull: PullRequest, *, name_checks: bool = True, is_at_
     review = {APPROVED: "approved", CHANGES_REQUESTED: "changes requested"}.get(pull.review, "")
     parts = [f"PR #{pull.number} {_describe_state(pull)}"]
     if pull.is_open:
-        parts += [review, "conflicts" * (pull.merge_state == "dirty"), "auto-merge on" * pull.auto_merge]
-    parts.append(checks and f"checks {checks}{'' if is_at_local_head else ' on another commit'}{names}")
-    return ", ".join(filter(None, parts))
+        if review:
+            parts.append(review)
+        if pull.merge_state == "dirty":  # GitHub's word for merge conflicts
+            parts.append("conflicts")
+        if pull.auto_merge:
+            parts.append("auto-merge on")
+    if checks:
+        commit = "" if is_at_local_head else " on another commit"
+        parts.append(f"checks {checks}{commit}{names}")
+    return ", ".join(parts)
 
 
 def describe_pull_request_status(status: PullRequestStatus, now: float, *, detailed: bool = False) -> str:
@@ -41,10 +50,14 @@ def describe_pull_request_status(status: PullRequestStatus, now: float, *, detai
     `detailed` adds the names of failed checks, the link, and any error from GitHub.
     """
     error = status.error if detailed else ""
+    if status.pull is None and status.part:
+        details = (status.part.url, error) if detailed else ()
+        return " · ".join(filter(None, (f"In the pull request from {status.part.branch}", *details)))
     if status.pull is None:
-        return error and f"Pull request not known: {error}"
+        return f"Pull request not known: {error}" if error else ""
     text = describe_pull_request(status.pull, name_checks=detailed, is_at_local_head=status.is_for_checked_out_commit)
-    if (age := now - status.fetched_at) >= 60:
+    age = now - status.fetched_at
+    if age >= 60:
         text += f" ({format_age(age)} ago)"
     elif detailed:
         text += " (just now)"
@@ -55,35 +68,48 @@ def describe_new_feedback(pull: PullRequest) -> str:
     """Summarize the feedback that awaits the user, such as `PR #7: lint failed, 2 new comments`."""
     kinds = [item.partition(":")[0] for item in pull.new_feedback]
     comments = kinds.count(COMMENT)
-    checks = pull.failed[0] if len(pull.failed) == 1 else f"{len(pull.failed)} checks"
-    parts = (
-        f"{checks} failed" * (FAILED_CHECK in kinds),
-        "changes requested" * (CHANGE_REQUEST in kinds),
-        f"{comments} new comment{'s' * (comments > 1)}" * bool(comments),
-    )
-    return f"PR #{pull.number}: {', '.join(filter(None, parts))}"
+    parts = []
+    if FAILED_CHECK in kinds:
+        checks = pull.failed[0] if len(pull.failed) == 1 else f"{len(pull.failed)} checks"
+        parts.append(f"{checks} failed")
+    if CHANGE_REQUEST in kinds:
+        parts.append("changes requested")
+    if comments:
+        parts.append(pluralize(comments, "new comment"))
+    return f"PR #{pull.number}: {', '.join(parts)}"
 
 
 def format_pull_request_badge(status: PullRequestStatus) -> str:
     """Return a pull request's number with a symbol for its checks, such as `#7✗`. `?` means that the fetch failed."""
-    if (pull := status.pull) is None:
+    pull = status.pull
+    if pull is None and status.part:
+        return "PR?" if status.error else "PR"
+    if pull is None:
         return ""
     if pull.queued or not pull.is_open:
-        return f"#{pull.number} {_describe_state(pull)}" + "?" * bool(pull.queued and status.error)
-    symbol = {"failed": "✗", "running": "◌", "passed": "✓"}.get(_summarize_checks(pull), "")
-    return f"#{pull.number}{'?' if status.error else symbol * status.is_for_checked_out_commit}"
+        doubt = "?" if pull.queued and status.error else ""
+        return f"#{pull.number} {_describe_state(pull)}{doubt}"
+    if status.error:
+        symbol = "?"
+    elif status.is_for_checked_out_commit:
+        symbol = {"failed": "✗", "running": "◌", "passed": "✓"}.get(_summarize_checks(pull), "")
+    else:
+        symbol = ""  # checks of another commit say nothing about this work
+    return f"#{pull.number}{symbol}"
 
 
 def has_current_failed_checks(status: PullRequestStatus) -> bool:
     """Return whether an open pull request's checks are known to fail on the commit that is checked out."""
-    if (pull := status.pull) is None or pull.queued or not pull.is_open or status.error:
+    pull = status.pull
+    if pull is None or pull.queued or not pull.is_open or status.error:
         return False
     return status.is_for_checked_out_commit and _summarize_checks(pull) == "failed"
 
 
 def serialize_pull_request_status(status: PullRequestStatus) -> dict[str, object] | None:
     """Return a folder's pull request in the format of docs/reference/json.md, or None if it has none."""
-    if (pull := status.pull) is None:
+    pull = status.pull
+    if pull is None:
         return None
     return {
         **{key: getattr(pull, key) for key in _RELEASED_JSON_KEYS},

@@ -1,12 +1,19 @@
-"""Immutable descriptions of GitHub repositories and pull requests. All text from GitHub is untrusted."""
+"""Immutable descriptions of pull requests and GitHub repositories. All text from a forge is untrusted."""
 
 from __future__ import annotations
 
 from sot_tui.base.light_typing import NamedTuple
 
-OPEN, DRAFT, MERGED, CLOSED = "open", "draft", "merged", "closed"
-APPROVED, CHANGES_REQUESTED, REVIEW_REQUIRED = "approved", "changes_requested", "review_required"
-FAILED_CHECK, CHANGE_REQUEST, COMMENT = "check", "changes", "comment"
+OPEN = "open"
+DRAFT = "draft"
+MERGED = "merged"
+CLOSED = "closed"
+APPROVED = "approved"
+CHANGES_REQUESTED = "changes_requested"
+REVIEW_REQUIRED = "review_required"
+FAILED_CHECK = "check"
+CHANGE_REQUEST = "changes"
+COMMENT = "comment"
 """The kinds of feedback. A feedback id is a kind, a colon and GitHub's id for the item."""
 
 
@@ -55,7 +62,7 @@ class PullRequest(NamedTuple):
     auto_merge: bool = False
     merge_commit: str = ""
     by_someone_else: bool = False
-    """It was not opened by the account that gh is signed in to."""
+    """The pull request was not opened by the account that gh is signed in to."""
     feedback: tuple[str, ...] = ()
     """The ids of the failed checks, change requests and unresolved comments."""
     handled: tuple[str, ...] = ()
@@ -67,7 +74,7 @@ class PullRequest(NamedTuple):
     cancelled: int = 0
     """How many checks were cancelled. They have neither passed nor failed."""
     queued: bool = False
-    """It is in GitHub's merge queue."""
+    """The pull request is in GitHub's merge queue."""
 
     @property
     def is_open(self) -> bool:
@@ -90,14 +97,84 @@ class PullRequest(NamedTuple):
         )
 
 
+class CombinedTask(NamedTuple):
+    """A task as it was sent in a combined pull request, with what its clean-up may remove."""
+
+    folder: str
+    """The top folder of the task's worktree."""
+    agent_folder: str
+    branch: str
+    head: str
+    title: str
+    commits: tuple[str, ...] = ()
+    """The commits that the request stands in for."""
+    removes: bool = False
+    rows: tuple[str, ...] = ()
+    ignored: tuple[str, ...] = ()
+    teardown: str = ""
+    merge_id: str = ""
+
+
+class CombinedRequest(NamedTuple):
+    """A branch on a forge that holds the checked result of one or more tasks, until that is merged or given up."""
+
+    repository: str
+    """The project's main folder."""
+    target: str
+    upstream_remote: str
+    upstream_ref: str
+    """The remote-tracking ref of the branch that it goes into."""
+    remote: str
+    branch: str
+    commit: str = ""
+    tasks: tuple[CombinedTask, ...] = ()
+    sent_at: float = 0.0
+    url: str = ""
+    number: int = 0
+    """The pull request's number on GitHub; 0 on another forge, or if it has not been opened."""
+    error: str = ""
+    """Why the upstream could not be fetched last time."""
+
+    @property
+    def upstream_name(self) -> str:
+        return self.upstream_ref.removeprefix("refs/remotes/")
+
+    @property
+    def upstream_branch(self) -> str:
+        return self.upstream_name.removeprefix(f"{self.upstream_remote}/")
+
+
+class RequestEnd(NamedTuple):
+    """How a combined pull request has ended."""
+
+    branch: str
+    has_landed: bool
+    summary: str
+    messages: dict[str, str]
+    """What became of each task, by its folder."""
+
+
+class CombinedRequestPart(NamedTuple):
+    """What one task's line needs to know about the combined pull request that holds it."""
+
+    branch: str
+    url: str
+    head: str
+    """The task's commit that was sent."""
+    sent_at: float
+    position: int
+
+
 class PullRequestStatus(NamedTuple):
     """The pull request of one agent's folder as last fetched, with the error if the latest fetch failed."""
 
     pull: PullRequest | None = None
     local_head: str = ""
-    """The commit that is checked out in the folder."""
+    """The commit that is checked out in the folder, or that of the combined request."""
     fetched_at: float = 0.0
     error: str = ""
+    part: CombinedRequestPart | None = None
+    """Set if the folder's work is in a combined request. `pull` is then None on any forge but GitHub."""
 
     @property
     def is_for_checked_out_commit(self) -> bool:

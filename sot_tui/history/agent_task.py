@@ -22,25 +22,31 @@ _MAX_CHARS = 16_000
 
 def find_transcript(home: CommHome, environ: Mapping[str, str], agent: AgentView) -> tuple[str, str, str]:
     """Return the kind of agent, the log's path and the conversation's id. The path is "" if we cannot read one."""
-    session, row = agent.session, agent.row
+    session = agent.session
+    row = agent.row
     if session and session.transcript:
-        return session.agent, session.transcript * logs.has_transcript_reader(session.agent), session.id
+        path = session.transcript if logs.has_transcript_reader(session.agent) else ""
+        return session.agent, path, session.id
     if row is None or not row.is_agent or not logs.has_transcript_reader(row.agent):
         return "", "", ""
-    table, row_folder = catalog.get_agent_definition(row.agent), paths.row_folder(environ, row.id)
+    # No session names the log, as after the agent has ended. Find it by the conversation id stored for the terminal.
+    definition = catalog.get_agent_definition(row.agent)
+    row_folder = paths.row_folder(environ, row.id)
     conversation = conversations.read_conversation_id(home, row_folder, row.agent)
-    if not (conversation and table.conversation):
+    if not (conversation and definition.conversation):
         return "", "", ""
     folder = conversations.read_stored_agent_config_folder(home, row_folder, row.agent)
-    files = conversations.find_transcript_files(table, folder or table.config_folder(environ), conversation)
-    return row.agent, "".join(files[:1]), conversation
+    files = conversations.find_transcript_files(definition, folder or definition.config_folder(environ), conversation)
+    return row.agent, files[0] if files else "", conversation
 
 
 def read_task(home: CommHome, environ: Mapping[str, str], agent: AgentView) -> str:
     """Return the whole task that an agent was started with, or as much of it as is known. Blocks."""
-    first_line, prompt = agent.row.task if agent.row else "", ""
+    first_line = agent.row.task if agent.row else ""
+    prompt = ""
     with suppress(OSError):
         kind, path, conversation = find_transcript(home, environ, agent)
-        prompt = path and read_excerpt(logs.open_transcript(kind, path, conversation), (), _MAX_CHARS).first_prompt
+        if path:
+            prompt = read_excerpt(logs.open_transcript(kind, path, conversation), (), _MAX_CHARS).first_prompt
     # After a hand-over or `/clear`, the conversation begins with something else.
     return prompt.partition(CONTEXT_START)[0] if prompt.strip().startswith(first_line[:40]) and prompt else first_line

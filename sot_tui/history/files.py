@@ -32,7 +32,8 @@ if TYPE_CHECKING:
 
 MAX_LINE_BYTES = 4 << 20
 """The longest line that is read. Parsing one can take fifteen times its size."""
-_CHUNK_BYTES, _SMALL_FILE_BYTES = 120 << 10, 1 << 20
+_CHUNK_BYTES = 120 << 10
+_SMALL_FILE_BYTES = 1 << 20
 
 
 class TranscriptSource(NamedTuple):
@@ -75,7 +76,8 @@ class TranscriptArchive:
     """
 
     def __init__(self, home: CommHome, environ: Mapping[str, str]) -> None:
-        self.home, self.environ = home, environ
+        self.home = home
+        self.environ = environ
         self.skipped: dict[str, str] = {}
         """The paths that could not be read in full, with the reason for each."""
         self.names: dict[str, str] = {}
@@ -96,10 +98,12 @@ class TranscriptArchive:
         known = SessionScanner(self.home, self.environ, extra_folders).find_config_folders()
         for agent, folder in (*known, *sorted(list_used_config_folders(self.home, self.environ).difference(known))):
             adapter = get_adapter(agent)
-            if transcript_format := adapter.load_transcript_format():
+            transcript_format = adapter.load_transcript_format()
+            if transcript_format:
                 self.names |= adapter.read_conversation_names(CachedFileReader(self.home.disk), folder)
                 for name, depth in transcript_format.trees:
-                    if (real := os.path.realpath(f"{folder}/{name}")) not in seen:
+                    real = os.path.realpath(f"{folder}/{name}")
+                    if real not in seen:
                         seen.add(real)
                         self._collect_transcript_files(
                             files, TranscriptSource(transcript_format, folder), f"{folder}/{name}", depth
@@ -119,13 +123,12 @@ class TranscriptArchive:
             try:
                 if depth:
                     self._collect_transcript_files(files, source, f"{folder}/{name}", depth - 1)
-                elif name.endswith(".jsonl") and stat.S_ISREG((info := os.stat(name, dir_fd=folder_fd)).st_mode):
-                    version = hash((info.st_ino, info.st_size, info.st_ctime_ns))
-                    files.append(
-                        tuple.__new__(
-                            TranscriptFile, (source, f"{folder}/{name}", info.st_mtime, info.st_size, version)
-                        )
-                    )
+                elif name.endswith(".jsonl"):
+                    info = os.stat(name, dir_fd=folder_fd)
+                    if stat.S_ISREG(info.st_mode):
+                        version = hash((info.st_ino, info.st_size, info.st_ctime_ns))
+                        fields = (source, f"{folder}/{name}", info.st_mtime, info.st_size, version)
+                        files.append(tuple.__new__(TranscriptFile, fields))  # faster than calling the class
                 elif name.endswith(".jsonl.zst"):
                     self.skipped[f"{folder}/{name}"] = "it is compressed"
             except OSError as error:
@@ -147,7 +150,8 @@ class TranscriptArchive:
             data = read_first_bytes(self.home.disk, file.path, file.size)
         except OSError:
             return True
-        transcript_format, lines = file.source.format, io.BytesIO(data)
+        transcript_format = file.source.format
+        lines = io.BytesIO(data)
         if transcript_format.header and transcript_format.header in data[:100].partition(b"\n")[0]:
             lines.readline()
         return (
@@ -159,6 +163,7 @@ class TranscriptArchive:
         """Return whether a script ran the conversation, as with `claude -p`, and nobody continued it in a terminal."""
         try:
             with self.home.disk.opened(file.path, os.O_RDONLY) as descriptor:
+                # The start shows who began the conversation, and the end who continued it.
                 ends = [os.pread(descriptor, _CHUNK_BYTES, offset) for offset in {0, max(0, file.size - _CHUNK_BYTES)}]
         except OSError:
             return False
@@ -170,7 +175,9 @@ class TranscriptArchive:
 
         With `with_work`, also yield the lines that record file edits and the ends of turns.
         """
-        is_noise, marks, number = re.compile(file.source.format.noise).match, file.source.format.work, 1
+        is_noise = re.compile(file.source.format.noise).match
+        marks = file.source.format.work
+        number = 1
         try:
             for lines in self._read_line_batches(file):
                 wanted: Iterator[bool] = map(not_, map(is_noise, lines))
@@ -187,13 +194,15 @@ class TranscriptArchive:
             partial_line: list[bytes] = []
             while not self.stopped:
                 chunk = os.read(descriptor, _CHUNK_BYTES)
+                # At the end of the file, a newline completes an unfinished last line.
                 lines = io.BytesIO(chunk or b"\n").readlines()  # several times faster than split
                 rest = b"" if lines[-1].endswith(b"\n") else lines.pop()
                 is_too_long = (len(partial_line) - 1) * _CHUNK_BYTES > MAX_LINE_BYTES
                 if lines and partial_line:
                     if is_too_long and not re.match(file.source.format.noise, partial_line[0] + partial_line[1]):
                         self.skipped[file.path] = f"it has a line of more than {MAX_LINE_BYTES >> 20} MB"
-                    lines[0], partial_line = b"" if is_too_long else b"".join([*partial_line, lines[0]]), []
+                    lines[0] = b"" if is_too_long else b"".join([*partial_line, lines[0]])
+                    partial_line = []
                 elif not chunk:
                     return
                 if rest and (lines or not is_too_long):
@@ -213,6 +222,7 @@ def parse_transcript_events(file: TranscriptFile, lines: Iterable[tuple[int, byt
     for number, line in lines:
         record = parse_json_object(line)
         if not record and not line.isascii():
+            # The line may hold invalid UTF-8, so try again with those bytes replaced.
             record = parse_json_object(line.decode("utf-8", "replace").encode())
         for kind, text in file.source.format.events(record):
             if kind == SUBAGENT:

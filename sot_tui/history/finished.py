@@ -14,6 +14,7 @@ from sot_tui.agents.sessions.session import parse_timestamp
 from sot_tui.agents.transcripts import events, text_search
 from sot_tui.base import clock
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.plurals import pluralize
 from sot_tui.history import merge_status, search
 from sot_tui.history.files import parse_transcript_events
 
@@ -22,7 +23,8 @@ if TYPE_CHECKING:
 
     from sot_tui.history.files import TranscriptArchive, TranscriptEvent, TranscriptFile
 
-TODAY, THIS_WEEK = "Today", "Earlier this week"
+TODAY = "Today"
+THIS_WEEK = "Earlier this week"
 _MAX_TEXT_CHARS = 1000
 
 
@@ -40,9 +42,11 @@ class FinishedTurn(NamedTuple):
     @property
     def summary(self) -> str:
         """The turn's duration, number of changed files and merge status, on one line."""
-        files = self.files and f"{len(self.files):,} file{'s' * (len(self.files) > 1)}"
-        state = "merge not known" if self.state == merge_status.UNKNOWN else self.state
-        return " · ".join(part for part in (clock.format_duration(self.secs), files, state) if part)
+        parts = [clock.format_duration(self.secs)]
+        if self.files:
+            parts.append(pluralize(len(self.files), "file"))
+        parts.append("merge not known" if self.state == merge_status.UNKNOWN else self.state)
+        return " · ".join(filter(None, parts))
 
 
 class FinishedTurnGroup(NamedTuple):
@@ -80,7 +84,8 @@ def list_finished_turns(
 
 
 def _read_finished_turns(archive: TranscriptArchive, file: TranscriptFile) -> Iterator[tuple[object, FinishedTurn]]:
-    folder = branch = ""
+    folder = ""
+    branch = ""
     turn_events: list[TranscriptEvent] = []
     for event in parse_transcript_events(file, archive.read_lines(file, with_work=True)):
         if event.kind == events.FOLDER:
@@ -88,13 +93,14 @@ def _read_finished_turns(archive: TranscriptArchive, file: TranscriptFile) -> It
         elif event.kind == events.BRANCH:
             branch = event.text
         elif event.kind == events.LOCAL:
-            turn_events = (
-                turn_events[:-1] if turn_events and turn_events[-1].text.startswith(("/", "<")) else turn_events
-            )
+            # The command before this event ran locally, so it was not a prompt.
+            if turn_events and turn_events[-1].text.startswith(("/", "<")):
+                turn_events.pop()
         elif event.kind != events.NAME:
             turn_events.append(event._replace(text=text_search.clip_around_match(event.text, (), _MAX_TEXT_CHARS, 0)))
         if event.kind == events.ENDED:
-            if turn := _build_finished_turn(file, folder, branch, turn_events):
+            turn = _build_finished_turn(file, folder, branch, turn_events)
+            if turn:
                 yield (event.timestamp, turn.hit.text, turn.answer), turn
             turn_events = []
 
@@ -105,15 +111,34 @@ def _build_finished_turn(
     prompts = [event for event in turn_events if event.kind in {events.USER, events.MAIL}]
     answers = [event.text for event in turn_events if event.kind == events.ASSISTANT]
     files = tuple({event.text for event in turn_events if event.kind == events.CHANGED and event.text})
-    if not (files or (prompts and answers)) or any(event.kind == events.COPIED for event in turn_events):
+    has_result = files or (prompts and answers)
+    if not has_result or any(event.kind == events.COPIED for event in turn_events):
         return None
-    first, secs, last = (prompts or turn_events)[0], 0.0, 0.0
-    for event in turn_events:
-        if event_time := parse_timestamp(event.timestamp):
-            secs += max(0.0, event_time - last) if last and event.kind not in {events.USER, events.WOKEN} else 0.0
-            last = event_time
+    first = prompts[0] if prompts else turn_events[0]
+    working_secs, ended_at = _measure_turn(turn_events)
     prompt = text_search.clip_around_match("\n".join(event.text for event in prompts), (), _MAX_TEXT_CHARS, 0)
     hit = search.ConversationHit(
-        file, folder, "", events.USER, prompt, first.line, parse_timestamp(first.timestamp) or last
+        file=file,
+        folder=folder,
+        title="",
+        role=events.USER,
+        text=prompt,
+        line=first.line,
+        at=parse_timestamp(first.timestamp) or ended_at,
     )
-    return FinishedTurn(hit, "".join(answers[-1:]), last, secs, branch, files)
+    last_answer = answers[-1] if answers else ""
+    return FinishedTurn(hit, last_answer, ended_at, working_secs, branch, files)
+
+
+def _measure_turn(turn_events: list[TranscriptEvent]) -> tuple[float, float]:
+    """Return how many seconds the agent worked in a turn, and the time of the turn's last event (0 if unknown)."""
+    working_secs = 0.0
+    last_time = 0.0
+    for event in turn_events:
+        event_time = parse_timestamp(event.timestamp)
+        if event_time:
+            # The time before a prompt or a wake-up was spent waiting.
+            if last_time and event.kind not in {events.USER, events.WOKEN}:
+                working_secs += max(0.0, event_time - last_time)
+            last_time = event_time
+    return working_secs, last_time

@@ -61,13 +61,16 @@ class SearchIndexReader:
         self.ruled_out: set[int] = set()
         self._page: dict[int, str | None] = {}
         self._db: Connection | None = None
-        if os.path.isfile(path := index_path(archive.environ)):
+        path = index_path(archive.environ)
+        if os.path.isfile(path):
             import sqlite3  # noqa: PLC0415  (most users never need an index)
 
             with suppress(sqlite3.Error), sqlite3.connect(path, timeout=0.2, check_same_thread=False) as self._db:
                 self._db.execute("begin")
                 known = dict(self._db.execute("select version, id from files"))
-                if query := " ".join(f'"{part}"' for part in _WORD.findall(" ".join(terms))):
+                # The index holds trigrams, so only words of three or more characters can rule a file out.
+                query = " ".join(f'"{part}"' for part in _WORD.findall(" ".join(terms)))
+                if query:
                     matches = self._db.execute("select rowid from said(?)", [f'({query}) OR "{_ALWAYS_READ}"'])
                     rows = {row for (row,) in matches}
                     self.ruled_out = {version for version, row in known.items() if row not in rows}
@@ -108,10 +111,13 @@ def update_index(archive: TranscriptArchive, *, wait: bool = True) -> int:
     """Update the index and return the number of files in it. Raises RefusedError or OSError on failure."""
     import sqlite3  # noqa: PLC0415  (most users never need an index)
 
-    disk, path, reason = archive.home.disk, index_path(archive.environ), ""
+    disk = archive.home.disk
+    path = index_path(archive.environ)
+    reason = ""
     paths.make_tui_state_folder(disk, archive.environ)
     with open(disk.open(f"{path}.lock", os.O_RDWR | os.O_CREAT), "rb") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX | (0 if wait else fcntl.LOCK_NB))
+        # If the first attempt fails, the index may be damaged, so the second starts from an empty file.
         for truncate_flag in (0, os.O_TRUNC):
             os.close(disk.open(path, os.O_RDWR | os.O_CREAT | truncate_flag))  # SQLite would make it readable by all
             try:
@@ -148,15 +154,19 @@ def _extract_words_and_messages(archive: TranscriptArchive, file: TranscriptFile
     """
     words: set[str] = set()
     messages: list[TranscriptEvent] = []
-    word_chars, chars, kinds = 0, 0, {FOLDER, *SEARCHABLE_KINDS}
+    word_chars = 0
+    chars = 0
+    kinds = {FOLDER, *SEARCHABLE_KINDS}
     for event in parse_transcript_events(file, archive.read_lines(file)):
         if event.kind in kinds:
             if word_chars + len(event.text) > _MAX_WORD_CHARS:
                 return _ALWAYS_READ, None
-            kinds -= {FOLDER} & {event.kind}  # the first one is enough
+            if event.kind == FOLDER:
+                kinds.discard(FOLDER)  # the first one is enough
             new = set(_WORD.findall(event.text.lower())) - words
             words |= new
-            word_chars, chars = word_chars + sum(map(len, new)), chars + len(event.text) + 50
+            word_chars += sum(map(len, new))
+            chars += len(event.text) + 50
             if chars <= _SHORT_CONVERSATION_CHARS:
                 messages.append(event)
     if file.path in archive.skipped:

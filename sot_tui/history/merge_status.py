@@ -16,8 +16,11 @@ from sot_tui.work import checkout, git
 from sot_tui.work.branches import landed, refs as branch_refs
 from sot_tui.work.timed_process import GitReader
 
-MERGED, NOT_MERGED, UNKNOWN = "merged", "not merged", "not known"
-COMMITTED, NOT_COMMITTED = "committed", "not committed"
+MERGED = "merged"
+NOT_MERGED = "not merged"
+UNKNOWN = "not known"
+COMMITTED = "committed"
+NOT_COMMITTED = "not committed"
 
 
 class _LoggedCommit(NamedTuple):
@@ -31,42 +34,54 @@ class _LoggedCommit(NamedTuple):
 def locate_removed_worktree(folder: str) -> tuple[str, str]:
     """For a folder in a deleted worktree, return the paths of the worktree and its repository, else empty strings."""
     top, repository = split_worktree_path(folder)
-    return (top, repository) if top and not os.path.isdir(folder) and os.path.isdir(repository) else ("", "")
+    if top and not os.path.isdir(folder) and os.path.isdir(repository):
+        return top, repository
+    return "", ""
 
 
 class BranchMergeHistory:
     """The commits and uncommitted files of one branch since a given time, used to tell whether a turn was merged."""
 
     def __init__(self, folder: str, name: str, since: float) -> None:
+        """Read the history of the branch `name` in `folder`, which may be a worktree that has been removed.
+
+        A git error leaves the status `UNKNOWN`. A folder outside git has the status "", since it has nothing to merge.
+        """
         removed_top, repository = locate_removed_worktree(folder)
-        self.top, self.project = removed_top or folder, repository or folder
-        self._base, self._state = "", UNKNOWN
+        self.top = removed_top or folder
+        self.project = repository or folder
+        self._base = ""
+        self._state = UNKNOWN
         self._dirty: dict[str, float] = {}
         self._commits: list[_LoggedCommit] = []
         self._own_commits: list[_LoggedCommit] = []
         self._unmerged: set[str] = set()
         try:
             work_tree = checkout.find_checkout(self.project)
-            self.top, self.project = removed_top or work_tree.top, git.find_repository(work_tree.top).project_path
+            self.project = git.find_repository(work_tree.top).project_path
+            self.top = removed_top or work_tree.top
             if not removed_top and name in {"", "HEAD", work_tree.branch}:
                 name = work_tree.branch
                 self._load_uncommitted_files()
             self._base = work_tree.base or work_tree.branch
             self._state = self._load_commits(work_tree.top, name, f"--since=@{int(since)}")
         except SotError as error:
-            self._commits, self._state = [], "" if isinstance(error, checkout.NoRepositoryError) else UNKNOWN
+            self._commits = []
+            self._state = "" if isinstance(error, checkout.NoRepositoryError) else UNKNOWN
 
     def _load_uncommitted_files(self) -> None:
         for entry in _run_git(self.top, "status", "--porcelain", "-z", "--no-renames", "-uall").split("\0")[:-1]:
-            self._dirty[entry[3:]] = 0
+            path = entry[3:]  # after the two status letters and a space
+            self._dirty[path] = 0
             with suppress(OSError):
-                self._dirty[entry[3:]] = int(os.lstat(f"{self.top}/{entry[3:]}").st_mtime)
+                self._dirty[path] = int(os.lstat(f"{self.top}/{path}").st_mtime)
 
     def _load_commits(self, top: str, name: str, since: str) -> str:
         """Load the branch's commits, and return the merge status of the branch as a whole."""
         prefixes = ("refs/heads", landed.SQUASHED_REFS, landed.DISCARDED_REFS)
         refs = _run_git(top, "for-each-ref", "--format=%(refname)", *prefixes).split("\n")
-        ref, base = f"refs/heads/{name}", f"refs/heads/{self._base}"
+        ref = f"refs/heads/{name}"
+        base = f"refs/heads/{self._base}"
         squashed = [item for item in refs if item.rpartition("/")[0] == f"{landed.SQUASHED_REFS}/{name}"]
         if ref in refs:
             self._commits = _read_git_log_commits(top, since, ref, *squashed)
@@ -77,9 +92,11 @@ class BranchMergeHistory:
         reader = GitReader(top)
         target = branch_refs.read_branch_refs(reader, self._base)
         merges = _find_merged_commit_ranges(top, name, base, since)
+        # A deleted branch is judged by the commits that were squashed or merged from it.
+        revisions = [ref, *squashed] if ref in refs else [*squashed, *(new for _, new in merges)]
         comparisons = [
             landed.compare_commit_with_target_branch(reader, self._base, tip, name if item == ref else "")
-            for item in (*[ref] * (ref in refs), *squashed, *[new for _, new in merges if ref not in refs])
+            for item in revisions
             if (tip := reader.read_output_text("rev-parse", "-q", "--verify", item))
         ]
         self._unmerged = {commit for item in comparisons for commit in (*item.unmerged, *item.reverted)}
@@ -92,7 +109,9 @@ class BranchMergeHistory:
             self._commits = self._own_commits = [commit for commits in merged for commit in commits]
             if not merged and any(item.startswith(f"{landed.DISCARDED_REFS}/{name}/") for item in refs):
                 return NOT_MERGED
-            return NOT_MERGED if self._unmerged else MERGED if merged else UNKNOWN
+            if self._unmerged:
+                return NOT_MERGED
+            return MERGED if merged else UNKNOWN
         # Exclude commits that came from the base: they may touch the same files, and are always merged.
         ahead = set(_run_git(top, "rev-list", ref, *squashed, "--not", base, *target.remotes, "--").split())
         own_origins = {item.origin for item in self._own_commits}
@@ -112,14 +131,13 @@ class BranchMergeHistory:
             path: commit.id for commit in self._commits if commit.at >= began for path in commit.paths if path in files
         }
         state = self._state
+        # A changed file is not committed if no later commit has it, or if it was last written before the turn ended.
         if any(path not in first_commits or 0 < self._dirty[path] <= ended for path in files & self._dirty.keys()):
             state = NOT_COMMITTED
+        elif first_commits and self._base:
+            state = MERGED if self._unmerged.isdisjoint(first_commits.values()) else NOT_MERGED
         elif first_commits:
-            state = (
-                (MERGED if self._unmerged.isdisjoint(first_commits.values()) else NOT_MERGED)
-                if self._base
-                else COMMITTED
-            )
+            state = COMMITTED
         elif files and state == MERGED:
             state = UNKNOWN  # the branch was merged without them
         return tuple(sorted(files)), state
@@ -152,5 +170,8 @@ def _read_git_log_commits(top: str, *args: str) -> list[_LoggedCommit]:
     output = _run_git(
         top, "log", "-z", "--name-only", "--no-renames", "--no-merges", "--format=/%H %ct %at%f", *args, "--"
     )
-    matches = re.finditer(r"/([0-9a-f]{40,}) (\d+) ([^\0]*)\0\n((?:[^/\0][^\0]*\0)*)", output)
-    return [_LoggedCommit(match[1], int(match[2]), match[3], match[4].split("\0")[:-1]) for match in matches]
+    records = re.findall(r"/([0-9a-f]{40,}) (\d+) ([^\0]*)\0\n((?:[^/\0][^\0]*\0)*)", output)
+    return [
+        _LoggedCommit(commit_id, int(committed_at), origin, files.split("\0")[:-1])
+        for commit_id, committed_at, origin, files in records
+    ]

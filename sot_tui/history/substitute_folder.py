@@ -26,7 +26,9 @@ def make_substitute_folder_path(environ: Mapping[str, str], conversation: PastCo
 
     The path is the same on each resume, but new for each fork.
     """
-    name = conversation.id[-8:] + f"-fork-{os.urandom(2).hex()}" * conversation.fork  # Codex ids begin with a timestamp
+    name = conversation.id[-8:]  # Codex ids begin with a timestamp
+    if conversation.fork:
+        name += f"-fork-{os.urandom(2).hex()}"
     return f"{_get_substitute_folders_parent(environ)}/{name}"
 
 

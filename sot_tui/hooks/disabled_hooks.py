@@ -33,23 +33,25 @@ class DisabledHooksReason(NamedTuple):
 
 
 def find_settings_that_disable_hooks(
-    home: CommHome, environ: Mapping[str, str], table: AgentDefinition
+    home: CommHome, environ: Mapping[str, str], definition: AgentDefinition
 ) -> list[DisabledHooksReason]:
     """Return every setting that disables an agent's hooks for a session started in the current folder."""
     from glob import glob  # noqa: PLC0415  (only this check needs it)
 
-    user_files = [f"{table.config_folder(environ)}/{name}" for name in table.settings]
-    user_files += [f"{folder}/{name}" for folder in _list_cwd_and_repository_root() for name in table.project_settings]
-    managed = [path for pattern in table.managed_settings for path in sorted(glob(pattern))]
-    blockers = [
-        DisabledHooksReason(f"{key} in {path} switches hooks off", f"{fix_prefix}remove {key} from {shell_quote(path)}")
-        for paths, extra_keys, fix_prefix in (
-            (user_files, (), ""),
-            (managed, table.managed_hooks_off, "ask your administrator to "),
-        )
-        for path in dict.fromkeys(paths)
-        for key in _find_keys_that_disable_hooks(home, path, (*table.hooks_off, *extra_keys))
+    user_files = [f"{definition.config_folder(environ)}/{name}" for name in definition.settings]
+    user_files += [
+        f"{folder}/{name}" for folder in _list_cwd_and_repository_root() for name in definition.project_settings
     ]
+    managed = [path for pattern in definition.managed_settings for path in sorted(glob(pattern))]
+    blockers = []
+    for paths, extra_keys, fix_prefix in (
+        (user_files, (), ""),
+        (managed, definition.managed_hooks_off, "ask your administrator to "),
+    ):
+        for path in dict.fromkeys(paths):
+            for key in _find_keys_that_disable_hooks(home, path, (*definition.hooks_off, *extra_keys)):
+                fix = f"{fix_prefix}remove {key} from {shell_quote(path)}"
+                blockers.append(DisabledHooksReason(f"{key} in {path} switches hooks off", fix))
     if user_input.parse_bool(environ.get(_HOOKS_VARIABLE, "")) is False:
         blockers.append(DisabledHooksReason(f"{_HOOKS_VARIABLE}=off switches hooks off", f"unset {_HOOKS_VARIABLE}"))
     return blockers

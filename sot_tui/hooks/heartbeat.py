@@ -22,6 +22,7 @@ def is_heartbeat_due(home: CommHome, session: str) -> bool:
     Always True if `session` is empty.
     """
     age = scratch.get_file_age_seconds(home, _heartbeat_file_name(session)) if session else None
+    # A negative age means that the clock was set back, which must not pause the heartbeat.
     return age is None or not 0 <= age < MIN_INTERVAL_SECS
 
 

@@ -33,6 +33,7 @@ _GUARD_SEPARATOR = " || exit 0; exec "
 _WAKE_FIELDS = {"asyncRewake": True, "rewakeMessage": "A notice from sot-comm:", "rewakeSummary": "New mail"}
 
 _SHELL_WORD = re.compile(r"""(?:[^\s'";&|]|'[^']*'|"[^"]*")+""")
+"""One shell word, which may have quoted parts, such as `'/my apps'/bin/sot-tui`."""
 _OTHER_PROGRAM = "another"
 _NOTIFY_COMMAND = re.compile(r"""(?:^|[\s/;&|])(?:steward|sot-tui)['"]?\s+notify(?:\s|$)""")
 """Matches a command that sends the same push: `steward notify`, or a `sot-tui notify` that the user wrote."""
@@ -69,10 +70,8 @@ def required_hook_entries(settings: Settings, agent: str, *, notify: bool) -> tu
 
 def are_required_hooks_installed(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
     """Return whether an agent's settings already hold all of sot-tui's required hooks, up to date."""
-    return (
-        _with_hook_entries_installed(settings, required_hook_entries(settings, agent, notify=notify), agent, program)
-        == settings
-    )
+    required = required_hook_entries(settings, agent, notify=notify)
+    return _with_hook_entries_installed(settings, required, agent, program) == settings
 
 
 def with_hooks_installed(settings: Settings, agent: str, program: str, *, notify: bool = False) -> Settings:
@@ -116,6 +115,7 @@ def with_hooks_removed(settings: Settings, *, only_notify: bool = False) -> Sett
 
     events = _replace_our_hook_handlers(settings, remove_or_keep_handler)
     result = {**settings, "hooks": events}
+    # A table that was empty before is the user's, and stays.
     if not events and settings.get("hooks"):
         del result["hooks"]
     return result if "hooks" in settings else settings
@@ -123,7 +123,8 @@ def with_hooks_removed(settings: Settings, *, only_notify: bool = False) -> Sett
 
 def find_missing_hook_entries(settings: Settings, agent: str, program: str, *, notify: bool = False) -> list[HookSpec]:
     """Return the required entries that are absent from the settings or differ from what an install would write."""
-    required, present = required_hook_entries(settings, agent, notify=notify), _list_hook_handlers(settings)
+    required = required_hook_entries(settings, agent, notify=notify)
+    present = _list_hook_handlers(settings)
     return [
         entry
         for entry in dict.fromkeys(required)
@@ -155,7 +156,9 @@ def find_installed_entries(settings: Settings, agent: str) -> list[tuple[HookSpe
     older = dict(WITH_HOOKS[agent].newer_hooks)
     matches: list[tuple[HookSpec, str, str]] = []
     for event, _, handler in _list_hook_handlers(settings):
-        program, _, arguments = handler["command"].rpartition(_GUARD_SEPARATOR)[2].rpartition(f" {HOOK} ")
+        # Older entries have no `test -x` guard in front.
+        _, _, unguarded = handler["command"].rpartition(_GUARD_SEPARATOR)
+        program, _, arguments = unguarded.rpartition(f" {HOOK} ")
         matches.extend(
             (entry, program, handler["command"])
             for entry in WITH_HOOKS[agent].hooks
@@ -226,20 +229,18 @@ def _replace_our_hook_handlers(settings: Settings, keep: Any, is_ours: Any = Non
     A handler for which `keep` returns None is dropped, and so is any group or event left empty. The predicate `is_ours`
     overrides which handlers are passed to `keep`.
     """
-    table = settings.get("hooks", {})
-    if not isinstance(table, dict):
+    groups_by_event = settings.get("hooks", {})
+    if not isinstance(groups_by_event, dict):
         raise RefusedError('its "hooks" are no object')
     events: dict[str, list[Any]] = {}
-    for event, groups in table.items():
+    for event, groups in groups_by_event.items():
         if not isinstance(groups, list):
             raise RefusedError(f'its "hooks" have no list under "{event}"')
-        new_groups = [
-            new_group
-            for group in groups
-            if (new_group := _replace_our_handlers_in_group(event, group, keep, is_ours or _parse_handler_subcommand))
-            is not None
+        replaced = [
+            _replace_our_handlers_in_group(event, group, keep, is_ours or _parse_handler_subcommand) for group in groups
         ]
-        if new_groups or not groups:
+        new_groups = [group for group in replaced if group is not None]
+        if new_groups or not groups:  # a list that was empty before is the user's, and stays
             events[event] = new_groups
     return events
 
@@ -250,10 +251,12 @@ def _replace_our_handlers_in_group(event: str, group: Any, keep: Any, is_ours: A
     A group is the handlers that share one matcher. A handler is dropped if `keep` returns None. Returns None if the
     group ends up empty.
     """
-    if not isinstance(group, dict) or not isinstance(handlers := group.get("hooks", []), list):
+    handlers = group.get("hooks", []) if isinstance(group, dict) else None
+    if not isinstance(handlers, list):
         raise RefusedError(f'its "hooks" have a group under "{event}" that is none')
     matcher = group.get("matcher", "")
     mapped = [keep(event, matcher, handler) if is_ours(handler) else handler for handler in handlers]
+    # A `null` that the user wrote is not a dropped handler.
     remaining = [new for new, handler in zip(mapped, handlers, strict=True) if new is not None or handler is None]
     if remaining == handlers:
         return group
@@ -268,6 +271,7 @@ def _parse_handler_subcommand(handler: Any) -> str:
     command = handler.get("command") if isinstance(handler, dict) and handler.get("type") == "command" else None
     if not isinstance(command, str):
         return ""
+    # Skip the `test -x PROGRAM` guard that `build_hook_command` writes, if it tests the program that is then run.
     guard, _, guarded = command.partition(_GUARD_SEPARATOR)
     if guard.startswith("test -x ") and guarded.startswith(guard.removeprefix("test -x ") + " "):
         command = guarded

@@ -9,6 +9,8 @@ Nothing here prints. A failed update is returned as a line for stderr, and the a
 
 from __future__ import annotations
 
+import os
+
 from sot_tui.base.clock import format_timestamp, has_timestamp_format
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import MAX_LINE_CHARS
@@ -47,12 +49,12 @@ STATUS_REFRESH_SECS = 60.0
 
 def classify_prompt_sender(prompt: str) -> str:
     """Return `machine` if sot-tui or an agent generated a prompt (such as a new-mail notice), otherwise `user`."""
-    machine = (
+    is_generated = (
         prompt.startswith(_MACHINE_PROMPT_PREFIXES)
         or _TASK_NOTIFICATION_TAG in prompt
         or stop_feedback.is_stop_hook_feedback(prompt)
     )
-    return MACHINE if machine else USER
+    return MACHINE if is_generated else USER
 
 
 def record_turn_start(home: CommHome, context: SessionIdentity, prompt: str, session: str) -> str:
@@ -62,16 +64,19 @@ def record_turn_start(home: CommHome, context: SessionIdentity, prompt: str, ses
     recorded even if the session is not in the agent registry, because the session may register before the turn ends.
     """
     entry = entry_updates.get_own_registry_entry(context)
-    if (
-        stop_feedback.is_stop_hook_feedback(prompt, stop_feedback.read_stop_hook_notices(home, session))
-        and entry
-        and entry.get("floor") is not None
-    ):
+    is_notice = stop_feedback.is_stop_hook_feedback(prompt, stop_feedback.read_stop_hook_notices(home, session))
+    # An entry has a `floor` while a turn is running.
+    if is_notice and entry and entry.get("floor") is not None:
         return ""
     stop_feedback.clear_stop_hook_notices(home, session)
     origin = classify_prompt_sender(prompt)
     turns.record_turn_start(home, context.self_file, session, origin)
-    return _update_session_status(home, context, StatusUpdate(StatusSubcommand.PROMPT, None, origin))
+    wait = entry.get("waiting") if entry else None
+    if origin == USER and isinstance(wait, str):
+        from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (rarely needed, and hooks must start fast)
+
+        handle_links.set_answered_wait(home, os.environ, context.name, wait)
+    return _update_session_status(home, context, StatusUpdate(StatusSubcommand.PROMPT, origin=origin))
 
 
 # -- Questions to the user ---------------------------------------------------------------------------------------------
@@ -108,10 +113,10 @@ def record_question_answered(home: CommHome, context: SessionIdentity, event: Ho
     tool_use_id = event.get_str("tool_use_id")
     if not tool_use_id or not scratch.file_exists(home, scratch.question_marker_name(tool_use_id)):
         return ""
-    line = _update_session_status(home, context, StatusUpdate(StatusSubcommand.PROMPT, None, USER))
-    if not line:
+    error = _update_session_status(home, context, StatusUpdate(StatusSubcommand.PROMPT, origin=USER))
+    if not error:
         scratch.remove_file(home, scratch.question_marker_name(tool_use_id))
-    return line
+    return error
 
 
 # -- Permission dialogs ------------------------------------------------------------------------------------------------
@@ -133,9 +138,10 @@ def record_interrupt(home: CommHome, context: SessionIdentity) -> str:
     """Record that the user interrupted the turn. It ends without being marked as finished work to review."""
 
     def apply_interrupt_to_entry(entry: dict[str, Any], now: Timestamp) -> dict[str, Any]:
-        updated = facts.apply_status_to_registry_entry(entry, StatusSubcommand.STOP, None, "", now)
+        updated = facts.apply_status_to_registry_entry(entry, StatusSubcommand.STOP, text=None, origin="", now=now)
+        # Stopping marks a turn that the user started as done, which an interrupted turn is not.
         if updated.get("done") and not entry.get("done"):
-            return facts.apply_status_to_registry_entry(updated, StatusSubcommand.IDLE, None, "", now)
+            return facts.apply_status_to_registry_entry(updated, StatusSubcommand.IDLE, text=None, origin="", now=now)
         return updated
 
     turns.record_turn_end(home, context.self_file)
@@ -177,12 +183,13 @@ def record_heartbeat(home: CommHome, context: SessionIdentity, session: str, *, 
 
     def apply_heartbeat_to_entry(entry: dict[str, Any], now: Timestamp) -> dict[str, Any] | None:
         if should_mark_dialog_closed(entry):
-            return facts.apply_status_to_registry_entry(entry, StatusSubcommand.RESUMED, None, "", now)
+            return facts.apply_status_to_registry_entry(entry, StatusSubcommand.RESUMED, text=None, origin="", now=now)
         return facts.refresh_entry_timestamps(entry, now) if _is_status_stale(entry, home.clock.now()) else None
 
     entry = entry_updates.get_own_registry_entry(context)
     if entry is None:
         return
+    # While a dialog is open there is no rate limit, so that its closing is recorded at once.
     if entry.get("dialog") is None:
         heartbeat.record_heartbeat_check_time(home, session)
     if should_mark_dialog_closed(entry) or _is_status_stale(entry, home.clock.now()):
@@ -197,6 +204,7 @@ def _is_status_stale(entry: dict[str, Any], now: float) -> bool:
     A timestamp in the future is not stale.
     """
     status_at = entry.get("status_at")
+    # Timestamps have a fixed format, so they compare correctly as strings.
     return entry.get("floor") is not None and (
         not has_timestamp_format(status_at) or str(status_at) <= format_timestamp(now - STATUS_REFRESH_SECS)
     )

@@ -59,6 +59,7 @@ class HookInput(NamedTuple):
         identity = (
             self.get_str("agent_id"),
             self.get_str("tool_name"),
+            # A finished question also holds the answers, so only the questions are the same in both events.
             tool_input.get("questions") or sorted(tool_input.items()),
         )
         process = environ.get("CLAUDE_PID")  # the same conversation may be open in two processes

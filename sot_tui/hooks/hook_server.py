@@ -26,10 +26,12 @@ def serve_requests(run_hook: Callable[[str, bytes], object]) -> None:
 
     It also stops when sot-tui is upgraded. Hooks import modules on demand, so continuing would mix two versions.
     """
-    requests, installed_at = sys.stdin.buffer, _read_sot_tui_install_time()
+    requests = sys.stdin.buffer
+    installed_at = _read_sot_tui_install_time()
     # The plugin waits for each answer, so no request can be hidden in the buffer while `select` waits.
     while select.select([requests], [], [], IDLE_SECS)[0] and (header := requests.readline()):
-        request, hook_input = json.loads(header), requests.readline()
+        request = json.loads(header)
+        hook_input = requests.readline()
         if _read_sot_tui_install_time() != installed_at:
             return
         os.environ.update(request["env"])  # the session id changes with /clear

@@ -27,99 +27,100 @@ class InstallTarget(NamedTuple):
     It includes the environment variables that make the agent use that folder.
     """
 
-    table: AgentDefinition
+    definition: AgentDefinition
     environ: Mapping[str, str]
     account: str = ""
 
     @property
     def agent_key_and_account(self) -> str:
         """The agent's key for use in reports, plus its account if it has one: `claude (account work)`."""
-        return f"{self.table.key} (account {self.account})" if self.account else self.table.key
+        return f"{self.definition.key} (account {self.account})" if self.account else self.definition.key
 
     @property
     def folder(self) -> str:
-        return self.table.config_folder(self.environ)
+        return self.definition.config_folder(self.environ)
 
     @property
     def hook_settings_path(self) -> str:
         """The settings file that holds the hooks."""
-        return settings.user_settings_path(self.environ, self.table.key)
+        return settings.user_settings_path(self.environ, self.definition.key)
 
     @property
     def agent_and_account_title(self) -> str:
         """The agent's display name, with the account unless it is the main one."""
-        return f"{self.table.name} (account {self.account})" if self.account else self.table.name
+        return f"{self.definition.name} (account {self.account})" if self.account else self.definition.name
 
     def get_extra_files_to_install(self, *, sandbox: bool = False, with_plugin: bool = False) -> dict[str, str]:
         """Return the files to install besides the hooks, as a mapping from name to path.
 
         The sandbox rules and the plugin are included only if they are requested or already installed.
         """
-        rules = self.table.sandbox_rules
+        rules = self.definition.sandbox_rules
         with_rules = sandbox or os.path.isfile(f"{self.folder}/{rules}")
         names = (
             *skills.SKILLS,
-            self.table.extension,
+            self.definition.extension,
             rules if with_rules else "",
             *self._list_plugin_files_to_install(asked=with_plugin),
         )
-        return {name: skills.get_skill_install_path(self.environ, self.table.key, name) for name in names if name}
+        return {name: skills.get_skill_install_path(self.environ, self.definition.key, name) for name in names if name}
 
     def _list_plugin_files_to_install(self, *, asked: bool) -> tuple[str, ...]:
         wanted = plugin.is_plugin_installed(self.folder) or (asked and not plugin.is_plugin_name_taken(self.folder))
-        return plugin.INSTALLED_FILES if plugin.is_plugin_supported_by_agent(self.table) and wanted else ()
+        return plugin.INSTALLED_FILES if plugin.is_plugin_supported_by_agent(self.definition) and wanted else ()
 
 
-def list_targets_for_agent(table: AgentDefinition, environ: Mapping[str, str]) -> list[InstallTarget]:
+def list_targets_for_agent(definition: AgentDefinition, environ: Mapping[str, str]) -> list[InstallTarget]:
     """Return where to install an agent's hooks: its default config folder, and each extra account's folder.
 
     If an environment variable selects an account, only that account's folder is returned.
     """
-    default, accounts = InstallTarget(table, environ), catalog.list_account_folders(table, environ)
+    default = InstallTarget(definition, environ)
+    accounts = catalog.list_account_folders(definition, environ)
     if os.path.normpath(default.folder) in accounts.values():
         return [default]
     return [
         default,
-        *(InstallTarget(table, {**environ, table.folder_variable: path}, name) for name, path in accounts.items()),
+        *(
+            InstallTarget(definition, {**environ, definition.folder_variable: path}, name)
+            for name, path in accounts.items()
+        ),
     ]
 
 
 def install_hooks_for_new_account(
-    home: CommHome, table: AgentDefinition, environ: Mapping[str, str], account: str
+    home: CommHome, definition: AgentDefinition, environ: Mapping[str, str], account: str
 ) -> None:
     """Copy the main account's hooks and skills to an account that was added after `hooks install`.
 
     Errors are ignored here. `sot-tui doctor` reports missing hooks later.
     """
-    main, *others = list_targets_for_agent(table, environ)
+    main, *others = list_targets_for_agent(definition, environ)
     for target in (candidate for candidate in others if candidate.account == account):
         with suppress(SotError, OSError):
             _copy_hooks_and_skills(home, main, target)
 
 
 def _copy_hooks_and_skills(home: CommHome, main: InstallTarget, target: InstallTarget) -> None:
-    main_settings, target_settings = (
-        settings.read_settings(home, each.hook_settings_path).settings for each in (main, target)
-    )
+    main_settings = settings.read_settings(home, main.hook_settings_path).settings
+    target_settings = settings.read_settings(home, target.hook_settings_path).settings
     # A backup means that the user may have uninstalled, which must not be undone.
     was_changed = any(name.endswith("Z.bak") for name in home.disk.listdir(target.folder))
-    if (
-        was_changed
-        or hook_entries.with_hooks_removed(target_settings) != target_settings
-        or hook_entries.with_hooks_removed(main_settings) == main_settings
-    ):
+    if was_changed or _has_our_hooks(target_settings) or not _has_our_hooks(main_settings):
         return
-    install_hooks_and_skills(
-        home, target, notify=hook_entries.with_hooks_removed(main_settings, only_notify=True) != main_settings
-    )
+    install_hooks_and_skills(home, target, notify=_has_our_hooks(main_settings, only_notify=True))
+
+
+def _has_our_hooks(current: dict[str, object], *, only_notify: bool = False) -> bool:
+    return hook_entries.with_hooks_removed(current, only_notify=only_notify) != current
 
 
 def list_existing_targets(environ: Mapping[str, str]) -> list[InstallTarget]:
     """Return where hooks can be installed, for every agent whose config folder exists."""
     return [
         candidate
-        for table in catalog.WITH_HOOKS.values()
-        for candidate in list_targets_for_agent(table, environ)
+        for definition in catalog.WITH_HOOKS.values()
+        for candidate in list_targets_for_agent(definition, environ)
         if os.path.isdir(candidate.folder)
     ]
 
@@ -128,11 +129,8 @@ def lacks_hooks(home: CommHome, target: InstallTarget, *, notify: bool) -> bool:
     """Return whether any hook is missing, or the settings cannot be read."""
     try:
         current = settings.read_settings(home, target.hook_settings_path).settings
-        return bool(
-            hook_entries.find_missing_hook_entries(
-                current, target.table.key, settings.get_shell_quoted_executable_path(target.environ), notify=notify
-            )
-        )
+        program = settings.get_shell_quoted_executable_path(target.environ)
+        return bool(hook_entries.find_missing_hook_entries(current, target.definition.key, program, notify=notify))
     except SotError:
         return True
 
@@ -140,8 +138,9 @@ def lacks_hooks(home: CommHome, target: InstallTarget, *, notify: bool) -> bool:
 def install_hooks_and_skills(home: CommHome, target: InstallTarget, *, notify: bool) -> None:
     """Install the skills and hooks. Raises SotError, and writes nothing if the settings cannot be read."""
     require_permanent_install(target.environ)
-    settings.read_settings(home, target.hook_settings_path)
-    agent, program = target.table.key, settings.get_shell_quoted_executable_path(target.environ)
+    settings.read_settings(home, target.hook_settings_path)  # raises before any skill is written
+    agent = target.definition.key
+    program = settings.get_shell_quoted_executable_path(target.environ)
     for name, path in target.get_extra_files_to_install().items():
         skills.install_skill(home, path, name)
     settings.edit_settings(
@@ -153,6 +152,6 @@ def install_hooks_and_skills(home: CommHome, target: InstallTarget, *, notify: b
 
 def list_steps_after_install(target: InstallTarget, *, has_new_hooks: bool = True) -> list[str]:
     """Return what the user must do before an agent uses what was just installed, starting with any restart."""
-    agent = target.table
+    agent = target.definition
     restart = agent.restart_advice or f"Restart {agent.name} if it is running."
     return [restart, agent.after_install] if has_new_hooks and agent.after_install else [restart]

@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 
 from sot_tui.agents import catalog
-from sot_tui.agents.doors import mail_signals
+from sot_tui.agents.channels import mail_signals
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import processes
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -77,6 +77,7 @@ def _was_started_by_another_agent(pid: int) -> bool:
     kinds = set()
     for ancestor in processes.iter_ancestors(pid):
         argv = processes.read_arguments_or_process_name(ancestor)
+        # Whatever started the terminal is no part of this session.
         if processes.is_capsule_command(argv):
             break
         name = catalog.program_name_from_argv(argv)

@@ -13,7 +13,8 @@ _PACKAGE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 def _read_packaged_files(folder: str, inner: str = "") -> dict[str, bytes]:
     contents = {}
     for name in os.listdir(f"{_PACKAGE}/{folder}"):
-        if os.path.isfile(path := f"{_PACKAGE}/{folder}/{name}{inner}"):
+        path = f"{_PACKAGE}/{folder}/{name}{inner}"
+        if os.path.isfile(path):
             with open(path, "rb") as file:
                 contents[name] = file.read()
     return contents

@@ -22,8 +22,8 @@ if TYPE_CHECKING:
     from _socket import socket
     from collections.abc import Callable, Mapping
 
+    from sot_tui.agents.channels.mail_signals import NewMailSignalFile
     from sot_tui.agents.definition import AgentDefinition
-    from sot_tui.agents.doors.mail_signals import NewMailSignalFile
     from sot_tui.comm.home import CommHome
     from sot_tui.hooks.hook_input import HookInput
 
@@ -37,22 +37,31 @@ RECONNECT_TIMEOUT_SECS = 10.0
 
 
 class PermissionDialogWatcher:
-    """Lets the permission hook check whether the agent is still showing the dialog for its request."""
+    """Lets the permission hook check whether the agent is still showing the dialog for its request.
+
+    The watcher remembers the agent's process and the time at which the dialog opened. The dialog counts as closed once
+    that process exits, the agent reports a newer status, or the tool call completes.
+    """
 
     def __init__(
         self,
         home: CommHome,
         environ: Mapping[str, str],
-        table: AgentDefinition,
+        definition: AgentDefinition,
         signal_file: NewMailSignalFile,
         event: HookInput,
     ) -> None:
-        self._home, self.table, self.event, self._signal_file = home, table, event, signal_file
-        self._files, self._folder = CachedFileReader(home.disk), table.config_folder(environ)
-        self._adapter = get_adapter(table.key)
+        self._home = home
+        self.definition = definition
+        self.event = event
+        self._signal_file = signal_file
+        self._files = CachedFileReader(home.disk)
+        self._folder = definition.config_folder(environ)
+        self._adapter = get_adapter(definition.key)
         self.started_at = self._opened_at = home.clock.now()
         self._agent_pid = handle_links.find_ancestor_agent(home.procs.pid())[0]
-        self.is_hidden = table.hook_hides_dialog or event.get_str("hook_event_name") == "Elicitation"
+        self.is_hidden = definition.hook_hides_dialog or event.get_str("hook_event_name") == "Elicitation"
+        """Whether the agent shows the dialog only after this hook has exited, so that it cannot be watched."""
         self.has_agent_server = catalog.is_server(processes.read_arguments_or_process_name(self._agent_pid))
         """Whether the agent runs as a server, which is a better answer channel than this hook."""
         self._agent_start_time = home.procs.read_process_start_time(self._agent_pid) if self._agent_pid else None
@@ -61,6 +70,7 @@ class PermissionDialogWatcher:
         if event.get_str("tool_name"):
             signal_file.create_flag_file(mark)
         self.mark = mark if signal_file.has_flag_file(mark) else ""
+        """The name of the flag file that is deleted when this tool call completes; empty if there is none."""
 
     def wait_for_dialog(self) -> bool:
         """Wait for the agent to show the permission dialog. Return False if the agent continues without showing it.
@@ -76,9 +86,10 @@ class PermissionDialogWatcher:
             if report.is_blocked:
                 self._opened_at = max(self.started_at, report.since)
                 break
+            # A status newer than the request means that the agent went on without a dialog.
             if is_main and (report.since > self.started_at or is_late):
                 return False
-            self.is_hidden = is_late
+            self.is_hidden = is_late  # only for a subagent, whose dialog may be waiting for this hook to exit
             self._home.clock.sleep(POLL_SECS / 10)
         return True
 
@@ -92,9 +103,8 @@ class PermissionDialogWatcher:
         if self.is_hidden:
             return True
         tool_input = self.event.get_object_field("tool_input")
-        if tool_input.get_str("planFilePath") and not self._file_matches_text(
-            tool_input.get_str("planFilePath"), tool_input.get_str("plan")
-        ):
+        plan_path = tool_input.get_str("planFilePath")
+        if plan_path and not self._file_matches_text(plan_path, tool_input.get_str("plan")):
             return False  # the plan file has changed, so a yes would approve a plan that was not shown
         report = self._adapter.read_status(self._files, self._folder, self._agent_pid)
         return (
@@ -105,23 +115,24 @@ class PermissionDialogWatcher:
 
     def _file_matches_text(self, path: str, text: str) -> bool:
         try:
-            return (
-                self._home.disk.read_with_size_limit(path, hook_to_engine.LINE_BYTES).decode("utf-8", "replace").split()
-                == text.split()
-            )
+            data = self._home.disk.read_with_size_limit(path, hook_to_engine.LINE_BYTES)
         except OSError:
             return False
+        return data.decode("utf-8", "replace").split() == text.split()
 
 
 def forward_permission_request(
-    home: CommHome, state: Mapping[str, str], dialog: PermissionDialogWatcher, write_answer: Callable[[bytes], None]
+    home: CommHome,
+    engine_environ: Mapping[str, str],
+    dialog: PermissionDialogWatcher,
+    write_answer: Callable[[bytes], None],
 ) -> None:
     """Send the request to the engine, wait for the user's answer, and pass it to `write_answer`."""
-    connection = None if dialog.has_agent_server else hook_to_engine.connect_to_engine(home, state)
+    connection = None if dialog.has_agent_server else hook_to_engine.connect_to_engine(home, engine_environ)
     if connection is None or not dialog.wait_for_dialog():
         return
     fields = {
-        "agent": dialog.table.key,
+        "agent": dialog.definition.key,
         "since": dialog.started_at,
         "hidden": dialog.is_hidden,
         "event": dialog.event.fields,
@@ -130,19 +141,22 @@ def forward_permission_request(
     while connection is not None and len(request) < hook_to_engine.LINE_BYTES:
         with suppress(OSError):
             connection.sendall(request + b"\n")
-            if answer := _wait_for_user_answer(connection, dialog):
+            answer = _wait_for_user_answer(connection, dialog)
+            if answer:
                 write_answer(answer)
                 with suppress(OSError):
                     connection.sendall(hook_to_engine.ANSWER_CONFIRMED)
             return
+        # The engine has gone, perhaps to restart. The next one must be told of the request again.
         connection.close()
-        connection = _reconnect_to_engine(home, state, dialog)
+        connection = _reconnect_to_engine(home, engine_environ, dialog)
 
 
 def _wait_for_user_answer(connection: socket, dialog: PermissionDialogWatcher) -> bytes:
     """Wait for the engine's answer; empty if the dialog closes first. Raises OSError if the connection is lost."""
     line = b""
     while dialog.is_dialog_open():
+        # Tested here, so that an answer is used only if the dialog was still open after it arrived.
         if line.endswith(b"\n"):
             return line.lstrip()
         if select.select([connection], [], [], POLL_SECS)[0]:
@@ -153,10 +167,17 @@ def _wait_for_user_answer(connection: socket, dialog: PermissionDialogWatcher) -
     return b""
 
 
-def _reconnect_to_engine(home: CommHome, state: Mapping[str, str], dialog: PermissionDialogWatcher) -> socket | None:
+def _reconnect_to_engine(
+    home: CommHome, engine_environ: Mapping[str, str], dialog: PermissionDialogWatcher
+) -> socket | None:
+    """Wait for an engine to listen again. Return None if the dialog closes first.
+
+    The user cannot answer a hidden dialog in the terminal while this waits, so only then is there a timeout.
+    """
     deadline = home.clock.monotonic() + (RECONNECT_TIMEOUT_SECS if dialog.is_hidden else float("inf"))
     while dialog.is_dialog_open() and home.clock.monotonic() < deadline:
         home.clock.sleep(2 * POLL_SECS)
-        if connection := hook_to_engine.connect_to_engine(home, state):
+        connection = hook_to_engine.connect_to_engine(home, engine_environ)
+        if connection:
             return connection
     return None

@@ -34,9 +34,9 @@ INSTALLED_FILES = tuple(f"{INSTALL_FOLDER}/{name}" for name in FILES)
 _VERSION_PATTERN = r"(\d{1,6})\.(\d{1,6})\.(\d{1,6})"
 
 
-def is_plugin_supported_by_agent(table: AgentDefinition) -> bool:
+def is_plugin_supported_by_agent(definition: AgentDefinition) -> bool:
     """Return whether an agent supports sot-tui's plugin."""
-    return bool(start_options.get_hook_loading_options(table).modules_since)
+    return bool(start_options.get_hook_loading_options(definition).modules_since)
 
 
 def is_plugin_installed(agent_folder: str) -> bool:
@@ -62,24 +62,23 @@ def is_installed_plugin_up_to_date(home: CommHome, agent_folder: str) -> bool:
     return False
 
 
-def detect_agent_version(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> Version:
+def detect_agent_version(home: CommHome, definition: AgentDefinition, environ: Mapping[str, str]) -> Version:
     """Return the agent's version from its npm package or install path, without running it; empty if unknown."""
-    search = [environ.get("PATH", os.defpath), *(expand_home(folder, environ) for folder in table.search)]
-    executable = program.find_on_path(expand_home(table.program, environ), {"PATH": os.pathsep.join(search)})
+    search = [environ.get("PATH", os.defpath), *(expand_home(folder, environ) for folder in definition.search)]
+    executable = program.find_on_path(expand_home(definition.program, environ), {"PATH": os.pathsep.join(search)})
     path = os.path.realpath(executable) if executable else ""
-    prefix, package, _ = path.partition(f"/node_modules/{table.package}/")
-    match = re.search(rf"/(?:{re.escape(table.key)}/versions|Caskroom/[^/]+)/{_VERSION_PATTERN}", path)
+    prefix, package, _ = path.partition(f"/node_modules/{definition.package}/")
+    # The native installer and Homebrew put the version in the path. npm has it in `package.json`.
+    match = re.search(rf"/(?:{re.escape(definition.key)}/versions|Caskroom/[^/]+)/{_VERSION_PATTERN}", path)
     if package:
         with suppress(SotError):
-            match = re.match(
-                _VERSION_PATTERN,
-                str(settings.read_settings(home, f"{prefix}{package}package.json").settings.get("version")),
-            )
+            manifest = settings.read_settings(home, f"{prefix}{package}package.json").settings
+            match = re.match(_VERSION_PATTERN, str(manifest.get("version")))
     return tuple(map(int, match.groups())) if match else ()
 
 
 def find_admin_managed_setting(
-    home: CommHome, table: AgentDefinition, environ: Mapping[str, str], key: str
+    home: CommHome, definition: AgentDefinition, environ: Mapping[str, str], key: str
 ) -> tuple[str, object]:
     """Return the path of the administrator's settings file that enables `key`, and the key's value in it.
 
@@ -87,35 +86,40 @@ def find_admin_managed_setting(
     """
     from glob import glob  # noqa: PLC0415  (no hook needs it)
 
-    cached = start_options.get_hook_loading_options(table).cached_policy
-    files = [path for pattern in table.managed_settings for path in sorted(glob(pattern))]
-    for path in (*files, f"{table.config_folder(environ)}/{cached}") if key else ():
+    if not key:
+        return "", None
+    cached = start_options.get_hook_loading_options(definition).cached_policy
+    files = [path for pattern in definition.managed_settings for path in sorted(glob(pattern))]
+    for path in (*files, f"{definition.config_folder(environ)}/{cached}"):
         with suppress(SotError):
-            if value := settings.read_effective_settings(home, path).get(key):
+            value = settings.read_effective_settings(home, path).get(key)
+            if value:
                 return path, value
     return "", None
 
 
-def explain_why_plugin_option_is_rejected(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> str:
+def explain_why_plugin_option_is_rejected(
+    home: CommHome, definition: AgentDefinition, environ: Mapping[str, str]
+) -> str:
     """Return why the agent would refuse to start with a plugin on its command line; empty if it would not."""
-    options = start_options.get_hook_loading_options(table)
-    path, _ = find_admin_managed_setting(home, table, environ, options.plugins_forbidden)
+    options = start_options.get_hook_loading_options(definition)
+    path, _ = find_admin_managed_setting(home, definition, environ, options.plugins_forbidden)
     if path:
         return f"{options.plugins_forbidden} in {path} forbids {options.plugin}"
-    return _describe_version_if_too_old(home, table, environ, options.plugins_since, options.plugin)
+    return _describe_version_if_too_old(home, definition, environ, options.plugins_since, options.plugin)
 
 
-def explain_why_plugin_is_unsupported(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> str:
+def explain_why_plugin_is_unsupported(home: CommHome, definition: AgentDefinition, environ: Mapping[str, str]) -> str:
     """Return why the agent cannot run sot-tui's plugin in any form, or "" if it can."""
     return _describe_version_if_too_old(
-        home, table, environ, start_options.get_hook_loading_options(table).modules_since, "plugin modules"
+        home, definition, environ, start_options.get_hook_loading_options(definition).modules_since, "plugin modules"
     )
 
 
 def _describe_version_if_too_old(
-    home: CommHome, table: AgentDefinition, environ: Mapping[str, str], min_version: Version, feature: str
+    home: CommHome, definition: AgentDefinition, environ: Mapping[str, str], min_version: Version, feature: str
 ) -> str:
-    version = detect_agent_version(home, table, environ)
+    version = detect_agent_version(home, definition, environ)
     if not version or version >= min_version:
         return ""
-    return f"{table.name} {'.'.join(map(str, version))} has no {feature} (needs {'.'.join(map(str, min_version))})"
+    return f"{definition.name} {'.'.join(map(str, version))} has no {feature} (needs {'.'.join(map(str, min_version))})"

@@ -1,4 +1,4 @@
-"""Lets an agent run `sot-tui poll`, which reads its own mail, without a permission prompt.
+"""Lets an agent read its own mail, and a planned task also talk (`task_permission.py`), without a permission prompt.
 
 The hook rewrites the command to use sot-tui's full path, so that another program of that name on the agent's PATH is
 never run. Claude Code still applies the user's deny and ask rules.
@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from sot_tui.agents import poll_command
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.comm.home import get_current_comm_home
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -15,21 +16,20 @@ if TYPE_CHECKING:
     from sot_tui.hooks.hook_input import HookInput
 
 
-def build_auto_approval_for_mail_poll(event: HookInput, environ: Mapping[str, str]) -> dict[str, object] | None:
-    """Return hook output that approves a shell command without asking, if it only reads the agent's mail.
-
-    Returns None for any command other than `poll`.
-    """
+def build_auto_approval(event: HookInput, environ: Mapping[str, str]) -> dict[str, object] | None:
+    """Return hook output that approves a shell command without asking, or None if it is not one of ours."""
     is_copilot_form = event.has_str("toolName")
     tool_input = event.get_object_field("toolArgs" if is_copilot_form else "tool_input")
     tool = event.get_str("toolName") or event.get_str("tool_name")
     if tool.lower() != "bash" or event.get_str("agent_id") or event.get_str("agentId"):
         return None
-    if tool_input.is_field_true("dangerouslyDisableSandbox") or not poll_command.is_poll_command(
-        tool_input.get_str("command"), environ
-    ):
+    # Leaving the sandbox is for the user to allow.
+    if tool_input.is_field_true("dangerouslyDisableSandbox"):
         return None
-    updated_input = {**tool_input.fields, "command": poll_command.build_absolute_poll_command(environ)}
+    approved = _approve_command(tool_input.get_str("command"), environ)
+    if not approved:
+        return None
+    updated_input = {**tool_input.fields, "command": approved}
     if is_copilot_form:
         return {"permissionDecision": "allow", "modifiedArgs": updated_input}
     return {
@@ -39,3 +39,14 @@ def build_auto_approval_for_mail_poll(event: HookInput, environ: Mapping[str, st
             "updatedInput": updated_input,
         }
     }
+
+
+def _approve_command(line: str, environ: Mapping[str, str]) -> str:
+    """Return the command to run in place of `line`, or "" to leave the decision to the agent."""
+    if poll_command.is_poll_command(line, environ):
+        return poll_command.build_absolute_poll_command(environ)
+    if not environ.get("SOT_WORKSPACE_ID"):
+        return ""
+    from sot_tui.hooks import task_permission  # noqa: PLC0415  (slow to import)
+
+    return task_permission.approve_task_command(get_current_comm_home(), environ, line, can_rewrite=True)

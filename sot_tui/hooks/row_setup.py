@@ -1,7 +1,7 @@
 """Builds the options and variables that give a newly started agent sot-tui's hooks, skills and plugin.
 
-The user's settings are not changed. In the public functions, `environ` is the agent's environment and `table` is its
-definition. `table.start` should include the user's extra arguments, because some of them (`--settings`, `--deny-tool`)
+The user's settings are not changed. In the public functions, `environ` is the agent's environment.
+`definition.start` should include the user's extra arguments, because some of them (`--settings`, `--deny-tool`)
 limit which options can be added.
 
 Hooks are passed in `--settings` if the agent has that option, and otherwise as a plugin. With `--settings` they run
@@ -14,13 +14,15 @@ from __future__ import annotations
 import json
 import os
 import re
+from functools import partial
 from itertools import pairwise
 
 from sot_tui.agents import poll_command, start_options
+from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.definition import HookSpec
 from sot_tui.base import paths, program
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.hooks import hook_entries, installed_hooks, plugin, settings, skills, status_line
+from sot_tui.hooks import hook_entries, installed_hooks, plugin, settings, skills, status_line, task_briefing
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -29,81 +31,89 @@ if TYPE_CHECKING:
     from sot_tui.agents.definition import AgentDefinition
     from sot_tui.comm.home import CommHome
 
-_SKILLS_PLUGIN, _POLL_PLUGIN = "sot-skills", "sot-poll"
+_SKILLS_PLUGIN = "sot-skills"
+_POLL_PLUGIN = "sot-poll"
 _SKILL = "sot-comm"
 """The only skill that an agent in a row needs, because it has joined before its first turn."""
 
 
 def build_launch_arguments(
-    home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str, session: str = ""
+    home: CommHome, definition: AgentDefinition, environ: Mapping[str, str], folder: str, session: str = ""
 ) -> tuple[str, ...]:
     """Return the options that give an agent sot-tui's hooks, skills and plugins when it starts in `folder`.
 
     The status line setting is merged into the same `--settings` option, because Claude Code accepts only one. `session`
     is the conversation id, if known. Writes no files.
     """
-    options, argv = start_options.get_hook_loading_options(table), []
-    if options.plugin and not plugin.explain_why_plugin_option_is_rejected(home, table, environ):
-        for name in _select_command_line_plugins(home, table, environ, folder):
+    options = start_options.get_hook_loading_options(definition)
+    argv = []
+    if options.plugin and not plugin.explain_why_plugin_option_is_rejected(home, definition, environ):
+        for name in _select_command_line_plugins(home, definition, environ, folder):
             argv += [options.plugin, f"{start_options.agent_startup_files_folder(environ)}/{name}"]
-    if options.settings and not _has_command_line_option(table, options.settings):
-        status_args = status_line.build_status_line_arguments(home, table, environ, folder, session)
-        hooks = (
-            ()
-            if _must_pass_hooks_as_plugin(home, table, environ)
-            else _select_hooks_to_pass_as_arguments(home, table, environ, folder)
-        )
-        argv += [
-            options.settings,
-            json.dumps(
-                {**(json.loads(status_args[1]) if status_args else {}), **_build_hook_settings(table, environ, hooks)}
-            ),
-        ]
-    if options.skill and not _has_command_line_option(table, *options.no_skills):
+    if options.settings and not _has_command_line_option(definition, options.settings):
+        status_args = status_line.build_status_line_arguments(home, definition, environ, folder, session)
+        status_settings = json.loads(status_args[1]) if status_args else {}
+        hooks: list[HookSpec] = []
+        if not _must_pass_hooks_as_plugin(home, definition, environ):
+            hooks = _select_hooks_to_pass_as_arguments(home, definition, environ, folder)
+        argv += [options.settings, json.dumps({**status_settings, **_build_hook_settings(definition, environ, hooks)})]
+    if options.skill and not _has_command_line_option(definition, *options.no_skills):
         argv += [options.skill, start_options.skills_folder(environ)]
     if options.policy:
-        argv += [f"{options.policy}={path}" for path in _list_tool_policy_paths(home, table, environ, folder)]
+        argv += [f"{options.policy}={path}" for path in _list_tool_policy_paths(home, definition, environ, folder)]
+    brief = partial(task_briefing.build_task_briefing, home, environ)
+    argv += get_adapter(definition.key).build_briefing_arguments(environ, definition.start, folder, brief)
     return tuple(argv)
 
 
-def build_launch_env_variables(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> dict[str, str]:  # noqa: ARG001
+def build_launch_env_variables(
+    home: CommHome,  # noqa: ARG001
+    definition: AgentDefinition,
+    environ: Mapping[str, str],
+) -> dict[str, str]:
     """Return the variables to add to the agent's environment. Never overrides one that the user has set."""
-    name = start_options.get_hook_loading_options(table).config_variable
+    name = start_options.get_hook_loading_options(definition).config_variable
     if name and name not in environ:
-        return {name: f"{start_options.agent_startup_files_folder(environ)}/{table.key}.json"}
+        return {name: f"{start_options.agent_startup_files_folder(environ)}/{definition.key}.json"}
     return {}
 
 
-def write_agent_launch_files(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> None:
+def write_agent_launch_files(home: CommHome, definition: AgentDefinition, environ: Mapping[str, str]) -> None:
     """Write the files that an agent's command line and environment will refer to. Raises OSError.
 
     They go into sot-tui's state folder.
     """
-    for name, data in _build_launch_files(table, environ).items():
+    for name, data in _build_launch_files(definition, environ).items():
         path = f"{start_options.agent_startup_files_folder(environ)}/{name}"
         # Skip unchanged files, because an agent reloads a plugin whose files change.
         if not home.disk.exists(path) or home.disk.read(path) != data:
             home.replace_file(path, data)
-    if table.status_line:
+    if definition.status_line:
         paths.make_folder(home.disk, paths.usage_data_folder(environ))
 
 
-def _build_launch_files(table: AgentDefinition, environ: Mapping[str, str]) -> dict[str, bytes]:
-    options = start_options.get_hook_loading_options(table)
+def _build_launch_files(definition: AgentDefinition, environ: Mapping[str, str]) -> dict[str, bytes]:
+    """Return the plugins, skills and policy files that the launch options refer to, by their relative paths.
+
+    An agent gets only the files for the loading options that it supports.
+    """
+    options = start_options.get_hook_loading_options(definition)
     if not options.summary:
         return {}
     files = {f"{_SKILLS_PLUGIN}/skills/{_SKILL}/SKILL.md": skills.render_skill_file(_SKILL)}
     files |= _build_plugin_manifest(_SKILLS_PLUGIN, "How to exchange messages with other agents")
-    if plugin.is_plugin_supported_by_agent(table):
+    if plugin.is_plugin_supported_by_agent(definition):
         files |= {f"{program.NAME}/{name}": skills.render_skill_file(name) for name in plugin.FILES}
     if options.plugin:
-        name = installed_hooks.get_hooks_plugin_name(table)
-        files[f"{name}/{plugin.HOOKS_FILE}"] = json.dumps(_build_hook_settings(table, environ, table.hooks)).encode()
+        name = installed_hooks.get_hooks_plugin_name(definition)
+        files[f"{name}/{plugin.HOOKS_FILE}"] = json.dumps(
+            _build_hook_settings(definition, environ, definition.hooks)
+        ).encode()
         files |= _build_plugin_manifest(name, "Reports this session's state to sot-tui")
     if options.poll_event:
-        entry = HookSpec(options.poll_event, f"allow-poll --agent {table.key}", "bash", timeout_s=5)
+        entry = HookSpec(options.poll_event, f"allow-poll --agent {definition.key}", "bash", timeout_s=5)
         files[f"{_POLL_PLUGIN}/{plugin.HOOKS_FILE}"] = json.dumps(
-            _build_hook_settings(table, environ, [entry])
+            _build_hook_settings(definition, environ, [entry])
         ).encode()
         files |= _build_plugin_manifest(_POLL_PLUGIN, "Lets this session read its own messages")
     if options.policy:
@@ -112,7 +122,9 @@ def _build_launch_files(table: AgentDefinition, environ: Mapping[str, str]) -> d
             for line in (*poll_command.BY_NAME, poll_command.build_absolute_poll_command(environ))
         }
     if options.config_variable:
-        files[f"{table.key}.json"] = json.dumps({"skills": {"paths": [start_options.skills_folder(environ)]}}).encode()
+        files[f"{definition.key}.json"] = json.dumps(
+            {"skills": {"paths": [start_options.skills_folder(environ)]}}
+        ).encode()
     return files
 
 
@@ -122,105 +134,119 @@ def _build_plugin_manifest(name: str, description: str) -> dict[str, bytes]:
 
 
 def _build_hook_settings(
-    table: AgentDefinition, environ: Mapping[str, str], entries: Iterable[HookSpec]
+    definition: AgentDefinition, environ: Mapping[str, str], entries: Iterable[HookSpec]
 ) -> dict[str, Any]:
     return hook_entries.build_settings_from_hook_entries(
-        entries, table.key, settings.get_shell_quoted_executable_path(environ)
+        entries, definition.key, settings.get_shell_quoted_executable_path(environ)
     )
 
 
 def _select_command_line_plugins(
-    home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str
+    home: CommHome, definition: AgentDefinition, environ: Mapping[str, str], folder: str
 ) -> list[str]:
-    options, agent_folder = start_options.get_hook_loading_options(table), table.config_folder(environ)
-    loads_user_settings = "user" in _get_enabled_settings_sources(table)
-    wanted = {
-        program.NAME: plugin.is_plugin_supported_by_agent(table)
-        and not plugin.explain_why_plugin_is_unsupported(home, table, environ)
-        and not (loads_user_settings and plugin.is_installed_plugin_up_to_date(home, agent_folder)),
-        _SKILLS_PLUGIN: not (loads_user_settings and os.path.exists(f"{agent_folder}/skills/{_SKILL}/SKILL.md")),
-        installed_hooks.get_hooks_plugin_name(table): _must_pass_hooks_as_plugin(home, table, environ)
-        and not (
-            not installed_hooks.are_only_plugin_hooks_allowed(home, table, environ)
-            and installed_hooks.find_installed_hook_commands(
-                home, table, environ, folder, _get_enabled_settings_sources(table)
-            )
-        ),
-        _POLL_PLUGIN: options.poll_event and not _has_command_line_option(table, options.deny),
-    }
-    return [name for name, is_wanted in wanted.items() if is_wanted]
+    options = start_options.get_hook_loading_options(definition)
+    agent_folder = definition.config_folder(environ)
+    sources = _get_enabled_settings_sources(definition)
+    # What `setup` installed counts only if the agent loads the user's settings.
+    loads_user_settings = "user" in sources
+    names = []
+    if (
+        plugin.is_plugin_supported_by_agent(definition)
+        and not plugin.explain_why_plugin_is_unsupported(home, definition, environ)
+        and not (loads_user_settings and plugin.is_installed_plugin_up_to_date(home, agent_folder))
+    ):
+        names.append(program.NAME)
+    if not (loads_user_settings and os.path.exists(f"{agent_folder}/skills/{_SKILL}/SKILL.md")):
+        names.append(_SKILLS_PLUGIN)
+    # Installed hooks make the plugin unnecessary, unless an administrator keeps them from running.
+    if _must_pass_hooks_as_plugin(home, definition, environ) and (
+        installed_hooks.are_only_plugin_hooks_allowed(home, definition, environ)
+        or not installed_hooks.find_installed_hook_commands(home, definition, environ, folder, sources)
+    ):
+        names.append(installed_hooks.get_hooks_plugin_name(definition))
+    if options.poll_event and not _has_command_line_option(definition, options.deny):
+        names.append(_POLL_PLUGIN)
+    return names
 
 
-def _must_pass_hooks_as_plugin(home: CommHome, table: AgentDefinition, environ: Mapping[str, str]) -> bool:
-    option = start_options.get_hook_loading_options(table).settings
-    has_no_free_option = not option or _has_command_line_option(table, option)
-    return has_no_free_option or installed_hooks.are_only_plugin_hooks_allowed(home, table, environ)
+def _must_pass_hooks_as_plugin(home: CommHome, definition: AgentDefinition, environ: Mapping[str, str]) -> bool:
+    option = start_options.get_hook_loading_options(definition).settings
+    has_no_free_option = not option or _has_command_line_option(definition, option)
+    return has_no_free_option or installed_hooks.are_only_plugin_hooks_allowed(home, definition, environ)
 
 
 def _select_hooks_to_pass_as_arguments(
-    home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str
+    home: CommHome, definition: AgentDefinition, environ: Mapping[str, str], folder: str
 ) -> list[HookSpec]:
     """Return the hooks to pass on the agent's command line.
 
     A hook that is already installed with a different command is left out, because both copies would run.
     """
-    sources, executable = _get_enabled_settings_sources(table), settings.get_shell_quoted_executable_path(environ)
-    installed = installed_hooks.find_installed_hook_commands(home, table, environ, folder, sources)
+    sources = _get_enabled_settings_sources(definition)
+    executable = settings.get_shell_quoted_executable_path(environ)
+    installed = installed_hooks.find_installed_hook_commands(home, definition, environ, folder, sources)
+    version = plugin.detect_agent_version(home, definition, environ)
     return [
         entry
-        for entry in start_options.list_hooks_supported_by_version(
-            table, plugin.detect_agent_version(home, table, environ)
-        )
+        for entry in start_options.list_hooks_supported_by_version(definition, version)
         if installed.get(entry) in {None, hook_entries.build_hook_command(entry, executable)}
     ]
 
 
-def _get_enabled_settings_sources(table: AgentDefinition) -> tuple[str, ...]:
+def _get_enabled_settings_sources(definition: AgentDefinition) -> tuple[str, ...]:
     """Return which settings sources (user, project, local) the agent's command line tells it to load."""
-    option = start_options.get_hook_loading_options(table).sources
-    argv = [part for arg in table.start for part in arg.split("=", 1)]
+    option = start_options.get_hook_loading_options(definition).sources
+    # `--option=value` and `--option value` mean the same.
+    argv = [part for arg in definition.start for part in arg.split("=", 1)]
     values = [value for arg, value in pairwise(argv) if option and arg == option]
     return tuple(map(str.strip, values[-1].split(","))) if values else installed_hooks.SETTING_SOURCES
 
 
-def _has_command_line_option(table: AgentDefinition, *options: str) -> bool:
-    return any(arg.partition("=")[0] in options for arg in table.start)
+def _has_command_line_option(definition: AgentDefinition, *options: str) -> bool:
+    return any(arg.partition("=")[0] in options for arg in definition.start)
 
 
 def _list_tool_policy_paths(
-    home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str
+    home: CommHome, definition: AgentDefinition, environ: Mapping[str, str], folder: str
 ) -> list[str]:
     """Return the paths of the tool permission policies to pass to an agent: sot-tui's and the user's.
 
     The user's default policy folder is included because the agent stops reading it once any path is passed. The list is
     empty if the user has configured other policies.
     """
-    options, agent_folder = start_options.get_hook_loading_options(table), table.config_folder(environ)
-    settings_files = [f"{agent_folder}/{name}" for name in table.settings] + [
-        f"{folder}/{name}" for name in table.project_settings
-    ]
-    for path in (*settings_files, *table.managed_settings):
+    options = start_options.get_hook_loading_options(definition)
+    agent_folder = definition.config_folder(environ)
+    settings_files = [f"{agent_folder}/{name}" for name in definition.settings]
+    settings_files += [f"{folder}/{name}" for name in definition.project_settings]
+    for path in (*settings_files, *definition.managed_settings):
         try:
             if options.policy_setting.encode() in home.disk.read_with_size_limit(path, 1 << 20):
                 return []
         except (FileNotFoundError, NotADirectoryError):
             continue
         except OSError:
-            return []
+            return []  # an unreadable file may name policies too
     our_policies = [
         f"{start_options.agent_startup_files_folder(environ)}/{_tool_policy_file_name(command)}"
         for command in poll_command.list_auto_approvable_poll_commands(environ, folder)
     ]
     files = [*our_policies, f"{agent_folder}/{options.policy_folder}"]
-    return [] if not our_policies or _has_command_line_option(table, options.policy) or "," in "".join(files) else files
+    if not our_policies or _has_command_line_option(definition, options.policy):
+        return []
+    # The option takes a comma-separated list, so a path with a comma cannot be passed.
+    if any("," in path for path in files):
+        return []
+    return files
 
 
 def _tool_policy_file_name(command: str) -> str:
-    return f"policies/{command.replace(' ', '-') if command in poll_command.BY_NAME else 'poll-by-path'}.toml"
+    name = command.replace(" ", "-") if command in poll_command.BY_NAME else "poll-by-path"
+    return f"policies/{name}.toml"
 
 
 def _build_allow_command_rule(command: str) -> bytes:
     """Return a policy rule that allows exactly this command, with lower priority than any of the user's rules."""
+    # The agent matches the pattern against the command as JSON, so the closing quote anchors its end.
     pattern = re.sub(r"[^\w /-]", lambda match: f"\\{match[0]}", json.dumps(command)[1:-1]) + '"'
     rule = {"toolName": "run_shell_command", "commandRegex": pattern, "decision": "allow", "priority": 0}
     return ("[[rule]]\n" + "".join(f"{key} = {json.dumps(value)}\n" for key, value in rule.items())).encode()

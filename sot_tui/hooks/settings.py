@@ -117,6 +117,8 @@ def edit_settings(
 
     Raises RefusedError if `edit` or the parser rejects the settings, and UnreadableError on an I/O error. The file is
     then unchanged.
+
+    If another program changes the file meanwhile, `edit` is applied again to the new contents.
     """
     for _ in range(_MAX_ATTEMPTS):
         current = read_settings(home, path)
@@ -128,10 +130,10 @@ def edit_settings(
             return SettingsFileUnchanged()
         try:
             real = home.disk.real_path(path)
+            # An uninstall passes `create=False`. If that brings back earlier settings, their exact bytes are restored.
             restored = None if create else _find_matching_backup(home, real, edited)
-            backup = _back_up_and_replace_file(
-                home, real, current.data, serialize_settings(edited, current.data) if restored is None else restored
-            )
+            data = serialize_settings(edited, current.data) if restored is None else restored
+            backup = _back_up_and_replace_file(home, real, current.data, data)
         except OSError as error:
             raise UnreadableError(f"{path} could not be written, and stands as before: {error.strerror}") from error
         if backup is not None:
@@ -149,6 +151,7 @@ def _find_matching_backup(home: CommHome, path: str, settings: dict[str, Any]) -
         for file_name in sorted(home.disk.listdir(folder), reverse=True):
             if file_name.startswith(f"{name}.") and file_name.endswith(".bak"):
                 backup = read_settings(home, f"{folder}/{file_name}")
+                # Compared as JSON, because `==` ignores the order of keys and takes 1 for true.
                 if json.dumps(backup.settings) == json.dumps(settings):
                     return backup.data
     return None
@@ -163,11 +166,16 @@ def serialize_settings(settings: dict[str, Any], original: bytes | None) -> byte
     end = "" if original and not original.endswith(b"\n") else "\n"
     data = (json.dumps(settings, ensure_ascii=False, indent=indent) + end).encode()
     bom = BOM_UTF8 if original and original.startswith(BOM_UTF8) else b""
-    return bom + (data.replace(b"\n", b"\r\n") if original and b"\r\n" in original else data)
+    if original and b"\r\n" in original:
+        data = data.replace(b"\n", b"\r\n")
+    return bom + data
 
 
 def _back_up_and_replace_file(home: CommHome, path: str, original: bytes | None, data: bytes) -> str | None:
-    """Back up and replace a file. Returns the backup's path, or None if the file no longer contains `original`."""
+    """Back up and replace a file. Return the backup's path, or "" if the file is new.
+
+    If the file no longer contains `original`, nothing is changed and None is returned.
+    """
     disk = home.disk
     folder = os.path.dirname(path)
     if original is None:
@@ -180,6 +188,7 @@ def _back_up_and_replace_file(home: CommHome, path: str, original: bytes | None,
             mode = stat.S_IMODE(disk.stat(path).st_mode)
             backup = _write_backup(home, path, original, mode)
             disk.chmod(temp_path, mode)
+        # The agent writes this file too, and shares no lock with us. Checking last keeps the race short.
         if home.disk.read_if_exists(path) != original:
             home.disk.discard(backup)
             home.disk.discard(temp_path)
@@ -229,7 +238,8 @@ def _does_file_content_equal(home: CommHome, path: str, data: bytes) -> bool:
 
 def explain_json_error(data: bytes) -> str | None:
     """Explain the first mistake in a file that is not valid JSON; None if it is not a common mistake."""
-    if (encoding := text_encoding.detect_encoding(data)) != "UTF-8":
+    encoding = text_encoding.detect_encoding(data)
+    if encoding != "UTF-8":
         return f"it is saved as {encoding}; save it as UTF-8"
     try:
         text = text_encoding.decode_text(data)
@@ -244,7 +254,8 @@ def explain_json_error(data: bytes) -> str | None:
 
 
 def _describe_syntax_error(error: json.JSONDecodeError) -> str:
-    before, rest = error.doc[: error.pos].rstrip(), error.doc[error.pos :]
+    before = error.doc[: error.pos].rstrip()
+    rest = error.doc[error.pos :]
     if rest.startswith(("//", "/*", "#")):
         return f"not JSON: line {error.lineno} has a comment; remove it"
     if rest.startswith("```"):
@@ -260,10 +271,14 @@ def _describe_value_lost_on_save(text: str) -> str | None:
 
     An example is a duplicate key. The text is scanned here because the parser gives no line number for such problems.
     """
+    # For each object that is open at this point, the line on which each of its keys appeared.
     open_objects: list[dict[str, int]] = []
-    key, line, position = '""', 1, 0
+    key = '""'
+    line = 1
+    position = 0
     for token in re.finditer(_LEXEME, text):
-        line, position = line + text.count("\n", position, token.start()), token.start()
+        line += text.count("\n", position, token.start())
+        position = token.start()
         if token[0] == "{":
             open_objects.append({})
         elif token[0] == "}":

@@ -43,7 +43,8 @@ class SkillFileState(Enum):
 
 def get_skill_install_path(environ: Mapping[str, str], agent: str, name: str) -> str:
     """Return the install path of a skill, or of another file that the agent's definition lists."""
-    return f"{WITH_HOOKS[agent].config_folder(environ)}/{f'skills/{name}/SKILL.md' if name in SKILLS else name}"
+    relative_path = f"skills/{name}/SKILL.md" if name in SKILLS else name
+    return f"{WITH_HOOKS[agent].config_folder(environ)}/{relative_path}"
 
 
 def render_skill_file(name: str) -> bytes:
@@ -93,6 +94,7 @@ def check_skill_file_state(home: CommHome, path: str, name: str) -> SkillFileSta
     expected = render_skill_file(name)
     if data == expected:
         return SkillFileState.OURS
+    # If the hash still fits the contents, some version of sot-tui wrote the file and nobody has edited it.
     body, _, rest = data.rpartition(_SEAL_PREFIX)
     if _append_content_hash(body, rest.partition(_SEAL_SUFFIX)[2]) == data:
         return SkillFileState.OTHER
@@ -121,8 +123,9 @@ def uninstall_skill(home: CommHome, path: str, name: str) -> SkillFileState:
             home.disk.unlink(path)
         except OSError as error:
             raise UnreadableError(f"{path} could not be removed: {error.strerror}") from error
+        depth = 2 if name in SKILLS else name.count("/")  # a skill is in `skills/NAME/`
         with suppress(OSError):  # the folder has other files in it
-            for _ in range(2 if name in SKILLS else name.count("/")):
+            for _ in range(depth):
                 path = os.path.dirname(path)
                 home.disk.rmdir(path)
     return state

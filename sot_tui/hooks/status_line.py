@@ -38,7 +38,8 @@ _FAST_SAVE_SCRIPT = (
     "s=${CLAUDE_CODE_SESSION_ID:-%s}; case $s in ''|*[!0-9A-Za-z_-]*) ;; "
     '*) test -w FOLDER && test -x /bin/cat && LC_ALL=C exec /bin/cat 1<>FOLDER/"$s";; esac; '
 )
-_END_WITHOUT_USER_COMMAND, _PIPE_TO_USER_COMMAND = ":; }", 'printf %s "$j" 2>/dev/null; } | /bin/sh -c '
+_END_WITHOUT_USER_COMMAND = ":; }"
+_PIPE_TO_USER_COMMAND = 'printf %s "$j" 2>/dev/null; } | /bin/sh -c '
 
 
 def is_status_line_installed(current: Mapping[str, Any]) -> bool:
@@ -65,7 +66,7 @@ def with_status_line_installed(
         or not isinstance(user_line.get("command"), str)
     ):
         raise RefusedError(f'its "{KEY}" is not a command')
-    if is_status_line_installed(current):
+    if is_status_line_installed(current):  # the user has edited our command, so it could not be removed above
         return current
     return {
         **current,
@@ -90,18 +91,22 @@ def with_status_line_uninstalled(current: dict[str, Any]) -> dict[str, Any]:
 
 
 def build_status_line_arguments(
-    home: CommHome, table: AgentDefinition, environ: Mapping[str, str], folder: str, session: str = ""
+    home: CommHome, definition: AgentDefinition, environ: Mapping[str, str], folder: str, session: str = ""
 ) -> tuple[str, ...]:
     """Return the command-line options that make an agent use sot-tui's status line.
 
     Returns no options if there is a risk that they would hide a status line that the user has configured.
     """
-    if not table.status_line or any(arg.startswith("--setting") for arg in table.start):
+    if not definition.status_line or any(arg.startswith("--setting") for arg in definition.start):
         return ()
-    shared, local = table.project_settings
+    shared, local = definition.project_settings
     user_line: dict[str, Any] = {}
     try:
-        for path in (f"{table.config_folder(environ)}/{table.hooks_file}", f"{folder}/{shared}", f"{folder}/{local}"):
+        for path in (
+            f"{definition.config_folder(environ)}/{definition.hooks_file}",
+            f"{folder}/{shared}",
+            f"{folder}/{local}",
+        ):
             user_line |= with_status_line_uninstalled(settings.read_effective_settings(home, path)).get(KEY, {})
         if any(
             KEY in settings.read_effective_settings(home, f"{root}/{local}")
@@ -109,7 +114,7 @@ def build_status_line_arguments(
         ):
             return ()
         return (
-            table.status_line,
+            definition.status_line,
             json.dumps(with_status_line_installed({KEY: user_line} if user_line else {}, environ, session)),
         )
     except (SotError, TypeError, ValueError):

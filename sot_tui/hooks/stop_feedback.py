@@ -23,8 +23,10 @@ _NOTICE_PREFIXES = ("Stop hook feedback:", "<hook_prompt")
 
 def read_stop_hook_notices(home: CommHome, session: str) -> list[str]:
     """Return the notices that the Stop hook sent during the session's current turn, oldest first."""
+    if not session:
+        return []
     notices = []
-    for line in scratch.read_file(home, _notices_file_name(session)).splitlines() if session else ():
+    for line in scratch.read_file(home, _notices_file_name(session)).splitlines():
         try:
             notice = json.loads(line)
         except ValueError:

@@ -24,6 +24,7 @@ _COMM_COMMAND = re.compile(
     r"(?<![A-Za-z0-9_-])comm-[A-Za-z0-9-]+\.sh(?![A-Za-z0-9_-])"
     rf"|(?<![A-Za-z0-9_-])sot[-_]tui[\"']?(?:[ \t]|\\\n)+[\"']?(?:{'|'.join(SESSION_VERBS)})(?![A-Za-z0-9_])"
 )
+"""A messaging command within a command line, such as `comm-send.sh` or `sot-tui join`."""
 
 
 def subagent_denial_reason(event: HookInput) -> str | None:

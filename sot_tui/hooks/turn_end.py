@@ -101,24 +101,30 @@ def read_max_stop_hook_continuations(environ: Mapping[str, str]) -> int:
 def decide_whether_turn_may_end(
     home: CommHome, context: SessionIdentity, end: TurnEndEvent
 ) -> ContinueTurnDecision | AllowTurnEndDecision:
-    """Decide whether a registered session's turn must continue or may end, and record the end if it does."""
+    """Decide whether a registered session's turn must continue or may end, and record the end if it does.
+
+    To *hold* a turn is to answer with a notice, which makes the agent continue. A mail notice comes first, and then a
+    reminder of open questions. If the turn does end, the askers of the remaining questions are told that no answer
+    came.
+    """
     _record_stop_hook_start(home, context)
     scratch.remove_file(home, _registry_error_marker_file_name(end))
-    mail = (
-        _ReasonToContinueTurn("")
-        if end.is_other_agents_handle
-        else _build_notice_of_unannounced_mail(home, context.name, end.session)
-    )
+    if end.is_other_agents_handle:
+        mail = _ReasonToContinueTurn("")
+    else:
+        mail = _build_notice_of_unannounced_mail(home, context.name, end.session)
     notes: tuple[str, ...] = (mail.note,) if mail.note else ()
     earlier_notices = _read_stop_hook_notices_for_turn(home, end)
-    is_deferred = end.notified_after_turn and [name for name, _ in mail.state_files] == [
-        mail_notice_record_file_name(end.session)
-    ]
+    # Another channel can announce mail after the turn, but only this hook reports an inbox error.
+    is_only_mail = [name for name, _ in mail.state_files] == [mail_notice_record_file_name(end.session)]
+    is_deferred = end.notified_after_turn and is_only_mail
     # A question that the session has not been notified of yet belongs to its next turn.
     unanswered = [] if end.is_other_agents_handle else _read_unanswered_mail_questions(home, context.name)
     open_questions = [question for question in unanswered if question.read or question.line <= mail.announced_up_to]
     notice = mail if mail.reason and not is_deferred else _build_question_reminder(home, context.name, open_questions)
-    if notice.reason and not 0 < end.hold_limit <= len(earlier_notices):
+    # Past its limit, the agent would end the turn anyway, and the end would go unrecorded.
+    is_at_limit = 0 < end.hold_limit <= len(earlier_notices)
+    if notice.reason and not is_at_limit:
         hold = _prepare_to_extend_turn(home, end, notice)
         if hold is not None:
             return hold._replace(notes=notes)
@@ -132,17 +138,10 @@ def decide_whether_turn_may_end(
 
 
 def _read_unanswered_mail_questions(home: CommHome, handle: str) -> list[questions.AgentToAgentQuestion]:
-    """Return the questions to `handle` that have had no reply of any kind."""
     try:
-        received = questions.read_questions(home, handle, recent=True)
-        replied = (
-            questions.read_replied_question_ids(home, handle, (questions.ANSWER, questions.UNANSWERED))
-            if received
-            else ()
-        )
+        return questions.read_open_questions(home, handle)
     except SotError:
         return []
-    return [question for question in received.values() if question.id not in replied]
 
 
 def _build_question_reminder(
@@ -152,13 +151,17 @@ def _build_question_reminder(
 
     The question's text is left out: it is untrusted, and agents trust a hook's output more than mail.
     """
-    ticks = {f"reminded-{handle}.{question.id}.tick": question for question in open_questions}
-    new = {tick: question for tick, question in ticks.items() if not scratch.file_exists(home, tick)}
+    by_marker_file = {f"reminded-{handle}.{question.id}.tick": question for question in open_questions}
+    unreminded = {
+        marker_file: question
+        for marker_file, question in by_marker_file.items()
+        if not scratch.file_exists(home, marker_file)
+    }
     lines = (
         f"@{question.asker} is waiting for your answer to question {question.id}: {question.shell_command_to_answer}"
-        for question in new.values()
+        for question in unreminded.values()
     )
-    return _ReasonToContinueTurn("\n".join(lines), tuple((tick, "") for tick in new))
+    return _ReasonToContinueTurn("\n".join(lines), tuple((marker_file, "") for marker_file in unreminded))
 
 
 def decide_turn_end_without_registry(
@@ -214,7 +217,8 @@ def _record_stop_hook_start(home: CommHome, context: SessionIdentity) -> None:
 
 def _build_notice_of_unannounced_mail(home: CommHome, handle: str, session: str) -> _ReasonToContinueTurn:
     """Return a notice about any unread mail or inbox error that this session has not been told of yet."""
-    error_file, mail_file = f"lock-fault-{handle}.{session}.tick", mail_notice_record_file_name(session)
+    error_file = f"lock-fault-{handle}.{session}.tick"
+    mail_file = mail_notice_record_file_name(session)
     count = inbox.count_unread(home, handle, limit=1)  # one unread line is enough to hold the turn
     if isinstance(count, inbox.InboxBusy):
         return _ReasonToContinueTurn(
@@ -224,9 +228,13 @@ def _build_notice_of_unannounced_mail(home: CommHome, handle: str, session: str)
         )
     if isinstance(count, inbox.InboxReadFailed):
         # An unknown count is not zero, so the warning tells the session to check for itself.
-        warning, unread, total = inbox.format_unread_count_error(handle, count), 0, ""
+        warning = inbox.format_unread_count_error(handle, count)
+        unread = 0
+        total = ""
     else:
-        warning, unread, total = count.warning, count.unread, str(count.total)
+        warning = count.warning
+        unread = count.unread
+        total = str(count.total)
     reasons: list[str] = []
     state_files: list[tuple[str, str]] = []
     if not warning:
@@ -234,8 +242,9 @@ def _build_notice_of_unannounced_mail(home: CommHome, handle: str, session: str)
     elif scratch.read_file(home, error_file) != warning:
         reasons.append(warning)
         state_files.append((error_file, warning))
+    # The file holds the inbox's length at the last notice, so the same mail never holds a turn twice.
     if unread and scratch.read_file(home, mail_file) != total:
-        if warning and not reasons:
+        if warning and not reasons:  # an error that was reported before is repeated with each mail notice (RDR-09)
             reasons.append(warning)
         reasons.append(f"New sot-comm mail for @{handle} — run comm-poll.sh now, act on it, then end the turn.")
         state_files.append((mail_file, total))
@@ -252,9 +261,9 @@ def _prepare_to_extend_turn(
     Returns None if the files cannot be written and the turn has already been extended once. Otherwise the unrecorded
     notice would be sent again and again, and the turn would never end.
     """
-    attempts = (
-        [scratch.write_staged_temp_file(home, name, text) for name, text in notice.state_files] if end.session else []
-    )
+    attempts = []
+    if end.session:
+        attempts = [scratch.write_staged_temp_file(home, name, text) for name, text in notice.state_files]
     staged_files = tuple(staged for staged in attempts if staged is not None)
     if end.held_before and len(staged_files) < len(notice.state_files):
         for staged in staged_files:
@@ -276,6 +285,10 @@ def _record_turn_end(
     turn = turns.get_running_turn(home, context.self_file, end.session)
     since = turn.since if turn else ""
     marker = turn_report.find_turn_report_marker(home, end.transcript, end.last_message, since, earlier_notices)
+    if marker and marker.verb is StatusSubcommand.WAITING:
+        from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (rarely needed, and hooks must start fast)
+
+        handle_links.set_answered_wait(home, os.environ, context.name, None)
     updates = [StatusUpdate(marker.verb, marker.text)] if marker else []
     result = entry_updates.apply_status_updates(
         home, context.name, context.row, [*updates, StatusUpdate(StatusSubcommand.STOP)], RegistryLockTimeout.RULED

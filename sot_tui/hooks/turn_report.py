@@ -15,7 +15,7 @@ from contextlib import suppress
 from sot_tui.base.jsonline import decode_leniently_like_jq
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import MAX_LINE_CHARS
-from sot_tui.comm.facts import StatusSubcommand
+from sot_tui.comm.facts import REPORT_LINE, StatusSubcommand
 from sot_tui.hooks.stop_feedback import is_stop_hook_feedback
 
 if TYPE_CHECKING:
@@ -30,7 +30,8 @@ _FIRST_BLOCK_BYTES = 1 << 18
 """The size of the first backward read. Each later read is twice as large."""
 
 _MARKER_KEYWORD = b"SITREP"
-_MARKER = re.compile(r"^[ \t#*_]*SITREP(|-QUESTION|-WAITING):[ \t]*(.*)$", re.MULTILINE)
+_MARKER = re.compile(REPORT_LINE)
+"""The line with which an agent reports on its turn, such as `SITREP-QUESTION: which port?`"""
 _VERBS = {"": StatusSubcommand.DONE, "-QUESTION": StatusSubcommand.BLOCKED, "-WAITING": StatusSubcommand.WAITING}
 _LONE_SURROGATE = re.compile("[\ud800-\udfff]")
 
@@ -83,6 +84,7 @@ def find_turn_report_marker(
     marker = find_last_report_marker(last_message)
     if marker is not None or not transcript:
         return marker
+    # Walk back to the start of the turn: its prompt, or any message older than `since`.
     for line in _read_lines_reversed(home, transcript):
         if _MARKER_KEYWORD not in line and not _may_be_user_prompt_line(line):
             continue
@@ -93,8 +95,10 @@ def find_turn_report_marker(
             return None
         if entry.starts_turn:
             return None
-        if entry.role == "assistant" and (marker := find_last_report_marker(entry.text)) is not None:
-            return marker
+        if entry.role == "assistant":
+            marker = find_last_report_marker(entry.text)
+            if marker is not None:
+                return marker
     return None
 
 
@@ -114,6 +118,7 @@ def _parse_transcript_line(line: bytes, notices: Sequence[str]) -> _TranscriptMe
     record = decode_leniently_like_jq(line)
     if not isinstance(record, dict) or record.get("isSidechain") is True:
         return None
+    # Claude Code stores a message under `message`, and Codex under `payload`.
     message = record.get("message") if record.get("type") in {"user", "assistant"} else record.get("payload")
     if not isinstance(message, dict):
         return None
@@ -126,9 +131,9 @@ def _parse_transcript_line(line: bytes, notices: Sequence[str]) -> _TranscriptMe
     is_generated = (
         record.get("isMeta") is True or record.get("isCompactSummary") is True or is_stop_hook_feedback(text, notices)
     )
-    return _TranscriptMessage(
-        role, text, f"{time[:19]}Z" if isinstance(time, str) else "", role == "user" and not is_generated
-    )
+    # Cut to whole seconds, so that it compares with the timestamp of the turn's start.
+    timestamp = f"{time[:19]}Z" if isinstance(time, str) else ""
+    return _TranscriptMessage(role, text, timestamp, starts_turn=role == "user" and not is_generated)
 
 
 def _extract_message_text(content: Any) -> str | None:
@@ -143,7 +148,8 @@ def _extract_message_text(content: Any) -> str | None:
             continue
         if part.get("type") == "tool_result":
             return None
-        if isinstance(text := part.get("text"), str):
+        text = part.get("text")
+        if isinstance(text, str):
             texts.append(text)
     return "\n".join(texts)
 
@@ -161,12 +167,15 @@ def _read_lines_reversed(home: CommHome, path: str) -> Iterator[bytes]:
     try:
         end = disk.size(descriptor)
         min_offset = max(0, end - MAX_TRANSCRIPT_BYTES)
-        block, rest = _FIRST_BLOCK_BYTES, b""
+        block = _FIRST_BLOCK_BYTES
+        rest = b""
         while end > min_offset:
             start = max(min_offset, end - block)
             first, *lines = (disk.read_at(descriptor, end - start, start) + rest).split(b"\n")
             yield from reversed(lines)
-            end, rest, block = start, first, block * 2
+            end = start
+            rest = first  # it may begin in the block before
+            block *= 2
         if not end:
             yield rest
     except OSError:

@@ -14,7 +14,7 @@ EVERYDAY_ACTIONS = {
     "review": "Have another agent review them.",
     "merge": "Merge its work, or open a pull request.",
     "mark_seen": "Mark its finished work as seen.",
-    "end": "End it.",
+    "end": "End it, or reject a task that waits for you.",
     "filter": "Filter the list.",
     "messages": "Read messages.",
 }

@@ -33,9 +33,12 @@ def list_active_actions(context: KeyContext) -> tuple[table.UserAction, ...]:
     lists = table.actions_for_context(KeyContext.LISTS)
     if context in contexts.DIALOGS | contexts.TYPING:
         palette = table.find_action(KeyContext.EVERYWHERE, "command_palette")
-        return (*own, *(lists if context in contexts.DIALOGS_WITH_LIST else ()), palette)
-    beside = table.actions_for_context(KeyContext.AGENTS) if context is KeyContext.TERMINAL else ()
-    return tuple(dict.fromkeys((*own, *beside, *lists, *table.actions_for_context(KeyContext.EVERYWHERE))))
+        if context in contexts.DIALOGS_WITH_LIST:
+            return (*own, *lists, palette)
+        return (*own, palette)
+    # The terminal shares its screen with the agent list, so the list's keys work there too.
+    agent_list = table.actions_for_context(KeyContext.AGENTS) if context is KeyContext.TERMINAL else ()
+    return tuple(dict.fromkeys((*own, *agent_list, *lists, *table.actions_for_context(KeyContext.EVERYWHERE))))
 
 
 class Keymap:
@@ -47,7 +50,10 @@ class Keymap:
     def __init__(self, changes: Mapping[tuple[KeyContext, str], tuple[str, ...]] | None = None) -> None:
         """Create a keymap from the user's `changes`, which map (key context, action name) to the new keys."""
         self.changes = dict(changes or {})
-        for action in table.TABLE if changes else ():
+        if not changes:
+            return
+        # An action that is newer than the user's settings loses its default key if they use that key for another.
+        for action in table.TABLE:
             if action.gives_way:
                 bound = (self.changes.get((other.where, other.name), ()) for other in list_active_actions(action.where))
                 if any(key in keys for keys in bound for key in get_default_keys(action)):
@@ -68,10 +74,13 @@ class Keymap:
             return "escape"  # the key that opens the help also closes it
         taken: set[str] = set()
         for action in list_active_actions(context):
-            keys, defaults = self.get_keys(action), get_default_keys(action)
+            keys = self.get_keys(action)
+            defaults = get_default_keys(action)
             if key in keys:
                 if action.takes_key:
+                    # The action receives the key as its argument, so the keys are matched by position.
                     return defaults[keys.index(key)]
+                # A default key that an earlier action also has would run that action instead.
                 usable = [default for default in defaults if default not in taken]
                 return key if key in usable else next(iter(usable), None)
             taken.update(defaults)

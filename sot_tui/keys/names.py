@@ -19,8 +19,10 @@ _EDITING_KEYS = frozenset({"space", "backspace", "delete", "left", "right", "hom
 _NAMED_KEYS = _EDITING_KEYS | {"enter", "escape", "tab", "up", "down", "pageup", "pagedown", "insert"}
 _NAMED_KEYS |= {f"f{number}" for number in range(1, 21)}
 _MODIFIER = re.compile(r"(?:(ctrl|control|alt|option|meta|shift) *[-+] *|([cmas])-|(\^))(?=.)", re.IGNORECASE)
+"""The modifier at the start of a key's name, as in `ctrl+x`, `C-x` or `^x`."""
 _MODIFIERS = {"c": "ctrl", "^": "ctrl", "a": "alt", "o": "alt", "m": "alt", "s": "shift"}
 """Each modifier by the first character of its spellings."""
+# A terminal sends the same byte for both keys of each pair.
 _SENT_AS = {"ctrl+i": "tab", "ctrl+m": "enter", "ctrl+h": "backspace", "ctrl+[": "escape"}
 _LABELS = {
     "escape": "esc", "up": "↑", "down": "↓", "left": "←", "right": "→", "pageup": "pgup", "pagedown": "pgdn",
@@ -37,20 +39,25 @@ class UnknownKeyError(ValueError):
 
 def parse_key(text: str) -> str:
     """Return the standard name for a spelling such as `Ctrl+S`, `^s`, `C-s` or `<c-s>`. Raises UnknownKeyError."""
-    rest, held = re.sub(r"^<(.+)>$", r"\1", text.strip() or text), set()
+    rest = re.sub(r"^<(.+)>$", r"\1", text.strip() or text)
+    modifiers = set()
     while match := _MODIFIER.match(rest):
-        held.add(_MODIFIERS[match[0][0].lower()])
+        modifiers.add(_MODIFIERS[match[0][0].lower()])
         rest = rest[match.end() :]
+    # Separators are dropped, so that `page_up`, `Page Up` and `page-up` are one name.
     name = rest if len(rest) == 1 else re.sub(r"[ _-](?=\w\w)", "", rest.lower())
     name = _ALIASES.get(name, name)
     if len(name) == 1 and name.isprintable():
-        if "shift" in held and not name.isalpha():
+        if "shift" in modifiers and not name.isalpha():
             raise UnknownKeyError("depends on the keyboard layout; write the character that it types")
-        name = name.upper() if "shift" in held else name.lower() if held else name
-        held.discard("shift")
+        if "shift" in modifiers:
+            name = name.upper()
+        elif modifiers:
+            name = name.lower()  # `Ctrl+S` is a common spelling of `ctrl+s`, and does not mean shift
+        modifiers.discard("shift")
     elif name not in _NAMED_KEYS:
         raise UnknownKeyError('is not a key; write one like "x", "X", "ctrl+x" or "f2", or a list like ["x", "f2"]')
-    key = "+".join([*sorted(held), name])
+    key = "+".join([*sorted(modifiers), name])
     if key in _SENT_AS:
         raise UnknownKeyError(f"cannot be told from {_SENT_AS[key]} in a terminal")
     return key

@@ -83,7 +83,8 @@ def load_keymap(settings: config.Config) -> tuple[Keymap, list[str]]:
     # Leaving an entry out restores default keys, which can conflict with another entry.
     while conflict := _find_key_conflict(entries):
         entry, key, loser, owner = conflict
-        if adapted := _keep_screens_own_default(conflict):
+        adapted = _keep_screens_own_default(conflict)
+        if adapted:
             entries[entries.index(entry)] = adapted
             continue
         problems[entry.path] = (
@@ -117,6 +118,7 @@ def _iter_key_setting_entries(bindings: Mapping[str, object]) -> Iterator[tuple[
     single entry.
     """
     sections = set(map(get_section_name_for_key_context, KeyContext))
+    # Later entries win, so the tables are sorted to the end.
     for name, value in sorted(bindings.items(), key=lambda item: isinstance(item[1], dict)):
         if isinstance(value, dict) and _normalize_setting_name(name) in sections:
             yield from (((name, action), keys) for action, keys in value.items())
@@ -142,15 +144,15 @@ def _parse_key_binding_setting(path: tuple[str, ...], value: object, reserved: M
         raise _InvalidKeySettingError(f"{quoted} is not an action but a setting; move it above [keys]")
     if not actions:
         similar = config.suggest_similar_name(name, [action.name for action in candidates])
-        raise _InvalidKeySettingError(
-            f"there is no action {quoted}{f' in [keys.{section[0]}]' if section else ''}{similar}"
-        )
+        location = f" in [keys.{section[0]}]" if section else ""
+        raise _InvalidKeySettingError(f"there is no action {quoted}{location}{similar}")
     keys = _parse_keys(name, value)
     if not keys and name in _ALWAYS_BOUND:
         raise _InvalidKeySettingError(f"{name!r} needs a key")
     if actions[0].takes_key and len(keys) != len(actions[0].keys):
         raise _InvalidKeySettingError(f"{name!r} needs ten different keys: for No, and then for answers 1 to 9")
     for key in keys:
+        # A default key stays allowed, even if one of those settings names it too.
         if key in reserved and not any(key in get_default_keys(action) for action in actions):
             raise _InvalidKeySettingError(
                 f"{name!r} cannot have {names.format_key(key)}, which is your {reserved[key]}"
@@ -159,8 +161,16 @@ def _parse_key_binding_setting(path: tuple[str, ...], value: object, reserved: M
 
 
 def _parse_keys(name: str, value: object) -> tuple[str, ...]:
+    items: list[object]
+    if isinstance(value, list):
+        items = value
+    elif value == "" or value is False:  # both unbind the action
+        items = []
+    else:
+        items = [value]
     keys = []
-    for item in value if isinstance(value, list) else [] if value == "" or value is False else [value]:
+    for item in items:
+        # A digit may be written without quotes. Python counts booleans as integers, so they are refused first.
         if isinstance(item, bool) or not isinstance(item, str | int):
             raise _InvalidKeySettingError(f'{name!r} needs a key in quotes, like "x", or a list of them')
         try:
@@ -199,17 +209,19 @@ def _find_key_conflict(entries: list[_KeyBindingSetting]) -> _KeyConflict | None
     keymap = _build_keymap(entries)
     sources = {action: index for index, entry in enumerate(entries) for action in entry.keys}
     for context in KeyContext:
-        users: dict[str, list[UserAction]] = {}
+        actions_by_key: dict[str, list[UserAction]] = {}
         for action in list_active_actions(context):
             if not (context is KeyContext.TERMINAL and action.where is KeyContext.AGENTS):  # the terminal's keys win
                 for key in keymap.get_keys(action):
-                    users.setdefault(key, []).append(action)
-        for key, actions in users.items():
+                    actions_by_key.setdefault(key, []).append(action)
+        for key, actions in actions_by_key.items():
             for pair in combinations(actions, 2):
+                # Defaults that share a key are intended, so only a key that the user assigned can conflict.
                 newcomers = [action for action in pair if key not in get_default_keys(action)]
                 if newcomers and pair[0].name != pair[1].name:
-                    loser = max(newcomers, key=sources.__getitem__)
-                    return _KeyConflict(entries[sources[loser]], key, loser, owner=pair[pair[0] is loser])
+                    loser = max(newcomers, key=sources.__getitem__)  # the later entry loses
+                    owner = pair[1] if pair[0] is loser else pair[0]
+                    return _KeyConflict(entries[sources[loser]], key, loser, owner)
     return None
 
 
@@ -234,11 +246,9 @@ def _suggest_screen_specific_section(entry: _KeyBindingSetting, conflicting: Use
     conflict is on that very screen or the action is global.
     """
     main = next(iter(entry.keys))
-    is_elsewhere = main is not conflicting and main.where is not KeyContext.EVERYWHERE
-    return (
-        f". To change it only {main.where.value}, use [keys.{get_section_name_for_key_context(main.where)}]"
-        * is_elsewhere
-    )
+    if main is conflicting or main.where is KeyContext.EVERYWHERE:
+        return ""
+    return f". To change it only {main.where.value}, use [keys.{get_section_name_for_key_context(main.where)}]"
 
 
 def _format_settings_line_number(file: str, path: tuple[str, ...]) -> str:

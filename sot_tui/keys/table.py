@@ -27,7 +27,7 @@ class UserAction(NamedTuple):
     takes_key: bool = False
     """Whether the pressed key is passed to the action as an argument. Such keys are displayed as a range."""
     gives_way: bool = False
-    """Whether it loses its key to a binding of the user's. Set it on a new action, so that old settings work."""
+    """Whether the action loses its key to a user's binding. Set this on a new action, so that old settings work."""
 
 
 _KEYS_HELP = "Show the keys that work here."
@@ -39,8 +39,8 @@ _EDITOR = "Continue writing in your editor."
 _SWITCH = "Switch between the agent's terminal and its conversation."
 _TOOL_CALLS = "Unfold or fold the tool calls in the conversation."
 _PROJECT = "Choose the files that the project's worktrees get, and its set-up and check commands."
-_REVIEW = "Have Claude Code or Codex review the changes, or stop that. Asks first."
-_RECOVER = "Unlock the address book, the file that lists all agents, after a crash."
+_REVIEW = "Have another agent review the work, or stop that. Asks first."
+_RECOVER = "Unlock the address book (the list of agents) after a crash."
 
 
 def _list_text_box_actions(where: KeyContext, *names: str) -> list[UserAction]:
@@ -53,10 +53,12 @@ def _list_text_box_actions(where: KeyContext, *names: str) -> list[UserAction]:
         "suggestion_down": (("down",), "Select the suggestion below, or recall a later prompt."),
         "paste_image": (("ctrl+v",), "Attach the image on the clipboard."),
     }
-    return [
-        UserAction(where, name, shared[name][0], "new line" * (name == "new_line"), shared[name][1], gives_way=True)
-        for name in names
-    ]
+    actions = []
+    for name in names:
+        keys, help_text = shared[name]
+        label = "new line" if name == "new_line" else ""
+        actions.append(UserAction(where, name, keys, label, help_text, gives_way=True))
+    return actions
 
 
 _ACTIONS = (
@@ -90,7 +92,7 @@ _ACTIONS = (
         "continue_agents",
         ("C",),
         "continue",
-        "Continue this stopped agent, or else all that are interrupted or limited, now or at the reset.",
+        "Continue this stopped agent, or else all that are interrupted, logged out or limited, now or at the reset.",
         writes=True,
     ),
     UserAction(
@@ -128,7 +130,14 @@ _ACTIONS = (
     UserAction(
         KeyContext.AGENTS, "mark_seen", ("d",), "mark seen", "Mark finished work as seen, as a click does.", writes=True
     ),
-    UserAction(KeyContext.AGENTS, "undo", ("backspace",), "mark unseen", 'Undo the last "mark seen".', writes=True),
+    UserAction(
+        KeyContext.AGENTS,
+        "undo",
+        ("backspace",),
+        "mark unseen",
+        'Undo the last "mark seen", or the selected task\'s rejection.',
+        writes=True,
+    ),
     UserAction(
         KeyContext.AGENTS,
         "feedback",
@@ -138,7 +147,9 @@ _ACTIONS = (
         writes=True,
     ),
     UserAction(KeyContext.AGENTS, "next_waiting", ("space",), "who needs you", "Go to the next agent who needs you."),
-    UserAction(KeyContext.AGENTS, "changes", ("f",), "changes", "Read its changes, and then each finished task's."),
+    UserAction(
+        KeyContext.AGENTS, "changes", ("f",), "changes", "Read its work, and then each task that waits for you."
+    ),
     UserAction(
         KeyContext.AGENTS,
         "merge",
@@ -181,7 +192,7 @@ _ACTIONS = (
         "end",
         ("x",),
         "end",
-        "End or remove this agent, or all marked ones. Asks first.",
+        "End or remove this agent or all marked; asks first. A planned task that awaits you is rejected first.",
         writes=True,
     ),
     UserAction(
@@ -295,11 +306,49 @@ _ACTIONS = (
         "accept_task",
         ("a",),
         "accept",
-        "Mark this task for merging, and open the next.",
+        "Accept this task for merging, and open the next.",
         writes=True,
         gives_way=True,
     ),
-    UserAction(KeyContext.CHANGES, "next_waiting", ("space",), "skip", "Open the next finished task.", gives_way=True),
+    UserAction(
+        KeyContext.CHANGES, "next_waiting", ("space",), "skip", "Skip this task, and open the next.", gives_way=True
+    ),
+    UserAction(
+        KeyContext.CHANGES,
+        "reply",
+        ("r",),
+        "prompt",
+        "Answer or prompt the agent, and open the next task.",
+        writes=True,
+        gives_way=True,
+    ),
+    UserAction(
+        KeyContext.CHANGES,
+        "feedback",
+        ("E",),
+        "check",
+        "Send a failure back, or read its check or its feedback.",
+        writes=True,
+        gives_way=True,
+    ),
+    UserAction(
+        KeyContext.CHANGES,
+        "end",
+        ("x",),
+        "reject",
+        "Reject this task, and open the next. Nothing is deleted.",
+        writes=True,
+        gives_way=True,
+    ),
+    UserAction(
+        KeyContext.CHANGES,
+        "undo",
+        ("backspace",),
+        "undo",
+        "Take back the last acceptance, rejection or skip.",
+        writes=True,
+        gives_way=True,
+    ),
     UserAction(
         KeyContext.CHANGES,
         "comment",
@@ -322,10 +371,17 @@ _ACTIONS = (
         "merge",
         ("M",),
         "merge",
-        "Merge the accepted tasks, or else this one. Shows the plan first.",
+        "Merge the accepted tasks, or else this one. Asks first.",
         writes=True,
     ),
-    UserAction(KeyContext.CHANGES, "switch_view", ("t",), "answer", "Show the whole task and answer.", gives_way=True),
+    UserAction(
+        KeyContext.CHANGES,
+        "switch_view",
+        ("t",),
+        "",
+        "Go from the task and its answer to the diff, or back.",
+        gives_way=True,
+    ),
     UserAction(KeyContext.CHANGES, "next_view", ("tab",), "view", "Switch: since you last looked, all, not committed."),
     UserAction(
         KeyContext.CHANGES,
@@ -616,14 +672,20 @@ _ACTIONS = (
     *_list_text_box_actions(KeyContext.NEW_AGENT, "new_line", "open_editor", "paste_image"),
     UserAction(KeyContext.NEW_AGENT, "back", ("escape",), "close", "Close; what you filled in is kept."),
     UserAction(KeyContext.NEW_AGENT, "help", ("f1",), "help", _KEYS_HELP),
-    UserAction(KeyContext.PLAN, "confirm", ("y",), "", "Plan the tasks.", writes=True),
+    UserAction(
+        KeyContext.PLAN, "confirm", ("y",), "", "Plan the tasks, and start those that need not wait.", writes=True
+    ),
     UserAction(KeyContext.PLAN, "confirm_alternative", ("A",), "", "Make it one task."),
-    UserAction(KeyContext.PLAN, "settle", ("s",), "solve", "Solve what the selected warning is about."),
+    UserAction(KeyContext.PLAN, "settle", ("s",), "solve", "Solve the warning that is shown."),
     UserAction(KeyContext.PLAN, "text", ("t",), "text", "Show the agent's whole text."),
     UserAction(KeyContext.PLAN, "leave_out", ("l",), "leave out", "Leave it out, or put it back."),
+    UserAction(KeyContext.PLAN, "agent", ("a",), "agent", "Give this task to another agent."),
+    UserAction(KeyContext.PLAN, "share", ("b",), "both", "Share the list with a second agent, or stop that."),
     UserAction(KeyContext.PLAN, "run", ("r",), "run", "Run side by side, in order or by phase."),
-    UserAction(KeyContext.PLAN, "details", ("d",), "details", "Make nested items details, or followers."),
-    UserAction(KeyContext.PLAN, "mode", ("m",), "mode", "Change the permission mode."),
+    UserAction(
+        KeyContext.PLAN, "details", ("d",), "nested items", "Make nested items tasks, or details of their task."
+    ),
+    UserAction(KeyContext.PLAN, "mode", ("m",), "mode", "Change the permission mode, or choose the sandbox."),
     UserAction(KeyContext.PLAN, "time_limit", ("w",), "working time", "Change how long each task may work."),
     UserAction(KeyContext.PLAN, "back", ("escape", "n"), "", "Go back."),
     UserAction(KeyContext.PLAN, "down", ("down", "j"), "", "One line down."),
@@ -638,7 +700,7 @@ _ACTIONS = (
         "confirm_alternative",
         ("A",),
         "",
-        "Decline: go on without it, and do not ask again.",
+        "Go on without these files and commands, and do not ask again.",
     ),
     UserAction(KeyContext.PROJECT, "down", ("down",), "edit", "Go to the next field."),
     UserAction(KeyContext.PROJECT, "up", ("up",), "", "Go to the previous field."),
@@ -661,7 +723,7 @@ _ACTIONS = (
         "undo",
         ("backspace",),
         "undo last merge",
-        "Undo the project's last merge. Asks first.",
+        "Undo the last merge, or withdraw the task's combined pull request. Asks first.",
         writes=True,
     ),
     UserAction(KeyContext.MERGE, "set_up_project", ("equals_sign",), "set up", _PROJECT, writes=True, gives_way=True),
@@ -703,7 +765,11 @@ _ACTIONS = (
     UserAction(KeyContext.MERGE_QUEUE, "cancel_all", ("X",), "cancel all", "Cancel every unfinished merge."),
     UserAction(KeyContext.MERGE_QUEUE, "merge", ("M",), "try again", "Plan this merge again."),
     UserAction(
-        KeyContext.MERGE_QUEUE, "undo", ("backspace",), "undo", "Undo this merge if it was the last. Asks first."
+        KeyContext.MERGE_QUEUE,
+        "undo",
+        ("backspace",),
+        "undo",
+        "Undo this merge if it was the last, or withdraw its combined pull request. Asks first.",
     ),
     UserAction(KeyContext.MERGE_QUEUE, "delete", ("delete", "D"), "dismiss", "Take a finished merge off the list."),
     UserAction(KeyContext.MERGE_QUEUE, "back", ("escape", "q"), "close", "Close; the merges continue."),
@@ -806,7 +872,6 @@ def find_action(context: KeyContext, name: str) -> UserAction:
 
     If the agent list has no such action, the terminal pane's actions are searched, because both are on one screen.
     """
-    return (
-        _BY_NAME.get((context, name))
-        or _BY_NAME[KeyContext.TERMINAL if context is KeyContext.AGENTS else context, name]
-    )
+    if context is KeyContext.AGENTS and (context, name) not in _BY_NAME:
+        context = KeyContext.TERMINAL
+    return _BY_NAME[context, name]

@@ -52,7 +52,7 @@ def read_completion_script(shell: str) -> str:
 def list_completions(program: str, before: list[str], word: str) -> list[str]:
     """Return the completions of `word`, given the arguments `before` it."""
     if program != "sotd" and before[:1] == [cli.ON_MACHINE]:
-        if before[1:]:
+        if len(before) > 1:  # the machine has been named, and an ordinary command follows
             return list_completions(program, before[2:], word)
         return [name for name in _list_machine_names() if name.startswith(word.lower())]
     option, equals, value = word.partition("=")
@@ -61,9 +61,11 @@ def list_completions(program: str, before: list[str], word: str) -> list[str]:
             candidate if candidate[0] == ":" else f"{option}={candidate}"
             for candidate in list_completions(program, [*before, option], value)
         ]
-    all_candidates = (
-        _complete_argument(program, before, word) if before not in ([], ["help"]) else _complete_subcommand(program)
-    )
+    if before in ([], ["help"]):
+        all_candidates = _complete_subcommand(program)
+    else:
+        all_candidates = _complete_argument(program, before, word)
+    # Options are offered only once something has been typed.
     visible = (candidate for candidate in dict.fromkeys(all_candidates) if word or candidate[0] != "-")
     return [candidate for candidate in visible if candidate[0] == ":" or candidate.lower().startswith(word.lower())]
 
@@ -129,5 +131,7 @@ def _complete_placeholder(placeholder: str, word: str) -> list[str]:
         with suppress(OSError):
             custom_files = os.listdir(catalog.custom_agents_folder(os.environ))
             values += [name.removesuffix(".toml") for name in custom_files if name.endswith(".toml")]
-    prefix = "@" * (_is_address_placeholder(placeholder) and (word or placeholder)[0] == "@")
+    # An address gets an `@` if the user typed one or, before anything is typed, if the usage line shows one.
+    wants_at_sign = _is_address_placeholder(placeholder) and (word or placeholder).startswith("@")
+    prefix = "@" if wants_at_sign else ""
     return [prefix + name for name in values if names.is_file_safe_handle(name)]

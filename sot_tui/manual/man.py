@@ -61,11 +61,9 @@ _ROFF_ESCAPES = {"\\": r"\e", "-": r"\-", "'": r"\(aq", "`": r"\(ga", "~": r"\(t
 def main(argv: list[str]) -> int:
     """Open the man page, or print its roff source if stdout is not a terminal."""
     if argv:
-        return (
-            ExitCode.OK
-            if print_help_if_requested(argv, USAGE)
-            else report_usage_error(USAGE, "sot-tui man: it takes no arguments")
-        )
+        if print_help_if_requested(argv, USAGE):
+            return ExitCode.OK
+        return report_usage_error(USAGE, "sot-tui man: it takes no arguments")
     if not os.isatty(1):
         write_stdout(render_man_page())
         return ExitCode.OK
@@ -98,10 +96,13 @@ def _render_paragraph(text: str) -> str:
             tag, _, rest = line.strip().partition("  ")
             lines += [".TP", rf"\fB{_escape_roff(tag)}\fR", _escape_roff(rest.strip())]
         else:
-            lines += [".br" if re.match(r" +sot(-tui|d) ", line) else "", _escape_roff(line.strip())]
+            if re.match(r" +sot(-tui|d) ", line):  # each further usage line starts on a line of its own
+                lines.append(".br")
+            lines.append(_escape_roff(line.strip()))
     return "".join(f"{line}\n" for line in lines if line)
 
 
 def _escape_roff(text: str) -> str:
     escaped = (_ROFF_ESCAPES.get(char, char) if char.isascii() else rf"\[u{ord(char):04X}]" for char in text)
+    # roff would take a line that starts with a dot for a request.
     return (r"\&" if text.startswith(".") else "") + "".join(escaped)

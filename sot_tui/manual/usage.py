@@ -15,9 +15,11 @@ from sot_tui import cli
 from sot_tui.base.light_typing import NamedTuple
 
 _OPTION = re.compile(r"(?<![\w-])(--?[a-z][a-z-]*)(?: ('[^']*'|@?\w[\w:.|-]*))?")
+"""An option in a usage line and its value, if it has one, such as `--agent NAME`."""
 _PLACEHOLDER_VALUES = {"VERB": r"(?m)^VERB is ([a-z][^.]*)", "EVENT": r"(?m)^  ([a-z-]+(?:, [a-z-]+)*)  "}
 """Patterns that find a placeholder's values: in "VERB is a, b or c.", or in the first column of a table."""
 _SUBCOMMAND_CHOICES = re.compile(r"(?m)^([a-z-]+) \[([a-z|]+)\]")
+"""A command with a choice of subcommands, such as `daemon [start|stop]`."""
 
 
 class SubcommandSyntax(NamedTuple):
@@ -48,6 +50,7 @@ def load_subcommand_help(verb: str) -> str:
 
 def extract_usage_lines(usage: str, command: str) -> list[str]:
     """Return the text that follows `command` in each `Usage:` line of a help text."""
+    # An indented line that starts with an option continues the line above.
     block = re.sub(r"\n +(?=[\[|-])", " ", usage.partition("Usage:")[2].partition("\n\n")[0])
     return re.findall(rf"(?m)^ *{re.escape(command)} (\S+(?: \S+)*)", block)
 

@@ -29,14 +29,15 @@ def has_background_work(home: CommHome, path: str, payload: NotifyHookPayload) -
     now = home.clock.now()
     file = JsonFile(home.disk, path, _MAX_FILE_BYTES)
     first_seen = file.read_fields_or_empty()
-    parts = [
-        BackgroundTask(
-            name, WORKING, "", at if isinstance(at := first_seen.get(name), float) else now, command=kind != "subagent"
-        )
-        for name, kind in payload.background
-    ]
+    parts = []
+    for name, kind in payload.background:
+        since = first_seen.get(name)
+        if not isinstance(since, float):
+            since = now
+        parts.append(BackgroundTask(name, WORKING, "", since, command=kind != "subagent"))
     try:
         file.write({part.id: part.since for part in parts})
     except OSError:
+        # Without the file, a command would look new at every turn and hold back every push.
         parts = [part for part in parts if not part.command]
     return bool(evidence.active_background_tasks(StatusReport(parts=tuple(parts)), evidence.Moment(now)))

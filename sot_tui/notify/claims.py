@@ -76,9 +76,9 @@ class PushedTurnRegistry:
             return self._last_token
 
     def release_turn_for_retry(self, key: FinishedTurnKey, token: int) -> None:
-        """Undo `claim` for a finished turn, so that a later event can retry its push.
+        """Drop the claim on a finished turn, so that a later event can retry its push.
 
-        Does nothing unless `token` is the number that `claim` returned for the turn's current claim.
+        Does nothing unless `token` is the number that `reserve_turn_unless_duplicate` returned for the current claim.
         """
         with self._lock:
             claim = self._claims.get(key)

@@ -82,9 +82,9 @@ def read_summary_command_config(environ: Mapping[str, str]) -> SummaryCommandCon
     provider = environ.get("STEWARD_MODEL_PROVIDER", "openai-codex")
     name = environ.get("STEWARD_MODEL_ID", "gpt-5.6-luna")
     thinking = environ.get("STEWARD_MODEL_THINKING", "low")
-    is_program = bool(program) and events.is_valid_metadata_string(program, events.CWD_BYTES)
+    is_valid_program = bool(program) and events.is_valid_metadata_string(program, events.CWD_BYTES)
     if not (
-        is_program
+        is_valid_program
         and events.is_valid_event_id(provider)
         and events.is_valid_event_id(name)
         and thinking in THINKING_LEVELS
@@ -100,6 +100,7 @@ def encode_summary_request(
 
     `label` is the session's current label (its push title).
     """
+    # Encoding fails for a lone surrogate, which JSON input can contain.
     try:
         event.user.encode("utf-8")
         event.assistant.encode("utf-8")
@@ -126,6 +127,7 @@ def parse_summary_response(data: bytes, status: int, label: str = "", *, refresh
     `refresh` is true and the current `label` is empty.
     """
     fields = frames.parse_json_line(data, len(data))
+    # `isinstance` would accept True, which equals 1.
     if fields is None or type(fields.get("version")) is not int or fields["version"] != 1:
         return GeneratedPushSummary(error=INVALID_PROTOCOL)
     if fields.get("ok") is False and fields.keys() == {"version", "ok", "error"} and status != 0:
@@ -133,12 +135,13 @@ def parse_summary_response(data: bytes, status: int, label: str = "", *, refresh
         return GeneratedPushSummary(
             error=_HELPER_ERRORS.get(error, INVALID_PROTOCOL) if isinstance(error, str) else INVALID_PROTOCOL
         )
-    allowed = [_KEYS | {"label"}] if refresh else []
+    allowed_key_sets = [_KEYS | {"label"}] if refresh else []
     if not refresh or label:
-        allowed.append(_KEYS)
-    if fields.get("ok") is not True or fields.keys() not in allowed or status != 0:
+        allowed_key_sets.append(_KEYS)
+    if fields.get("ok") is not True or fields.keys() not in allowed_key_sets or status != 0:
         return GeneratedPushSummary(error=INVALID_PROTOCOL)
-    body, new_label = fields["body"], fields.get("label", "")
+    body = fields["body"]
+    new_label = fields.get("label", "")
     if not isinstance(body, str) or not isinstance(new_label, str):
         return GeneratedPushSummary(error=INVALID_PROTOCOL)
     if not is_valid_push_body(body) or ("label" in fields and not is_valid_session_label(new_label)):
@@ -166,7 +169,8 @@ def make_push_text_generator(
         try:
             plan = labels.count_turn_and_plan_label_update(event)
         except SessionLabelStoreError:
-            plan, failed = SessionLabelUpdatePlan(), True
+            plan = SessionLabelUpdatePlan()
+            failed = True
         result = composer.compose(event, plan.label, refresh=plan.refresh)
         label = plan.label
         if plan.refresh and not result.error:
@@ -225,7 +229,8 @@ class SummaryCommandRunner:
                 result = self._send_request_and_read_output(process, line, deadline)
                 if isinstance(result, GeneratedPushSummary):
                     return result
-                return parse_summary_response(*result, label, refresh=refresh)
+                output, status = result
+                return parse_summary_response(output, status, label, refresh=refresh)
             except OSError:
                 return GeneratedPushSummary(error=FAILED)
             finally:
@@ -238,16 +243,19 @@ class SummaryCommandRunner:
         """Send one request to the summary process. Return its output and exit status, or an error result."""
         assert process.stdin is not None  # noqa: S101  (both were opened as pipes)
         assert process.stdout is not None  # noqa: S101
-        stdin_fd, stdout_fd = process.stdin.fileno(), process.stdout.fileno()
+        stdin_fd = process.stdin.fileno()
+        stdout_fd = process.stdout.fileno()
         for descriptor in (stdin_fd, stdout_fd):
             os.set_blocking(descriptor, False)
         poll = select.poll()
         poll.register(self._canceled, select.POLLIN)
         poll.register(stdin_fd, select.POLLOUT)
         poll.register(stdout_fd, select.POLLIN)
-        unsent, output = line, b""
+        unsent = line
+        output = b""
         while True:
             remaining = deadline - self._clock.monotonic()
+            # Round up, so that the poll does not return just before the deadline.
             ready = dict(poll.poll(max(0, int(remaining * 1000) + 1))) if remaining > 0 else {}
             if self._canceled in ready:
                 return GeneratedPushSummary(error=CANCELED)

@@ -1,4 +1,4 @@
-"""Decides whether a hook's event is pushed, how urgently, and in which words. The engine's are in `engine_pushes`.
+"""Decides whether a hook's event is pushed, how urgently, and in which words. See also `engine_pushes`.
 
 The first matching rule wins. The rules look at the kind of event, so a session's text never changes the urgency.
 `ignored` events are never pushed. Neither are events from sub-agents, or turns after which the agent continues towards
@@ -95,21 +95,23 @@ def build_push_for_hook_event(
     event: events.NotifyEvent, urgency: str, workspace: str, host: str, label: str = "", composed: str = ""
 ) -> PushNotification:
     """Build the push notification for a hook event. `label` names the session; `composed` is a generated summary."""
-    location = host if event.notification_type == events.NEEDS_INPUT else workspace or host
-    return PushNotification(
-        f"{label or get_project_name_from_cwd(event.cwd)} · {location}", _build_push_body(event, composed), urgency
-    )
+    location = workspace or host
+    if event.notification_type == events.NEEDS_INPUT:
+        location = host
+    name = label or get_project_name_from_cwd(event.cwd)
+    return PushNotification(f"{name} · {location}", _build_push_body(event, composed), urgency)
 
 
 def get_project_name_from_cwd(cwd: str) -> str:
     """Return the name of a session's working directory."""
-    bare = cwd.rstrip("/")
-    if not bare:
+    path = cwd.rstrip("/")
+    if not path:
         return "/" if cwd else "."
-    return os.path.basename(bare)
+    return os.path.basename(path)
 
 
 def _build_push_body(event: events.NotifyEvent, composed: str) -> str:
+    """Return what the agent asks for or, after a turn, the generated summary or else the end of its last message."""
     if event.kind == events.INPUT:
         default = "needs permission" if event.notification_type == events.PERMISSION else "needs input"
         return event.message or default

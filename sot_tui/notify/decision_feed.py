@@ -67,21 +67,23 @@ def parse_push_decision(line: bytes) -> LoggedPushDecision | None:
         fields = jsonline.decode_object(line)
     except jsonline.StrictJsonError:
         return None
+    # Any process can write to the log, so no field is assumed to have the right type.
     values = [fields.get(name) for name in ("harness", "event", "outcome", "reason")]
     if not all(isinstance(item, str) for item in values):
         return None
     harness, event, outcome, reason = map(str, values)
-    at, title = (value if isinstance(value := fields.get(name), str) else "" for name in ("time", "title"))
+    timestamp = fields.get("time")
+    title = fields.get("title")
     result, reason = _parse_logged_outcome_and_reason(outcome, reason)
     # The notifier that this one replaces marks a dry run only by the composition error.
     if fields.get(decision_log.DRY_RUN) is True or fields.get("composition_error") == decision_log.DRY_RUN_REASON:
         result = PushOutcome.REHEARSED
     return LoggedPushDecision(
         result,
-        at,
+        timestamp if isinstance(timestamp, str) else "",
         harness,
         event,
-        title if outcome == decide.SEND else "",
+        title if outcome == decide.SEND and isinstance(title, str) else "",
         _ENRICHMENT_NOTE.sub(_explain_missing_summary, reason),
     )
 
@@ -160,7 +162,8 @@ class DecisionLogFollower:
         except OSError as error:
             raise UnreadableError(f"{self._path} could not be read: {error.strerror or error}") from error
         self._has_polled = True
-        entries, self._pending = self._pending, []
+        entries = self._pending
+        self._pending = []
         return entries
 
     def _read_lines_and_follow_rotation(self) -> None:
@@ -169,7 +172,10 @@ class DecisionLogFollower:
         current = self._open_log(self._path)
         rotated = self._read_rotated_log_fingerprint()
         if not self._has_polled and previous is None:
-            self._switch_to_file(current and current._replace(offset=self._home.disk.size(current.descriptor)))
+            # Start at the end: entries from before the first poll are not news.
+            if current is not None:
+                current = current._replace(offset=self._home.disk.size(current.descriptor))
+            self._switch_to_file(current)
         elif previous is None or current is None or current.identity != previous.identity:
             # After two rotations, the current `.1` file lies between the one we were reading and the new log.
             known_files = {log.identity for log in (previous, current) if log is not None}
@@ -181,11 +187,12 @@ class DecisionLogFollower:
                 self._switch_to_file(current)
                 self._read_new_lines()
         else:
-            self._home.disk.close(current.descriptor)
+            self._home.disk.close(current.descriptor)  # the same file is already open
         self._rotated_identity = rotated
 
     def _switch_to_file(self, log: _OpenLogFile | None) -> None:
-        previous, self._current = self._current, log
+        previous = self._current
+        self._current = log
         if previous is not None:
             with suppress(OSError):
                 self._home.disk.close(previous.descriptor)
@@ -215,17 +222,18 @@ class DecisionLogFollower:
             return
         descriptor, _, offset = self._current
         size = self._home.disk.size(descriptor)
-        offset = offset if offset <= size else 0  # the file was truncated
+        if offset > size:  # the file was truncated
+            offset = 0
         skipped = max(0, size - offset - MAX_POLL_BYTES)
         data = self._home.disk.read_at(descriptor, MAX_POLL_BYTES, offset + skipped)
+        # The offset stops before an unfinished last line, so the next poll reads that line whole.
         complete_bytes = data.rfind(b"\n") + 1
         self._current = self._current._replace(offset=offset + skipped + complete_bytes)
         if skipped:
             message = f"{skipped} bytes of decisions came at once and are not shown: {sanitize_line(self._path)}"
             self._pending.append(DecisionFeedEntry(message, good=False, pushed=False))
-        self._pending += [
-            entry for line in data[:complete_bytes].split(b"\n") if (entry := parse_decision_feed_entry(line))
-        ]
+        entries = map(parse_decision_feed_entry, data[:complete_bytes].split(b"\n"))
+        self._pending += [entry for entry in entries if entry is not None]
 
 
 def parse_decision_feed_entry(line: bytes) -> DecisionFeedEntry | None:
@@ -239,6 +247,7 @@ def parse_decision_feed_entry(line: bytes) -> DecisionFeedEntry | None:
 
 
 def _describe_push_decision(decision: LoggedPushDecision) -> tuple[str, bool]:
+    """Return the event log's sentence for a push decision, and False if it reports a failed delivery."""
     harness, event, reason, title = (
         sanitize_line(field, _MAX_FIELD_CHARS)
         for field in (decision.harness, decision.event, decision.reason, decision.title)

@@ -90,6 +90,7 @@ def push_and_log_event(channel: PushDeliveryContext, frame: NotifyRequestFrame) 
     event = frame.event
     decision = decide.decide_push(event)
     is_dry = frame.dry_run or channel.send is None
+    # Stay silent where the engine sends a better push for the same event, so that the user gets only one.
     if not is_dry and event.kind == events.INPUT and channel.has_buttons and channel.has_buttons(event):
         decision = decide.PushDecision(decide.SILENT, "", "the daemon pushes this need with its answers")
     if not is_dry and decision.urgency == decide.DONE and channel.is_checked and channel.is_checked(event):
@@ -106,11 +107,8 @@ def push_and_log_event(channel: PushDeliveryContext, frame: NotifyRequestFrame) 
         sent = PushSendResult(delivered=True)
     else:
         sent = channel.send(notice)
-    _log_push_decision(
-        channel,
-        event,
-        _build_log_entry(event, decision, notice, push_text, sent.decision_log_suffix)._replace(dry_run=is_dry),
-    )
+    entry = _build_log_entry(event, decision, notice, push_text, sent.decision_log_suffix)
+    _log_push_decision(channel, event, entry._replace(dry_run=is_dry))
     return sent.delivered or bool(sent.postponed)
 
 
@@ -129,13 +127,17 @@ def _build_log_entry(
     event: NotifyEvent, decision: PushDecision, notice: PushNotification, push_text: GeneratedPushText, suffix: str
 ) -> DecisionLogEntry:
     reason = decision.reason
-    outcome = error = ""
+    outcome = ""
+    error = ""
     if push_text.labels_failed:
         reason += f" ({NO_LABELS})"
     if event.kind == events.COMPLETION:
-        outcome, error = (
-            (COMPOSED, NO_LABELS if push_text.labels_failed else "") if push_text.body else (FALLBACK, push_text.error)
-        )
+        if push_text.body:
+            outcome = COMPOSED
+            error = NO_LABELS if push_text.labels_failed else ""
+        else:
+            outcome = FALLBACK
+            error = push_text.error
         reason += _format_summary_status_for_log(push_text)
     reason += suffix
     return DecisionLogEntry(decision.outcome, reason, notice.urgency, notice.title, notice.body, outcome, error)
@@ -144,7 +146,12 @@ def _build_log_entry(
 def _format_summary_status_for_log(push_text: GeneratedPushText) -> str:
     if push_text.body:
         return " (enriched)"
-    status = "skipped" if push_text.error in _SKIPPED else "disabled" if push_text.error in _DISABLED else "failed"
+    if push_text.error in _SKIPPED:
+        status = "skipped"
+    elif push_text.error in _DISABLED:
+        status = "disabled"
+    else:
+        status = "failed"
     return f" (enrichment {status}: {push_text.error})"
 
 

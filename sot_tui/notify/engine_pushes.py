@@ -36,13 +36,21 @@ MAX_SEPARATE_PUSHES = 3
 """Up to this many new messages get a push each. More are combined into one."""
 MAX_QUEUED = 100
 """The maximum length of the send queue. The oldest pushes are dropped."""
-FIRST_PAUSE, LONGEST_PAUSE = 30.0, 900.0
+FIRST_PAUSE = 30.0
+LONGEST_PAUSE = 900.0
 """The initial and maximum backoff, in seconds, before a failed push is retried."""
 MAX_AGE_SECS = 86400.0
 """A push that could not be sent for this long is dropped."""
 
-MAIL, LOCK, DIGEST, TEST, NEED, FINISHED = "Mail", "WedgedLock", "Digest", "Test", "Need", "Finished"
-ASKED, TAPPED, LIMITED = "Request", "Tap", "LimitDigest"
+MAIL = "Mail"
+LOCK = "WedgedLock"
+DIGEST = "Digest"
+TEST = "Test"
+NEED = "Need"
+FINISHED = "Finished"
+ASKED = "Request"
+TAPPED = "Tap"
+LIMITED = "LimitDigest"
 """The event names of these pushes in the decision log."""
 REASONS = {
     MAIL: "mail to the operator",
@@ -136,7 +144,7 @@ def find_new_inbox_lines(
 
 
 def queue_mail_pushes(
-    ledger: PushQueueState,
+    queue: PushQueueState,
     handle: str,
     new: Sequence[ScannedInboxLine],
     marks: Sequence[InboxLineFingerprint],
@@ -147,28 +155,28 @@ def queue_mail_pushes(
 
     Mail that is already in an inbox when it is read for the first time is not pushed.
     """
-    mail = {**ledger.mail, handle: tuple(marks[-MAX_MARKS:])}
-    if handle not in ledger.mail:
-        return ledger._replace(mail=mail)
+    mail = {**queue.mail, handle: tuple(marks[-MAX_MARKS:])}
+    if handle not in queue.mail:
+        return queue._replace(mail=mail)
     unread = [line for line in new if not line.read and frames.is_message_addressed_to(line.line, handle)]
-    known = {push.key for push in ledger.waiting}
+    known = {push.key for push in queue.waiting}
     pushes = [push for push in _build_mail_pushes(handle, unread, host, now) if push.key not in known]
-    return ledger._replace(mail=mail, waiting=(*ledger.waiting, *pushes)[-MAX_QUEUED:])
+    return queue._replace(mail=mail, waiting=(*queue.waiting, *pushes)[-MAX_QUEUED:])
 
 
 def queue_push_if_registry_lock_stuck(
-    ledger: PushQueueState, lock: RegistryLockState, host: str, now: float, wedged_s: float = WEDGED_SECS
+    queue: PushQueueState, lock: RegistryLockState, host: str, now: float, wedged_s: float = WEDGED_SECS
 ) -> PushQueueState:
     """Return the push queue with a warning added if the agent registry's lock is stuck.
 
     The user is warned only once for each stuck lock.
     """
     if lock.phase is RegistryLockPhase.FREE:
-        return ledger._replace(lock="")
+        return queue._replace(lock="")
     key = f"{lock.phase.name}:{lock.record}"
     held = lock.held_seconds(now)
-    if lock.phase not in _HELD_PHASES or not lock.is_stuck or held < wedged_s or key == ledger.lock:
-        return ledger
+    if lock.phase not in _HELD_PHASES or not lock.is_stuck or held < wedged_s or key == queue.lock:
+        return queue
     holder_text = f"by {lock.holder} " if lock.holder else ""
     body = (
         f"{lock.status_label.capitalize()} {holder_text}for {format_age(held)}: "
@@ -181,24 +189,24 @@ def queue_push_if_registry_lock_stuck(
         text.truncate_end(text.strip_markdown(body), text.COMPOSED_BYTES),
         now,
     )
-    return ledger._replace(lock=key, waiting=(*ledger.waiting, push)[-MAX_QUEUED:])
+    return queue._replace(lock=key, waiting=(*queue.waiting, push)[-MAX_QUEUED:])
 
 
 def queue_pushes_for_waiting_agents(
-    ledger: PushQueueState, pushes: Iterable[QueuedPush], closed: set[str]
+    queue: PushQueueState, pushes: Iterable[QueuedPush], closed: set[str]
 ) -> PushQueueState:
     """Return the push queue with `pushes` about waiting agents added, except those that were queued before.
 
     `closed` holds the deduplication keys of dialogs that have closed. These keys are removed from the record, so that
     the same dialog gets a new push if it opens again.
     """
-    new = [push for push in pushes if push.key not in ledger.needs]
-    needs = (*(key for key in ledger.needs if key not in closed), *(push.key for push in new))[-MAX_NEEDS:]
-    return ledger._replace(needs=needs, waiting=(*ledger.waiting, *new)[-MAX_QUEUED:])
+    new = [push for push in pushes if push.key not in queue.needs]
+    needs = (*(key for key in queue.needs if key not in closed), *(push.key for push in new))[-MAX_NEEDS:]
+    return queue._replace(needs=needs, waiting=(*queue.waiting, *new)[-MAX_QUEUED:])
 
 
 def record_pushed_dialogs(
-    ledger: PushQueueState, dialogs: Iterable[tuple[str, str, bool]], *, has_buttons: bool
+    queue: PushQueueState, dialogs: Iterable[tuple[str, str, bool]], *, has_buttons: bool
 ) -> PushQueueState:
     """Return the push queue with Codex dialogs marked as pushed, so that none is pushed twice.
 
@@ -206,34 +214,43 @@ def record_pushed_dialogs(
     dialog is marked under both keys if it is already marked under one. If `has_buttons` is true, every due dialog is
     marked too, because it gets a separate push with answer buttons.
     """
-    known = ledger.needs
-    for *keys, is_due in dialogs:
-        if (has_buttons and is_due) or any(key in known for key in keys):
+    for push_key, request_key, is_due in dialogs:
+        if has_buttons and is_due and push_key not in queue.needs:
+            queue = queue._replace(needs=(*queue.needs, push_key))
+        queue = record_shared_causes(queue, [(push_key, request_key)])
+    return queue
+
+
+def record_shared_causes(queue: PushQueueState, groups: Iterable[Sequence[str]]) -> PushQueueState:
+    """Return the push queue with every key of a group marked as pushed, if one of them is."""
+    known = queue.needs
+    for keys in groups:
+        if any(key in known for key in keys):
             known = (*known, *(key for key in keys if key not in known))
-    return ledger._replace(needs=known[-MAX_NEEDS:])
+    return queue._replace(needs=known[-MAX_NEEDS:])
 
 
-def find_next_due_push(ledger: PushQueueState, now: float) -> QueuedPush | None:
+def find_next_due_push(queue: PushQueueState, now: float) -> QueuedPush | None:
     """Return the next queued push that is ready to send, if any."""
-    return next((push for push in ledger.waiting if not push.begun and push.after <= now), None)
+    return next((push for push in queue.waiting if not push.begun and push.after <= now), None)
 
 
-def mark_push_as_sending(ledger: PushQueueState, push: QueuedPush) -> PushQueueState:
+def mark_push_as_sending(queue: PushQueueState, push: QueuedPush) -> PushQueueState:
     """Return the push queue with `push` marked as being sent."""
-    return _replace_queued_push(ledger, push.key, push._replace(begun=True))
+    return _replace_queued_push(queue, push.key, push._replace(begun=True))
 
 
-def remove_push(ledger: PushQueueState, push: QueuedPush) -> PushQueueState:
+def remove_push(queue: PushQueueState, push: QueuedPush) -> PushQueueState:
     """Return the push queue without `push`. Call it once the push is delivered, postponed or given up on."""
-    return _replace_queued_push(ledger, push.key, None)
+    return _replace_queued_push(queue, push.key, None)
 
 
-def schedule_retry(ledger: PushQueueState, push: QueuedPush, now: float) -> PushQueueState:
+def schedule_retry(queue: PushQueueState, push: QueuedPush, now: float) -> PushQueueState:
     """Return the push queue with a retry scheduled for a failed push. A push that is too old is dropped instead."""
     if now - push.made >= MAX_AGE_SECS:
-        return remove_push(ledger, push)
+        return remove_push(queue, push)
     after = now + compute_retry_delay(push.tries)
-    return _replace_queued_push(ledger, push.key, push._replace(begun=False, tries=push.tries + 1, after=after))
+    return _replace_queued_push(queue, push.key, push._replace(begun=False, tries=push.tries + 1, after=after))
 
 
 def compute_retry_delay(tries: int) -> float:
@@ -241,26 +258,41 @@ def compute_retry_delay(tries: int) -> float:
     return min(LONGEST_PAUSE, FIRST_PAUSE * float(1 << min(tries, 10)))
 
 
-def drop_interrupted_pushes(ledger: PushQueueState) -> tuple[PushQueueState, int]:
+def drop_interrupted_pushes(queue: PushQueueState) -> tuple[PushQueueState, int]:
     """Drop the pushes that were still being sent when an engine exited.
 
     Returns the new push queue and the number of pushes dropped.
     """
-    remaining = tuple(push for push in ledger.waiting if not push.begun)
-    return ledger._replace(waiting=remaining), len(ledger.waiting) - len(remaining)
+    remaining = tuple(push for push in queue.waiting if not push.begun)
+    return queue._replace(waiting=remaining), len(queue.waiting) - len(remaining)
 
 
 def make_placeholder_event_for_log(about: str, key: str) -> NotifyEvent:
     """Build a dummy hook event for a push that the engine sends itself, since each log entry needs an event."""
-    return events.NotifyEvent(1, HARNESS, "", events.IGNORED, about, "", key, "", "", "", "", "", "", goal_active=False)
+    return events.NotifyEvent(
+        version=1,
+        harness=HARNESS,
+        session_id="",
+        kind=events.IGNORED,
+        source_event=about,
+        cwd="",
+        completion_id=key,
+        user="",
+        assistant="",
+        notification_type="",
+        message="",
+        agent_id="",
+        agent_type="",
+        goal_active=False,
+    )
 
 
 # Storage
 
 
-def encode_push_queue_state(ledger: PushQueueState) -> dict[str, Any]:
+def encode_push_queue_state(queue: PushQueueState) -> dict[str, Any]:
     """Convert the push queue to JSON data. An inbox line's fingerprint is stored as a pair."""
-    return {**ledger._asdict(), "waiting": [push._asdict() for push in ledger.waiting]}
+    return {**queue._asdict(), "waiting": [push._asdict() for push in queue.waiting]}
 
 
 def decode_push_queue_state(data: Any) -> PushQueueState:
@@ -306,6 +338,6 @@ def _format_mail_sender_name(line: ScannedInboxLine) -> str:
     return text.truncate_end(text.strip_markdown(message.sender if message else ""), 64) or "?"
 
 
-def _replace_queued_push(ledger: PushQueueState, key: str, replacement: QueuedPush | None) -> PushQueueState:
-    pushes = (replacement if push.key == key else push for push in ledger.waiting)
-    return ledger._replace(waiting=tuple(push for push in pushes if push is not None))
+def _replace_queued_push(queue: PushQueueState, key: str, replacement: QueuedPush | None) -> PushQueueState:
+    pushes = (replacement if push.key == key else push for push in queue.waiting)
+    return queue._replace(waiting=tuple(push for push in pushes if push is not None))

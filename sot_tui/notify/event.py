@@ -51,6 +51,10 @@ class NotifyEvent(NamedTuple):
     """An event in an agent's session that may cause a phone notification.
 
     The fields are in the order in which they are sent over the notify socket.
+
+    `harness` is the agent program. `source_event` is that program's name for the event, and `kind` is ours. `user` and
+    `assistant` are the last messages of a finished turn, and `message` is the text of a request for input. `agent_id`
+    and `agent_type` are set only for a sub-agent.
     """
 
     version: int
@@ -132,8 +136,9 @@ def _are_event_fields_consistent(event: NotifyEvent) -> bool:
     if event.kind != get_notify_kind_for_agent_event(event.harness, event.source_event, event.notification_type):
         return False
     if event.kind == COMPLETION:
-        is_bare = not event.notification_type and not event.message
-        return is_bare and not (event.harness == PI and event.goal_active)
+        has_input_request = bool(event.notification_type or event.message)
+        return not has_input_request and not (event.harness == PI and event.goal_active)
+    # Only a finished turn has these fields.
     if event.completion_id or event.user or event.assistant or event.goal_active:
         return False
     return event.kind != CLEANUP or not (event.notification_type or event.message)

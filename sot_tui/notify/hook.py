@@ -81,18 +81,14 @@ def parse_notify_hook_payload(data: bytes, harness: str = "") -> NotifyHookPaylo
     source_harness = _read_agent_name_from_payload(fields, harness) if is_canonical else events.CLAUDE
     if not is_canonical and harness == events.PI:
         raise InvalidHookPayload("Pi payload must be canonical")
-    payload = NotifyHookPayload._make(
-        (
-            source_harness,
-            *(_read_string_field(fields, name, error_message) for name in _STRING_FIELDS),
-            _parse_background_tasks(fields),
-        )
-    )
+    strings = {name: _read_string_field(fields, name, error_message) for name in _STRING_FIELDS}
+    payload = NotifyHookPayload(harness=source_harness, background=_parse_background_tasks(fields), **strings)
     if is_canonical and payload.hook_event_name not in _CANONICAL_EVENTS[source_harness]:
         raise InvalidHookPayload("invalid canonical event")
     if not is_canonical and not (payload.hook_event_name or payload.session_id):
         raise InvalidHookPayload("unsupported notification type")
     session = payload.session_id
+    # The session id becomes part of a file name, so it must not lead to another folder.
     if not session or session == "." or "/" in session or ".." in session:
         raise InvalidHookPayload("invalid session_id")
     has_completion_id = events.is_valid_event_id(payload.completion_id)
@@ -109,17 +105,22 @@ def build_event_from_hook_payload(home: CommHome, payload: NotifyHookPayload) ->
     transcript is unreliable, the payload's texts are used and the turn has no id.
     """
     kind = events.get_notify_kind_for_agent_event(payload.harness, payload.hook_event_name, payload.notification_type)
-    completion_id, texts, goal_active = "", ("", ""), False
+    completion_id = ""
+    texts = ("", "")
+    goal_active = False
     if kind == events.COMPLETION:
-        completion_id, texts = payload.completion_id, (payload.message, payload.last_assistant_message)
+        completion_id = payload.completion_id
+        texts = (payload.message, payload.last_assistant_message)
         if payload.harness == events.CLAUDE:
             from sot_tui.notify import transcript  # noqa: PLC0415  (only needed for a Stop)
 
             scanned = transcript.scan_transcript(home, payload.transcript_path)
-            completion_id, goal_active = scanned.completion_id, scanned.goal_active
-            texts = (scanned.user, scanned.assistant) if scanned.has_reliable_latest_messages else texts
+            completion_id = scanned.completion_id
+            goal_active = scanned.goal_active
+            if scanned.has_reliable_latest_messages:
+                texts = (scanned.user, scanned.assistant)
     user, assistant = text.trim_user_and_assistant_text_to_fit(*texts)
-    is_bare = kind in {events.COMPLETION, events.CLEANUP}
+    omits_request = kind in {events.COMPLETION, events.CLEANUP}
     event = events.NotifyEvent(
         version=events.VERSION,
         harness=payload.harness,
@@ -130,8 +131,8 @@ def build_event_from_hook_payload(home: CommHome, payload: NotifyHookPayload) ->
         completion_id=completion_id,
         user=user,
         assistant=assistant,
-        notification_type="" if is_bare else payload.notification_type,
-        message="" if is_bare else text.normalize_input_request_text(payload.message),
+        notification_type="" if omits_request else payload.notification_type,
+        message="" if omits_request else text.normalize_input_request_text(payload.message),
         agent_id=payload.agent_id,
         agent_type=payload.agent_type,
         goal_active=goal_active,
@@ -187,7 +188,9 @@ def _reject_json_constant(constant: str) -> NoReturn:
 
 
 def _read_agent_name_from_payload(fields: dict[str, Any], expected: str) -> str:
-    version, harness = fields.get("schema_version"), fields.get("harness")
+    version = fields.get("schema_version")
+    harness = fields.get("harness")
+    # `isinstance` would accept True, which equals 1.
     if type(version) is not int or version != SCHEMA_VERSION or harness not in HARNESSES:
         raise InvalidHookPayload("unsupported canonical schema")
     if expected and expected != harness:

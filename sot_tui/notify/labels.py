@@ -49,22 +49,23 @@ LABEL_WORDS = (3, 4)
 _WHITESPACE = text.WHITESPACE + "\ufeff"
 _WORD = re.compile(rf"[^{_WHITESPACE}]+")
 _BIDI_CONTROLS = frozenset("\u061c\u200e\u200f\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069")
-_OPENS, _CLOSES = r"(?:^|(?<=[\s(\[{\"']))", r"(?=$|[\s)\]},.!?;:'\"])"
+_OPENS = r"(?:^|(?<=[\s(\[{\"']))"
+_CLOSES = r"(?=$|[\s)\]},.!?;:'\"])"
 _MARKUP = tuple(
     re.compile(rule)
     for rule in (
-        r"^\s{0,3}(?:```|~~~|>)",
-        r"`[^`]+`",
-        r"^\s{0,3}(?:#{1,6}(?:[ \t]|$)|[-+*][ \t]|[0-9]+[.)][ \t])",
-        *(
-            rf"{_OPENS}{mark}[^\s{each}](?:.*[^\s{each}])?{mark}{_CLOSES}"
-            for mark, each in ((r"\*{1,3}", r"*"), (r"_{1,3}", "_"), ("~~", "~"))
+        r"^\s{0,3}(?:```|~~~|>)",  # a code fence or quotation
+        r"`[^`]+`",  # inline code
+        r"^\s{0,3}(?:#{1,6}(?:[ \t]|$)|[-+*][ \t]|[0-9]+[.)][ \t])",  # a heading or list item
+        *(  # emphasis and strikethrough
+            rf"{_OPENS}{mark}[^\s{character}](?:.*[^\s{character}])?{mark}{_CLOSES}"
+            for mark, character in ((r"\*{1,3}", r"*"), (r"_{1,3}", "_"), ("~~", "~"))
         ),
-        r"\[[^\]]+\]\([^)]+\)",
-        r"^ *(?:(?:\* *){3,}|(?:- *){3,}|(?:_ *){3,})$",
-        r"^(?: {4,}|\t)\S",
-        r"<[A-Za-z][A-Za-z0-9+.-]{1,31}:[^<>\s]*>",
-        r"<[^<>\s@]+@[^<>\s@]+\.[^<>\s@]+>",
+        r"\[[^\]]+\]\([^)]+\)",  # a link
+        r"^ *(?:(?:\* *){3,}|(?:- *){3,}|(?:_ *){3,})$",  # a horizontal rule
+        r"^(?: {4,}|\t)\S",  # indented code
+        r"<[A-Za-z][A-Za-z0-9+.-]{1,31}:[^<>\s]*>",  # a URL in angle brackets
+        r"<[^<>\s@]+@[^<>\s@]+\.[^<>\s@]+>",  # an email address in angle brackets
     )
 )
 
@@ -158,10 +159,22 @@ class SessionLabelStore:
         with self._lock:
             previous = read_label_record(self._home, self._state_dir, event.harness, event.session_id)
             if previous is not None and previous.latest_completion_id == event.completion_id:
-                return SessionLabelUpdatePlan(previous.label, False, previous)
+                return SessionLabelUpdatePlan(previous.label, refresh=False, record=previous)
             fingerprint = hash_string_pair(*text.trim_user_and_assistant_text_to_fit(event.user, event.assistant))
-            previous = previous or SessionLabelRecord(_VERSION, event.harness, event.session_id, "", 0, "", 0, 0, "")
-            count, label = previous.exchange_count + 1, previous.label
+            if previous is None:
+                previous = SessionLabelRecord(
+                    version=_VERSION,
+                    harness=event.harness,
+                    session=event.session_id,
+                    label="",
+                    source_generation=0,
+                    latest_completion_id="",
+                    exchange_count=0,
+                    last_successful_refresh_exchange=0,
+                    last_attempted_material_fingerprint="",
+                )
+            count = previous.exchange_count + 1
+            label = previous.label
             if count > MAX_COUNTER:
                 raise SessionLabelStoreError
             is_due = not label or count - previous.last_successful_refresh_exchange >= REFRESH_AFTER
@@ -194,7 +207,8 @@ class SessionLabelStore:
         return label
 
     def _write_record(self, record: SessionLabelRecord) -> None:
-        disk, procs = self._home.disk, self._home.procs
+        disk = self._home.disk
+        procs = self._home.procs
         folder = f"{self._state_dir}/{FOLDER}"
         data = jsonline.encode_compact(record._asdict()).encode()
         try:
@@ -230,13 +244,18 @@ def _decode_label_record(data: bytes, harness: str, session: str) -> SessionLabe
         record: SessionLabelRecord = decode_value(SessionLabelRecord, jsonline.decode_object(data, unique_keys=True))
     except (jsonline.StrictJsonError, JsonDecodingError) as error:
         raise SessionLabelStoreError from error
-    if record[:3] != (_VERSION, harness, session) or not _is_label_record_consistent(record):
+    if (record.version, record.harness, record.session) != (
+        _VERSION,
+        harness,
+        session,
+    ) or not _is_label_record_consistent(record):
         raise SessionLabelStoreError
     return record
 
 
 def _is_label_record_consistent(record: SessionLabelRecord) -> bool:
-    last_refresh, fingerprint = record.last_successful_refresh_exchange, record.last_attempted_material_fingerprint
+    last_refresh = record.last_successful_refresh_exchange
+    fingerprint = record.last_attempted_material_fingerprint
     return (
         events.is_valid_event_id(record.session)
         and events.is_valid_event_id(record.latest_completion_id)

@@ -11,7 +11,15 @@ import os
 from contextlib import suppress
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.notify import decision_feed, decision_log, quiet, rate_limit, running_senders as serving, server, settings
+from sot_tui.notify import (
+    decision_feed,
+    decision_log,
+    listening_socket,
+    quiet,
+    rate_limit,
+    running_senders as serving,
+    settings,
+)
 from sot_tui.notify.decision_feed import PushOutcome
 
 if TYPE_CHECKING:
@@ -53,7 +61,7 @@ class PhonePushStatus(NamedTuple):
     disabled: bool
     """Whether pushes are switched off by $STEWARD_NTFY_DISABLED."""
     socket: str
-    server: server.NotifySocketOwner | None
+    server: listening_socket.NotifySocketOwner | None
     quiet_hours: str
     """Empty when there are none."""
     quiet_now: bool
@@ -76,17 +84,18 @@ def read_notifier_status(home: CommHome, environ: Mapping[str, str], config: Con
         rate_limit.RateLimitFile(home, state_dir, target).read().format_warning(home.clock.now()) if target else ""
     )
     return PhonePushStatus(
-        target is not None,
-        settings.are_pushes_disabled(environ),
-        path,
-        server.read_socket_owner(home, path),
-        quiet.format_quiet_hours(hours) if hours else "",
-        hours is not None and quiet.is_quiet_time(hours, quiet.to_minutes_since_local_midnight(home.clock.now())),
-        quiet.HeldPushQueue(home, state_dir, hours).count_held_pushes(),
-        _read_last_push_result(home, f"{state_dir}/{decision_log.FILE_NAME}"),
-        serving.list_running_push_senders(home, environ),
-        tuple(settings.find_push_config_warnings(home, environ)),
-        rate_limit_warning,
+        sender=target is not None,
+        disabled=settings.are_pushes_disabled(environ),
+        socket=path,
+        server=listening_socket.read_socket_owner(home, path),
+        quiet_hours=quiet.format_quiet_hours(hours) if hours else "",
+        quiet_now=hours is not None
+        and quiet.is_quiet_time(hours, quiet.to_minutes_since_local_midnight(home.clock.now())),
+        held=quiet.HeldPushQueue(home, state_dir, hours).count_held_pushes(),
+        last=_read_last_push_result(home, f"{state_dir}/{decision_log.FILE_NAME}"),
+        serving=serving.list_running_push_senders(home, environ),
+        doubts=tuple(settings.find_push_config_warnings(home, environ)),
+        rate_limit_warning=rate_limit_warning,
     )
 
 

@@ -16,6 +16,7 @@ from contextlib import contextmanager, suppress
 
 from sot_tui.base import config, jsonline, paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.plurals import pluralize
 from sot_tui.notify import decision_log, text
 from sot_tui.notify.decide import BLOCKED, DONE, INFO, PushNotification
 from sot_tui.notify.decision_log import PushSendResult
@@ -66,7 +67,7 @@ def is_quiet_time(hours: QuietHours | None, minute: int) -> bool:
         return False
     if hours.start < hours.end:
         return hours.start <= minute < hours.end
-    return minute >= hours.start or minute < hours.end
+    return minute >= hours.start or minute < hours.end  # the period crosses midnight
 
 
 def should_hold_for_quiet_hours(hours: QuietHours | None, urgency: str, minute: int) -> bool:
@@ -77,8 +78,8 @@ def should_hold_for_quiet_hours(hours: QuietHours | None, urgency: str, minute: 
 
 def to_minutes_since_local_midnight(seconds: float) -> int:
     """Convert a Unix time to minutes since local midnight."""
-    shown = time.localtime(seconds)
-    return shown.tm_hour * 60 + shown.tm_min
+    local = time.localtime(seconds)
+    return local.tm_hour * 60 + local.tm_min
 
 
 def format_quiet_hours(hours: QuietHours) -> str:
@@ -93,7 +94,7 @@ def build_digest_of_held_pushes(held: Sequence[PushNotification], host: str, rea
     if omitted:
         lines.insert(0, f"and {omitted} before these")
     urgency = next((level for level in _URGENCY_ORDER if any(push.urgency == level for push in held)), INFO)
-    count = "1 notification" if len(held) == 1 else f"{len(held)} notifications"
+    count = pluralize(len(held), "notification")
     return PushNotification(f"{count} held back {reason or 'in quiet hours'} · {host}", "\n".join(lines), urgency)
 
 
@@ -110,7 +111,9 @@ class HeldPushQueue:
     """Holds pushes back during quiet hours and later sends them as a digest. Thread-safe."""
 
     def __init__(self, home: CommHome, state_dir: str, hours: QuietHours | None, name: str = FILE_NAME) -> None:
-        self._home, self._state_dir, self._hours = home, state_dir, hours
+        self._home = home
+        self._state_dir = state_dir
+        self._hours = hours
         self.path = f"{state_dir}/{name}"
 
     def get_quiet_hours(self) -> QuietHours | None:
@@ -123,8 +126,9 @@ class HeldPushQueue:
         self, post: Callable[[PushNotification], PushSendResult], notice: PushNotification
     ) -> PushSendResult:
         """Send a push through `post`, or queue it for the digest during quiet hours."""
-        is_held = self.should_hold(notice.urgency) and self.queue_for_digest(notice)
-        return PushSendResult(delivered=False, postponed=decision_log.HELD_BACK) if is_held else post(notice)
+        if self.should_hold(notice.urgency) and self.queue_for_digest(notice):
+            return PushSendResult(delivered=False, postponed=decision_log.HELD_BACK)
+        return post(notice)
 
     def should_hold(self, urgency: str) -> bool:
         """Return whether pushes of this urgency are being held back now."""
@@ -159,11 +163,16 @@ class HeldPushQueue:
         if not self._home.disk.exists(self.path) or self.is_in_quiet_hours():
             return None
         with self._try_lock(0.0) as is_locked:
-            notices = self._read_held_pushes() if is_locked else []  # or another process is sending the digest
+            if not is_locked:  # another process is sending the digest
+                return None
+            notices = self._read_held_pushes()
             if not notices:
                 return None
-            digest = build_digest_of_held_pushes(notices, host, about and "by the server's limit")
-            if (sent := send(digest)).delivered:
+            reason = "by the server's limit" if about else ""
+            digest = build_digest_of_held_pushes(notices, host, reason)
+            sent = send(digest)
+            # The queue is kept after a failed send, so that a later digest covers the same pushes.
+            if sent.delivered:
                 self._home.disk.unlink(self.path)
             from sot_tui.notify import engine_pushes  # noqa: PLC0415  (most hooks never send a digest)
 
@@ -175,11 +184,14 @@ class HeldPushQueue:
     @contextmanager
     def _try_lock(self, wait_secs: float) -> Iterator[bool]:
         """Lock the queue for the block. Yields False if the lock is not acquired within `wait_secs`."""
-        disk, clock = self._home.disk, self._home.clock
+        disk = self._home.disk
+        clock = self._home.clock
         with disk.opened(f"{self.path}.lock", os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW) as descriptor:
             deadline = clock.monotonic() + wait_secs
-            while not (is_locked := disk.try_lock(descriptor)) and clock.monotonic() < deadline:
+            is_locked = disk.try_lock(descriptor)
+            while not is_locked and clock.monotonic() < deadline:
                 clock.sleep(_WAIT_POLL_SECS)
+                is_locked = disk.try_lock(descriptor)
             yield is_locked
 
     def _append_line_to_queue_file(self, line: bytes) -> bool:
@@ -188,13 +200,15 @@ class HeldPushQueue:
             size = disk.size(descriptor)
             if size + len(line) >= FILE_BYTES:
                 return False
-            lacks_newline = size and disk.read_at(descriptor, 1, size - 1) != b"\n"
-            disk.write(descriptor, (b"\n" if lacks_newline else b"") + line + b"\n")
+            # A crash may have left the last line unfinished. End it, so that it does not spoil the new one.
+            if size and disk.read_at(descriptor, 1, size - 1) != b"\n":
+                line = b"\n" + line
+            disk.write(descriptor, line + b"\n")
             disk.flush(descriptor)
         return True
 
     def _read_held_pushes(self) -> list[PushNotification]:
-        """Skips invalid lines, such as one left unfinished by a crash."""
+        """Read the queue, skipping invalid lines, such as one left unfinished by a crash."""
         from sot_tui.base.json_values import decode_stored  # noqa: PLC0415  (most hooks never send a digest)
 
         notices = []

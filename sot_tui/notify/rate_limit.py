@@ -40,7 +40,8 @@ class RateLimitPause(NamedTuple):
 
         Each 429 makes the pause one step longer, unless it arrives during a pause that is still running.
         """
-        refusals = max(1, min(self.refusals + (not self.seconds_left(now)), len(PAUSES)))
+        refusals = self.refusals if self.seconds_left(now) else self.refusals + 1
+        refusals = max(1, min(refusals, len(PAUSES)))
         seconds = max(PAUSES[refusals - 1], _parse_retry_after(retry_after, now), self.seconds_left(now))
         return RateLimitPause(now + min(seconds, PAUSES[-1]), refusals)
 
@@ -49,11 +50,9 @@ class RateLimitPause(NamedTuple):
         if not self.refusals:
             return ""
         remaining = self.seconds_left(now)
-        return f"{LIMITED}; " + (
-            f"notifications are paused for {format_age(remaining)}"
-            if remaining
-            else "the next notification tries again"
-        )
+        if remaining:
+            return f"{LIMITED}; notifications are paused for {format_age(remaining)}"
+        return f"{LIMITED}; the next notification tries again"
 
 
 class RateLimitFile:
@@ -62,6 +61,7 @@ class RateLimitFile:
     def __init__(self, home: CommHome, state_dir: str, target: PushTarget) -> None:
         from zlib import crc32  # noqa: PLC0415  (only needed once a topic is configured)
 
+        # The topic and token are secrets, so the name holds only a short checksum of them.
         name = f"pause-{crc32(ascii(tuple(target)).encode()) & 0xFFFF:04x}.json"
         self._file = JsonFile(home.disk, f"{state_dir}/{name}", 256)
 

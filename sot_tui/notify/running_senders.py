@@ -22,7 +22,8 @@ if TYPE_CHECKING:
     from sot_tui.notify.settings import PushTarget
 
 NOTIFYD = "notifyd"
-_ENGINE_FILE, _NOTIFYD_FILE = "notifier.json", "notifyd.json"
+_ENGINE_FILE = "notifier.json"
+_NOTIFYD_FILE = "notifyd.json"
 _RECORD_BYTES = 1 << 16
 
 
@@ -114,6 +115,7 @@ def _read_sender_record(
     Return None if the file is invalid or the process has exited.
     """
     record = JsonFile(home.disk, path, _RECORD_BYTES).read_or_default(stored_as(_SenderRecord), None)
+    # A pid can be reused, so the start time must match too.
     if not record or record.pid <= 0 or home.procs.read_process_start_time(record.pid) != record.start:
         return None
     sends = _compare_sender_topic_with_ours(record.mark, _hash_topic_and_token(our_target, record.pid, record.start))

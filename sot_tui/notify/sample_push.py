@@ -18,7 +18,8 @@ def send_test_push(
     home: CommHome, environ: Mapping[str, str], target: settings.PushTarget
 ) -> tuple[decision_log.PushSendResult, bool, str]:
     """Send a test push. Return the result, whether it was logged, and any rate limit warning."""
-    host, state_dir = settings.short_host_name(home), settings.notify_state_dir(environ)
+    host = settings.short_host_name(home)
+    state_dir = settings.notify_state_dir(environ)
     notice = PushNotification(f"sot-tui · {host}", "A push for a test.", INFO)
     sender = PushSender.with_shared_rate_limit(home, state_dir, target, host)
     sent = sender.send(notice)

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import http.client
 import os
+import socket
 import ssl
 from base64 import b64encode
 from contextlib import suppress
@@ -92,22 +93,22 @@ class PushSender:
         """Send future pushes to another ntfy topic, and forget any rate limit pause of the previous topic."""
         with self._lock:
             if target != self.target:
-                self.target, self._shared, self._pause = (
-                    target,
-                    RateLimitFile(home, state_dir, target),
-                    RateLimitPause(),
-                )
+                self.target = target
+                self._shared = RateLimitFile(home, state_dir, target)
+                self._pause = RateLimitPause()
 
     def send(self, notice: PushNotification, actions: str = "", sequence: str = "") -> PushSendResult:
         """Send a push and return the result. Never raises, and takes at most 11 seconds."""
         headers = _build_ntfy_headers(notice, self._host)
         headers += [(name, value) for name, value in (("Actions", actions), ("X-Sequence-ID", sequence)) if value]
+        # The round trip drops a character that the cut has split.
         body = notice.body.encode(errors="replace")[:BODY_BYTES].decode(errors="ignore").encode()
         deadline = self._clock.monotonic() + TOTAL_SECS
         if not self._wait_out_rate_limit(deadline):
             return PushSendResult(delivered=False, status=_TOO_MANY, held=True)
         sent = self._try_http_request(_HttpRequest("POST", headers, body), deadline)
-        if (sent.status == 0 or sent.status >= _FIRST_SERVER_ERROR) and self._clock.monotonic() + RETRY_SECS < deadline:
+        is_worth_retrying = sent.status == 0 or sent.status >= _FIRST_SERVER_ERROR  # 0 means no response
+        if is_worth_retrying and self._clock.monotonic() + RETRY_SECS < deadline:
             self._clock.sleep(RETRY_SECS)
             sent = self._try_http_request(_HttpRequest("POST", headers, body), deadline)
         return sent
@@ -121,7 +122,10 @@ class PushSender:
 
     def current_rate_limit_pause(self) -> RateLimitPause:
         """Return the latest rate limit pause recorded by this process or another."""
-        return self._shared.read() if self._shared and not self._pause.refusals else self._pause
+        # `_pause` holds refusals only if they could not be written to the shared file.
+        if self._shared and not self._pause.refusals:
+            return self._shared.read()
+        return self._pause
 
     def _wait_out_rate_limit(self, deadline: float) -> bool:
         remaining = self.current_rate_limit_pause().seconds_left(self._clock.now())
@@ -133,7 +137,8 @@ class PushSender:
 
     def _update_rate_limit_from_response(self, status: int, retry_after: str) -> None:
         with self._lock:
-            pause, now = self.current_rate_limit_pause(), self._clock.now()
+            pause = self.current_rate_limit_pause()
+            now = self._clock.now()
             if status == _TOO_MANY:
                 self._pause = pause.extend_after_http_429(now, retry_after)
             elif 0 < status < _SUCCESS_BELOW and pause.refusals and not pause.seconds_left(now):
@@ -157,11 +162,13 @@ class _HttpRequestThread(Thread):
 
     def __init__(self, target: PushTarget, request: _HttpRequest) -> None:
         super().__init__(name="ntfy", daemon=True)
-        self._target, self._request = target, request
+        self._target = target
+        self._request = request
         self._connection: http.client.HTTPConnection | None = None
         self._cancelled = False
         self.status = 0
-        self.retry_after = self.tls_error = ""
+        self.retry_after = ""
+        self.tls_error = ""
 
     def cancel(self) -> None:
         """Abort the request, and ignore any response."""
@@ -169,7 +176,7 @@ class _HttpRequestThread(Thread):
         connection = self._connection
         if connection is not None and connection.sock is not None:
             with suppress(OSError):
-                connection.sock.shutdown(2)
+                connection.sock.shutdown(socket.SHUT_RDWR)  # wakes the thread if it is blocked on the socket
 
     def run(self) -> None:
         """Send the HTTP request. If no response arrives, `status` stays 0."""
@@ -207,21 +214,31 @@ def prepare_ntfy_connection(
 
     Raises ValueError if the URL is invalid.
     """
-    parts, headers = urlsplit(target.url), build_auth_headers(target)
+    parts = urlsplit(target.url)
+    headers = build_auth_headers(target)
     connection_types = {"http": http.client.HTTPConnection, "https": http.client.HTTPSConnection}
     if parts.scheme not in connection_types or not parts.hostname:
         raise ValueError("no http or https address")
     proxy = find_proxy_for_url(parts, os.environ)
-    host, port = (proxy.hostname or "", proxy.port or 80) if proxy else (parts.hostname, parts.port)
+    if proxy:
+        host = proxy.hostname or ""
+        port: int | None = proxy.port or 80
+    else:
+        host = parts.hostname
+        port = parts.port
     connection = connection_types[parts.scheme](host, port, timeout=ATTEMPT_SECS)
-    path = parts.path.rstrip("/") + below_topic if below_topic else parts.path or "/"
-    path += f"?{parts.query}" if parts.query else ""
+    path = parts.path or "/"
+    if below_topic:
+        path = parts.path.rstrip("/") + below_topic
+    if parts.query:
+        path += f"?{parts.query}"
     proxy_headers = (
         {"Proxy-Authorization": _encode_basic_auth_header(proxy)} if proxy and proxy.username is not None else {}
     )
     if proxy and parts.scheme == "https":
         connection.set_tunnel(parts.hostname, parts.port or 443, proxy_headers)
     elif proxy:
+        # A plain HTTP proxy expects the whole URL as the path. Any user name and password are left out.
         path = f"http://{parts.netloc.rpartition('@')[2]}{path}"
         headers |= proxy_headers
     return connection, path, headers
@@ -268,6 +285,7 @@ def find_proxy_for_url(url: SplitResult, environ: Mapping[str, str]) -> SplitRes
         (environ.get(name) or environ.get(name.upper(), "")).strip()
         for name in (f"{url.scheme}_proxy", "all_proxy", "no_proxy")
     )
+    # Only an HTTP proxy can be used. With any other kind, such as SOCKS, the connection is direct.
     configured = for_scheme or general
     patterns = ("localhost", "127.0.0.0/8", "::1", *exempt.lower().replace(",", " ").split())
     if not configured or any(_is_excluded_by_no_proxy(url, pattern) for pattern in patterns):
@@ -280,5 +298,6 @@ def _is_excluded_by_no_proxy(url: SplitResult, pattern: str) -> bool:
     host = url.hostname or ""
     with suppress(ValueError):
         return ip_address(host) in ip_network(pattern.strip("[]"), strict=False)
-    domain = pattern.removesuffix(f":{url.port or (443 if url.scheme == 'https' else 80)}").lstrip("*.")
+    default_port = 443 if url.scheme == "https" else 80
+    domain = pattern.removesuffix(f":{url.port or default_port}").lstrip("*.")
     return pattern == "*" or f".{host}".endswith(f".{domain}")

@@ -3,32 +3,28 @@
 Each request is validated first. A finished turn is then recorded atomically, so that a duplicate is not pushed again
 (see `claims`). The reply is sent next (NAK-01), and only then is the event summarised and pushed (NAK-04).
 
-Read time, connection count and shutdown time are all limited. A second daemon refuses to start if the lock is held or
-the socket is in use, so a live socket is never replaced.
+Read time, connection count and shutdown time are all limited. `listening_socket` opens and closes the socket.
 """
 
 from __future__ import annotations
 
 import json
-import os
 import select
 import signal
 import socket
-import stat
 from collections import deque
 from contextlib import suppress
-from itertools import islice, takewhile
+from itertools import takewhile
 from threading import Lock, Thread, current_thread
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
-from sot_tui.base import paths, peers
-from sot_tui.base.errors import RefusedError
+from sot_tui.base import peers
 from sot_tui.notify import claims as all_claims, decide, delivery, event as events, socket_lines as frames
+from sot_tui.notify.listening_socket import MAX_CONNECTIONS
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable
 
-    from sot_tui.comm.home import CommHome
     from sot_tui.notify.claims import FinishedTurnKey
     from sot_tui.notify.delivery import PushDeliveryContext
     from sot_tui.notify.socket_lines import NotifyRequestFrame
@@ -37,13 +33,8 @@ READ_SECS = 5.0
 """The time allowed for a whole request line, from when the connection is accepted (NFR-04)."""
 DRAIN_SECS = 20.0
 """How long shutdown waits for accepted events to be delivered (NFA-06)."""
-MAX_CONNECTIONS = 256
-"""The maximum number of concurrent connections. As many again can wait in the listen backlog."""
 
-_ACTIVATION_FD = 3
-"""The first descriptor passed by socket activation (sd_listen_fds(3))."""
 _CHUNK = 65536
-_RECORD_BYTES = 256
 _QUIET_SECS = 0.005
 """Delivery starts once no request has arrived for this long."""
 _MAX_DELAY_SECS = 0.05
@@ -52,161 +43,14 @@ _MAX_DELAY_SECS = 0.05
 _T = TypeVar("_T")
 
 
-class NotifySocket(NamedTuple):
-    """The notify daemon's listening socket, with the path and lock to clean up on exit."""
-
-    listener: socket.socket
-    path: str
-    """The path to remove on exit; empty for an inherited socket."""
-    inode: int
-    lock: int
-    """The descriptor of the single-instance lock, -1 when there is none."""
-
-
-class NotifySocketOpenError(RefusedError):
-    """The notify socket could not be opened."""
-
-
-class NotifySocketInUse(NotifySocketOpenError):
-    """Another notify daemon already owns the socket."""
-
-
-class NotifySocketOwner(NamedTuple):
-    """The process that serves the notify socket, as recorded in its lock file."""
-
-    pid: int
-    what: str
-    """`notifyd`, `dashboard` or `daemon`. Untrusted text."""
-
-
-def open_notify_socket(
-    home: CommHome, environ: Mapping[str, str], path: str, process_kind: str = "notifyd"
-) -> NotifySocket:
-    """Use the socket inherited from systemd if there is one, otherwise bind `path`. Raises NotifySocketOpenError.
-
-    `process_kind` is recorded in the lock file for status reports.
-    """
-    if _is_systemd_socket_activated(home, environ):
-        try:
-            inherited = socket.socket(fileno=_ACTIVATION_FD)
-            if not inherited.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN):
-                raise NotifySocketOpenError("the inherited socket does not listen")
-        except OSError as error:
-            raise NotifySocketOpenError(f"the inherited socket cannot be used: {error.strerror}") from error
-        inherited.setblocking(False)
-        return NotifySocket(inherited, "", 0, -1)
-    folder = os.path.dirname(path)
-    try:
-        paths.make_folder(home.disk, folder)
-        _require_private_folder(home, folder)
-        lock = _acquire_notify_socket_lock(home, f"{path}.lock", process_kind)
-    except OSError as error:
-        raise NotifySocketOpenError(f"{folder}: {error.strerror}") from error
-    try:
-        return _bind_socket(home, path, lock)
-    except OSError as error:
-        home.disk.close(lock)
-        raise NotifySocketOpenError(f"{path}: {error.strerror or error}") from error
-    except NotifySocketOpenError:
-        home.disk.close(lock)
-        raise
-
-
-def close_notify_socket(home: CommHome, listening: NotifySocket) -> None:
-    """Close the socket, remove its file unless that was replaced, and release the lock."""
-    listening.listener.close()
-    with suppress(OSError):
-        if listening.path and home.disk.stat(listening.path).st_ino == listening.inode:
-            home.disk.unlink(listening.path)
-    if listening.lock >= 0:
-        with suppress(OSError):
-            home.disk.truncate(listening.lock, 0)
-        home.disk.close(listening.lock)
-
-
-def is_socket_file_unchanged(home: CommHome, listening: NotifySocket) -> bool:
-    """Return whether the socket file is still the one that this process bound. True if it cannot be checked."""
-    try:
-        return not listening.path or home.disk.stat(listening.path).st_ino == listening.inode
-    except FileNotFoundError:
-        return False
-    except OSError:
-        return True
-
-
-def read_socket_owner(home: CommHome, path: str) -> NotifySocketOwner | None:
-    """Return the running process that is named in the notify socket's lock file, or None.
-
-    Only that file is read, so a third-party daemon that does not write its process id into it is not detected.
-    """
-    try:
-        fields = home.disk.read_with_size_limit(f"{path}.lock", _RECORD_BYTES).decode("utf-8", "replace").split()
-    except (OSError, ValueError):
-        return None
-    if len(fields) != len(NotifySocketOwner._fields) + 1 or not fields[0].isdecimal():
-        return None
-    pid = int(fields[0])
-    return NotifySocketOwner(pid, fields[2]) if home.procs.read_process_start_time(pid) == fields[1] else None
-
-
-def _is_systemd_socket_activated(home: CommHome, environ: Mapping[str, str]) -> bool:
-    count, pid = environ.get("LISTEN_FDS", ""), environ.get("LISTEN_PID", "")
-    if not (count.isascii() and count.isdigit() and int(count) >= 1):
-        return False
-    return not pid or pid == str(home.procs.pid())
-
-
-def _require_private_folder(home: CommHome, folder: str) -> None:
-    status = home.disk.stat(folder)
-    if not stat.S_ISDIR(status.st_mode) or stat.S_IMODE(status.st_mode) != 0o700 or status.st_uid != os.getuid():
-        raise NotifySocketOpenError(f"{folder} is no private folder (it must be yours, and 0700)")
-
-
-def _acquire_notify_socket_lock(home: CommHome, path: str, process_kind: str) -> int:
-    descriptor = home.disk.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW)
-    try:
-        is_locked = home.disk.try_lock(descriptor)
-    except OSError:
-        home.disk.close(descriptor)
-        raise
-    if not is_locked:
-        home.disk.close(descriptor)
-        raise NotifySocketInUse("another notifyd is running")
-    pid = home.procs.pid()
-    with suppress(OSError):  # the lock is valid even if the record cannot be written
-        home.disk.truncate(descriptor, 0)
-        home.disk.write(descriptor, f"{pid} {home.procs.read_process_start_time(pid)} {process_kind}\n".encode())
-    return descriptor
-
-
-def _bind_socket(home: CommHome, path: str, lock: int) -> NotifySocket:
-    with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as probe:
-        probe.settimeout(1)
-        # Another daemon implementation may take no lock, so check that nothing listens on the socket.
-        with suppress(FileNotFoundError, ConnectionRefusedError):
-            probe.connect(path)
-            raise NotifySocketInUse("another notifyd listens there")
-    with suppress(FileNotFoundError):
-        home.disk.unlink(path)
-    listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-    try:
-        listener.setblocking(False)
-        listener.bind(path)
-        home.disk.chmod(path, 0o600)
-        listener.listen(MAX_CONNECTIONS)
-        return NotifySocket(listener, path, home.disk.stat(path).st_ino, lock)
-    except OSError:
-        listener.close()
-        raise
-
-
 class _IncomingRequest:
     """A client connection whose request line is still being received."""
 
     __slots__ = ("_buffer", "deadline", "peer")
 
     def __init__(self, peer: socket.socket, deadline: float) -> None:
-        self.peer, self.deadline = peer, deadline
+        self.peer = peer
+        self.deadline = deadline
         self._buffer = bytearray()
 
     def read_line(self) -> bytes | None:
@@ -219,9 +63,12 @@ class _IncomingRequest:
         except OSError:
             return b""  # disconnected
         self._buffer += chunk
-        if end := self._buffer.find(b"\n", searched) + 1:
-            return bytes(self._buffer[:end])
-        return None if chunk and len(self._buffer) < frames.LINE_BYTES else b""
+        newline = self._buffer.find(b"\n", searched)
+        if newline >= 0:
+            return bytes(self._buffer[: newline + 1])
+        if not chunk or len(self._buffer) >= frames.LINE_BYTES:  # the client has closed, or its line is too long
+            return b""
+        return None
 
 
 class _EventAwaitingPush(NamedTuple):
@@ -257,16 +104,23 @@ class NotifyServer:
         self._clock = channel.home.clock
         self._log = log
         self._cancel = cancel
-        self._read_secs, self._drain_secs = read_secs, drain_secs
+        self._read_secs = read_secs
+        self._drain_secs = drain_secs
         self._claims = all_claims.PushedTurnRegistry(self._clock)
         self._poll = select.poll()
         self._incoming: dict[int, _IncomingRequest] = {}
         """Keyed by descriptor, in order of acceptance and therefore of deadline."""
         self._accepted: deque[_EventAwaitingPush] = deque()
+        """The acknowledged events whose delivery has not started, oldest first."""
         self._lock = Lock()
+        """Guards `_handlers`, from which each delivery thread removes itself."""
         self._handlers: set[Thread] = set()
-        self._is_listening = self._is_quiet = False
-        self._stopping = self._handles_signals = False
+        self._is_listening = False
+        """Whether the listener is polled. At the connection limit it is not, so new clients wait in the backlog."""
+        self._is_quiet = False
+        """Whether the last poll found nothing to read."""
+        self._stopping = False
+        self._handles_signals = False
         self._wakeup_reader, self._wakeup_writer = socket.socketpair()
         for end in (self._wakeup_reader, self._wakeup_writer):
             end.setblocking(False)
@@ -293,7 +147,8 @@ class NotifyServer:
         try:
             while not self._stopping:
                 self._pause_or_resume_accepting(listener)
-                if listener.fileno() in self._poll_sockets_and_ack_requests():
+                ready = self._poll_sockets_and_ack_requests()
+                if listener.fileno() in ready:
                     self._accept_connections(listener)
         except OSError as error:
             error_message = f"accept failed: {error.strerror}"
@@ -312,28 +167,43 @@ class NotifyServer:
         Incoming requests are read before accepted events are delivered, because an acknowledgement is due within 250 ms
         but a push may take seconds.
         """
-        ready = {number for number, _ in self._poll.poll(self._compute_poll_timeout_ms(end))}
+        polled = self._poll.poll(self._compute_poll_timeout_ms(end))
+        ready = {descriptor for descriptor, _ in polled}
         if self._wakeup_reader.fileno() in ready:
             with suppress(BlockingIOError):
                 self._wakeup_reader.recv(4096)
-        for number in ready & self._incoming.keys():
-            self._call_and_log_errors(self._read_request, self._incoming[number])
+        for descriptor in ready & self._incoming.keys():
+            self._call_and_log_errors(self._read_request, self._incoming[descriptor])
         self._reject_timed_out_requests()
         self._is_quiet = not ready
-        while self._accepted and (
-            self._stopping or self._clock.monotonic() - self._accepted[0].since >= _MAX_DELAY_SECS
-        ):
-            self._start_delivery_thread(self._accepted.popleft())
-        if self._is_quiet and self._accepted:
-            self._start_delivery_thread(self._accepted.popleft())
+        self._start_due_deliveries()
         return ready
 
+    def _start_due_deliveries(self) -> None:
+        # An event that has waited long enough is delivered even while requests keep arriving.
+        while self._accepted and self._is_overdue(self._accepted[0]):
+            self._start_delivery_thread(self._accepted.popleft())
+        # The others start one at a time, with a poll for new requests in between.
+        if self._is_quiet and self._accepted:
+            self._start_delivery_thread(self._accepted.popleft())
+
+    def _is_overdue(self, accepted: _EventAwaitingPush) -> bool:
+        return self._stopping or self._clock.monotonic() - accepted.since >= _MAX_DELAY_SECS
+
     def _compute_poll_timeout_ms(self, end: float | None) -> float | None:
-        ends = [] if end is None else [end]
-        ends += [reading.deadline for reading in islice(self._incoming.values(), 1)]
+        """Return the time until the first of `end`, a request's deadline and a delivery; None to wait forever."""
+        deadlines = [] if end is None else [end]
+        # Requests are kept in order of deadline, so only the first one matters.
+        oldest_request = next(iter(self._incoming.values()), None)
+        if oldest_request is not None:
+            deadlines.append(oldest_request.deadline)
         if self._accepted:
-            ends.append(self._clock.monotonic() + (0.0 if self._is_quiet else _QUIET_SECS))
-        return max(0.0, min(ends) - self._clock.monotonic()) * 1000 if ends else None
+            delivery_delay = 0.0 if self._is_quiet else _QUIET_SECS
+            deadlines.append(self._clock.monotonic() + delivery_delay)
+        if not deadlines:
+            return None
+        seconds_left = min(deadlines) - self._clock.monotonic()
+        return max(0.0, seconds_left) * 1000
 
     def _pause_or_resume_accepting(self, listener: socket.socket) -> None:
         has_room = self._is_below_connection_limit()
@@ -361,10 +231,10 @@ class NotifyServer:
                 peer.close()
                 continue
             peer.setblocking(False)
-            reading = _IncomingRequest(peer, self._clock.monotonic() + self._read_secs)
-            self._incoming[peer.fileno()] = reading
+            request = _IncomingRequest(peer, self._clock.monotonic() + self._read_secs)
+            self._incoming[peer.fileno()] = request
             self._poll.register(peer, select.POLLIN)
-            self._call_and_log_errors(self._read_request, reading)
+            self._call_and_log_errors(self._read_request, request)
 
     def _wake_poll_loop(self) -> None:
         with suppress(OSError):  # full: a wakeup is already pending; closed: the server has stopped
@@ -378,8 +248,8 @@ class NotifyServer:
         end = self._clock.monotonic() + self._drain_secs
         while self._incoming and self._clock.monotonic() < end:
             self._poll_sockets_and_ack_requests(end)
-        for reading in self._incoming.values():
-            reading.peer.close()  # without an acknowledgement, the client delivers the event itself
+        for request in self._incoming.values():
+            request.peer.close()  # without an acknowledgement, the client delivers the event itself
         while self._accepted:
             self._start_delivery_thread(self._accepted.popleft())
         with self._lock:
@@ -387,42 +257,47 @@ class NotifyServer:
         for handler in handlers:
             handler.join(max(0.0, end - self._clock.monotonic()))
 
-    def _read_request(self, reading: _IncomingRequest) -> None:
-        if reading.deadline <= self._clock.monotonic():
+    def _read_request(self, request: _IncomingRequest) -> None:
+        if request.deadline <= self._clock.monotonic():
             return  # too late, even if data has arrived
-        line = reading.read_line()
+        line = request.read_line()
         if line is None:
             return
-        self._stop_reading_request(reading)
+        self._stop_reading_request(request)
         try:
             frame = frames.decode_request_frame(line)
         except frames.InvalidNotifyRequest:
-            self._reject_request(reading.peer, "invalid_frame")
+            self._reject_request(request.peer, "invalid_frame")
             return
         key, token = self._claim_finished_turn_for_dedup(frame)
-        if key is not None and token is None:
-            self._send_ack(reading.peer, frames.DUPLICATE)
+        is_duplicate = key is not None and token is None
+        if is_duplicate:
+            self._send_ack(request.peer, frames.DUPLICATE)
             self._log(_format_log_line("notify frame duplicate", frame))
-            reading.peer.close()
+            request.peer.close()
             return
-        self._accepted.append(_EventAwaitingPush(self._clock.monotonic(), reading.peer, frame, key, token))
-        self._send_ack(reading.peer, frames.ACCEPTED)
+        self._accepted.append(_EventAwaitingPush(self._clock.monotonic(), request.peer, frame, key, token))
+        self._send_ack(request.peer, frames.ACCEPTED)
         event = frame.event
-        is_degraded = event.kind == events.COMPLETION and not (event.session_id and event.completion_id)
-        self._log(_format_log_line("notify frame accepted" + " degraded" * is_degraded, frame))
+        # Without both ids, a second report of the same finished turn could not be recognized.
+        has_turn_ids = bool(event.session_id and event.completion_id)
+        is_degraded = event.kind == events.COMPLETION and not has_turn_ids
+        message = "notify frame accepted degraded" if is_degraded else "notify frame accepted"
+        self._log(_format_log_line(message, frame))
 
     def _reject_timed_out_requests(self) -> None:
         if not self._incoming:
             return
         now = self._clock.monotonic()
-        for reading in [*takewhile(lambda each: each.deadline <= now, self._incoming.values())]:
-            self._stop_reading_request(reading)
-            self._reject_request(reading.peer, "read_deadline")
+        timed_out = list(takewhile(lambda request: request.deadline <= now, self._incoming.values()))
+        for request in timed_out:
+            self._stop_reading_request(request)
+            self._reject_request(request.peer, "read_deadline")
 
-    def _stop_reading_request(self, reading: _IncomingRequest) -> None:
-        number = reading.peer.fileno()
-        self._poll.unregister(number)
-        del self._incoming[number]
+    def _stop_reading_request(self, request: _IncomingRequest) -> None:
+        descriptor = request.peer.fileno()
+        self._poll.unregister(descriptor)
+        del self._incoming[descriptor]
 
     def _reject_request(self, peer: socket.socket, reason: str) -> None:
         with peer:
@@ -430,6 +305,10 @@ class NotifyServer:
             self._log(f'msg="notify frame rejected" reason={reason}')
 
     def _claim_finished_turn_for_dedup(self, frame: NotifyRequestFrame) -> tuple[FinishedTurnKey | None, int | None]:
+        """Reserve a finished turn, so that it is pushed only once. Return its key and the reservation's token.
+
+        The token is None if the turn was reserved before. Both are None for an event that is not deduplicated.
+        """
         is_dry = frame.dry_run or self._channel.send is None
         if is_dry or not decide.can_deduplicate_event(frame.event):
             return None, None
@@ -460,7 +339,7 @@ class NotifyServer:
         finally:
             with self._lock:
                 self._handlers.discard(current_thread())
-            self._wake_poll_loop()
+            self._wake_poll_loop()  # there may be room for another connection now
 
     def _deliver_event(self, accepted: _EventAwaitingPush) -> None:
         settled = False
@@ -489,4 +368,5 @@ def _format_log_line(message: str, frame: NotifyRequestFrame) -> str:
     event = frame.event
     names = ("harness", "session_id", "kind", "completion_id", "source_event")
     # Values are quoted as JSON, so that a session id cannot forge log fields.
-    return " ".join([f'msg="{message}"', *(f"{name}={json.dumps(getattr(event, name))}" for name in names)])
+    fields = [f"{name}={json.dumps(getattr(event, name))}" for name in names]
+    return " ".join([f'msg="{message}"', *fields])

@@ -88,12 +88,14 @@ def find_push_config_warnings(home: CommHome, environ: Mapping[str, str]) -> tup
 def get_notify_socket_path(environ: Mapping[str, str]) -> str:
     """Return the path of the notify socket, for both client and daemon."""
     runtime = environ.get("XDG_RUNTIME_DIR", "")
-    return f"{runtime or f'/tmp/steward-{os.getuid()}'}{'/steward' if runtime else ''}/notifyd.sock"  # noqa: S108
+    folder = f"{runtime}/steward" if runtime else f"/tmp/steward-{os.getuid()}"  # noqa: S108
+    return f"{folder}/notifyd.sock"
 
 
 def notify_state_dir(environ: Mapping[str, str]) -> str:
     """Return the folder that holds the log of push decisions and the session labels."""
-    if state := environ.get("XDG_STATE_HOME", ""):
+    state = environ.get("XDG_STATE_HOME", "")
+    if state:
         return f"{state}/steward/notify"
     return f"{paths.home_folder(environ)}/.local/state/steward/notify"
 
@@ -111,7 +113,8 @@ def tmux_window_name(environ: Mapping[str, str]) -> str:
 
 
 def _read_secret_from_env_or_file(home: CommHome, environ: Mapping[str, str], name: str) -> str:
-    if direct := user_input.strip_whitespace_and_quotes(environ.get(name, "")):
+    direct = user_input.strip_whitespace_and_quotes(environ.get(name, ""))
+    if direct:
         return direct
     path = environ.get(f"{name}_FILE", "")
     if not path or "\0" in path:

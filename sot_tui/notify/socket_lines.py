@@ -98,7 +98,9 @@ def decode_ack(line: bytes) -> str:
     fields = parse_json_line(line, ACK_BYTES)
     if fields is None or fields.keys() != {"version", "status"}:
         raise InvalidAck
-    version, status = fields["version"], fields["status"]
+    version = fields["version"]
+    status = fields["status"]
+    # `isinstance` would accept True, which equals 1.
     if type(version) is not int or version != events.VERSION or status not in _STATUSES:
         raise InvalidAck
     return str(status)
@@ -161,7 +163,7 @@ def _read_ack_line(peer: socket.socket, end: float, clock: Clock) -> bytes:
         if not chunk:
             return data
         data += chunk
-    return data[: data.find(b"\n") + 1] or data
+    return data[: data.index(b"\n") + 1] if b"\n" in data else data
 
 
 def _set_remaining_timeout(peer: socket.socket, end: float, clock: Clock) -> None:

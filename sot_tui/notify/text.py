@@ -39,8 +39,10 @@ _MARKERS = ("**", "__", "~~", "*", "_")
 _BLOCK_PREFIX = re.compile(
     rf"(?:(?:>|#{{1,6}}(?=[ \t\n\v\f\r])|[-*+](?=[{WHITESPACE}])|[0-9]+[.)](?=[{WHITESPACE}]))[{WHITESPACE}]*)*"
 )
+"""The Markdown quote, heading and list markers at the start of a line, such as `> 1. ` or `## `."""
 _SURROGATE = re.compile("[\ud800-\udfff]")
 _LETTER = re.compile(r"[^\W_]")
+"""A letter or digit of any script, such as `é` or `7`."""
 _WHITESPACE_RUN = re.compile(rf"[{WHITESPACE}]+")
 _CONTROLS = dict.fromkeys((*range(0x20), *range(0x7F, 0xA0)), " ")
 
@@ -62,7 +64,9 @@ def has_control_chars(text: str) -> bool:
 def keep_last_utf8_bytes(text: str, limit: int) -> str:
     """Return the last `limit` bytes of `text`, dropping a character that the cut would split."""
     data = text.encode("utf-8")
-    return text if len(data) <= limit else data[len(data) - limit :].decode("utf-8", "ignore") if limit else ""
+    if len(data) <= limit:
+        return text
+    return data[len(data) - limit :].decode("utf-8", "ignore")
 
 
 def keep_first_utf8_bytes(text: str, limit: int) -> str:
@@ -102,6 +106,7 @@ def truncate_start(text: str, limit: int) -> str:
 def normalize_input_request_text(text: str) -> str:
     """Reduce an agent's request for input to plain text of at most 160 bytes. The function is idempotent."""
     text = _cap_markdown_input_size(text)
+    # Truncating or stripping can expose new Markdown, so repeat until nothing changes.
     while (stripped := truncate_end(_flatten_markdown_to_one_line(text), MESSAGE_BYTES)) != text:
         text = stripped
     return text
@@ -127,6 +132,7 @@ def _cap_markdown_input_size(text: str) -> str:
     text = text.encode("utf-8", "ignore").decode("utf-8")
     if utf8_size(text) <= _READ_BYTES:
         return text
+    # Test for JSON before cutting, because a cut document would no longer be recognized.
     return "" if _is_json(text) else keep_first_utf8_bytes(text, _READ_BYTES)
 
 
@@ -142,10 +148,11 @@ def _strip_markdown_lines(text: str) -> Iterator[str]:
         line = raw.strip(WHITESPACE)
         if not line or line.startswith(("```", "~~~")):
             continue  # drop code fences but keep their contents
-        leading = _BLOCK_PREFIX.match(line)
-        line = _WHITESPACE_RUN.sub(
-            " ", _strip_links(line[leading.end() if leading else 0 :].strip(WHITESPACE)).replace("`", "")
-        )
+        prefix = _BLOCK_PREFIX.match(line)
+        if prefix:
+            line = line[prefix.end() :]
+        line = _strip_links(line.strip(WHITESPACE)).replace("`", "")
+        line = _WHITESPACE_RUN.sub(" ", line)
         for marker in _MARKERS:
             if marker in line:
                 line = _strip_emphasis(line, marker)
@@ -167,6 +174,7 @@ def _is_json(text: str) -> bool:
 
 
 def _strip_links(line: str) -> str:
+    """Replace each `[text](url)` and `![text](url)` with its text."""
     parts: list[str] = []
     at = 0
     while True:
@@ -176,7 +184,8 @@ def _strip_links(line: str) -> str:
         if closed < 0:
             return "".join((*parts, line[at:]))
         is_image = opened > at and line[opened - 1] == "!"
-        parts += (line[at : opened - is_image], line[opened + 1 : middle])
+        link_start = opened - 1 if is_image else opened
+        parts += (line[at:link_start], line[opened + 1 : middle])
         at = closed + 1
 
 
@@ -194,9 +203,10 @@ def _strip_emphasis(line: str, marker: str) -> str:
         if not _is_opening_emphasis_marker(line, at, after):
             at = line.find(marker, at + 1)
             continue
-        first, end = line.rfind(" ", 0, at) + 1, f"{line} ".find(" ", at)
-        if _looks_like_code(line[first:end], marker):
-            at = line.find(marker, end)
+        word_start = line.rfind(" ", 0, at) + 1
+        word_end = f"{line} ".find(" ", at)
+        if _looks_like_code(line[word_start:word_end], marker):
+            at = line.find(marker, word_end)
             continue
         closed = closer.search(line, after)
         if closed is None:

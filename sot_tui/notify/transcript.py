@@ -31,6 +31,7 @@ SCAN_SECS = 20.0
 
 _CHUNK = 1 << 16
 _REMINDER = re.compile(r"<system-reminder>.*?</system-reminder>", re.DOTALL)
+"""Text that the agent adds to a prompt: `<system-reminder>...</system-reminder>`."""
 
 
 class TranscriptScanResult(NamedTuple):
@@ -55,6 +56,7 @@ class _MalformedTranscriptLine(Exception):
 
 def scan_transcript(home: CommHome, path: str) -> TranscriptScanResult:
     """Scan the transcript at `path`. A missing or unreadable file gives an unreliable result."""
+    # Whenever the scan is cut short or unreliable, only the goal's state is returned, without an id or messages.
     state = _TranscriptScanState()
     if not path or "\0" in path:
         return TranscriptScanResult()
@@ -89,7 +91,8 @@ def _open_transcript(home: CommHome, path: str) -> int:
 def _read_lines(home: CommHome, descriptor: int) -> Iterator[bytes | None]:
     """Yield each line without its line ending. On an oversized line, yield None and stop."""
     parts: list[bytes] = []
-    buffered = offset = 0
+    buffered = 0
+    offset = 0
     while chunk := home.disk.read_at(descriptor, _CHUNK, offset):
         offset += len(chunk)
         *complete, rest = chunk.split(b"\n")
@@ -98,7 +101,8 @@ def _read_lines(home: CommHome, descriptor: int) -> Iterator[bytes | None]:
                 yield None
                 return
             yield b"".join((*parts, piece)).removesuffix(b"\r")
-            parts, buffered = [], 0
+            parts = []
+            buffered = 0
         parts.append(rest)
         buffered += len(rest)
         if buffered >= LINE_BYTES:
@@ -123,32 +127,34 @@ class _TranscriptScanState:
         if not line.strip():
             return
         decoded = line.decode("utf-8", "replace")
-        is_whole = "\ufffd" not in decoded or decoded.encode() == line
+        # U+FFFD means invalid UTF-8, unless the line really contains that character.
+        is_valid_utf8 = "\ufffd" not in decoded or decoded.encode() == line
         try:
             record = json.loads(decoded)
             if record is not None:
-                self._update_from_transcript_record(record, is_whole=is_whole)
+                self._update_from_transcript_record(record, is_valid_utf8=is_valid_utf8)
         except (ValueError, RecursionError, _MalformedTranscriptLine):
             self.reliable = False
 
-    def _update_from_transcript_record(self, record: Any, *, is_whole: bool) -> None:
+    def _update_from_transcript_record(self, record: Any, *, is_valid_utf8: bool) -> None:
         if not isinstance(record, dict):
             raise _MalformedTranscriptLine
         kind = _get_type_checked_field(record, "type", str, "")
         is_meta = _get_type_checked_field(record, "isMeta", bool, False)
         message = _get_type_checked_field(record, "message", dict, {})
         role = _get_type_checked_field(message, "role", str, "")
-        if not is_whole:
+        if not is_valid_utf8:
             self.reliable = False
         if kind == "attachment":
             self._update_whether_goal_is_active(record.get("attachment"))
         content = message.get("content")
         if role == "assistant":
-            self.uuid = _valid_event_id_or_empty(record.get("uuid")) if is_whole else ""
-            self.message_id = _valid_event_id_or_empty(message.get("id")) if is_whole else ""
+            self.uuid = _valid_event_id_or_empty(record.get("uuid")) if is_valid_utf8 else ""
+            self.message_id = _valid_event_id_or_empty(message.get("id")) if is_valid_utf8 else ""
             self.reliable = bool(self.uuid or self.message_id)
             self.assistant = text.keep_last_utf8_bytes(_join_text_blocks(content), ASSISTANT_BYTES) or self.assistant
         elif role == "user":
+            # The last response belongs to an earlier turn until another one follows this message.
             self.reliable = False
             if not is_meta:
                 self.user = _extract_user_text(content) or self.user

@@ -18,6 +18,7 @@ from sot_tui.fleet.evidence import COMMAND_SECS
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.status.display import build_display_status
+from sot_tui.fleet.status.stopped_agents import find_usage_plan
 from sot_tui.fleet.turns import list_settled_needs
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values import SERVER
@@ -77,7 +78,9 @@ def iter_codex_dialog_dedup_keys(fleet: Fleet, now: float) -> Iterator[tuple[str
     Both keys are used to avoid pushing a dialog twice. The push key includes the time at which the engine first saw the
     dialog, so it changes when the engine restarts. The request key comes from the request's id, and survives a restart.
     """
-    for key, agent, need in list_settled_needs(fleet, now) if fleet.requests else ():
+    if not fleet.requests:
+        return
+    for key, agent, need in list_settled_needs(fleet, now):
         if need.why is AttentionReason.BLOCKED:
             for request in agent.requests[:1]:
                 if request.door == SERVER:
@@ -91,7 +94,22 @@ def _make_push_dedup_key(agent_key: str, agent: AgentView, need: AttentionItem, 
     if need.why is AttentionReason.BLOCKED and agent.status(now).source in {SCREEN, TITLE}:
         return _make_dedup_key_for_open_dialog(agent_key)
     kind = engine_pushes.FINISHED if need.why is AttentionReason.DONE else engine_pushes.NEED
-    return f"{kind}:{agent_key}:{need.since:.3f}"
+    return _make_dedup_key(kind, agent_key, need.since or 0.0)
+
+
+def _make_dedup_key(kind: str, agent_key: str, since: float) -> str:
+    return f"{kind}:{agent_key}:{since:.3f}"
+
+
+def group_dedup_keys_by_expired_login(fleet: Fleet, now: float) -> list[list[str]]:
+    """Return the push keys of the logged-out agents, by account. Each stands for the login once those before it go."""
+    groups: dict[object, list[str]] = {}
+    for agent_key in dict.fromkeys((*map(make_terminal_agent_id, fleet.rows), *fleet.sessions)):
+        agent = get_roster(fleet).find(agent_key)
+        if agent and agent.status(now).is_logged_out:
+            key = _make_dedup_key(engine_pushes.NEED, agent_key, agent.status(now).since or 0.0)
+            groups.setdefault(find_usage_plan(agent), []).append(key)
+    return list(groups.values())
 
 
 def is_showing_dialog(agent: AgentView) -> bool:
@@ -111,6 +129,7 @@ def list_sessions_answerable_by_phone(fleet: Fleet) -> list[str]:
 
 
 def list_checked_sessions(fleet: Fleet) -> list[str]:
+    """Return the ids of the sessions whose finished turn is pushed with its check, not by the Stop hook."""
     agents = filter(None, map(get_roster(fleet).find, fleet.checks))
     return [agent.session.id for agent in agents if agent.session and is_pushed_with_check(fleet, agent)]
 
@@ -121,6 +140,7 @@ def _is_answerable_from_phone(agent: AgentView) -> bool:
 
 def find_dedup_keys_of_closed_dialogs(fleet: Fleet) -> set[str]:
     """Return the deduplication keys of pushes about agent dialogs that are now known to be closed."""
+    # A dialog counts as closed only in a terminal whose state is known. Unknown does not mean closed.
     inspected = (
         row
         for row in fleet.rows.values()
@@ -140,26 +160,36 @@ def _make_dedup_key_for_open_dialog(key: str) -> str:
 def _should_push_without_hook(
     fleet: Fleet, agent: AgentView, need: AttentionItem, now: float, hooks_push: Callable[[str], bool]
 ) -> bool:
+    """Return whether the engine must push this need, because no hook of the agent will.
+
+    Hooks can report only finished turns and dialogs, so those are pushed unless a working hook covers them. Failures
+    have no hook, and are always the engine's to push.
+    """
     evidence = agent.evidence
     row = agent.row
     since = need.since or now
-    session, is_old_enough = evidence.session, now - since >= DIALOG_DELAY_SECS
-    table = catalog.find_agent_by_app_name(evidence.report.app) or catalog.get_agent_definition(
-        session.agent or (row.agent if row else "")
-    )
+    session = evidence.session
+    is_old_enough = now - since >= DIALOG_DELAY_SECS
+    definition = catalog.find_agent_by_app_name(evidence.report.app)
+    if definition is None:
+        row_agent = row.agent if row else ""
+        definition = catalog.get_agent_definition(session.agent or row_agent)
     # An agent with no local session file and no hook report runs in a container without our hooks.
-    has_hooks = bool(table.push_hooks) and (bool(session.id and not session.elsewhere) or agent.entry.state is not None)
+    has_local_session = bool(session.id) and not session.elsewhere
+    has_hooks = bool(definition.push_hooks) and (has_local_session or agent.entry.state is not None)
     if session.row and agent.is_bare_session:
         return False  # its row is not listed yet, or belongs to another engine
     ends_turn = need.why is AttentionReason.DONE or agent.status(now).fact == "question"
     if ends_turn and is_pushed_with_check(fleet, agent):  # its Stop hook is not pushed, and a question has no check
         return need.why is not AttentionReason.DONE
     if need.why is AttentionReason.DONE:
+        # The Stop hook held its push back for background work, so no hook will report this turn.
         if any(since - part.since < COMMAND_SECS for part in evidence.best_status_report.parts):
             return True
-        is_agent = bool(session.id or evidence.report.app) and table.key != event.PI  # Pi's extension may push
+        is_agent = bool(session.id or evidence.report.app) and definition.key != event.PI  # Pi's extension may push
         return is_agent and is_old_enough and not (has_hooks and hooks_push("Stop"))
     if need.why is AttentionReason.BLOCKED and (evidence.best_status_report.is_blocked or evidence.screen.is_blocked):
+        # These dialogs appear before the agent has loaded its hooks.
         is_before_hooks = evidence.screen.kind in {"trust", "api-key", "login"}
         return is_old_enough and (is_before_hooks or not (has_hooks and hooks_push("Notification")))
     if need.why is AttentionReason.ERROR and agent.status(now).is_temporary_stop:
@@ -169,5 +199,6 @@ def _should_push_without_hook(
         AttentionReason.CRASHED,
         AttentionReason.INTERRUPTED,
         AttentionReason.UNDELIVERED,
+        AttentionReason.STALLED,
         AttentionReason.FEEDBACK,
     }

@@ -34,9 +34,9 @@ def translate_rebound_key_to_default(
     This is needed because screens bind only the default keys. Return `event` unchanged if `pressed` is not rebound, or
     None if the key should be ignored.
     """
-    key = (
-        _keymap.translate_to_default_key(pressed, context, in_text_field=in_text_field) if _keymap.changes else pressed
-    )
+    key: str | None = pressed
+    if _keymap.changes:
+        key = _keymap.translate_to_default_key(pressed, context, in_text_field=in_text_field)
     if key is None or key == pressed:
         return event if key else None
     textual_names = {
@@ -45,7 +45,8 @@ def translate_rebound_key_to_default(
         for standard, name in zip(get_default_keys(action), action.keys, strict=True)
     }
     translated = Key(textual_names[key], None)
-    translated.character, translated.time = None, event.time  # without a character, no text field types it
+    translated.character = None  # without a character, no text field types it
+    translated.time = event.time
     return translated
 
 
@@ -99,7 +100,7 @@ def format_main_and_other_keys(action: UserAction, max_cells: int) -> tuple[str,
         return f"{format_key(keys[1])} …", f"{' '.join(map(format_key, keys[2:]))}; {format_key(keys[0])} stands for 0"
     substitutes = {KEYS_WITHOUT_FN.get(key) for key in keys}
     main = [key for key in keys if key not in substitutes]
-    while main[1:] and len(" ".join(map(format_key, main))) > max_cells:
+    while len(main) > 1 and len(" ".join(map(format_key, main))) > max_cells:
         main.pop()
     return " ".join(map(format_key, main)), " ".join(format_key(key) for key in keys if key not in main)
 
@@ -114,7 +115,9 @@ def format_primary_key(action: UserAction) -> str:
         first = KEYS_WITHOUT_FN[first]
     if (first, others) == ("enter", ["ctrl+s"]):  # Ctrl+S sends in every text box, Enter only in some
         return f"{format_key('ctrl+s')}/{format_key(first)}"
-    return "←→" if first == "left" else first and format_key(first)
+    if first == "left":
+        return "←→"
+    return format_key(first) if first else ""
 
 
 def format_shortest_key(name: str, context: KeyContext) -> str:

@@ -76,17 +76,14 @@ class ShownPushTracker:
 def format_notification(fleet: Fleet, need: AttentionItem, now: float, heading: str = "") -> str:
     """Return the notification text for an agent that needs the user: its name, the reason and its summary."""
     agent = need.agent
-    summary = (
-        build_display_status(fleet, agent, now).summary
-        if agent is not None and need.why not in {AttentionReason.MAIL, AttentionReason.DEAF}
-        else ""
-    )
-    heading = heading or (labels.build_agent_label(fleet, agent).name_and_title if agent else "")
-    prefix = heading and f"{heading}: "
-    return sanitize_line(
-        f"{prefix}{overview.describe_why_user_is_needed(need.why)}{f' · {summary}' if summary else ''}",
-        MAX_NOTIFICATION_CHARS,
-    )
+    text = overview.describe_why_user_is_needed(need.why)
+    if agent is not None and need.why not in {AttentionReason.MAIL, AttentionReason.DEAF}:
+        summary = build_display_status(fleet, agent, now).summary
+        if summary:
+            text += f" · {summary}"
+    if agent and not heading:
+        heading = labels.build_agent_label(fleet, agent).name_and_title
+    return sanitize_line(f"{heading}: {text}" if heading else text, MAX_NOTIFICATION_CHARS)
 
 
 class NewNotificationCollector:
@@ -95,17 +92,20 @@ class NewNotificationCollector:
     def __init__(self, machine: WindowState) -> None:
         self.machine = machine
         self._tracker: TurnTracker | None = None
-        """An engine sends no events, so a window with alerts on follows the fleets that it receives."""
+        """Finds new needs by comparing each fleet with the previous one, because the engine does not announce them."""
         self._pushes = ShownPushTracker(machine.now())
         self._event_reader = EventLogReader(machine.client)
         self._event_count = 0
 
     def take_waiting_agent_notifications(self) -> list[str]:
-        machine, texts = self.machine, []
+        """Return a notification text for each need that has appeared since the last call."""
+        machine = self.machine
+        texts = []
+        # The tracker starts from the current fleet, so needs that exist at the first call are not announced.
         self._tracker = self._tracker or TurnTracker(machine.fleet, machine.now(), (), {Turn.NEEDS})
         events = self._tracker.update(machine.fleet, machine.now())
         for need in (event.need for event in events if event.need):
-            entry = machine.find_agent_list_entry(need.agent and need.agent.id)
+            entry = machine.find_agent_list_entry(need.agent.id) if need.agent else None
             if entry is None or entry.identity in machine.all_agents.entries:
                 heading = entry.label.name_and_title if entry else machine.machine
                 texts.append(format_notification(machine.fleet, need, machine.now(), heading))
@@ -113,7 +113,8 @@ class NewNotificationCollector:
 
     def poll_event_log_for_change(self) -> bool:
         """Return whether the event log has changed since the last call."""
-        previous, self._event_count = self._event_count, self.machine.fleet.events
+        previous = self._event_count
+        self._event_count = self.machine.fleet.events
         return previous != self._event_count
 
     async def read_push_toasts_and_check_for_notice(self) -> tuple[list[tuple[str, bool]], bool]:
@@ -123,7 +124,7 @@ class NewNotificationCollector:
         drafts.
         """
         events = (await self._event_reader.read_new_events()).lines
-        prefix = self.machine.machine and f"{self.machine.machine}: "
+        prefix = f"{self.machine.machine}: " if self.machine.machine else ""
         toasts = [(prefix + text, good) for text, good in format_push_toasts(self._pushes.take_new_pushes(events))]
         return toasts, any(event.what is EventTopic.NOTICE for event in events)
 
@@ -150,11 +151,5 @@ def format_push_toasts(events: Iterable[EventLogEntry]) -> list[tuple[str, bool]
     if len(pushes) <= MAX_TOASTS:
         return pushes
     failed = sum(not good for _, good in pushes)
-    return [
-        (
-            f"{len(pushes)} notifications"
-            + (f", {failed} of them failed" if failed else "")
-            + f"; {key_label_for('events')} shows them",
-            not failed,
-        )
-    ]
+    failures = f", {failed} of them failed" if failed else ""
+    return [(f"{len(pushes)} notifications{failures}; {key_label_for('events')} shows them", not failed)]

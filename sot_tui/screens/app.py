@@ -6,19 +6,21 @@ import asyncio
 import os
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from textual.events import AppBlur, Event, InputEvent, Key, MouseDown, MouseEvent, Paste
 from textual.message import Message
 from textual.notifications import Notify
 from textual.worker import Worker, WorkerState
 
+from sot_tui.base.plurals import pluralize
 from sot_tui.keys.keymap import Keymap
 from sot_tui.screens import actions, alerts, clipboard, opener, show, terminal_tab, themes
 from sot_tui.screens.actions import KeyContext, key_label_for, make_key_bindings_for_context
 from sot_tui.screens.base_screen import OPENING, BaseScreen, format_worker_error
 from sot_tui.screens.internals.app import PatchedApp, get_terminal_driver, write_to_terminal
-from sot_tui.screens.internals.terminal_driver import TerminalDriver, get_original_key_press
+from sot_tui.screens.internals.key_parser import get_original_key_press
+from sot_tui.screens.internals.terminal_driver import TerminalDriver
 from sot_tui.screens.key_queue import KeyQueue, PostponableUpdate
 from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.redraw_schedule import ACTIVE_SECS, RedrawSchedule
@@ -30,10 +32,11 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from textual.binding import BindingType
+    from textual.notifications import SeverityLevel
     from textual.screen import Screen
 
     from sot_tui.base.config import Config
-    from sot_tui.engine.client import EngineClient
+    from sot_tui.engine.client import EngineClient, KeyPress
     from sot_tui.fleet.overview import AgentListSnapshot
     from sot_tui.fleet.values import EngineRole
     from sot_tui.screens.glyphs import AsciiFilter
@@ -58,6 +61,15 @@ class FleetChanged(Message):
     def can_replace(self, message: Message) -> bool:
         """Return True for another `FleetChanged`, so that Textual merges queued ones into a single message."""
         return isinstance(message, FleetChanged)
+
+
+def _translate_rebound_key(event: Key, pressed: KeyPress | None, screen: BaseScreen[Any]) -> Key | None:
+    """Return the event that the screen's default bindings expect for a key, or None if the key is to be dropped."""
+    key_name = key_values.format_textual_key_name(pressed) if pressed else event.key
+    context = screen.get_text_field_key_context() or screen.active_context
+    return actions.translate_rebound_key_to_default(
+        event, key_name, context, in_text_field=screen.is_text_field_focused
+    )
 
 
 class SotApp(PatchedApp):
@@ -86,7 +98,7 @@ class SotApp(PatchedApp):
         super().__init__(driver_class=driver, ansi_color=True if no_colour else None)
         actions.set_active_keymap(Keymap())
         self.settings: LiveSettings | None = None
-        """Set only in the real dashboard, like `connections`."""
+        """This and `connections` are set only in the real dashboard."""
         self.connections: MachineConnections | None = None
         if signs is not None:
             self.add_line_filter(signs)
@@ -96,9 +108,11 @@ class SotApp(PatchedApp):
             client, editor, on_outcome=self._refresh_status_lines, on_marks=self.post_fleet_changed
         )
         self.window_state.on_open = partial(opener.open_shared_screen, self)
-        self._keys = KeyQueue(self, self._deliver_input_event, lambda: self.nav.router.get_tasks_blocking_next_key())  # noqa: PLW0108  (no nav yet)
+        self._keys = KeyQueue(self, self._deliver_input_event, self._get_tasks_blocking_next_key)
         self._fleet_update = PostponableUpdate(
-            lambda: self.post_message(FleetChanged()), self._should_delay_redraw_for_keys
+            update=lambda: self.post_message(FleetChanged()),
+            should_wait=self._should_delay_redraw_for_keys,
+            must_wait=lambda: self._keys.is_late,
         )
         self._key_delivered_at = float("-inf")
         self._drafts_loaded_as: EngineRole | None = None
@@ -107,12 +121,15 @@ class SotApp(PatchedApp):
             self.register_theme(custom_theme)
         self.set_initial_theme(theme if theme in self.available_themes else themes.DEFAULT)
         self._unsubscribe: Callable[[], None] | None = None
-        self._osc, self._bell = osc, bell
+        self._osc = osc
+        self._bell = bell
         self.reports_tab_status = True
         """The `tab_status` setting."""
         self._alerts = {"": alerts.NewNotificationCollector(self.window_state)}
-        self._ticks, self._redraws = 0, RedrawSchedule()
-        self._last_overview: AgentListSnapshot | None = None
+        """Each machine's collector, by the machine's name. The local machine's name is empty."""
+        self._elapsed_secs = 0
+        self._redraws = RedrawSchedule()
+        self._last_agent_list: AgentListSnapshot | None = None
         self.shown = asyncio.Event()
         """Set once the first frame is painted."""
         if self.theme != theme:
@@ -124,10 +141,12 @@ class SotApp(PatchedApp):
 
     def apply_changed_settings(self, config: Config) -> None:
         """Apply changed theme and alert settings, and redraw the key hints in case keys were rebound."""
-        self._osc, self._bell = config.get_str("osc"), config.get_bool("bell")
+        self._osc = config.get_str("osc")
+        self._bell = config.get_bool("bell")
         self.reports_tab_status = config.get_bool("tab_status")
         self._update_window_title()
-        if (theme := config.get_str("theme")) != self.window_state.configured_theme:
+        theme = config.get_str("theme")
+        if theme != self.window_state.configured_theme:
             self.window_state.configured_theme = theme
             if theme not in self.available_themes:
                 self._report_unknown_theme(theme)
@@ -138,7 +157,8 @@ class SotApp(PatchedApp):
 
     def get_css_variables(self) -> dict[str, str]:
         """Return the theme's variables. Skip the work for Textual's initial theme, which is never drawn."""
-        return super().get_css_variables() if hasattr(self, "window_state") else {}
+        is_in_textual_constructor = not hasattr(self, "window_state")
+        return {} if is_in_textual_constructor else super().get_css_variables()
 
     def get_theme_variable_defaults(self) -> dict[str, str]:
         """Return the default colours of the agent states, for themes that do not define them."""
@@ -179,7 +199,8 @@ class SotApp(PatchedApp):
 
         The terminal may have shrunk and grown back since the last frame, which erases part of its content.
         """
-        if driver := get_terminal_driver(self):
+        driver = get_terminal_driver(self)
+        if driver:
             driver.redraw_every_cell()
 
     async def on_unmount(self) -> None:
@@ -198,9 +219,9 @@ class SotApp(PatchedApp):
             self.run_worker(self._reload_drafts(), group="drafts", exit_on_error=False)
 
     async def _reload_drafts(self, machine: str = "") -> None:
-        count = len(self.window_state.drafts.list_unsent())
+        previous_count = len(self.window_state.drafts.list_unsent())
         await self.window_state.drafts.load_stored_drafts(machine=machine)
-        if len(self.window_state.drafts.list_unsent()) != count:
+        if len(self.window_state.drafts.list_unsent()) != previous_count:
             self._refresh_status_lines()
 
     def post_fleet_changed(self) -> None:
@@ -211,55 +232,76 @@ class SotApp(PatchedApp):
 
         Returns False if the next key cannot be handled yet anyway, for example because a screen is still opening.
         """
-        return (
-            (not self._keys.is_empty or monotonic() - self._key_delivered_at < _KEY_PRIORITY_SECS)
-            and sum(len(machine.fleet.agents) for machine in self.window_state.machines.values()) > _LONG_LIST
-            and bool(self.screen_stack)
-            and not self.nav.router.get_tasks_blocking_next_key()
-        )
+        was_key_just_delivered = monotonic() - self._key_delivered_at < _KEY_PRIORITY_SECS
+        if self._keys.is_empty and not was_key_just_delivered:
+            return False
+        agent_count = sum(len(machine.fleet.agents) for machine in self.window_state.machines.values())
+        if agent_count <= _LONG_LIST or not self.screen_stack:
+            return False
+        return not self._get_tasks_blocking_next_key()
+
+    def _get_tasks_blocking_next_key(self) -> set[object]:
+        return self.nav.router.get_tasks_blocking_next_key()
 
     async def on_event(self, event: Event) -> None:
         """Queue keys, pastes and clicks so that they are handled in order."""
-        if isinstance(event, AppBlur) and not self.shown.is_set() and self.is_web:
-            return  # Textual's web driver starts with one, which would leave the list without the focus
-        if not isinstance(event, InputEvent | Paste) or event.is_forwarded:
+        is_blur_before_first_frame = isinstance(event, AppBlur) and not self.shown.is_set()
+        if is_blur_before_first_frame and self.is_web:
+            return  # Textual's web driver starts with an `AppBlur`, which would leave the list without the focus
+        is_new_input = isinstance(event, InputEvent | Paste) and not event.is_forwarded
+        if not is_new_input:
             await super().on_event(event)
-        elif self.screen_stack:  # else it was typed while the dashboard closed
-            at_once = isinstance(event, MouseEvent) or (
-                self.nav.is_typing_into_agent_terminal and not self.nav.router.get_tasks_blocking_next_key()
-            )
-            if at_once and self._keys.is_empty:
-                await self._deliver_input_event(event)
-            else:
-                self._keys.enqueue_event(event)
+        elif not self.screen_stack:
+            return  # the input arrived while the dashboard was closing
+        elif self._may_skip_queue(event):
+            await self._deliver_input_event(event)
+        else:
+            self._keys.enqueue_event(event)
+
+    def _may_skip_queue(self, event: Event) -> bool:
+        """Mouse events and keys for an agent's terminal skip the queue, unless they would overtake a queued key."""
+        if not self._keys.is_empty:
+            return False
+        if isinstance(event, MouseEvent):
+            return True
+        return self.nav.is_typing_into_agent_terminal and not self._get_tasks_blocking_next_key()
 
     async def _deliver_input_event(self, event: Event) -> None:
         """Send an input event to the agent terminal that the user is typing in, or else let Textual handle it."""
-        self._redraws.record_activity()
-        if driver := get_terminal_driver(self):
-            self.window_state.screen_lag = driver.output.display_lag_seconds(event.time)
-        if isinstance(event, MouseDown | Key):
-            self.window_state.pauses.note_input(self.window_state.local_machine_time())
-        if isinstance(event, MouseDown):  # its action can run before the event has bubbled up to the screen
-            self.window_state.typed_at = self.window_state.clicked_at = event.time
-        elif isinstance(event, Key | Paste):
-            self.window_state.typed_at, self.app_focus = event.time, True
+        self._record_input(event)
+        if isinstance(event, Key | Paste):
+            self.app_focus = True
             self._key_delivered_at = monotonic()
-            key = event.text if isinstance(event, Paste) else get_original_key_press(event)
-            if self.nav.router.route_key(key):
+        if isinstance(event, Paste):
+            if self.nav.router.route_key(event.text):
                 return
-            if isinstance(event, Key) and isinstance(screen := self.screen, BaseScreen):
+        elif isinstance(event, Key):
+            pressed = get_original_key_press(event)
+            if self.nav.router.route_key(pressed):
+                return
+            screen = self.screen
+            if isinstance(screen, BaseScreen):
                 screen.observe_key_before_dispatch(event)
-                translated = actions.translate_rebound_key_to_default(
-                    event,
-                    key_values.format_textual_key_name(key) if key and not isinstance(key, str) else event.key,
-                    screen.get_text_field_key_context() or screen.active_context,
-                    in_text_field=screen.is_text_field_focused,
-                )
+                translated = _translate_rebound_key(event, pressed, screen)
                 if translated is None:
                     return
                 event = translated
         await super().on_event(event)
+
+    def _record_input(self, event: Event) -> None:
+        """Record when the input was made, and how far the display was behind at that time."""
+        state = self.window_state
+        self._redraws.record_activity()
+        driver = get_terminal_driver(self)
+        if driver:
+            state.screen_lag = driver.output.display_lag_seconds(event.time)
+        if isinstance(event, MouseDown | Key):
+            state.pauses.note_input(state.local_machine_time())
+        if isinstance(event, MouseDown | Key | Paste):
+            state.typed_at = event.time
+        # A click is recorded here because its action can run before the event has bubbled up to the screen.
+        if isinstance(event, MouseDown):
+            state.clicked_at = event.time
 
     def copy_to_clipboard(self, text: str) -> None:
         """Copy through the terminal, and on a Mac also through `pbcopy`."""
@@ -272,15 +314,18 @@ class SotApp(PatchedApp):
         A message tells the user, because the clipboard must never change unnoticed.
         """
         self.copy_to_clipboard(event.text)
-        self.window_state.show_success(show.format_clipboard_notice(show.pluralize(len(event.text), "character")))
+        self.window_state.show_success(show.format_clipboard_notice(pluralize(len(event.text), "character")))
 
     def on_fleet_changed(self) -> None:
         """Update every open screen after the agents have changed, including screens that are visible below a dialog."""
+        screens = self._list_open_screens()
+        if screens and screens[-1].postpone_fleet_update(self.post_fleet_changed):
+            return
         self._load_drafts()
         self._update_window_title()
         self._announce_waiting_agents()
         self._show_toasts_for_new_pushes()
-        for screen in self._list_open_screens():
+        for screen in screens:
             screen.refresh_from_agent_snapshot()
             screen.update_status_lines()
 
@@ -289,20 +334,25 @@ class SotApp(PatchedApp):
 
         While the dashboard is idle, most calls draw nothing: state changes show at once, but ages can wait.
         """
-        self._ticks += 1
-        if self._fleet_update.is_pending:  # it redraws everything, as soon as the keys allow
+        self._elapsed_secs += 1
+        if self._fleet_update.is_pending:  # that update will redraw everything
             return
-        previous, self._last_overview = self._last_overview, self.window_state.all_agents
-        if self._ticks % _MARKS_SYNC_SECS == 0:
+        if self._keys.is_late:  # a redraw would make the queued keys wait even longer
+            return
+        previous_agent_list = self._last_agent_list
+        self._last_agent_list = self.window_state.all_agents
+        if self._elapsed_secs % _MARKS_SYNC_SECS == 0:
             self.window_state.sync_agent_marks_with_disk()
-        cleared = self.window_state.fleet.lock_cleared
-        if (
-            self._redraws.count_second_and_check_redraw_due()
-            or previous is not self._last_overview
-            or len(self.screen_stack) > 1
-            or (cleared is not None and self.window_state.now() - cleared.at < ACTIVE_SECS)
-        ):
+        is_due = self._redraws.count_second_and_check_redraw_due()
+        has_list_changed = previous_agent_list is not self._last_agent_list
+        is_other_screen_open = len(self.screen_stack) > 1
+        if is_due or has_list_changed or is_other_screen_open or self._was_lock_just_cleared():
             self._refresh_screens()
+
+    def _was_lock_just_cleared(self) -> bool:
+        """Return whether the banner about a cleared registry lock may still be shown, and has yet to expire."""
+        cleared = self.window_state.fleet.lock_cleared
+        return cleared is not None and self.window_state.now() - cleared.at < ACTIVE_SECS
 
     def _refresh_screens(self) -> None:
         self._update_window_title()
@@ -317,16 +367,17 @@ class SotApp(PatchedApp):
         When the dashboard runs in a browser, only the title is set.
         """
         content = terminal_tab.build_terminal_tab_title_and_status(self.window_state)
-        if driver := get_terminal_driver(self):
-            driver.tab.set_title_and_status(
-                content if self.reports_tab_status else terminal_tab.TabTitleAndStatus(content.title)
-            )
+        driver = get_terminal_driver(self)
+        if driver:
+            title_only = terminal_tab.TabTitleAndStatus(content.title)
+            driver.tab.set_title_and_status(content if self.reports_tab_status else title_only)
         elif content.title != self.title:
             write_to_terminal(self, terminal_tab.encode_title(content.title))
         self.title = content.title
 
     def watch_app_focus(self, focused: bool) -> None:
-        if focused and (driver := get_terminal_driver(self)):
+        driver = get_terminal_driver(self)
+        if focused and driver:
             driver.tab.resend_status_in_tmux()
 
     def _announce_waiting_agents(self) -> None:
@@ -334,44 +385,52 @@ class SotApp(PatchedApp):
 
         Does nothing when the dashboard is shown in a browser.
         """
-        if not get_terminal_driver(self) or (self._osc == alerts.OFF and not self._bell):
+        are_alerts_off = self._osc == alerts.OFF and not self._bell
+        if not get_terminal_driver(self) or are_alerts_off:
             return
-        notices = [
-            text for source in self._get_notification_collectors() for text in source.take_waiting_agent_notifications()
-        ]
+        self._set_up_newly_connected_machines()
+        notices: list[str] = []
+        for collector in self._list_notification_collectors():
+            notices += collector.take_waiting_agent_notifications()
         for notice in notices:
             write_to_terminal(self, alerts.build_notification_escape_sequence(self._osc, notice, os.environ))
         if notices and self._bell:
             write_to_terminal(self, alerts.BELL)
 
-    def _get_notification_collectors(self) -> list[alerts.NewNotificationCollector]:
-        """Return the notification collector of each connected machine, creating one when it first connects.
+    def _set_up_newly_connected_machines(self) -> None:
+        """Create a notification collector for each machine that has just connected, and load that machine's drafts.
 
         Agents that are already waiting at that moment get no alert.
         """
         for name, machine in self.window_state.machines.items():
-            if not machine.outage and (name not in self._alerts or self._alerts[name].machine is not machine):
+            # A machine that was removed and added again has a new state, and so needs a new collector.
+            has_collector = name in self._alerts and self._alerts[name].machine is machine
+            if not machine.outage and not has_collector:
                 self._alerts[name] = alerts.NewNotificationCollector(machine)
                 self.run_worker(self._reload_drafts(name), group="drafts", exit_on_error=False)
+
+    def _list_notification_collectors(self) -> list[alerts.NewNotificationCollector]:
+        """Return each connected machine's collector. Call `_set_up_newly_connected_machines` first."""
         return [self._alerts[name] for name, machine in self.window_state.machines.items() if not machine.outage]
 
     def _show_toasts_for_new_pushes(self) -> None:
         """Show toasts for new push notifications if an event log has changed."""
-        for source in self._get_notification_collectors():
-            if source.poll_event_log_for_change():
-                name, drafts = source.machine.machine, self.window_state.drafts
-                if drafts.list_unsent():  # another window may have sent one of them
-                    self.run_worker(
-                        drafts.load_stored_drafts(reload=True, machine=name), group="drafts", exit_on_error=False
-                    )
-                self.run_worker(
-                    self._show_push_toasts(source), group=f"toasts{name}", exclusive=True, exit_on_error=False
-                )
+        self._set_up_newly_connected_machines()
+        for collector in self._list_notification_collectors():
+            if not collector.poll_event_log_for_change():
+                continue
+            name = collector.machine.machine
+            drafts = self.window_state.drafts
+            if drafts.list_unsent():  # another window may have sent one of them
+                reloading = drafts.load_stored_drafts(reload=True, machine=name)
+                self.run_worker(reloading, group="drafts", exit_on_error=False)
+            showing = self._show_push_toasts(collector)
+            self.run_worker(showing, group=f"toasts{name}", exclusive=True, exit_on_error=False)
 
-    async def _show_push_toasts(self, source: alerts.NewNotificationCollector) -> None:
-        toasts, may_have_new_drafts = await source.read_push_toasts_and_check_for_notice()
+    async def _show_push_toasts(self, collector: alerts.NewNotificationCollector) -> None:
+        toasts, may_have_new_drafts = await collector.read_push_toasts_and_check_for_notice()
         if may_have_new_drafts:
-            self.run_worker(self._reload_drafts(source.machine.machine), group="drafts", exit_on_error=False)
+            self.run_worker(self._reload_drafts(collector.machine.machine), group="drafts", exit_on_error=False)
         for text, good in toasts:
             if isinstance(self.screen, BaseScreen) and self.screen.show_push_notification_inline(text, good=good):
                 continue
@@ -379,13 +438,16 @@ class SotApp(PatchedApp):
 
     def show_toast(self, text: str, *, good: bool, secs: float = _TOAST_SECS) -> None:
         """Show a message in a corner of the screen for `secs` seconds."""
-        # When a toast expires below another screen, Textual removes it but leaks its holder.
-        for holder in (holder for screen in self.screen_stack for holder in screen.query("ToastHolder")):
-            if holder.is_mounted and not holder.children:
-                holder.remove()
-        self.post_message(
-            Notify(alerts.ToastNotification(text, severity="information" if good else "error", timeout=secs))
-        )
+        self._remove_empty_toast_holders()
+        severity: SeverityLevel = "information" if good else "error"
+        self.post_message(Notify(alerts.ToastNotification(text, severity=severity, timeout=secs)))
+
+    def _remove_empty_toast_holders(self) -> None:
+        """When a toast expires below another screen, Textual removes the toast but leaks the widget that held it."""
+        for screen in self.screen_stack:
+            for holder in screen.query("ToastHolder"):
+                if holder.is_mounted and not holder.children:
+                    holder.remove()
 
     def _refresh_status_lines(self) -> None:
         self._redraws.record_activity()
@@ -439,12 +501,8 @@ class SotApp(PatchedApp):
         from sot_tui.screens.dialogs.help import HelpScreen
 
         screen = self.screen
-        if isinstance(screen, BaseScreen) and screen.WHERE is not KeyContext.HELP:
-            self.push_screen(
-                HelpScreen(
-                    self.window_state,
-                    screen.active_context,
-                    screen.get_symbol_legend(),
-                    states=screen.shows_agent_states(),
-                )
+        if isinstance(screen, BaseScreen) and screen.KEY_CONTEXT is not KeyContext.HELP:
+            help_screen = HelpScreen(
+                self.window_state, screen.active_context, screen.get_symbol_legend(), states=screen.shows_agent_states()
             )
+            self.push_screen(help_screen)

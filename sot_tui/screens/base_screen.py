@@ -17,7 +17,8 @@ from textual.screen import ModalScreen, Screen
 from textual.widget import AwaitMount, Widget
 from textual.worker import Worker, WorkerState, get_current_worker
 
-from sot_tui.fleet.values import EngineRole, RegistryLockPhase
+from sot_tui.base.plurals import pluralize
+from sot_tui.fleet.values import RegistryLockPhase
 from sot_tui.screens import actions, show
 from sot_tui.screens.internals.widgets import PatchedScreen, clear_style_cache
 from sot_tui.screens.widgets.filter import FILTER_INPUT_ID, FilterLine
@@ -45,12 +46,16 @@ W = TypeVar("W", bound=Widget)
 OPENING = "opening"
 """The worker group for jobs that open another screen. Key presses are queued until they finish."""
 
-NARROW, MEDIUM, WIDE = "-narrow", "-medium", "-wide"
-MEDIUM_FROM, WIDE_FROM = 60, 100
+NARROW = "-narrow"
+MEDIUM = "-medium"
+WIDE = "-wide"
+MEDIUM_FROM = 60
+WIDE_FROM = 100
 """Minimum widths of the medium and wide layouts, in columns."""
 
 _LAYOUTS: list[tuple[int, str]] | None = [(0, NARROW), (MEDIUM_FROM, MEDIUM), (WIDE_FROM, WIDE)]
-LOW, HIGH = "-low", "-high"
+LOW = "-low"
+HIGH = "-high"
 HIGH_FROM = 24
 """Below this height, that of a standard terminal, the areas around a list shrink to make room for it."""
 
@@ -62,14 +67,15 @@ G = TypeVar("G", bound="ActionGroup")
 class BaseScreen(PatchedScreen[T]):
     """Base class of every dashboard screen. It binds keys from the action table and adds the top bar."""
 
-    WHERE: ClassVar[actions.KeyContext]
+    KEY_CONTEXT: ClassVar[actions.KeyContext]
+    """The group of key bindings that applies on this screen."""
     HORIZONTAL_BREAKPOINTS = _LAYOUTS
     VERTICAL_BREAKPOINTS = _HEIGHTS
 
     def __init_subclass__(cls) -> None:
-        """Bind the action table's keys for the subclass's key context (`WHERE`), before Textual collects bindings."""
-        if "WHERE" in vars(cls):
-            cls.BINDINGS = [*actions.make_key_bindings_for_context(cls.WHERE)]
+        """Bind the action table's keys for the subclass's `KEY_CONTEXT`, before Textual collects bindings."""
+        if "KEY_CONTEXT" in vars(cls):
+            cls.BINDINGS = [*actions.make_key_bindings_for_context(cls.KEY_CONTEXT)]
         super().__init_subclass__()
 
     def __init__(self, window_state: WindowState) -> None:
@@ -83,7 +89,8 @@ class BaseScreen(PatchedScreen[T]):
         """Return the child widget with this id. It is cached, so an update still finds it while the screen closes."""
         widget = self._parts.get(name)
         if widget is None:
-            widget = self._parts[name] = self.query_one(f"#{name}", kind)
+            widget = self.query_one(f"#{name}", kind)
+            self._parts[name] = widget
         if not isinstance(widget, kind):
             raise TypeError(f"{name} is no {kind.__name__}")
         return widget
@@ -99,7 +106,7 @@ class BaseScreen(PatchedScreen[T]):
     def copy_with_notice(self, text: str, what: str = "") -> None:
         """Put text on the clipboard and say so. `what` names it; by default, its length does."""
         self.app.copy_to_clipboard(text)
-        self.window_state.show_success(show.format_clipboard_notice(what or show.pluralize(len(text), "character")))
+        self.window_state.show_success(show.format_clipboard_notice(what or pluralize(len(text), "character")))
 
     @work(exit_on_error=False)
     async def start_worker(self, job: Callable[[], Awaitable[object]]) -> None:
@@ -108,7 +115,8 @@ class BaseScreen(PatchedScreen[T]):
 
     async def push_screen_and_await_result(self, screen: Screen[R]) -> R:
         """Open a screen from a worker, and return its result."""
-        self.workers_awaiting_user.add(worker := get_current_worker())
+        worker = get_current_worker()
+        self.workers_awaiting_user.add(worker)
         try:
             return await self.app.push_screen_wait(screen)
         finally:
@@ -129,12 +137,16 @@ class BaseScreen(PatchedScreen[T]):
     @property
     def active_context(self) -> actions.KeyContext:
         """The group of key bindings that is active now."""
-        return self.WHERE
+        return self.KEY_CONTEXT
 
     def create_header(self) -> Widget:
-        return TopBar(self.window_state, self.list_has_focus)
+        return TopBar(self.window_state, self.list_has_focus, self.leads_to_every_need)
 
     def list_has_focus(self) -> bool:
+        return False
+
+    def leads_to_every_need(self) -> bool:
+        """Return whether this screen's own keys go to every agent that needs the user."""
         return False
 
     def show_push_notification_inline(self, words: str, *, good: bool) -> bool:
@@ -152,7 +164,8 @@ class BaseScreen(PatchedScreen[T]):
     async def action_act(self, name: str, key: str = "") -> None:
         """Run the named action, or show why it is refused. Keys, clicks and the palette all go through here."""
         if self.check_action_allowed(name):
-            result = getattr(self.get_action_owner(name), f"action_{name}")(*([key] if key else []))
+            method = getattr(self.get_action_owner(name), f"action_{name}")
+            result = method(key) if key else method()
             if isawaitable(result):
                 await result
 
@@ -171,7 +184,7 @@ class BaseScreen(PatchedScreen[T]):
     def explain_why_action_unavailable(self, name: str) -> str:
         """Return one sentence on why an action is not possible now, or an empty string if it is."""
         fleet = self.window_state.fleet
-        if actions.find_action(self.WHERE, name).writes and fleet.stance is not EngineRole.HOST:
+        if actions.find_action(self.KEY_CONTEXT, name).writes and not fleet.is_host:
             return fleet.stance_why
         if name == "clear_lock" and fleet.lock.phase in {RegistryLockPhase.FREE, RegistryLockPhase.UNKNOWN}:
             return "The address book is not locked"
@@ -202,7 +215,8 @@ class BaseScreen(PatchedScreen[T]):
         if not self.stack_updates and len(self.app.screen_stack) == 1:
             event.refresh_styles = False  # first frame: every widget has just been styled
         self.update_key_hint_line()
-        if top := self.query_one_optional(TopBar):
+        top = self.query_one_optional(TopBar)
+        if top:
             top.update_text()
 
     @on(LineList.Missed)
@@ -222,7 +236,7 @@ class BaseScreen(PatchedScreen[T]):
 
     # -- the key line --------------------------------------------------------------------------------------------------
 
-    OFFERS: ClassVar[bool] = False
+    HIDES_UNAVAILABLE_KEYS: ClassVar[bool] = False
     """Whether the key line shows only the actions that are possible now. A dialog's key line is fixed."""
 
     def get_text_field_key_context(self) -> actions.KeyContext | None:
@@ -235,15 +249,17 @@ class BaseScreen(PatchedScreen[T]):
 
     def update_key_hint_line(self) -> None:
         """Update the line of key hints: the actions possible now, or the keys of the text field that has focus."""
-        if not self.OFFERS or not self.is_open:
+        if not self.HIDES_UNAVAILABLE_KEYS or not self.is_open:
             return
-        if line := self.query_one_optional(KeyHintLine):
+        line = self.query_one_optional(KeyHintLine)
+        if line:
             where = self.active_context
             shown = [
                 action
                 for action in list_actions_for_key_hints(self.get_text_field_key_context() or where)
                 if action.where is not where or self.should_show_key_hint(action.name)
             ]
+            # The most useful actions move to the front, where they get room first. The others keep their order.
             first = {name: rank for rank, name in enumerate(dict.fromkeys(self.list_most_useful_actions()))}
             shown.sort(key=lambda action: first.get(action.name, len(first)))
             line.show_hints(
@@ -276,13 +292,20 @@ class BaseScreen(PatchedScreen[T]):
         If `name` is "accept", the filter stays and the list gets focus. Any other name clears the filter.
         """
         for line in self.query(FilterLine):
-            if line.display:
-                (line.focus_list if name == "accept" else line.clear)()
+            if line.display and name == "accept":
+                line.focus_list()
+            elif line.display:
+                line.clear()
 
     # -- updates -------------------------------------------------------------------------------------------------------
 
     def refresh_from_agent_snapshot(self) -> None:
         """Called when there is a newer snapshot of the agents. Subclasses redraw the parts that changed."""
+
+    def postpone_fleet_update(self, retry: Callable[[], None]) -> bool:
+        """Return True to put off an update of all open screens. This screen must then call `retry` soon."""
+        del retry
+        return False
 
     def redraw_after_keymap_change(self) -> None:
         """Redraw the hints and texts that name a key, after the settings have changed."""
@@ -348,7 +371,8 @@ class ActionGroup:
     """The base of the classes that hold some of a screen's actions. `BaseScreen.get_action_owner` finds them."""
 
     def __init__(self, screen: BaseScreen[None]) -> None:
-        self._screen, self.window_state = screen, screen.window_state
+        self._screen = screen
+        self.window_state = screen.window_state
 
 
 def in_worker(

@@ -31,6 +31,7 @@ def read_image() -> bytes:
         with suppress(OSError, ValueError):
             data = runner.run_program(reader, READ_SECS).stdout
             if reader is _MAC_READER:
+                # osascript prints the image in hexadecimal, as «data PNGf…».
                 data = bytes.fromhex(data.decode("ascii", "ignore").partition("PNGf")[2])
             if detect_image_suffix(data):
                 return data

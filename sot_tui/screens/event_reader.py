@@ -32,9 +32,13 @@ class EventLogReader:
         self._last: EventLogEntry | None = None
 
     async def read_new_events(self) -> NewLogEvents:
+        """Return the events since the last call, or the whole log if the last event read is no longer in it."""
         last = self._last
+        # The request overlaps the previous one by one event. That event proves that the log is the same, and is then
+        # dropped from the result.
         events = await self._client.run_command(ReadEventLog(last.number - 1 if last is not None else 0))
-        lines, is_reset = events.lines, last is not None and events.lines[:1] != (last,)
+        lines = events.lines
+        is_reset = last is not None and events.lines[:1] != (last,)
         if is_reset:
             events = await self._client.run_command(ReadEventLog())
             lines = events.lines

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from textual import on, work
 from textual.content import Content
 
+from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import CommandOutcome, EventLogEntry
 from sot_tui.fleet.queries import filters
 from sot_tui.screens import show
@@ -27,7 +28,8 @@ if TYPE_CHECKING:
 
     from sot_tui.screens.window_state import WindowState
 
-_TIME_CELLS, _KIND_CELLS = 8, 9
+_TIME_CELLS = 8
+_KIND_CELLS = 9
 _DETAIL_LINES = 3
 _FIELDS = frozenset({"kind"})
 
@@ -35,14 +37,15 @@ _FIELDS = frozenset({"kind"})
 class EventsScreen(BaseScreen[None]):
     """Shows the engine's event log."""
 
-    WHERE = KeyContext.EVENTS
-    OFFERS = True
+    KEY_CONTEXT = KeyContext.EVENTS
+    HIDES_UNAVAILABLE_KEYS = True
     AUTO_FOCUS = "#events"
 
     def __init__(self, window_state: WindowState) -> None:
         super().__init__(window_state)
         self._events: dict[str, EventLogEntry] = {}
         self._event_reader = EventLogReader(window_state.client)
+        # The engine's event count at the last fetch. A snapshot with another count causes the next fetch.
         self._count = 0
         self._file = ""
 
@@ -85,7 +88,10 @@ class EventsScreen(BaseScreen[None]):
 
     @on(FilterLine.Changed)
     def _show_events(self) -> None:
-        lines, at_end = self.get_cached_child("events", LineList), self._is_last_event_selected()
+        """Filter the events and redraw the list, the match count, the title and the details."""
+        lines = self.get_cached_child("events", LineList)
+        # This must be read before the new events are added, while the previous newest is still the last line.
+        at_end = self._is_last_event_selected()
         terms = filters.parse_filter(self._filter_input_widget.text, _FIELDS)
         shown = tuple(
             key for key, event in self._events.items() if all(_event_matches_filter_term(event, term) for term in terms)
@@ -103,13 +109,14 @@ class EventsScreen(BaseScreen[None]):
             show.make_sanitized_content(filter_error, "$error") if filter_error else count
         )
         where = f"also in {self._file}" if self._file else "not saved, because this dashboard is read-only"
-        subtitle = f"{len(self._events)} line{'' if len(self._events) == 1 else 's'} · {where}"
-        title = show.fill_markup_template(" [b]Events[/]  [$faint]$told[/]", told=subtitle)
+        subtitle = f"{pluralize(len(self._events), 'line')} · {where}"
+        title = show.fill_markup_template(" [b]Events[/]  [$faint]$subtitle[/]", subtitle=subtitle)
         self.set_widget_text("events-title", title)
         self._show_selected_event_details()
 
     @on(LineList.Moved, "#events")
     def _show_selected_event_details(self) -> None:
+        """Show the selected event's text below the list, or advice on the filter if nothing matches."""
         event = self._selected_event()
         text = event.text if event else ""
         if event is None and self._events and self._filter_input_widget.text:
@@ -136,13 +143,13 @@ class EventsScreen(BaseScreen[None]):
         return True
 
     def _paint_event(self, key: str, width: int, is_selected: bool) -> tuple[StyledTextSpan, ...]:
+        """Return an event's row: a failure mark, the time or date, the kind if there is room, and the text."""
         event = self._events.get(key)
         if event is None:
             return ()
-        today = time.strftime("%F", time.localtime(self.window_state.now())) == time.strftime(
-            "%F", time.localtime(event.at)
-        )
-        at = time.strftime("%H:%M:%S" if today else "%b %d", time.localtime(event.at))
+        event_time = time.localtime(event.at)
+        is_today = time.strftime("%F", event_time) == time.strftime("%F", time.localtime(self.window_state.now()))
+        at = time.strftime("%H:%M:%S" if is_today else "%b %d", event_time)
         kind = _KIND_CELLS if width >= MEDIUM_FROM else 0
         pieces = [
             StyledTextSpan("▌ " if is_selected else "  ", "bar"),
@@ -164,8 +171,10 @@ class EventsScreen(BaseScreen[None]):
         return self.get_cached_child("filter", FilterLine)
 
     def explain_why_action_unavailable(self, name: str) -> str:
-        nothing = name == "copy" and self._selected_event() is None
-        return super().explain_why_action_unavailable(name) or ("No line is selected" if nothing else "")
+        reason = super().explain_why_action_unavailable(name)
+        if not reason and name == "copy" and self._selected_event() is None:
+            return "No line is selected"
+        return reason
 
     def action_filter(self) -> None:
         self._filter_input_widget.open()

@@ -25,8 +25,10 @@ _REPLACEMENTS = {
     "▔": "-", "▁": "_", "▀": "-", "▄": "_", "▏": "|", "▎": "|", "▍": "|", "▊": "|", "▕": "|", "▐": "|",
 }  # fmt: skip
 """The ASCII replacement for each symbol that the dashboard draws. Every state keeps a distinct one."""
-_LINES, _BLOCKS = range(0x2500, 0x2580), range(0x2580, 0x25A0)
-_HORIZONTAL, _VERTICAL = frozenset("─━┄┅┈┉╌╍═╴╶╸╺╼╾"), frozenset("│┃┆┇┊┋╎╏║╵╷╹╻╽╿")
+_LINES = range(0x2500, 0x2580)
+_BLOCKS = range(0x2580, 0x25A0)
+_HORIZONTAL = frozenset("─━┄┅┈┉╌╍═╴╶╸╺╼╾")
+_VERTICAL = frozenset("│┃┆┇┊┋╎╏║╵╷╹╻╽╿")
 
 
 class AsciiFilter(LineFilter):
@@ -54,12 +56,17 @@ def to_ascii(text: str, all_characters: bool) -> str:
 
 
 def _char_to_ascii(char: str, all_characters: bool) -> str:
+    """Replace a known symbol, a box-drawing character or a block. Any other character is kept, or becomes "?"."""
     known = _REPLACEMENTS.get(char)
     if known is not None:
         return known
     code = ord(char)
+    if char in _HORIZONTAL:
+        return "-"
+    if char in _VERTICAL:
+        return "|"
     if code in _LINES:
-        return "-" if char in _HORIZONTAL else "|" if char in _VERTICAL else "+"
+        return "+"
     if code in _BLOCKS:
         return "#"
     return "?" * cell_len(char) if all_characters else char

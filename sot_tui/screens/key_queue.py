@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from sot_tui.screens.internals.widgets import has_unprocessed_messages
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterable
+    from collections.abc import Awaitable, Callable, Collection
 
     from textual.app import App
     from textual.events import Event
@@ -25,8 +25,11 @@ WAIT_SECS = 10.0
 _IDLE_ROUNDS = 3
 """Idle event loop iterations to wait, so that a worker that has just started can open its screen."""
 _QUICK_ROUNDS = 200
+"""After this many iterations, the wait sleeps between its checks instead of spinning."""
 MAX_POSTPONE_SECS = 0.5
-"""The longest that keys can delay an update of the screen."""
+"""The longest that keys can delay an update of the screen, as long as they are answered in time."""
+LATE_SECS = 0.25
+"""A key that has waited this long is late. Updates then wait until the keys have caught up."""
 _POSTPONE_POLL_SECS = 0.02
 
 
@@ -37,10 +40,14 @@ class KeyQueue:
     """
 
     def __init__(
-        self, app: App[None], deliver: Callable[[Event], Awaitable[None]], blockers: Callable[[], Iterable[object]]
+        self, app: App[None], deliver: Callable[[Event], Awaitable[None]], blockers: Callable[[], Collection[object]]
     ) -> None:
-        self._app, self._deliver, self._blockers = app, deliver, blockers
+        self._app = app
+        self._deliver = deliver
+        self._blockers = blockers
         self._waiting: deque[Event] = deque()
+        self._waiting_since = 0.0
+        """Since when keys have been waiting without a break."""
         self._task: asyncio.Task[None] | None = None
         self._hung: set[object] = set()
         """Blockers that timed out. They are ignored for as long as they stay busy."""
@@ -49,9 +56,15 @@ class KeyQueue:
     def is_empty(self) -> bool:
         return self._task is None or self._task.done()
 
+    @property
+    def is_late(self) -> bool:
+        """Whether keys wait for nothing but a busy app, as on an overloaded machine, and have done so for a while."""
+        return not self.is_empty and monotonic() - self._waiting_since >= LATE_SECS and not self._blockers()
+
     def enqueue_event(self, event: Event) -> None:
         self._waiting.append(event)
         if self.is_empty:
+            self._waiting_since = monotonic()
             self._task = asyncio.create_task(self._deliver_queued_events(), name="keys")
 
     def close(self) -> None:
@@ -63,6 +76,7 @@ class KeyQueue:
         while self._waiting:
             await self._wait_until_idle()
             delivered = asyncio.Event()
+            # `call_later` returns False once the app is closing.
             if not (
                 self._app.call_later(self._deliver, self._waiting.popleft()) and self._app.call_later(delivered.set)
             ):
@@ -70,7 +84,14 @@ class KeyQueue:
             await delivered.wait()
 
     async def _wait_until_idle(self) -> None:
-        app, idle_rounds, rounds, deadline = self._app, 0, 0, monotonic() + WAIT_SECS
+        """Wait until no blocker runs and no widget has messages left, for `_IDLE_ROUNDS` iterations in a row.
+
+        Whatever is still busy after `WAIT_SECS` counts as hung, and later keys do not wait for it.
+        """
+        app = self._app
+        idle_rounds = 0
+        rounds = 0
+        deadline = monotonic() + WAIT_SECS
         while idle_rounds < _IDLE_ROUNDS and app.screen_stack:
             busy = {
                 *self._blockers(),
@@ -81,19 +102,27 @@ class KeyQueue:
                 return
             self._hung &= busy
             busy -= self._hung
-            idle_rounds, rounds = 0 if busy else idle_rounds + 1, rounds + 1
+            idle_rounds = 0 if busy else idle_rounds + 1
+            rounds += 1
             await asyncio.sleep(0.002 if busy and rounds > _QUICK_ROUNDS else 0)
 
 
 class PostponableUpdate:
-    """Runs `update` on request, but postpones it briefly while `should_wait` returns True.
+    """Runs `update` on request, but postpones it briefly while `should_wait`, and for as long as `must_wait`.
 
     This keeps typing responsive. A key is delivered only when the app is idle, so back-to-back slow updates would hold
     it up indefinitely.
     """
 
-    def __init__(self, update: Callable[[], object], should_wait: Callable[[], bool]) -> None:
-        self._update, self._should_wait = update, should_wait
+    def __init__(
+        self,
+        update: Callable[[], object],
+        should_wait: Callable[[], bool],
+        must_wait: Callable[[], bool] = lambda: False,
+    ) -> None:
+        self._must_wait = must_wait
+        self._update = update
+        self._should_wait = should_wait
         self._timer: asyncio.TimerHandle | None = None
         self._deadline = 0.0
 
@@ -106,7 +135,7 @@ class PostponableUpdate:
         if self._timer is None:
             self._deadline = monotonic() + MAX_POSTPONE_SECS
         self.cancel()
-        if monotonic() < self._deadline and self._should_wait():
+        if self._must_wait() or (monotonic() < self._deadline and self._should_wait()):
             self._timer = asyncio.get_running_loop().call_later(_POSTPONE_POLL_SECS, self.schedule_update)
         else:
             self._update()

@@ -20,7 +20,7 @@ from sot_tui.base import config as settings, crash_log
 from sot_tui.base.text import is_utf8_locale, sanitize_line
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.engine.window.connection import EngineConnection
-from sot_tui.fleet.user_marks import UserPreferencesFile
+from sot_tui.fleet.user_marks import UserMarks, UserPreferencesFile
 from sot_tui.screens import opener
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.glyphs import AsciiFilter
@@ -46,61 +46,76 @@ def main(*, readonly: bool = False, on: str = "") -> int:
     Environment variables choose the directory that holds the agents' shared data. If `on` names another machine, only
     that machine's agents are shown.
     """
-    for name in () if os.environ.get("TEXTUAL_DRIVER") else ("COLUMNS", "LINES"):
+    if not os.environ.get("TEXTUAL_DRIVER"):
         # A size exported by the shell goes stale on resize, so ask the terminal instead.
-        os.environ.pop(name, None)
+        os.environ.pop("COLUMNS", None)
+        os.environ.pop("LINES", None)
     redirect_python_warnings_to_log()
     sys.setswitchinterval(_SWITCH_SECS)
     return asyncio.run(_run_dashboard(readonly=readonly, on=on))
 
 
 async def _run_dashboard(*, readonly: bool, on: str) -> int:
-    home, settings_file = get_current_comm_home(), settings.SettingsFile(os.environ)
+    home = get_current_comm_home()
+    settings_file = settings.SettingsFile(os.environ)
     config = settings_file.config
     connection = EngineConnection(home, os.environ, readonly=readonly)
     marks_file = UserPreferencesFile(home, os.environ)
     marks = marks_file.read()
-    chosen_theme = (
-        marks.get_saved_preference("theme")
-        if marks.get_saved_preference("instead_of") == config.get_str("theme")
-        else ""
-    )
-    app = SotApp(
-        connection,
-        theme=chosen_theme or config.get_str("theme"),
-        signs=_make_ascii_filter(config),
-        osc=config.get_str("osc"),
-        bell=config.get_bool("bell"),
-    )
+    picked_theme = _get_picked_theme(marks, config)
+
+    app = _create_app(connection, config, picked_theme)
     app.window_state.marks = marks
     app.window_state.marks_file = marks_file
     app.window_state.configured_theme = config.get_str("theme")
-    app.window_state.home, app.reports_tab_status = home, config.get_bool("tab_status")
+    app.window_state.home = home
+    app.reports_tab_status = config.get_bool("tab_status")
     app.settings = LiveSettings(settings_file, app.window_state, app.apply_changed_settings, readonly=readonly)
     app.window_state.show_error(marks.error)
     for number in _SIGNALS:
         # Nothing needs restoring before this point. A signal before the app starts keeps it from starting.
         asyncio.get_running_loop().add_signal_handler(number, app.exit)
-    if config.sources["theme"] is settings.SettingSource.DEFAULT and not chosen_theme:
+    if config.sources["theme"] is settings.SettingSource.DEFAULT and not picked_theme:
         app.adapt_theme_to_terminal()
-    machines = app.connections = MachineConnections(
-        app.window_state, home, os.environ, app.post_fleet_changed, readonly=readonly
-    )
+
+    machines = MachineConnections(app.window_state, home, os.environ, app.post_fleet_changed, readonly=readonly)
+    app.connections = machines
     if on:
         machines.show_only_one_machine(on)
-    following = asyncio.create_task(machines.keep_in_sync_with_machine_list(after=app.shown))
-    starting = asyncio.create_task(_load_engine_and_screens(app, connection, home))
-    reloading = asyncio.create_task(app.settings.poll_settings_file_for_changes())
-    watching = asyncio.create_task(_exit_when_terminal_closes(app))
+
+    sync_machines = asyncio.create_task(machines.keep_in_sync_with_machine_list(after=app.shown))
+    load_engine = asyncio.create_task(_load_engine_and_screens(app, connection, home))
+    reload_settings = asyncio.create_task(app.settings.poll_settings_file_for_changes())
+    watch_terminal = asyncio.create_task(_exit_when_terminal_closes(app))
     try:
         await app.run_async(mouse=config.get_bool("mouse"))
     finally:
-        watching.cancel()
-        reloading.cancel()
-        starting.cancel()
-        following.cancel()
-        await asyncio.wait([following])
+        for task in (watch_terminal, reload_settings, load_engine, sync_machines):
+            task.cancel()
+        await asyncio.wait([sync_machines])
         await connection.close()
+    return _report_exit(app, connection)
+
+
+def _get_picked_theme(marks: UserMarks, config: settings.Config) -> str:
+    """Return the theme that the user chose in the picker, or "". It holds until the `theme` setting is changed."""
+    if marks.get_saved_preference("instead_of") != config.get_str("theme"):
+        return ""
+    return marks.get_saved_preference("theme")
+
+
+def _create_app(connection: EngineConnection, config: settings.Config, picked_theme: str) -> SotApp:
+    return SotApp(
+        connection,
+        theme=picked_theme or config.get_str("theme"),
+        signs=_make_ascii_filter(config),
+        osc=config.get_str("osc"),
+        bell=config.get_bool("bell"),
+    )
+
+
+def _report_exit(app: SotApp, connection: EngineConnection) -> int:
+    """Print the engine's parting message. Then raise the app's crash if it had one, or else return its exit code."""
     if connection.parting_message:
         with suppress(OSError):  # the terminal may be gone
             print(f"sot-tui: {sanitize_line(connection.parting_message)}", file=sys.stderr)  # noqa: T201  (after the screen)

@@ -44,13 +44,17 @@ class LiveSettings:
         self, file: SettingsFile, window_state: WindowState, on_change: Callable[[Config], None], *, readonly: bool
     ) -> None:
         """Apply the current settings. `on_change` is called with the new settings whenever the file changes later."""
-        self._file, self._window_state, self._on_change, self._readonly = file, window_state, on_change, readonly
+        self._file = file
+        self._window_state = window_state
+        self._on_change = on_change
+        self._readonly = readonly
         self._at_start = file.config
         self._apply_settings_to_window(file.config)
 
     def _apply_settings_to_window(self, config: Config) -> None:
         state = self._window_state
-        state.editor, state.viewer = config.get_str("editor"), config.get_str("viewer")
+        state.editor = config.get_str("editor")
+        state.viewer = config.get_str("viewer")
         state.keys, error = reserved_keys.read_reserved_keys(config)
         keymap, warnings = load_keymap(config)
         actions.set_active_keymap(keymap)
@@ -66,13 +70,15 @@ class LiveSettings:
         """Apply the settings file if it has changed, and show a confirmation or, if there is one, a warning."""
         if not await asyncio.to_thread(self._file.reload_if_changed):
             return
-        config, state = self._file.config, self._window_state
+        config = self._file.config
+        state = self._window_state
         if not config.unreadable:  # a typing error must not give the user's keys their default meanings
             self._apply_settings_to_window(config)
         state.last_outcome = None
         if not config.warnings and not state.key_warnings:
             waiting = [name for name in _NEED_RESTART if config.values[name] != self._at_start.values[name]]
-            state.show_success("Settings applied" + f", except {', '.join(waiting)}: restart for that" * bool(waiting))
+            exception = f", except {', '.join(waiting)}: restart for that" if waiting else ""
+            state.show_success(f"Settings applied{exception}")
         self._on_change(config)
 
     async def open_settings_file_in_editor(self, app: App[None]) -> None:

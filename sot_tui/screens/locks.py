@@ -29,9 +29,16 @@ if TYPE_CHECKING:
     from sot_tui.comm.lock_inspection import ReclaimMarker
     from sot_tui.screens.window_state import WindowState
 
-_REGISTRY, _MARKER, _INBOX = "registry", "marker", "inbox"
+_REGISTRY = "registry"
+_MARKER = "marker"
+_INBOX = "inbox"
 _LABEL_CELLS = 10
 _AGE_CELLS = 7
+_PREFIX_CELLS = 4
+"""The selection bar and the symbol, each with its space."""
+_GAP_CELLS = 2
+_RIGHT_MARGIN_CELLS = 1
+_MIN_NAME_CELLS = 8
 _MAX_DETAIL_LINES = 6
 """The maximum lines per detail field: enough for the longest advice on a narrow screen."""
 _NO_TRACE = "Unknown; this lock keeps no record of that"
@@ -40,20 +47,21 @@ _NO_TRACE = "Unknown; this lock keeps no record of that"
 class LockListEntry(NamedTuple):
     """The columns and detail fields of one entry in the list of locks."""
 
-    shape: str
-    part: str
+    symbol: str
+    symbol_style: str
     name: str
     holder: str
     age: str
-    waits: str
+    waiters: str
     detail: tuple[tuple[str, str], ...]
+    """The (label, text) pairs for the pane below the list."""
 
 
 class LocksScreen(BaseScreen[None]):
     """Lists the registry and inbox locks, as of the last inspection."""
 
-    WHERE = KeyContext.LOCKS
-    OFFERS = True
+    KEY_CONTEXT = KeyContext.LOCKS
+    HIDES_UNAVAILABLE_KEYS = True
     AUTO_FOCUS = "#locks"
 
     def __init__(self, window_state: WindowState) -> None:
@@ -138,35 +146,37 @@ class LocksScreen(BaseScreen[None]):
     def _column_widths(self) -> tuple[int, int, int]:
         """Return the widths of the name, holder and waiters columns. A width of 0 hides the column."""
         width = self.size.width
+        available = width - _PREFIX_CELLS - _AGE_CELLS - _RIGHT_MARGIN_CELLS
         if width < MEDIUM_FROM:
-            return max(8, width - 4 - _AGE_CELLS - 1), 0, 0
+            return max(_MIN_NAME_CELLS, available), 0, 0
         name = 30 if width >= WIDE_FROM else 22
-        waits = 26 if width >= WIDE_FROM else 14
-        return name, max(0, width - 4 - name - 2 - _AGE_CELLS - 2 - waits - 1), waits
+        waiters = 26 if width >= WIDE_FROM else 14
+        holder = available - name - waiters - 2 * _GAP_CELLS
+        return name, max(0, holder), waiters
 
     def _format_header(self) -> str:
-        name, holder, waits = self._column_widths()
+        name, holder, waiters = self._column_widths()
         head = "    " + show.fit_to_width("LOCK", name)
         if holder:
             head += "  " + show.fit_to_width("HELD BY", holder)
         head += show.align_right("FOR", _AGE_CELLS)
-        return head + ("  " + show.fit_to_width("WAITING", waits) if waits else "")
+        return head + ("  " + show.fit_to_width("WAITING", waiters) if waiters else "")
 
     def _paint_lock(self, key: str, width: int, is_selected: bool) -> tuple[StyledTextSpan, ...]:
         row = self._rows.get(key)
         if row is None or not width:
             return ()
-        name, holder, waits = self._column_widths()
+        name, holder, waiters = self._column_widths()
         pieces = [
             StyledTextSpan("▌ " if is_selected else "  ", "bar"),
-            StyledTextSpan(f"{row.shape} ", row.part),
-            fit_span(row.name, name, "strong" if row.part == "error" else ""),
+            StyledTextSpan(f"{row.symbol} ", row.symbol_style),
+            fit_span(row.name, name, "strong" if row.symbol_style == "error" else ""),
         ]
         if holder:
             pieces.append(StyledTextSpan("  " + show.fit_to_width(show.sanitize(row.holder), holder)))
         pieces.append(StyledTextSpan(show.align_right(row.age, _AGE_CELLS), "dim"))
-        if waits:
-            pieces.append(StyledTextSpan("  " + show.fit_to_width(show.sanitize(row.waits), waits), "dim"))
+        if waiters:
+            pieces.append(StyledTextSpan("  " + show.fit_to_width(show.sanitize(row.waiters), waiters), "dim"))
         return tuple(pieces)
 
     # -- user actions --------------------------------------------------------------------------------------------------
@@ -178,10 +188,10 @@ class LocksScreen(BaseScreen[None]):
 
     def explain_why_action_unavailable(self, name: str) -> str:
         """Return why an action is not possible now, or "". Only the registry lock can be cleared, not an inbox lock."""
-        if name == "clear_lock" and (self.get_cached_child("locks", LineList).selected_key or _REGISTRY).startswith(
-            _INBOX
-        ):
-            return "An inbox lock needs no clearing: it is released when its holder ends"
+        if name == "clear_lock":
+            selected = self.get_cached_child("locks", LineList).selected_key or _REGISTRY
+            if selected.startswith(_INBOX):
+                return "An inbox lock needs no clearing: it is released when its holder ends"
         return super().explain_why_action_unavailable(name)
 
     def should_show_key_hint(self, name: str) -> bool:
@@ -215,17 +225,18 @@ def _build_lock_list_entries(locks: RegistryAndInboxLockStates, now: float) -> d
 
 
 def _build_registry_lock_entry(lock: RegistryLockState, now: float) -> LockListEntry:
+    """Describe the registry lock. Only a lock that is neither free nor unknown has an age, a proof and a next step."""
     if lock.phase in {RegistryLockPhase.FREE, RegistryLockPhase.UNKNOWN}:
         free = lock.phase is RegistryLockPhase.FREE
         holder_text = "nobody" if free else lock.phase.value
         return LockListEntry(
-            "●" if free else "·",
-            "done" if free else "dim",
-            "address book",
-            holder_text,
-            "",
-            "",
-            (("holder", holder_text),),
+            symbol="●" if free else "·",
+            symbol_style="done" if free else "dim",
+            name="address book",
+            holder=holder_text,
+            age="",
+            waiters="",
+            detail=(("holder", holder_text),),
         )
     holder = lock.holder or lock.phase.value
     age = format_age(lock.held_seconds(now))
@@ -240,8 +251,15 @@ def _build_registry_lock_entry(lock: RegistryLockState, now: float) -> LockListE
         ("waiting", _NO_TRACE),
         ("record", lock.record or "unreadable"),
     )
-    part = "error" if lock.is_stuck else "working"
-    return LockListEntry("!" if lock.is_stuck else "◐", part, "address book", holder, age, "unknown", detail)
+    return LockListEntry(
+        symbol="!" if lock.is_stuck else "◐",
+        symbol_style="error" if lock.is_stuck else "working",
+        name="address book",
+        holder=holder,
+        age=age,
+        waiters="unknown",
+        detail=detail,
+    )
 
 
 def _build_lock_marker_file_entry(marker: ReclaimMarker) -> LockListEntry:
@@ -252,12 +270,20 @@ def _build_lock_marker_file_entry(marker: ReclaimMarker) -> LockListEntry:
         ("proof", marker.verdict),
         ("file", marker.path),
     )
-    return LockListEntry("└", "dim", "clearing marker", f"made by {by}", "", "", detail)
+    return LockListEntry(
+        symbol="└",
+        symbol_style="dim",
+        name="clearing marker",
+        holder=f"made by {by}",
+        age="",
+        waiters="",
+        detail=detail,
+    )
 
 
 def _build_inbox_lock_entry(hold: proc_locks.InboxLockHolders, seen_s: float) -> LockListEntry:
     holders = ", ".join(map(_format_process_for_list, hold.holders)) or "not shown"
-    waits = ", ".join(map(_format_process_for_list, hold.waiters))
+    waiters = ", ".join(map(_format_process_for_list, hold.waiters))
     detail = (
         ("holder", "; ".join(map(_format_process_for_details_pane, hold.holders)) or "not shown"),
         ("proof", proc_locks.describe_lock_holders(hold)),
@@ -265,7 +291,15 @@ def _build_inbox_lock_entry(hold: proc_locks.InboxLockHolders, seen_s: float) ->
         ("waiting", "; ".join(map(_format_process_for_details_pane, hold.waiters)) or "nobody"),
         ("held for", f"at least {format_age(seen_s)}, since this window first saw it"),
     )
-    return LockListEntry("◐", "working", f"inbox of {hold.handle}", holders, f"≥{format_age(seen_s)}", waits, detail)
+    return LockListEntry(
+        symbol="◐",
+        symbol_style="working",
+        name=f"inbox of {hold.handle}",
+        holder=holders,
+        age=f"≥{format_age(seen_s)}",
+        waiters=waiters,
+        detail=detail,
+    )
 
 
 def _format_process_for_list(process: proc_locks.ProcessUsingInboxLock) -> str:
@@ -279,7 +313,8 @@ def _format_process_for_details_pane(process: proc_locks.ProcessUsingInboxLock) 
 
 def _describe_free_and_unknown_locks(locks: RegistryAndInboxLockStates) -> list[str]:
     """Return the notes shown below the list of locks, such as "No inbox is locked" or why a lock cannot be checked."""
-    inboxes, others = locks.inboxes, locks.markers.others
+    inboxes = locks.inboxes
+    others = locks.markers.others
     notes = []
     if inboxes.unknown:
         notes.append(f"Cannot tell who holds inbox locks: {inboxes.unknown}")

@@ -54,9 +54,12 @@ def open_shared_screen(app: App[None], machine: WindowState, name: SharedScreen,
     if name in {"new_message", "broadcast"}:
         from sot_tui.screens.messages.compose import compose_broadcast, compose_new_message
 
-        return app.push_screen((compose_broadcast if name == "broadcast" else compose_new_message)(machine))
+        compose = compose_broadcast if name == "broadcast" else compose_new_message
+        return app.push_screen(compose(machine))
     from sot_tui.screens.messages.mail_search import MailSearchScreen, SentMessagesScreen, ThreadListScreen
 
     if name == "mail_search":
         return app.push_screen(MailSearchScreen(machine))
-    return app.push_screen((ThreadListScreen if name == "threads" else SentMessagesScreen)(machine, owner))
+    if name == "threads":
+        return app.push_screen(ThreadListScreen(machine, owner))
+    return app.push_screen(SentMessagesScreen(machine, owner))

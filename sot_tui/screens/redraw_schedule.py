@@ -14,7 +14,9 @@ class RedrawSchedule:
     """Decides when to redraw text that changes with time, such as ages: less often while the user is idle."""
 
     def __init__(self) -> None:
-        self._active_secs_left, self._secs_since_redraw, self._has_painted = IDLE_SECS, 0, False
+        self._active_secs_left = IDLE_SECS
+        self._secs_since_redraw = 0
+        self._has_painted = False
 
     def record_activity(self) -> None:
         """Switch to redrawing every second for a while. Called when the user does something or is shown a message."""
@@ -29,5 +31,6 @@ class RedrawSchedule:
         self._secs_since_redraw += 1
         if self._active_secs_left <= 0 and self._secs_since_redraw < (IDLE_SECS if self._has_painted else STILL_SECS):
             return False
-        self._secs_since_redraw, self._has_painted = 0, False
+        self._secs_since_redraw = 0
+        self._has_painted = False
         return True

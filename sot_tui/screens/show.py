@@ -55,7 +55,10 @@ _SHARES_COLOUR_WITH = {
 STATE_STYLES = {state: _SHARES_COLOUR_WITH.get(state, state).name.lower() for state in State}
 """The name of each state's colour in the style sheet."""
 
-NEW, UNREAD, READ, FAILED = "●", "○", "✓", "✗"
+NEW = "●"
+UNREAD = "○"
+READ = "✓"
+FAILED = "✗"
 """Message symbols: not opened by the user, not read by the recipient, read by the recipient, refused."""
 
 ELLIPSIS = "…"
@@ -129,6 +132,7 @@ def _replace_uncertain_width_characters(text: str) -> str:
             shown.append("\ufffd")
         elif char in _FILLERS:
             shown.append(" ")
+        # A flag is a pair of regional indicators, which are shown as the country's letters.
         elif 0 <= code - _REGIONAL_A < 26:
             shown.append(chr(ord("A") + code - _REGIONAL_A))
         elif category != "Cf" and code not in _SKIN_TONES:
@@ -182,7 +186,8 @@ def _wrap_and_truncate(text: str, max_width: int, lines: int) -> list[str]:
     while len(rows) < lines - 1 and cell_len(text) > max_width:
         head = set_cell_size(text, max_width).rstrip()
         space = head.rfind(" ")
-        at = space if space > 0 and len(text) > len(head) and text[len(head)] != " " else len(head)
+        ends_inside_word = len(text) > len(head) and text[len(head)] != " "
+        at = space if space > 0 and ends_inside_word else len(head)
         rows.append(text[:at])
         text = text[at:].lstrip()
     return [*rows, fit_to_width(text, max_width).rstrip() if cell_len(text) > max_width else text]
@@ -190,7 +195,8 @@ def _wrap_and_truncate(text: str, max_width: int, lines: int) -> list[str]:
 
 def shorten_to_lines(text: str, max_width: int, lines: int) -> str:
     """Return sanitised text that wraps into at most `lines` lines. An ellipsis replaces the words that do not fit."""
-    kept, shown = text[: max_width * lines], text
+    kept = text[: max_width * lines]
+    shown = text
     while kept and any(islice(wrap_text(shown, max_width), lines, None)):
         kept = kept.rpartition(" ")[0] if " " in kept[-max_width:] else kept[:-1]
         shown = f"{kept} …"
@@ -206,30 +212,45 @@ def wrap_text(text: str, max_width: int) -> Iterator[str]:
     at = 0
     while len(text) - at > max_width:
         space = text.rfind(" ", at + 1, at + max_width + 1)
-        end = space if space > 0 else at + max_width
-        yield text[at:end]
-        at = end + (space > 0)
+        if space > 0:
+            yield text[at:space]
+            at = space + 1
+        else:
+            yield text[at : at + max_width]
+            at += max_width
     yield text[at:]
 
 
 def _wrap_non_ascii_text(text: str, max_width: int) -> Iterator[str]:
     """Wrap non-ASCII text in a single pass, since a message may be one line of 100,000 characters."""
-    start, space, used, since_space = 0, -1, 0, 0
+    start = 0
+    space = -1
+    used = 0
+    since_space = 0
     for at, char in enumerate(text):
         cells = get_character_cell_size(char)
         if used + cells > max_width:
             if char == " ":
                 yield text[start:at]
-                start, space, used, since_space = at + 1, -1, 0, 0
+                start = at + 1
+                space = -1
+                used = 0
+                since_space = 0
                 continue
             end = space if space > start else at
             yield text[start:end]
-            start = end + (end == space)
-            used = since_space if end == space else 0
-            space, since_space = -1, 0
+            if end == space:  # the unfinished word moves to the next line
+                start = end + 1
+                used = since_space
+            else:
+                start = end
+                used = 0
+            space = -1
+            since_space = 0
         used += cells
         if char == " ":
-            space, since_space = at, 0
+            space = at
+            since_space = 0
         else:
             since_space += cells
     yield text[start:]
@@ -248,11 +269,6 @@ def make_sanitized_content(text: str, style: str = "") -> Content:
 def fill_markup_template(markup: str, **values: str) -> Content:
     """Parse trusted markup. Each `$name` value is untrusted, so it is sanitised and never parsed."""
     return Content.from_markup(markup, **{name: sanitize(value) for name, value in values.items()})
-
-
-def pluralize(count: int, noun: str) -> str:
-    """Return a count with its noun in singular or plural, such as "3 lines"."""
-    return f"{count:,} {noun}{'' if count == 1 else 's'}"
 
 
 def format_age(since: float | None, now: float) -> str:
@@ -323,5 +339,6 @@ class ClickableButtonLine(SanitizedTextWidget):
     async def on_click(self, event: Click) -> None:
         """Run the action of the button under the pointer."""
         event.stop()
-        if action := next((action for end, action in self._ends if event.x - self.gutter.left < end), ""):
+        action = next((action for end, action in self._ends if event.x - self.gutter.left < end), "")
+        if action:
             self.app.call_later(self.app.run_action, action, self.screen)

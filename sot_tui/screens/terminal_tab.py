@@ -23,7 +23,8 @@ if TYPE_CHECKING:
 
     from sot_tui.screens.window_state import WindowState
 
-_PUSH_TITLES, _POP_TITLES = "\x1b[22;0t", "\x1b[23;0t"
+_PUSH_TITLES = "\x1b[22;0t"
+_POP_TITLES = "\x1b[23;0t"
 
 
 class TabStatusReport(NamedTuple):
@@ -71,10 +72,15 @@ def choose_status_for_terminal_tab(agents: overview.AgentListSnapshot, *, sees_a
         message = overview.describe_why_user_is_needed(first.why)
         if first.why is not AttentionReason.MAIL:
             message = f"{overview.format_waiting_agent_count(agents.needs)} · {first.label.name_and_title}: {message}"
-        failed = first.why in overview.STOPPED_REASONS
-        state = report.BLOCKED if first.why is AttentionReason.BLOCKED else report.ERROR if failed else report.DONE
+        if first.why is AttentionReason.BLOCKED:
+            state = report.BLOCKED
+        elif first.why in overview.STOPPED_REASONS:
+            state = report.ERROR
+        else:
+            state = report.DONE
         return TabStatusReport(state, sanitize_line(message, MAX_NOTIFICATION_CHARS))
-    if working := sum(entry.sort_key[0] is overview.AgentListSection.WORKING for entry in agents.entries.values()):
+    working = sum(entry.sort_key.section is overview.AgentListSection.WORKING for entry in agents.entries.values())
+    if working:
         return TabStatusReport(report.WORKING, f"{working} working")
     return TabStatusReport(report.IDLE, overview.format_waiting_agent_count(0)) if sees_all_agents else NO_STATUS
 
@@ -85,7 +91,7 @@ def encode_title(title: str) -> str:
 
 
 def _encode_status(status: TabStatusReport) -> str:
-    message = status.message and f":msg={base64.b64encode(status.message.encode()).decode()}"
+    message = f":msg={base64.b64encode(status.message.encode()).decode()}" if status.message else ""
     return f"\x1b]7501;state={status.state}:app={report.DASHBOARD_APP}{message}\x1b\\"
 
 
@@ -96,7 +102,8 @@ class TerminalTabUpdater:
     """
 
     def __init__(self, write: Callable[[str], None], environ: Mapping[str, str]) -> None:
-        self._write, self._environ = write, environ
+        self._write = write
+        self._environ = environ
         self._wanted = TabTitleAndStatus()
         self._has_sent_status = False
         self._sent: TabTitleAndStatus | None = None
@@ -125,7 +132,8 @@ class TerminalTabUpdater:
 
     def restore_original_title_and_status(self) -> None:
         """Clear the status and restore the saved title. A terminal that cannot restore it shows an empty one."""
-        sent, self._sent = self._sent, None
+        sent = self._sent
+        self._sent = None
         if sent is not None:
             if sent.status != NO_STATUS:
                 self._send_status(NO_STATUS)

@@ -37,9 +37,9 @@ _CUSTOM_COLOURS = {
     "state-blocked": ("#f2b45c", "#a84c00"),
     "second": ("#a3aebc", "#4d5661"),
     "faint": ("#8b95a4", "#5f6873"),
+    "literal": ("#6fcbd3", "#0d6a76"),
 }
 """Custom colours, each for a dark and for a light background."""
-_CUSTOM_COLOURS["literal"] = ("#6fcbd3", "#0d6a76")
 _NAMES = (*_CUSTOM_COLOURS, *(f"state-{role}" for role in _STATE_COLOUR_NUMBERS))
 _ANSI_NAMES = {
     "blocked": "yellow",
@@ -156,8 +156,8 @@ def build_state_colour_variables(theme: Theme) -> dict[str, str]:
     if palette is None:
         return {name: f"ansi_{_ANSI_NAMES.get(name.removeprefix('state-'), 'default')}" for name in _NAMES}
     custom = {
-        name: colours.ensure_readable_contrast(Color.parse(variants[not theme.dark]), palette.background).hex
-        for name, variants in _CUSTOM_COLOURS.items()
+        name: colours.ensure_readable_contrast(Color.parse(dark if theme.dark else light), palette.background).hex
+        for name, (dark, light) in _CUSTOM_COLOURS.items()
     }
     return custom | {
         f"state-{role}": palette.ansi_colours[number].hex for role, number in _STATE_COLOUR_NUMBERS.items()

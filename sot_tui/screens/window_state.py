@@ -14,6 +14,7 @@ import operator
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Literal
 
+from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import Command, CommandOutcome, EngineClient, MarkTurnSeen, SnoozeWaitingAgent
 from sot_tui.fleet import labels, overview
 from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
@@ -22,6 +23,7 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import CONVERSATION, UserMarks, UserPreferencesFile
 from sot_tui.fleet.values import EngineRole, Fleet, State
 from sot_tui.screens.actions import key_label_for
+from sot_tui.screens.checks.line_text import describe_unchecked_tasks
 from sot_tui.screens.checks.pauses import InputPauses
 from sot_tui.screens.list.overview_cache import OverviewCache
 from sot_tui.screens.merging.progress_text import format_merge_queue_status
@@ -40,13 +42,15 @@ if TYPE_CHECKING:
     from sot_tui.screens.machines.status import MachineOutage
 
 SharedScreen = Literal["lock_recovery", "drafts", "new_message", "broadcast", "mail_search", "threads", "sent"]
-"""The screens that their own base classes open."""
+"""The screens that are opened by name, through `WindowState.open`. Their own base classes open them, and could not
+import them without a cycle."""
 
 MESSAGE_SECS = 8.0
 """How long an outcome stays on the message line: long enough to read twice, but gone before it is stale."""
 
 
-_WAIT_SECS, _WAIT_POLLS = 3.0, 60
+_WAIT_SECS = 3.0
+_WAIT_POLLS = 60
 """How long to wait for a command's effect, and how many times to poll. The engine may be another process."""
 _SERVICE_ADVICE = {
     "watch": "the list may be up to two seconds late",
@@ -62,6 +66,19 @@ _SERVICE_ADVICE = {
 """For each background service, what its failure means for the user or how to fix it."""
 
 
+class GivenAnswer(NamedTuple):
+    """Records that the user has answered a blocked agent."""
+
+    statement: object
+    """The agent's status statement at that time. Once it changes, this record no longer applies."""
+    at: float
+
+
+class _UnsavedMarks(NamedTuple):
+    key: str
+    values: dict[str, object]
+
+
 class _PerMachineState:
     """The attributes of `WindowState` that each machine has its own copy of.
 
@@ -71,9 +88,10 @@ class _PerMachineState:
     __slots__ = ("__dict__", "_overview_cache", "answered", "client", "machine", "outage")
 
     def _init_state_for_machine(self, machine: str, client: EngineClient) -> None:
-        self.machine, self.client = machine, client
-        self.answered: dict[str, tuple[object, float]] = {}
-        """For each blocked agent that the user has answered: its verdict at that time, and the time."""
+        self.machine = machine
+        self.client = client
+        self.answered: dict[str, GivenAnswer] = {}
+        """The blocked agents that the user has answered, by agent id."""
         self.outage: MachineOutage | None = None
         """Set while there is no connection to this machine."""
         self._overview_cache = OverviewCache(machine)
@@ -92,6 +110,7 @@ class WindowState(_PerMachineState):
     last_outcome: CommandOutcome | None = None
     last_outcome_at: float = 0.0
     on_outcome: Callable[[], None] | None = None
+    """Called when there is a new status message."""
     on_open: Callable[[WindowState, SharedScreen, str], AwaitMount] = field(init=False)
     drafts: DraftStore = field(init=False)
     machines: dict[str, WindowState] = field(init=False)
@@ -107,10 +126,12 @@ class WindowState(_PerMachineState):
     screen_lag: float = 0.0
     """How many seconds the display was behind at that time, because terminal output was blocked."""
     clicked_at: float | None = None
+    """Monotonic time of the last click."""
     pauses: InputPauses = field(default_factory=InputPauses)
     configured_theme: str = ""
     """The theme named in the settings."""
     marks: UserMarks = field(default_factory=UserMarks)
+    """The names, notes and pins that the user has given to agents. They are saved, and unrelated to `marked`."""
     marks_file: UserPreferencesFile | None = None
     home: CommHome | None = None
     """Set only in the real dashboard, which can therefore set up hooks and pushes."""
@@ -130,14 +151,23 @@ class WindowState(_PerMachineState):
     """The setup steps offered on first start, each with its action and the words after its key."""
     marked: set[str] = field(default_factory=set)
     """Identities of the agents that the user has marked for the wall or for a message."""
+    marked_versions: dict[str, str] = field(default_factory=dict)
+    """For each marked agent with finished work, the version of that work. The mark ends when the version changes."""
+    decisions_being_sent: dict[str, asyncio.Task[None]] = field(default_factory=dict)
+    """By agent identity: the task that is sending an acceptance, or its withdrawal, to the engine."""
     on_marks: Callable[[], object] = lambda: None
+    """Called when `marks` has changed."""
     on_answered: Callable[[str], object] = lambda _: None
+    """Called with the identity of a blocked agent that the user has just answered."""
     on_open_prompt: Callable[[Draft], object] = lambda _: None
     """Goes back to the list, and opens the prompt box on a draft."""
     _removed_machines: dict[str, WindowState] = field(default_factory=dict)
     _saving: asyncio.Task[None] | None = None
-    _unsaved: list[tuple[str, dict[str, object]]] = field(default_factory=list)
-    _combined: tuple[Sequence[AgentListSnapshot], AgentListSnapshot] = ((), AgentListSnapshot({}, 0))
+    _unsaved: list[_UnsavedMarks] = field(default_factory=list)
+    _combined_list: AgentListSnapshot = field(default_factory=lambda: AgentListSnapshot({}, 0))
+    """The cached value of `all_agents`."""
+    _combined_from: Sequence[AgentListSnapshot] = ()
+    """The machines' lists from which `_combined_list` was made."""
 
     def __post_init__(self) -> None:
         self._init_state_for_machine("", self.client)
@@ -152,18 +182,24 @@ class WindowState(_PerMachineState):
 
     def add_machine(self, name: str, client: EngineClient) -> WindowState:
         """Add another machine's agents to the list, and return the new `WindowState` for that machine."""
-        state = self.machines[name] = object.__new__(WindowState)
+        # Skip `__init__`: the new state shares this one's `__dict__`, and only its slots are its own.
+        state = object.__new__(WindowState)
         state.__dict__ = self.__dict__
+        self.machines[name] = state
         state._init_state_for_machine(name, client)
         return state
 
     def remove_machine(self, name: str) -> None:
         """Remove a machine's agents from the list. Its `WindowState` is kept for any screen that still uses it."""
         self._removed_machines[name] = self.machines.pop(name)
-        self.marked -= {key for key in self.marked if split_machine_and_key(key)[0] == name}
+        for key in list(self.marked):
+            machine, _ = split_machine_and_key(key)
+            if machine == name:
+                self.marked.remove(key)
 
     def _reachable_clients(self) -> dict[str, EngineClient]:
-        return {name: state.client for name, state in self.machines.items() if not (name and state.outage)}
+        """Return the clients by machine name: the local one, whose name is empty, and those that are connected."""
+        return {name: state.client for name, state in self.machines.items() if name == "" or not state.outage}
 
     @property
     def local_machine_state(self) -> WindowState:
@@ -185,9 +221,11 @@ class WindowState(_PerMachineState):
         same state: a key from a remote machine is not trusted to refer to other machines.
         """
         machine, own_key = split_machine_and_key(key)
-        if self.machine:
-            return self, own_key if machine == self.machine else key
-        return self.machines.get(machine), own_key
+        if not self.machine:
+            return self.machines.get(machine), own_key
+        if machine == self.machine:
+            return self, own_key
+        return self, key
 
     def prefix_title_with_machine(self, title: str) -> str:
         """Return a dialog's title, preceded by the machine's name if this state belongs to a remote machine."""
@@ -198,11 +236,10 @@ class WindowState(_PerMachineState):
 
         Keys of the local machine, and keys that already have the prefix, are returned unchanged.
         """
-        return (
-            prefix_key_with_machine(self.machine, self.split_key_into_machine_state_and_key(key)[1])
-            if self.machine
-            else key
-        )
+        if not self.machine:
+            return key
+        _, own_key = self.split_key_into_machine_state_and_key(key)
+        return prefix_key_with_machine(self.machine, own_key)
 
     @property
     def fleet(self) -> Fleet:
@@ -234,6 +271,7 @@ class WindowState(_PerMachineState):
 
         A change to the agent's git status alone does not change the value.
         """
+        # The tokens are brought up to date together with the list.
         self._overview_cache.get_or_build_overview(self.fleet, self.marks, self.now())
         return self._overview_cache.get_inputs_token(agent_id)
 
@@ -243,16 +281,21 @@ class WindowState(_PerMachineState):
         local, *remote = self.machines.values()
         if not remote:
             return local.agents_on_this_machine
-        parts = [state.agents_on_this_machine for state in self.machines.values()]
-        previous, combined = self._combined
-        if len(previous) != len(parts) or any(map(operator.is_not, previous, parts)):
-            others = (
-                (state.fleet, state.agents_on_this_machine, round(self.local_machine_time() - state.client.now()))
-                for state in remote
-            )
-            own = AgentListSnapshot({}, 0) if self.only_machine else parts[0]
-            self._combined = _, combined = parts, overview.combine_agent_lists(own, others)
-        return combined
+        lists = [state.agents_on_this_machine for state in self.machines.values()]
+        previous_lists = self._combined_from
+        # A machine's list is the same object until it changes, so comparing identities is enough.
+        has_changed = len(previous_lists) != len(lists) or any(map(operator.is_not, previous_lists, lists))
+        if has_changed:
+            local_list = AgentListSnapshot({}, 0) if self.only_machine else lists[0]
+            remote_lists = ((state.fleet, state.agents_on_this_machine, state.clock_lag_secs) for state in remote)
+            self._combined_list = overview.combine_agent_lists(local_list, remote_lists)
+            self._combined_from = lists
+        return self._combined_list
+
+    @property
+    def clock_lag_secs(self) -> int:
+        """How many seconds this machine's clock is behind that of the machine that runs the dashboard."""
+        return round(self.local_machine_time() - self.client.now())
 
     @property
     def has_no_agents(self) -> bool:
@@ -269,11 +312,12 @@ class WindowState(_PerMachineState):
     def setup_hint_text(self) -> str:
         """The first-start setup hints, joined into one line."""
         hints = ", ".join(f"{key_label_for(action)} {purpose}" for action, purpose in self.setup_hints.values())
-        return hints and f"Press {hints}"
+        return f"Press {hints}" if hints else ""
 
     def format_agent_names(self, keys: Iterable[str]) -> str:
         """Return the names of the list entries with these keys, sorted and separated by commas."""
-        return ", ".join(sorted(line.caption for line in map(self.find_agent_list_entry, keys) if line))
+        entries = map(self.find_agent_list_entry, keys)
+        return ", ".join(sorted(entry.caption for entry in entries if entry))
 
     def find_agent_list_entry(self, key: str | None) -> AgentListEntry | None:
         """Return the entry of the agent with this id, address or conversation key, or None if it is gone."""
@@ -291,7 +335,8 @@ class WindowState(_PerMachineState):
 
         A registered agent is followed by its address, since its id changes if it loses its terminal or has to share it.
         """
-        current, address = self.find_agent_list_entry(entry.identity), entry.agent.address
+        current = self.find_agent_list_entry(entry.identity)
+        address = entry.agent.address
         if current and current.agent.address == address:
             return current
         return self.find_agent_list_entry(prefix_key_with_machine(entry.machine, address)) or current
@@ -299,34 +344,42 @@ class WindowState(_PerMachineState):
     def update_agent_marks(self, key: str, **values: object) -> None:
         """Change the user's marks on an agent, such as its pin, and save them unless this window is read-only."""
         key = self.prefix_key_with_machine(key)
-        if entry := self.find_agent_list_entry(key):
+        entry = self.find_agent_list_entry(key)
+        if entry:
             fleet = self.machine_state_for_entry(entry).fleet
             key = labels.find_user_marks_key(fleet, entry.agent, self.marks, entry.machine)
             conversation = prefix_key_with_machine(entry.machine, entry.agent.conversation_key)
-            if conversation not in {"", key} and any(values.values()):
+            is_stored_under_other_key = conversation not in {"", key}
+            sets_a_mark = any(values.values())
+            if is_stored_under_other_key and sets_a_mark:
                 values[CONVERSATION] = conversation
         self.marks = self.marks.with_preferences(key, values)
-        self._unsaved.append((key, values))
+        self._unsaved.append(_UnsavedMarks(key, values))
         self.on_marks()
         self.sync_agent_marks_with_disk()
 
     def sync_agent_marks_with_disk(self) -> None:
         """In the background, save this window's marks on agents (such as pins) and load those of other windows."""
-        if self.marks_file is not None and (self._saving is None or self._saving.done()):
+        is_syncing = self._saving is not None and not self._saving.done()
+        if self.marks_file is not None and not is_syncing:
             self._saving = asyncio.create_task(self._flush_and_reload_agent_marks(self.marks_file))
 
     async def _flush_and_reload_agent_marks(self, file: UserPreferencesFile) -> None:
+        """Write the unsaved marks in order, then read the file. After an error, they stay queued for the next call."""
         while True:
             while self._unsaved:
                 if self.local_machine_state.fleet.stance is EngineRole.READ_ONLY:
                     return
-                if error := await asyncio.to_thread(file.update_preferences, *self._unsaved[0]):
-                    if error != self.marks.error:
+                oldest = self._unsaved[0]
+                error = await asyncio.to_thread(file.update_preferences, oldest.key, oldest.values)
+                if error:
+                    if error != self.marks.error:  # each sync tries again, so report an error only once
                         self.marks = self.marks._replace(error=error)
                         self.show_error(f"Not saved: {error}")
                     return
                 del self._unsaved[0]
             stored = await asyncio.to_thread(file.read)
+            # A mark that was set during the read is not in `stored`, so it is saved and the file is read again.
             if not self._unsaved:
                 break
         if not stored.error and stored != self.marks:
@@ -344,7 +397,8 @@ class WindowState(_PerMachineState):
 
         If there is none, store the new draft `fresh` and return it.
         """
-        fresh.slot = prefix_key_with_machine(self.machine, fresh.slot or "new") if self.machine else fresh.slot
+        if self.machine:
+            fresh.slot = prefix_key_with_machine(self.machine, fresh.slot or "new")
         return self.drafts.get_or_add_draft(fresh)
 
     async def mark_turn_seen(self, agent: AgentView) -> CommandOutcome:
@@ -359,10 +413,13 @@ class WindowState(_PerMachineState):
     def record_user_answered_agent(self, key: str) -> None:
         """Record that the user has just answered an agent. Ignored unless the agent is registered and blocked."""
         state, own_key = self.split_key_into_machine_state_and_key(key)
-        if state and (agent := get_roster(state.fleet).find(own_key)) and agent.is_registered:
+        if state is None:
+            return
+        agent = get_roster(state.fleet).find(own_key)
+        if agent and agent.is_registered:
             status = agent.status(state.now())
             if status.reported is State.BLOCKED:
-                state.answered[agent.id] = (status.statement, state.now())
+                state.answered[agent.id] = GivenAnswer(status.statement, at=state.now())
                 self.on_answered(state.prefix_key_with_machine(agent.id))
 
     def get_time_user_answered_agent(self, agent: AgentView) -> float | None:
@@ -371,16 +428,20 @@ class WindowState(_PerMachineState):
         None if the user has not answered it, or if its status has changed since the answer.
         """
         answer = self.answered.get(agent.id)
-        return answer[1] if answer and answer[0] == agent.status(self.now()).statement else None
+        if answer is None or answer.statement != agent.status(self.now()).statement:
+            return None
+        return answer.at
 
     def show_command_result(self, outcome: CommandOutcome) -> None:
-        """Show a command's result as the status message of the open screen."""
-        if outcome.sentence:
-            if self.machine not in outcome.sentence:
-                outcome = CommandOutcome(outcome.good, self.prefix_title_with_machine(outcome.sentence))
-            self.last_outcome, self.last_outcome_at = outcome, self.local_machine_time()
-            if self.on_outcome is not None:
-                self.on_outcome()
+        """Show a command's result as the status message of the open screen. A remote result names its machine."""
+        if not outcome.sentence:
+            return
+        if self.machine and self.machine not in outcome.sentence:
+            outcome = CommandOutcome(outcome.good, self.prefix_title_with_machine(outcome.sentence))
+        self.last_outcome = outcome
+        self.last_outcome_at = self.local_machine_time()
+        if self.on_outcome is not None:
+            self.on_outcome()
 
     def show_success(self, text: str) -> None:
         """Show a success message on the message line."""
@@ -388,14 +449,16 @@ class WindowState(_PerMachineState):
 
     def show_success_or_error(self, outcome: CommandOutcome, success_text: str) -> None:
         """Show `success_text` on the status line if the command succeeded, and its error message if it failed."""
-        self.show_command_result(CommandOutcome(good=True, sentence=success_text) if outcome.good else outcome)
+        if outcome.good:
+            outcome = CommandOutcome(good=True, sentence=success_text)
+        self.show_command_result(outcome)
 
     async def run_and_report(self, command: Command[CommandOutcome], success_text: str = "") -> None:
         """Run a command and show its result. `success_text` replaces the engine's words for a success."""
         outcome = await self.client.run_command(command)
-        self.show_command_result(
-            CommandOutcome(good=True, sentence=success_text) if success_text and outcome.good else outcome
-        )
+        if success_text and outcome.good:
+            outcome = CommandOutcome(good=True, sentence=success_text)
+        self.show_command_result(outcome)
 
     async def wait_until_terminal_listed(self, row: str) -> bool:
         """Wait until a newly started agent terminal (row) is in the list, so that the next key press goes to it."""
@@ -421,22 +484,38 @@ class WindowState(_PerMachineState):
 
         `ignored` is a command result that the calling screen does not want to show.
         """
-        is_recent = (
-            self.last_outcome is not None and 0 <= self.local_machine_time() - self.last_outcome_at < MESSAGE_SECS
-        )
-        if is_recent and self.last_outcome is not ignored:
-            return self.last_outcome
+        if self.last_outcome is not None and self.last_outcome is not ignored:
+            age = self.local_machine_time() - self.last_outcome_at
+            if 0 <= age < MESSAGE_SECS:
+                return self.last_outcome
         if self.fleet.faults:
-            *others, failure = self.fleet.faults
-            more = f" · {len(others)} more: {key_label_for('events')} lists them" if others else ""
-            advice = _SERVICE_ADVICE.get(failure.duty, "")
-            return CommandOutcome.failure(f"{failure.duty}: {failure.sentence}{f' · {advice}' if advice else ''}{more}")
+            return CommandOutcome.failure(self._describe_service_failures())
         if self.key_warnings:
-            more = f" · {len(self.key_warnings) - 1} more: run sot-tui doctor" * (len(self.key_warnings) > 1)
-            return CommandOutcome(good=False, sentence=self.key_warnings[0] + more)
-        for machine in self.machines.values() if in_list else ():
-            if machine.fleet.merges and (status := format_merge_queue_status(machine.fleet, machine.now())):
+            first, *rest = self.key_warnings
+            more = f" · {len(rest)} more: run sot-tui doctor" if rest else ""
+            return CommandOutcome(good=False, sentence=first + more)
+        return self._find_status_message_for_list() if in_list else None
+
+    def _describe_service_failures(self) -> str:
+        """Describe the last of the engine's failed services, and count the others."""
+        *others, failure = self.fleet.faults
+        parts = [f"{failure.duty}: {failure.sentence}"]
+        if failure.duty in _SERVICE_ADVICE:
+            parts.append(_SERVICE_ADVICE[failure.duty])
+        if others:
+            parts.append(f"{len(others)} more: {key_label_for('events')} lists them")
+        return " · ".join(parts)
+
+    def _find_status_message_for_list(self) -> CommandOutcome | None:
+        """Return a merge's status, why checks could not run or, until the user has run a command, the setup hint."""
+        for machine in self.machines.values():
+            status = format_merge_queue_status(machine.fleet, machine.now(), machine.find_agent_list_entry)
+            if status:
                 return status
-        if in_list and self.setup_hints and self.last_outcome is None and not self.has_no_agents:
+        unchecked = describe_unchecked_tasks(self.all_agents)
+        if unchecked:
+            return CommandOutcome(good=False, sentence=unchecked)
+        is_hint_due = bool(self.setup_hints) and self.last_outcome is None
+        if is_hint_due and not self.has_no_agents:
             return CommandOutcome(good=True, sentence=self.setup_hint_text)
         return None

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 MAX_ANCESTORS = 64
 """The most ancestors that are read. A process with more is refused (SUB-07)."""
-AGENTS = {table.program: table.package for table in catalog.PROTOCOL_AGENTS}
+AGENTS = {definition.program: definition.package for definition in catalog.PROTOCOL_AGENTS}
 """The programs that count as agents, with their npm packages. Launchers do not count (SUB-06)."""
 
 HIDDEN_ENVIRONMENT = "its environment cannot be read, so it may be an agent's command"
@@ -99,6 +99,10 @@ def analyze_ancestry(walk: AncestorChain, row: str) -> AncestorAgentsReport:
     """Return the agents among a process's ancestors, and whether the process runs in the agent terminal `row`.
 
     If `row` is empty, no particular terminal is required.
+
+    The walk goes from the nearest ancestor up to the first capsule, which is the process that hosts one of our
+    terminals. One session can be several processes, and must count once: a node wrapper with its native binary, or a
+    server with its client.
     """
     agents: list[str] = []
     child: AncestorProcess | None = None
@@ -112,16 +116,16 @@ def analyze_ancestry(walk: AncestorChain, row: str) -> AncestorAgentsReport:
                 TerminalAncestryCheckResult.OK if is_expected_row else TerminalAncestryCheckResult.OTHER_CAPSULE,
             )
         if name == "node":
+            # Only its arguments would tell whether this node process is an agent.
             if not process.args_complete:
                 return AncestorAgentsReport(tuple(agents), TerminalAncestryCheckResult.UNREAD)
             agent, agent_args = _parse_agent_from_node_args(process.args)
-            name = "" if child is not None and _is_agent_binary_of_node_wrapper(child, agent, agent_args) else agent
+            # An npm package starts the native binary from a script. That binary has been counted already.
+            is_wrapper = child is not None and _is_agent_binary_of_node_wrapper(child, agent, agent_args)
+            name = "" if is_wrapper else agent
         if name in AGENTS:
-            if not (
-                agents
-                and name == agents[-1]
-                and _is_one_session(name, last_agent, process, is_parent=last_agent is child)
-            ):
+            repeats_last = bool(agents) and name == agents[-1]
+            if not (repeats_last and _is_one_session(name, last_agent, process, is_parent=last_agent is child)):
                 agents.append(name)
             last_agent = process
         child = process
@@ -140,12 +144,12 @@ def _is_capsule_process(process: AncestorProcess) -> bool:
 
 def _is_one_session(program: str, server: AncestorProcess, terminal: AncestorProcess, *, is_parent: bool) -> bool:
     """Return whether two processes of one agent are its UI and the server that the UI uses."""
-    table = catalog.find_agent_by_program(program)
-    if table is None or table.server_arguments is None:
+    definition = catalog.find_agent_by_program(program)
+    if definition is None or definition.server_arguments is None:
         return False
     is_node = _program_name(server.args[0]) == "node"
     arguments = _parse_agent_from_node_args(server.args)[1] if is_node else server.args[1:]
-    return table.server_arguments.is_one_session(arguments, terminal.args, is_parent=is_parent)
+    return definition.server_arguments.is_one_session(arguments, terminal.args, is_parent=is_parent)
 
 
 def _program_name(path: str) -> str:
@@ -196,7 +200,8 @@ def _is_capsule_of_row(args: Sequence[str], row: str) -> bool:
 
 def read_process_and_ancestors(home: CommHome, pid: int) -> AncestorChain:
     """Return the process `pid` and all its ancestors up to the root. `read_ancestors` may stop before the root."""
-    ancestors, status = read_ancestors(home, pid, to_the_root=True), home.procs.read_process_status(pid)
+    ancestors = read_ancestors(home, pid, to_the_root=True)
+    status = home.procs.read_process_status(pid)
     process = _read_command_line(home, pid, status) if status else None
     if process is None:
         return AncestorChain(ancestors.chain, complete=False)
@@ -244,11 +249,13 @@ def read_ancestors(home: CommHome, pid: int, *, to_the_root: bool = False) -> An
     chain: list[AncestorProcess] = []
     child = home.procs.read_process_status(pid)
     while child:
+        # Only the root of the tree has no parent.
         if child.parent == 0:
             return AncestorChain(tuple(chain), complete=True)
         if len(chain) == MAX_ANCESTORS:
             break
-        ancestor, parent = None, home.procs.read_process_status(child.parent)
+        ancestor = None
+        parent = home.procs.read_process_status(child.parent)
         # A parent that started after its child is a different process that reused the pid.
         if parent and parent.start_tick <= child.start_tick:
             ancestor = _read_command_line(home, child.parent, parent)
@@ -264,7 +271,8 @@ def read_ancestors(home: CommHome, pid: int, *, to_the_root: bool = False) -> An
         ):
             return AncestorChain(tuple(chain), complete=True)
         chain.append(ancestor)
-        pid, child = child.parent, parent
+        pid = child.parent
+        child = parent
     return AncestorChain(tuple(chain), complete=False)
 
 
@@ -273,4 +281,7 @@ def _read_command_line(home: CommHome, pid: int, status: ProcessStatus) -> Ances
     arguments = home.procs.read_process_arguments(pid)
     if arguments is processes.UNKNOWN:
         return AncestorProcess((status.name,), args_complete=False)
-    return AncestorProcess(tuple(arguments)) if arguments or home.procs.read_process_status(pid) else None
+    # A process has no arguments during an exec, and none after it has exited. Its status tells the two apart.
+    if not arguments and not home.procs.read_process_status(pid):
+        return None
+    return AncestorProcess(tuple(arguments))

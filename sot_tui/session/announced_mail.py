@@ -30,7 +30,9 @@ def mail_notice_record_file_name(session: str) -> str:
 def has_mail_since_last_notice(home: CommHome, session: str, count: inbox.UnreadCount) -> bool:
     """Return whether the session has unread mail that arrived after it was last notified of new mail."""
     announced = scratch.read_file(home, mail_notice_record_file_name(session))[:18]
-    return bool(count.unread) and not (announced.isdecimal() and count.newest <= int(announced) <= count.total)
+    # A recorded length beyond the inbox's end cannot describe this inbox, so it counts as no notice.
+    is_announced = announced.isdecimal() and count.newest <= int(announced) <= count.total
+    return bool(count.unread) and not is_announced
 
 
 def count_unread_if_not_yet_notified(home: CommHome, handle: str, session: str) -> inbox.UnreadCount | None:
@@ -47,15 +49,15 @@ def try_claim_unread_mail_notice(home: CommHome, session: str, count: inbox.Unre
 
     False if another process marked it first.
     """
+    name = mail_notice_record_file_name(session)
     try:
         paths.make_folder(home.disk, home.state_folder)
-        with home.disk.opened(
-            f"{home.state_folder}/{mail_notice_record_file_name(session)}", os.O_RDWR | os.O_CREAT
-        ) as descriptor:
+        with home.disk.opened(f"{home.state_folder}/{name}", os.O_RDWR | os.O_CREAT) as descriptor:
+            # No need to wait: whoever holds the lock is about to notify the session.
             home.disk.lock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            return has_mail_since_last_notice(home, session, count) and scratch.write_file(
-                home, mail_notice_record_file_name(session), str(count.total)
-            )
+            if not has_mail_since_last_notice(home, session, count):
+                return False
+            return scratch.write_file(home, name, str(count.total))
     except OSError:
         return False
 

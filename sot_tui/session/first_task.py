@@ -23,7 +23,8 @@ def queue_task_as_prompt(daemon: rows.DaemonRequestSettings, row: str, task: str
     try:
         send_prompt(run_command, f"row:{row}", task, id=f"first-task-{row}"[-64:], first_task=True)
     except rows.TerminalRequestFailure as failure:
-        raise SotError(failure.message + " (it may be queued all the same)" * failure.outcome_unknown) from failure
+        caveat = " (it may be queued all the same)" if failure.outcome_unknown else ""
+        raise SotError(failure.message + caveat) from failure
 
 
 def send_task_as_mail(

@@ -41,7 +41,9 @@ def candidate_handles(context: SessionIdentity, requested: str) -> Iterator[str]
 
 def _get_handle_from_self_file(context: SessionIdentity) -> str:
     """Return the address in this project's identity (self) file, even if another terminal or project now holds it."""
-    return context.name or (context.self_file.handle if context.held_by_row or context.taken_by_project else "")
+    if context.name:
+        return context.name
+    return context.self_file.handle if context.held_by_row or context.taken_by_project else ""
 
 
 class HandleChoiceInputs(NamedTuple):
@@ -50,12 +52,18 @@ class HandleChoiceInputs(NamedTuple):
     snapshot: Registry
     owners: AddressOwnerLookup
     clearance: AddressAvailabilityReport
+    """What the daemon has said about which of the candidate addresses its terminals hold."""
     now: float
 
 
 def choose_handle(state: HandleChoiceInputs, context: SessionIdentity, requested: str) -> HandleChoice:
-    """Choose the address to register: the requested one, the session's stored one, or a default one."""
-    snapshot, _, clearance, _ = state
+    """Choose the address to register: the requested one, the session's stored one, or a default one.
+
+    A requested address is refused if it is unavailable, and is never replaced by another. A stored address that has
+    passed to a terminal or another project is replaced by a default one, with a warning.
+    """
+    snapshot = state.snapshot
+    clearance = state.clearance
     if requested:
         if other := state.owners.find_handle_sharing_inbox(snapshot, requested):
             reason = handle_spelling.format_shared_inbox_error(requested, other)
@@ -87,9 +95,9 @@ def choose_handle(state: HandleChoiceInputs, context: SessionIdentity, requested
 def _format_takeover_warning(state: HandleChoiceInputs, handle: str) -> tuple[str, ...]:
     """Return a warning if the address that the user requested is being taken from another project (NAM-10)."""
     other = state.owners.find_other_owning_project(state.snapshot, handle)
-    if not other or (
-        other == UNKNOWN_PROJECT and not registry.is_entry_recently_seen(state.snapshot.entry(handle), state.now)
-    ):
+    if not other:
+        return ()
+    if other == UNKNOWN_PROJECT and not registry.is_entry_recently_seen(state.snapshot.entry(handle), state.now):
         return ()
     return (f"comm-join.sh: WARNING — @{handle} was held by {other}; from now on its mail is read here, and not there",)
 
@@ -131,7 +139,8 @@ class _AddressUnavailableMessage(NamedTuple):
     def make_handle_choice_with_warnings(self, handle: str) -> HandleChoice:
         line = f"{self.before}{handle}{self.after}"
         if self.live_handle:
-            return HandleChoice(handle, (line, _format_handle_still_in_use_warning(self.live_handle, handle)), True)
+            warning = _format_handle_still_in_use_warning(self.live_handle, handle)
+            return HandleChoice(handle, (line, warning), skipped_live_handle=True)
         return HandleChoice(handle, (line,))
 
 

@@ -36,7 +36,9 @@ class AddressOwnerLookup:
     """
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], project: Project, own_slot: str = "") -> None:
-        self._home, self._environ, self.project = home, environ, project
+        self._home = home
+        self._environ = environ
+        self.project = project
         claims = (
             self_files.parse_self_file(data)
             for path, data in _read_files_with_suffix(home, home.session_identity_files_folder, ".txt")
@@ -66,15 +68,12 @@ class AddressOwnerLookup:
             return None
         reserved = [name for name, _ in (*self._row_claims, *self._self_file_claims)]
         known = (*snapshot.entries_by_handle, *reserved, *self._inbox_names)
-        return next(
-            (
-                other
-                for other in handle_spelling.find_handles_sharing_inbox(self._home, handle, known)
-                if other in snapshot.entries_by_handle
-                or set(self._list_owning_project_roots(snapshot, other)) - {self.project.root}
-            ),
-            None,
-        )
+        for other in handle_spelling.find_handles_sharing_inbox(self._home, handle, known):
+            if other in snapshot.entries_by_handle:
+                return other
+            if any(root != self.project.root for root in self._list_owning_project_roots(snapshot, other)):
+                return other
+        return None
 
     def candidate_handles(self, snapshot: Registry, raw_host: str) -> list[str]:
         """Return the project's default addresses in the order to try.
@@ -86,26 +85,29 @@ class AddressOwnerLookup:
         def is_new_to_this_project(handle: str) -> bool:
             return self_files.find_last_owning_project(self._home, self._environ, snapshot, handle) != self.project.root
 
+        # The protocol cuts a worktree's name as a whole, as earlier releases did.
+        base = names.sanitize_name_for_handle(os.path.basename(self.project.folder), names.BASE_LIMIT)
+        earlier = f"{base}-{names.build_handle_host_suffix(raw_host)}"
+        if earlier not in derived and not is_new_to_this_project(earlier):
+            derived.append(earlier)
         return sorted(derived, key=is_new_to_this_project)
 
     def first_free_handle(self, snapshot: Registry, raw_host: str, exclude: Container[str] = ()) -> str:
         """Return the first of the project's default addresses that no other project owns; empty if there is none."""
-        return next(
-            (
-                tier
-                for tier in self.candidate_handles(snapshot, raw_host)
-                if tier not in exclude and not self.find_other_owning_project(snapshot, tier)
-            ),
-            "",
-        )
+        for handle in self.candidate_handles(snapshot, raw_host):
+            if handle not in exclude and not self.find_other_owning_project(snapshot, handle):
+                return handle
+        return ""
 
     def _list_owning_project_roots(self, snapshot: Registry, handle: str) -> list[str]:
-        if (entry := snapshot.entry(handle)) is not None:
+        entry = snapshot.entry(handle)
+        if entry is not None:
             return [get_str(entry, "root") or UNKNOWN_PROJECT]
         roots = [root for name, root in self._row_claims if name == handle]
         last_owner = self_files.find_last_owning_project(self._home, self._environ, snapshot, handle)
         if last_owner != self.project.root:  # otherwise, other projects' self files predate this project's join
             roots += [root for name, root in self._self_file_claims if name == handle]
+        # Mail that was left behind reserves the address, so that another project does not read it.
         return [*roots, last_owner] if last_owner and is_inbox_non_empty(self._home, handle) else roots
 
 

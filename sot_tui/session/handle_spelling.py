@@ -45,7 +45,9 @@ def resolve_handle_spelling_for_join(
     address does, `text` is kept and a warning is added.
     """
     name = user_input.parse_handle(text) or text
-    known = resolve_handle_spelling(home, context.registry_snapshot, text) if text and not context.row else name
+    if not text or context.row:
+        return name, ()
+    known = resolve_handle_spelling(home, context.registry_snapshot, text)
     if not known or known == name or not isinstance(context.registry_snapshot, Registry):
         return name, ()
     if identity.get_registered_project_root(context.registry_snapshot, known) == context.project.root:

@@ -68,6 +68,7 @@ class SelfFile(NamedTuple):
     pinned: bool
     """Whether `$SOT_COMM_SELF_FILE` or this program chose the path."""
     present: bool = False
+    """Whether the file exists. This field and the following ones are set only once the file has been read."""
     handle: str = ""
     repo: str = ""
     root: str = ""
@@ -149,24 +150,25 @@ def resolve_identity(
     host = names.get_configured_host_name(environ, home.procs)
     raw_host = names.get_case_preserved_host_name(environ, home.procs)
     project = pin.project if pin else find_project(home, environ, cwd)
-    slot = (
-        SelfFile(pin.self_file, "", shared=False, pinned=True)
-        if pin
-        else _locate_self_file(home, environ, cwd, host, project)
-    )
-    context = SessionIdentity(host, raw_host, environ.get("SOT_WORKSPACE_ID", ""), slot.row, project, slot)
-    analysis = ancestry.analyze_ancestry(ancestry.read_ancestors(home, home.procs.pid()), slot.row)
-    if refusal := analysis.identity_refusal_reason(slot.row):
+    if pin:
+        self_file = SelfFile(pin.self_file, row="", shared=False, pinned=True)
+    else:
+        self_file = _locate_self_file(home, environ, cwd, host, project)
+    context = SessionIdentity(host, raw_host, environ.get("SOT_WORKSPACE_ID", ""), self_file.row, project, self_file)
+    analysis = ancestry.analyze_ancestry(ancestry.read_ancestors(home, home.procs.pid()), self_file.row)
+    refusal = analysis.identity_refusal_reason(self_file.row)
+    if refusal:
         return context._replace(refusal=refusal)
     try:
         ensure_comm_home(home)
     except OSError as error:
         raise UnreadableError(f"the comm home {home.path} cannot be used: {describe_error(error)}") from error
-    slot = _load_self_file(home, slot, raw_host, project)
-    started_in = slot.root or environ.get("SOT_WORKSPACE_ROOT", "")
-    if slot.row and not pin and is_claude_worktree_of(project.root, started_in):
-        context = context._replace(project=build_project_for_folder(started_in))  # it keeps its address there
-    return _add_stored_handle_if_valid(home, environ, context._replace(self_file=slot), rebind=rebind)
+    self_file = _load_self_file(home, self_file, raw_host, project)
+    started_in = self_file.root or environ.get("SOT_WORKSPACE_ROOT", "")
+    if self_file.row and not pin and is_claude_worktree_of(project.root, started_in):
+        # An agent keeps its address when Claude Code moves it into a worktree of the project.
+        context = context._replace(project=build_project_for_folder(started_in))
+    return _add_stored_handle_if_valid(home, environ, context._replace(self_file=self_file), rebind=rebind)
 
 
 def classify_handle_ownership(
@@ -244,7 +246,9 @@ def find_project(home: CommHome, environ: Mapping[str, str], cwd: str) -> Projec
     if top is not None:
         return build_project_for_folder(top)
     pwd = environ.get("PWD", "")
-    return build_project_for_folder(real, pwd if pwd.startswith("/") and _is_same_folder(home, pwd, real) else "")
+    # `$PWD` is out of date if a program changed folder without a shell.
+    is_pwd_current = pwd.startswith("/") and _is_same_folder(home, pwd, real)
+    return build_project_for_folder(real, alias_path=pwd if is_pwd_current else "")
 
 
 def build_project_for_folder(folder: str, alias_path: str = "") -> Project:
@@ -252,11 +256,8 @@ def build_project_for_folder(folder: str, alias_path: str = "") -> Project:
 
     The project is named after the last part of `alias_path` (such as a symlink to the folder), or else of `folder`.
     """
-    return Project(
-        folder,
-        _path_to_valid_utf8(folder),
-        _path_to_valid_utf8(os.path.basename(alias_path.rstrip("/")) or os.path.basename(folder) or "/"),
-    )
+    name = os.path.basename(alias_path.rstrip("/")) or os.path.basename(folder) or "/"
+    return Project(folder, root=_path_to_valid_utf8(folder), repo=_path_to_valid_utf8(name))
 
 
 def _find_work_tree(home: CommHome, folder: str) -> str | None:
@@ -311,6 +312,7 @@ def _locate_self_file(home: CommHome, environ: Mapping[str, str], cwd: str, host
             pinned=True,
         )
     row = environ.get("SOT_WORKSPACE_ID", "")
+    # The id becomes part of a file name.
     if row and not names.is_file_safe_handle(row):
         raise UsageError(f"SOT_WORKSPACE_ID={row!r} is no row id")
     if row:
@@ -351,21 +353,24 @@ def _parse_terminal_id_from_file_name(file: str, host: str) -> str:
     return "" if row == NO_ROW else row
 
 
-def _load_self_file(home: CommHome, slot: SelfFile, raw_host: str, project: Project) -> SelfFile:
-    """Read a session's identity file, and return a copy of `slot` (the file's location) with the contents added.
+def _load_self_file(home: CommHome, self_file: SelfFile, raw_host: str, project: Project) -> SelfFile:
+    """Read a session's identity file, and return a copy of `self_file` (the file's location) with the contents added.
 
     If the file is missing, a legacy file named after the host name `raw_host` is read instead, provided that it names
     this project.
     """
-    data = _read_self_file_bytes(home, slot.path)
+    data = _read_self_file_bytes(home, self_file.path)
     if data is not None:
-        return _populate_self_file_from_bytes(slot, data)
-    legacy_path = f"{home.session_identity_files_folder}/{raw_host}__{slot.row or NO_ROW}.txt"
-    if slot.pinned or legacy_path == slot.path or "/" in raw_host:
-        return slot
+        return _populate_self_file_from_bytes(self_file, data)
+    legacy_path = f"{home.session_identity_files_folder}/{raw_host}__{self_file.row or NO_ROW}.txt"
+    if self_file.pinned or legacy_path == self_file.path or "/" in raw_host:
+        return self_file
     data = _read_self_file_bytes(home, legacy_path)
-    if data is None or (parsed := _populate_self_file_from_bytes(slot, data)).root != project.root:
-        return slot
+    if data is None:
+        return self_file
+    parsed = _populate_self_file_from_bytes(self_file, data)
+    if parsed.root != project.root:
+        return self_file
     return parsed._replace(legacy_path=legacy_path)
 
 
@@ -388,11 +393,11 @@ def read_self_file_handle(home: CommHome, path: str) -> str:
     return "" if is_self_file_damaged(data) else parse_self_file(data).handle
 
 
-def _populate_self_file_from_bytes(slot: SelfFile, data: bytes) -> SelfFile:
+def _populate_self_file_from_bytes(self_file: SelfFile, data: bytes) -> SelfFile:
     if is_self_file_damaged(data):
-        return slot._replace(present=True, damaged=True)
+        return self_file._replace(present=True, damaged=True)
     claim = parse_self_file(data)
-    return slot._replace(present=True, handle=claim.handle, repo=claim.repo, root=claim.root)
+    return self_file._replace(present=True, handle=claim.handle, repo=claim.repo, root=claim.root)
 
 
 # -- The handle --------------------------------------------------------------------------------------------------------
@@ -401,42 +406,46 @@ def _populate_self_file_from_bytes(slot: SelfFile, data: bytes) -> SelfFile:
 def _add_stored_handle_if_valid(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, *, rebind: bool
 ) -> SessionIdentity:
-    """Return `context` with the address from its identity file filled in, if this process may use that address."""
-    slot = context.self_file
-    if slot.damaged:
-        return _add_warning_to_identity(context, f"self-file {slot.path} is damaged — discarding; join again")
-    if not slot.handle:
+    """Return `context` with the address from its identity file filled in, if this process may use that address.
+
+    The address must be valid, belong to this project, and not have passed to another terminal or project since it was
+    stored. Otherwise it is left out, with a note that says why.
+    """
+    self_file = context.self_file
+    if self_file.damaged:
+        return _add_warning_to_identity(context, f"self-file {self_file.path} is damaged — discarding; join again")
+    if not self_file.handle:
         return context
-    if not names.is_file_safe_handle(slot.handle):
-        return _add_warning_to_identity(context, f"self-file {slot.path} names no valid handle — discarding")
+    if not names.is_file_safe_handle(self_file.handle):
+        return _add_warning_to_identity(context, f"self-file {self_file.path} names no valid handle — discarding")
     context = context._replace(registry_snapshot=registry.read_registry(home))
-    reason = _explain_why_not_this_projects_address(slot, context.project, context.registry_snapshot)
+    reason = _explain_why_not_this_projects_address(self_file, context.project, context.registry_snapshot)
     if reason:
         return _add_warning_to_identity(context, reason)
-    owner = (
-        ""
-        if isinstance(context.registry_snapshot, RegistryReadFailed)
-        else find_last_owning_project(home, environ, context.registry_snapshot, slot.handle)
-    )
-    is_lost = owner not in {"", context.project.root}
-    if not slot.root and not is_lost:
+    owner = ""
+    if not isinstance(context.registry_snapshot, RegistryReadFailed):
+        owner = find_last_owning_project(home, environ, context.registry_snapshot, self_file.handle)
+    is_taken = owner not in {"", context.project.root}
+    # A legacy file names no project root. It may claim this project only while no other owns the address.
+    if not self_file.root and not is_taken:
         context = _upgrade_legacy_self_file(home, context)
-    binding, row = classify_handle_ownership(context.registry_snapshot, slot.handle, context.row)
+    binding, row = classify_handle_ownership(context.registry_snapshot, self_file.handle, context.row)
     if binding is HandleOwnerKind.OTHER and not (rebind and context.row):
-        carried = context.row or "no row id"
+        own_row = context.row or "no row id"
         return _add_warning_to_identity(
             context._replace(held_by_row=row),
-            f"@{slot.handle} belongs to row {row}; this process carries {carried}, so it is not this row's inbox",
+            f"@{self_file.handle} belongs to row {row}; this process carries {own_row}, so it is not this row's inbox",
         )
-    if is_lost and binding is not HandleOwnerKind.OTHER:
+    if is_taken and binding is not HandleOwnerKind.OTHER:
         return _add_warning_to_identity(
-            context._replace(taken_by_project=owner), f"@{slot.handle} was taken by {owner} — discarding; join again"
+            context._replace(taken_by_project=owner),
+            f"@{self_file.handle} was taken by {owner} — discarding; join again",
         )
-    return context._replace(name=slot.handle)
+    return context._replace(name=self_file.handle)
 
 
 def _explain_why_not_this_projects_address(
-    slot: SelfFile, project: Project, snapshot: Registry | RegistryReadFailed
+    self_file: SelfFile, project: Project, snapshot: Registry | RegistryReadFailed
 ) -> str | None:
     """Return why the address in an identity file does not belong to this project, or None if it does.
 
@@ -444,17 +453,17 @@ def _explain_why_not_this_projects_address(
     is used instead. If the registry has none either, a matching `repo=` line is enough, except in the file that plain
     terminals share. A file that holds only an address is rejected.
     """
-    subject = f"self-file identity '{slot.handle}'"
-    if slot.root:
-        if slot.root == project.root:
+    subject = f"self-file identity '{self_file.handle}'"
+    if self_file.root:
+        if self_file.root == project.root:
             return None
         return (
-            f"{subject} has root='{slot.root}' which doesn't match this project ('{project.root}') — stale; "
+            f"{subject} has root='{self_file.root}' which doesn't match this project ('{project.root}') — stale; "
             "discarding (forces fresh derivation)"
         )
-    if slot.repo not in {"", project.repo}:
+    if self_file.repo not in {"", project.repo}:
         return (
-            f"{subject} was claimed for repo '{slot.repo}' but this is '{project.repo}' — stale (workspace slot "
+            f"{subject} was claimed for repo '{self_file.repo}' but this is '{project.repo}' — stale (workspace slot "
             "reused, a genuine cd elsewhere, or a shared no-pane self-file read from a different repo/cwd); discarding"
         )
     if isinstance(snapshot, RegistryReadFailed):
@@ -462,7 +471,7 @@ def _explain_why_not_this_projects_address(
             f"could not read/parse the sot-comm registry while validating {subject} — refusing to trust or heal a "
             "basename match with no verifiable registry evidence; discarding"
         )
-    registry_root = get_registered_project_root(snapshot, slot.handle)
+    registry_root = get_registered_project_root(snapshot, self_file.handle)
     if registry_root == project.root:
         return None
     if registry_root:
@@ -471,12 +480,12 @@ def _explain_why_not_this_projects_address(
             f"this project ('{project.root}') — stale; refusing to self-heal a basename match against contrary "
             "registry evidence; discarding"
         )
-    if not slot.repo:
+    if not self_file.repo:
         return (
             f"{subject} is the ancient one-line format (no repo=, no root=) and the registry offers no corroborating "
             "root for it — stale; refusing to self-heal; discarding"
         )
-    if slot.shared:
+    if self_file.shared:
         return (
             f"{subject} is in the SHARED nopane slot and this project's repo='{project.repo}' match alone is not "
             "enough evidence for it (this exact file is shared by every no-pane shell on this host) — stale; "
@@ -487,19 +496,21 @@ def _explain_why_not_this_projects_address(
 
 def _upgrade_legacy_self_file(home: CommHome, context: SessionIdentity) -> SessionIdentity:
     """Rewrite an old-format identity (self) file so that it includes the project root."""
-    slot, project = context.self_file, context.project
+    self_file = context.self_file
+    project = context.project
+    # The file has one field on each line, so it cannot hold such a path.
     if "\n" in project.root:
         return context
     try:
-        write_self_file(home, slot.path, slot.handle, project)
+        write_self_file(home, self_file.path, self_file.handle, project)
     except OSError as error:
         return _add_warning_to_identity(
-            context, f"the legacy self-file for '{slot.handle}' could not be completed: {describe_error(error)}"
+            context, f"the legacy self-file for '{self_file.handle}' could not be completed: {describe_error(error)}"
         )
-    context = context._replace(self_file=slot._replace(repo=project.repo, root=project.root))
+    context = context._replace(self_file=self_file._replace(repo=project.repo, root=project.root))
     return _add_warning_to_identity(
         context,
-        f"self-healed legacy self-file for '{slot.handle}' (pre-#148 format had no root=) — added "
+        f"self-healed legacy self-file for '{self_file.handle}' (pre-#148 format had no root=) — added "
         f"root='{project.root}'; every read after this one is fully validated",
     )
 

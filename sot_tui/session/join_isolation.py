@@ -42,19 +42,18 @@ def use_isolated_registration_environment(
         prepared = environ
         with suppress(OSError, SotError):
             if _may_choose_self_file_path(environ) and _needs_private_self_file(home, environ, cwd):
-                stack.enter_context(
-                    terminal_self_files.hold_join_lock(
-                        home, environ, names.get_configured_host_name(environ, home.procs)
-                    )
-                )
+                host = names.get_configured_host_name(environ, home.procs)
+                # Held until the caller has joined, so that two sessions do not choose the same free address.
+                stack.enter_context(terminal_self_files.hold_join_lock(home, environ, host))
                 context = identity.resolve_identity(home, environ, cwd)
-                prepared = _switch_to_private_self_file(
-                    home, environ, context, name or environ.get("SOT_COMM_NAME", "")
-                )
+                requested = name or environ.get("SOT_COMM_NAME", "")
+                prepared = _switch_to_private_self_file(home, environ, context, requested)
         yield prepared
+        # A plain terminal has no agent to show that its address is in use, so it leaves a marker.
         if context and _is_attached_to_terminal() and not terminal_self_files.has_agent_ancestor(home, environ):
             with suppress(OSError, SotError):
-                if handle := identity.resolve_identity(home, prepared, cwd).name:
+                handle = identity.resolve_identity(home, prepared, cwd).name
+                if handle:
                     terminal_self_files.record_address_joined_by_terminal(home, environ, context.host, handle)
 
 
@@ -80,8 +79,9 @@ def find_free_handle(home: CommHome, environ: Mapping[str, str], context: Sessio
     if not isinstance(snapshot, registry.Registry):
         return ""
     owners = AddressOwnerLookup(home, environ, context.project, context.self_file.path)
-    project = names.sanitize_name_for_handle(context.project.repo, names.BASE_LIMIT)
     host = names.build_handle_host_suffix(context.handle_host)
+    room = names.HANDLE_LIMIT - len(f"-term{_MAX_SESSIONS}-{host}")
+    project = names.derive_handle_base(context.project.repo)[:room]
     numbered = (f"{project}-term{number if number > 1 else ''}-{host}" for number in range(1, _MAX_SESSIONS + 1))
     for name in filter(names.is_file_safe_handle, (environ.get("SOT_COMM_NAME", ""), *numbered)):
         is_row_handle = bool((snapshot.entry(name) or {}).get("workspace_id"))
@@ -100,6 +100,7 @@ def _may_choose_self_file_path(environ: Mapping[str, str]) -> bool:
     False if the user has set the file's path, or if the session runs in an agent terminal, which has its own file.
     """
     pinned = environ.get("SOT_COMM_SELF_FILE", "")
+    # The path of a Codex thread's file was set by sot-tui (see `server_thread`), not by the user.
     if pinned:
         return os.path.dirname(pinned) == terminal_self_files.codex_thread_self_files_folder(environ)
     return not environ.get("SOT_WORKSPACE_ID")
@@ -126,20 +127,32 @@ def _needs_private_self_file(home: CommHome, environ: Mapping[str, str], cwd: st
 def _switch_to_private_self_file(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, name: str
 ) -> Mapping[str, str]:
-    slot, snapshot = context.self_file, registry.read_registry(home)
+    """Return the environment with which to join.
+
+    If another session uses the address that this one would get, the result names a separate identity file and address.
+    Otherwise, or if no separate file can be found for this session, it is `environ` unchanged.
+    """
+    self_file = context.self_file
+    snapshot = registry.read_registry(home)
     if not isinstance(snapshot, registry.Registry):
         return environ
-    if slot.shared and slot.root and slot.belongs_to_other_project(context.project):
-        project_file = terminal_self_files.project_self_file_path(home, environ, context.host, slot.root)
-        identity.write_self_file(home, project_file, slot.handle, identity.Project(slot.root, slot.root, slot.repo))
-        identity.remove_self_file(home, slot.path)
-    default = context.name or AddressOwnerLookup(home, environ, context.project, slot.path).first_free_handle(
-        snapshot, context.handle_host
-    )
-    if snapshot.entry(default) is None or not _is_handle_in_use(home, environ, context, default):
+    if self_file.shared and self_file.root and self_file.belongs_to_other_project(context.project):
+        # The join would overwrite the other project's address, so move it to where that project also looks.
+        project_file = terminal_self_files.project_self_file_path(home, environ, context.host, self_file.root)
+        identity.write_self_file(
+            home, project_file, self_file.handle, identity.Project(self_file.root, self_file.root, self_file.repo)
+        )
+        identity.remove_self_file(home, self_file.path)
+    default_handle = context.name
+    if not default_handle:
+        owners = AddressOwnerLookup(home, environ, context.project, self_file.path)
+        default_handle = owners.first_free_handle(snapshot, context.handle_host)
+    if snapshot.entry(default_handle) is None or not _is_handle_in_use(home, environ, context, default_handle):
         return environ
     private_file = (
-        slot.path if not slot.shared else terminal_self_files.agent_self_file_path(home, environ, context.host)
+        self_file.path
+        if not self_file.shared
+        else terminal_self_files.agent_self_file_path(home, environ, context.host)
     )
     if not private_file and _is_attached_to_terminal():
         private_file = terminal_self_files.terminal_self_file_path(home, environ, context.host, context.project.root)
@@ -151,8 +164,8 @@ def _is_handle_in_use(home: CommHome, environ: Mapping[str, str], context: Sessi
     """Return whether an address (handle) belongs to another running agent, or to another open terminal."""
     if not names.is_file_safe_handle(handle) or handle_links.is_handle_used_by_this_session(home, environ, handle):
         return False
-    if handle_links.is_handle_used_by_other_agent(
-        home, environ, handle
-    ) or handle_links.is_handle_used_by_other_codex_thread(home, environ, handle):
-        return True
-    return terminal_self_files.is_joined_in_other_terminal(home, environ, context.host, handle)
+    return (
+        handle_links.is_handle_used_by_other_agent(home, environ, handle)
+        or handle_links.is_handle_used_by_other_codex_thread(home, environ, handle)
+        or terminal_self_files.is_joined_in_other_terminal(home, environ, context.host, handle)
+    )

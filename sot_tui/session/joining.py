@@ -51,14 +51,19 @@ class JoinRequest(NamedTuple):
     wait: RegistryLockTimeout = RegistryLockTimeout.RULED
     interactive: bool = False
     """Whether a user is reading the output. Programs get only the protocol's lines, without advice."""
+    resumes: bool = False
+    """Whether a terminal's conversation continues in a new process, which then keeps the wait that it had declared."""
 
 
 def parse_expertise_topics(text: str) -> list[str]:
     """Split a comma-separated list of a session's areas of expertise."""
-    return [topic for item in facts.truncate_to_registry_limit(text).split(",") if (topic := item.strip())]
+    items = facts.truncate_to_registry_limit(text).split(",")
+    return [item.strip() for item in items if item.strip()]
 
 
 class JoinSuccess(NamedTuple):
+    """A session that is now registered: its address, its identity and the path of its inbox."""
+
     handle: str
     context: SessionIdentity
     inbox: str
@@ -85,6 +90,7 @@ class JoinFailure(NamedTuple):
     notes: tuple[str, ...]
     code: ExitCode
     locked_out: bool = False
+    """Whether the join failed only because the registry lock could not be taken."""
 
 
 def register_session(
@@ -99,13 +105,14 @@ def register_session(
     Raises the same errors as `identity.resolve_identity`.
     """
     context = identity.resolve_identity(home, environ, cwd, pin)
-    name, warnings = (
-        (request.name, ()) if pin else handle_spelling.resolve_handle_spelling_for_join(home, context, request.name)
-    )
-    request, context = request._replace(name=name), context._replace(notes=(*warnings, *context.notes))
-    if reason := context.refusal or (
-        not pin and operators.explain_why_user_address_is_refused(home, request.name or context.name, home.procs.pid())
-    ):
+    reason = context.refusal
+    if not pin:  # with `pin`, the dashboard joins as the user
+        name, warnings = handle_spelling.resolve_handle_spelling_for_join(home, context, request.name)
+        request = request._replace(name=name)
+        context = context._replace(notes=(*warnings, *context.notes))
+        if not reason:
+            reason = operators.explain_why_user_address_is_refused(home, name or context.name, home.procs.pid())
+    if reason:
         return JoinFailure((f"comm-join.sh: REFUSING to bind: {reason}",), ExitCode.FAILED)
     if context.row.endswith(SIDE_SHELL_SUFFIX):
         return JoinFailure((f"comm-join.sh: REFUSING to bind: {SIDE_SHELL_HAS_NO_HANDLE}",), ExitCode.FAILED)
@@ -118,6 +125,7 @@ def register_session(
         and outcome.code is ExitCode.FAILED
         and entry_updates.get_own_registry_entry(context) is None
     ):
+        # A later hook finds this marker and tries again.
         scratch.write_file(home, scratch.pending_join_marker_name(context.row), request.name)
     return outcome
 
@@ -125,6 +133,12 @@ def register_session(
 def _register_handle(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, request: JoinRequest, *, is_session: bool
 ) -> JoinSuccess | JoinFailure:
+    """Choose the address and write its entry under the registry lock, then create the inbox and identity file.
+
+    The daemon is involved on either side of that. A session outside our terminals first asks which addresses the
+    terminals hold (`clearance`). A session inside one reports its address afterwards. `is_session` is False when the
+    dashboard joins as the user.
+    """
     # Drop the last note, about who holds the self file's handle. The join reports that itself.
     earlier_notes = context.notes[:-1] if context.held_by_row or context.taken_by_project else context.notes
     refused = _check_join_preconditions(context, request)
@@ -140,6 +154,7 @@ def _register_handle(
         if not choice.handle:
             return False
         entry = _build_registry_entry(context, request, format_timestamp(home.clock.now()))
+        entry = _keep_declared_wait(entry, snapshot.entries_by_handle.get(choice.handle), request)
         turn = turns.get_running_turn(home, context.self_file, scratch.get_file_safe_session_id(environ))
         if turn:  # the turn's prompt was not recorded, or only in the entry that this join replaces
             entry = facts.apply_status_to_registry_entry(
@@ -166,19 +181,12 @@ def _register_handle(
     if isinstance(joined, JoinFailure):
         return joined
     if is_session:  # the dashboard's operator has no session
-        if displaced := _find_handle_taken_from_other_session(
-            home, environ, joined, written.registry, watched=request.interactive
-        ):
-            suggested = (
-                owners.first_free_handle(
-                    written.registry, context.handle_host, exclude=written.registry.entries_by_handle
-                )
-                if displaced == choice.handle
-                else ""
-            )
-            joined = joined._replace(
-                notes=(*joined.notes, *_format_lost_handle_warning(home, displaced, suggested or choice.handle))
-            )
+        updated = written.registry
+        displaced = _find_handle_taken_from_other_session(home, environ, joined, updated, watched=request.interactive)
+        if displaced:
+            suggested = _suggest_own_handle(owners, updated, joined, displaced)
+            advice = _format_lost_handle_warning(home, displaced, suggested)
+            joined = joined._replace(notes=(*joined.notes, *advice))
         self_files.record_owning_project(home, environ, choice.handle, context.project.root)
         handle_links.link_handle_to_session(home, environ, choice.handle, asked="", joins=True)
     warning = row_claims.report_handle_to_daemon(home, environ, context, choice.handle) if context.row else ""
@@ -192,19 +200,40 @@ def _find_handle_taken_from_other_session(
 
     That session can no longer use its address. This happens in terminals that sot-tui did not start, because they share
     one identity file.
+
+    With `watched`, a user reads the output, so the address is returned even if no running agent is known to use it.
     """
     if handle_links.is_handle_used_by_other_agent(home, environ, joined.handle):
         return joined.handle
-    slot = joined.context.self_file
-    entry = snapshot.entry(slot.handle) if slot.shared and names.is_file_safe_handle(slot.handle) else None
-    if entry is None or slot.handle == joined.handle or joined.context.held_by_row or joined.context.taken_by_project:
+    self_file = joined.context.self_file
+    entry = (
+        snapshot.entry(self_file.handle) if self_file.shared and names.is_file_safe_handle(self_file.handle) else None
+    )
+    if (
+        entry is None
+        or self_file.handle == joined.handle
+        or joined.context.held_by_row
+        or joined.context.taken_by_project
+    ):
         return ""
     with suppress(OSError):
-        if home.disk.stat_following_links(_private_self_file_path(home, slot.handle)).st_mtime + 1 >= (
-            parse_timestamp(entry.get("joined")) or 0
-        ):
+        written_at = home.disk.stat_following_links(_private_self_file_path(home, self_file.handle)).st_mtime
+        joined_at = parse_timestamp(entry.get("joined")) or 0
+        if written_at + 1 >= joined_at:
             return ""  # that session followed the advice and has its own self file
-    return slot.handle if watched or handle_links.is_handle_used_by_other_agent(home, environ, slot.handle) else ""
+    return (
+        self_file.handle
+        if watched or handle_links.is_handle_used_by_other_agent(home, environ, self_file.handle)
+        else ""
+    )
+
+
+def _suggest_own_handle(owners: AddressOwnerLookup, snapshot: Registry, joined: JoinSuccess, displaced: str) -> str:
+    """Return the address under which this session should join again, to leave `displaced` to the other session."""
+    if displaced != joined.handle:
+        return joined.handle
+    free = owners.first_free_handle(snapshot, joined.context.handle_host, exclude=snapshot.entries_by_handle)
+    return free or joined.handle
 
 
 def _private_self_file_path(home: CommHome, handle: str) -> str:
@@ -232,16 +261,18 @@ def _check_join_preconditions(context: SessionIdentity, request: JoinRequest) ->
     if "\n" in context.project.root or "\n" in context.project.repo:
         line = "comm-join.sh: this project's path holds a line break, which no self file can carry; nothing was written"
         return JoinFailure((line,), ExitCode.FAILED)
-    slot = context.self_file
-    if slot.shared or request.repin or not slot.belongs_to_other_project(context.project):
+    self_file = context.self_file
+    # The protocol lets any project overwrite the shared file (LAY-15).
+    if self_file.shared or request.repin or not self_file.belongs_to_other_project(context.project):
         return None
     origin = (
-        f"it is keyed by this shell's $SOT_WORKSPACE_ID ('{slot.row}')"
-        if not slot.pinned
+        f"it is keyed by this shell's $SOT_WORKSPACE_ID ('{self_file.row}')"
+        if not self_file.pinned
         else "it is the one this shell's $SOT_COMM_SELF_FILE names"
     )
     claimed = (
-        f"the identity slot '{slot.path}' already names @{slot.handle}, claimed for {slot.describe_owning_project()}"
+        f"the identity slot '{self_file.path}' already names @{self_file.handle}, "
+        f"claimed for {self_file.describe_owning_project()}"
     )
     refusal = (
         f"comm-join.sh: REFUSING to put a '{context.project.repo}' identity in that slot — {origin}, and a row that "
@@ -268,16 +299,27 @@ def _build_registry_entry(context: SessionIdentity, request: JoinRequest, now: s
     }
 
 
+def _keep_declared_wait(entry: dict[str, Any], earlier: object, request: JoinRequest) -> dict[str, Any]:
+    """Return a new entry with the wait of the one that it replaces, if both are of the same conversation."""
+    if not (request.resumes and isinstance(earlier, dict) and earlier.get("workspace_id") == entry["workspace_id"]):
+        return entry
+    wait = earlier.get("waiting")
+    if not isinstance(wait, str):
+        return entry
+    return facts.apply_status_to_registry_entry(entry, StatusSubcommand.WAITING, wait, origin="", now=entry["joined"])
+
+
 def _create_inbox_and_self_file(
     home: CommHome, context: SessionIdentity, handle: str, snapshot: Registry, notes: tuple[str, ...]
 ) -> JoinSuccess | JoinFailure:
     """Create the inbox and identity (self) file for an address that has just been registered."""
-    slot, inbox = context.self_file, home.inbox_path(handle)
+    self_file = context.self_file
+    inbox = home.inbox_path(handle)
     try:
         home.disk.close(home.disk.open(inbox, os.O_WRONLY | os.O_CREAT | os.O_APPEND))
-        identity.write_self_file(home, slot.path, handle, context.project)
-        if slot.legacy_path:
-            identity.remove_self_file(home, slot.legacy_path)
+        identity.write_self_file(home, self_file.path, handle, context.project)
+        if self_file.legacy_path:
+            identity.remove_self_file(home, self_file.legacy_path)
     except OSError as error:
         line = (
             f"FAILED: @{handle} stands in the registry, but its inbox or self file could not be written: "
@@ -331,6 +373,7 @@ def unregister_session(home: CommHome, context: SessionIdentity) -> LeaveSuccess
         return LeaveFailure(_NOTHING_REMOVED)
     _record_handle_owner(home, os.environ, context.registry_snapshot, context.name)
 
+    # Ownership is checked again under the lock, because another session may have joined since the first read.
     def remove_own_entry(snapshot: Registry) -> bool:
         other_row = identity.classify_handle_ownership(snapshot, context.name, context.row)[0] is HandleOwnerKind.OTHER
         if other_row or belongs_to_other_project(snapshot, context.name, context):
@@ -365,7 +408,9 @@ def remove_other_sessions_entry(
         nonlocal row, existed
         row = row_claims.find_terminal_holding_address(snapshot, handle, context, clearance)
         existed = handle in snapshot.entries_by_handle
-        return not row and snapshot.entries_by_handle.pop(handle, None) is not None
+        if row:
+            return False
+        return snapshot.entries_by_handle.pop(handle, None) is not None
 
     snapshot = registry.read_registry(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
@@ -394,7 +439,8 @@ def _record_handle_owner(home: CommHome, environ: Mapping[str, str], snapshot: R
 
     The record may not exist yet if an older version or another client registered the address.
     """
-    if names.is_file_safe_handle(handle) and (root := identity.get_registered_project_root(snapshot, handle)):
+    root = identity.get_registered_project_root(snapshot, handle)
+    if root and names.is_file_safe_handle(handle):
         self_files.record_owning_project(home, environ, handle, root)
 
 

@@ -24,6 +24,7 @@ def is_operator_handle(home: CommHome, handle: str) -> bool:
     try:
         folder = home.session_identity_files_folder
         names = (name for name in home.disk.listdir(folder) if name.startswith(PREFIX) and name.endswith(".txt"))
+        # A name with `__` is a session's file, on a machine whose name starts with the prefix.
         slots = (f"{folder}/{name}" for name in names if "__" not in name)
         claims = [parse_self_file(read_first_bytes(home.disk, slot, MAX_SELF_FILE_BYTES)) for slot in slots]
     except FileNotFoundError:
@@ -40,8 +41,9 @@ def explain_why_user_address_is_refused(home: CommHome, handle: str, pid: int) -
 
     The result is empty if it may, or if the address does not belong to a human user.
     """
-    reason = ancestry.explain_why_process_is_not_user(home, pid) if handle and is_operator_handle(home, handle) else ""
-    return (
-        reason
-        and f"@{handle} is a person's handle, and not for this process: {reason}; nothing was read, sent or stamped"
-    )
+    if not handle or not is_operator_handle(home, handle):
+        return ""
+    reason = ancestry.explain_why_process_is_not_user(home, pid)
+    if not reason:
+        return ""
+    return f"@{handle} is a person's handle, and not for this process: {reason}; nothing was read, sent or stamped"

@@ -24,11 +24,11 @@ def is_run_by_agent(home: CommHome, environ: Mapping[str, str]) -> bool:
         environ.get(name) for agent in catalog.BUILT_IN.values() for name in (*agent.telltales, agent.session_variable)
     ):
         return True
-    tables = custom_agents.load_agent_definitions(home.disk, environ).tables
+    definitions = custom_agents.load_agent_definitions(home.disk, environ).tables
     for pid in processes.iter_ancestors(home.procs.pid()):
         name = catalog.program_name_from_argv(processes.read_arguments_or_process_name(pid))
         if name.rstrip("0123456789.") not in catalog.INTERPRETERS:  # skip shells that only run a command line
-            return catalog.find_agent_by_program(name, tables) is not None
+            return catalog.find_agent_by_program(name, definitions) is not None
     return False
 
 
@@ -43,9 +43,10 @@ def build_next_poll_page(
     is_continuation = (
         position == _make_read_position_key(environ, start, entries[0]) and offset.isascii() and offset.isdecimal()
     )
-    return poll_pages.build_next_page(
-        entries, int(offset[:12]) if is_continuation and int(offset[:12]) < len(entries[0]) else 0, page_size
-    )
+    resume_at = int(offset[:12]) if is_continuation else 0
+    if resume_at >= len(entries[0]):
+        resume_at = 0
+    return poll_pages.build_next_page(entries, resume_at, page_size)
 
 
 def save_read_position(
@@ -60,7 +61,8 @@ def save_read_position(
 
     If more mail remains, it is marked as not yet announced, so that an agent that stops reading is notified again.
     """
-    if page.entries < len(entries) and (session := _get_file_safe_session_id(environ)):
+    session = _get_file_safe_session_id(environ)
+    if session and page.entries < len(entries):
         announced_mail.forget_last_mail_notice(home, session)
     if not page.offset:
         scratch.remove_file(home, _read_position_file_name(handle))
@@ -78,6 +80,8 @@ def _make_read_position_key(environ: Mapping[str, str], line: int, entry: bytes)
 
 
 def _get_file_safe_session_id(environ: Mapping[str, str]) -> str:
-    return scratch.make_id_safe_for_file_name(
-        next(filter(None, (environ.get(agent.session_variable) for agent in catalog.BUILT_IN.values())), "")
-    )
+    for agent in catalog.BUILT_IN.values():
+        session = environ.get(agent.session_variable)
+        if session:
+            return scratch.make_id_safe_for_file_name(session)
+    return ""

@@ -55,22 +55,21 @@ def send_reply_to_mail_question(
         raise RefusedError(f"an answer has 1 to {questions.MAX_TEXT_CHARS:,} characters")
     final_kinds = (questions.ANSWER, reply.kind)
     too_late = RefusedError(f"question {question.id} is already answered; nothing was sent")
-    with _lock_question_state_file(home, question.to) as marks:
+    with _lock_question_state_file(home, question.to) as reply_log:
         if question.id in questions.read_replied_question_ids(home, question.to, final_kinds):
             raise too_late
+        # An earlier attempt may have delivered its reply and crashed before it could record that.
         effective_reply = questions.find_reply(home, question)
         if effective_reply is None or effective_reply.kind not in final_kinds:
-            effective_reply, sent = (
-                reply,
-                routes.send_message(
-                    home, question.to, repo, question.asker, reply.format_body(question), environ=environ
-                ),
+            effective_reply = reply
+            sent = routes.send_message(
+                home, question.to, repo, question.asker, reply.format_body(question), environ=environ
             )
             if isinstance(sent, routes.SendFailure):
                 raise RefusedError(f"{sent.message}; question {question.id} stays open")
         with suppress(OSError):  # the reply is delivered, and the next attempt adds the mark
-            home.disk.write(marks, f"{effective_reply.kind} {question.id}\n".encode())
-            home.disk.flush(marks)
+            home.disk.write(reply_log, f"{effective_reply.kind} {question.id}\n".encode())
+            home.disk.flush(reply_log)
     if effective_reply is not reply:
         raise too_late
     return SentAnswer(
@@ -80,21 +79,22 @@ def send_reply_to_mail_question(
 
 @contextmanager
 def _lock_question_state_file(home: CommHome, handle: str) -> Iterator[int]:
-    path, deadline = questions.reply_log_path(home, handle), home.clock.monotonic() + LOCK_SECS
-    marks = None
+    path = questions.reply_log_path(home, handle)
+    deadline = home.clock.monotonic() + LOCK_SECS
+    reply_log = None
     try:
         paths.make_folder(home.disk, home.state_folder)
-        marks = home.disk.open(path, os.O_RDWR | os.O_CREAT | os.O_APPEND)
+        reply_log = home.disk.open(path, os.O_RDWR | os.O_CREAT | os.O_APPEND)
         while home.clock.monotonic() < deadline:
             with suppress(BlockingIOError):
-                home.disk.lock(marks, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                home.disk.lock(reply_log, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 break
             home.clock.sleep(0.02)
         else:
             raise RefusedError(f"another answer of @{handle} is still being sent; try again")
-        yield marks
+        yield reply_log
     except OSError as error:
         raise RefusedError(f"{path} could not be written: {error.strerror}") from error
     finally:
-        if marks is not None:
-            home.disk.close(marks)
+        if reply_log is not None:
+            home.disk.close(reply_log)

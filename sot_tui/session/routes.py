@@ -92,7 +92,9 @@ def send_message(
         return _make_send_failure(to, f"no live session holds @{to}")
     manager = mounts.get_lock_manager_if_may_write_inbox(home)
     if manager is None:
+        # A lock taken here would not keep the hub's writers out (RT1-20).
         return _send_via_daemon(home, environ, message, listed=True)
+    # An empty recipient marks a broadcast copy.
     line = frames.encode_frame(sender, "" if broadcast else to, repo, msg, format_timestamp(home.clock.now()))
     outcome = inbox.append_lines(home, to, line, manager)
     note = inbox.format_removed_partial_line_note(to, outcome)

@@ -63,6 +63,7 @@ def query_handle_availability(
     snapshot = registry.read_registry(home)
     rulings: dict[str, AddressAvailability] = {}
     for handle in dict.fromkeys(handles):
+        # A join that names no terminal only asks whether the address is held.
         request = {"workspace_id": "", "handle": handle}
         answer = wire.send_request(
             home.clock, lookup.endpoint, caller, "agent.join", request, wire.read_response_timeout(environ)

@@ -89,7 +89,8 @@ def find_daemon(
 
 def query_daemon_host_name(daemon: DaemonRequestSettings) -> str:
     """Ask a daemon for the name of the machine that it runs on."""
-    if host := get_str(_query_daemon_info(daemon), "host"):
+    host = get_str(_query_daemon_info(daemon), "host")
+    if host:
         return host
     raise TerminalRequestFailure("the daemon does not say which machine it runs on")
 
@@ -134,13 +135,13 @@ def list_terminals(daemon: DaemonRequestSettings) -> list[DaemonTerminalInfo]:
         raise TerminalRequestFailure("the daemon's list of terminals could not be read")
     return [
         DaemonTerminalInfo(
-            get_str(row, "workspace_id"),
-            get_str(row, "slug"),
-            get_str(row, "label"),
-            get_str(row, "project_root"),
-            get_str(row, "phase"),
-            get_str(row, "agent_handle") or get_str(row, "agent_name"),
-            get_str(row, "agent"),
+            id=get_str(row, "workspace_id"),
+            slug=get_str(row, "slug"),
+            label=get_str(row, "label"),
+            root=get_str(row, "project_root"),
+            phase=get_str(row, "phase"),
+            handle=get_str(row, "agent_handle") or get_str(row, "agent_name"),
+            agent=get_str(row, "agent"),
         )
         for row in rows
     ]
@@ -213,6 +214,7 @@ def _send_daemon_request(
 ) -> dict[str, Any]:
     answer = wire.send_request(daemon.home.clock, daemon.endpoint, daemon.caller, op, request, daemon.timeout)
     if isinstance(answer, wire.NoResponse):
+        # Once a request has been sent, the daemon may have carried it out without our seeing the answer.
         raise TerminalRequestFailure(answer.reason, outcome_unknown=not (answer.unsent or only_reads))
     if answer.error_message:
         raise TerminalRequestFailure(answer.error_message, refusal=answer)

@@ -68,7 +68,11 @@ class SelfFileContents(NamedTuple):
 def parse_self_file(data: bytes) -> SelfFileContents:
     """Parse a session's identity (self) file. If a key appears twice, the first line wins."""
     handle, *lines = data.decode("utf-8", "replace").split("\n")
-    fields = {key: value for key, separator, value in (line.partition("=") for line in reversed(lines)) if separator}
+    fields: dict[str, str] = {}
+    for line in lines:
+        key, separator, value = line.partition("=")
+        if separator:
+            fields.setdefault(key, value)
     return SelfFileContents(handle, fields.get("repo", ""), fields.get("root", ""))
 
 
@@ -79,7 +83,8 @@ def is_self_file_damaged(data: bytes) -> bool:
     """
     claim = parse_self_file(data)
     lines = data.removesuffix(b"\n").count(b"\n") + 1
-    return not claim.root.startswith("/") and lines > (2 if claim.repo else 1)
+    legacy_lines = 2 if claim.repo else 1
+    return not claim.root.startswith("/") and lines > legacy_lines
 
 
 def find_last_owning_project(home: CommHome, environ: Mapping[str, str], snapshot: Registry, handle: str) -> str:
@@ -87,7 +92,8 @@ def find_last_owning_project(home: CommHome, environ: Mapping[str, str], snapsho
 
     It comes from the registry, or else from the file that `record_owning_project` wrote.
     """
-    if (entry := snapshot.entry(handle)) is not None:
+    entry = snapshot.entry(handle)
+    if entry is not None:
         return get_str(entry, "root")
     return read_owning_project(home, environ, handle)
 
@@ -95,16 +101,14 @@ def find_last_owning_project(home: CommHome, environ: Mapping[str, str], snapsho
 def read_owning_project(home: CommHome, environ: Mapping[str, str], handle: str) -> str:
     """Return the project root that `record_owning_project` stored for an address in this message folder, or ""."""
     try:
-        recorded_home, _, root = home.disk.read_with_size_limit(
-            _owner_record_path(environ, handle), MAX_SELF_FILE_BYTES
-        ).partition(b"\0")
+        record = home.disk.read_with_size_limit(_owner_record_path(environ, handle), MAX_SELF_FILE_BYTES)
     except OSError:
         return ""
+    recorded_home, _, root = record.partition(b"\0")
     # If the recorded comm home no longer exists, it may have been moved here.
-    is_other_home = os.path.isdir(recorded_home) and os.path.realpath(os.fsdecode(recorded_home)) != os.path.realpath(
-        home.path
-    )
-    return "" if is_other_home else root.decode("utf-8", "replace")
+    if os.path.isdir(recorded_home) and os.path.realpath(os.fsdecode(recorded_home)) != os.path.realpath(home.path):
+        return ""
+    return root.decode("utf-8", "replace")
 
 
 def record_owning_project(home: CommHome, environ: Mapping[str, str], handle: str, root: str) -> None:
@@ -135,10 +139,13 @@ def check_identity_file_projects(home: CommHome) -> list[SelfFileProjectCheckRes
 
 def _compare_self_file_name_with_repo(file: str, data: bytes) -> SelfFileProjectCheckResult:
     handle, repo, root = parse_self_file(data)
+    # A terminal's file is named `<host>__ws-<slug>-<suffix>.txt`.
     key = file.removesuffix(".txt").partition("__")[2]
     slug, dash, _ = key.removeprefix("ws-").rpartition("-")
     if not key.startswith("ws-") or not dash or not slug:
-        return SelfFileProjectCheckResult("", "", handle, repo, SlugProjectMatchKind.NOT_KEYED)
+        return SelfFileProjectCheckResult(
+            key="", key_slug="", handle=handle, repo=repo, finding=SlugProjectMatchKind.NOT_KEYED
+        )
     return SelfFileProjectCheckResult(key, slug, handle, repo, _compare_slug_with_repo(slug, repo, root))
 
 

@@ -40,28 +40,32 @@ _INHERITED_VARIABLES = (
 def nearest_agent_argv(pid: int) -> list[str]:
     """Return the command line of the nearest ancestor that is an agent."""
     command_lines = map(processes.read_arguments_or_process_name, processes.iter_ancestors(pid))
-    return next(
-        (argv for argv in command_lines if catalog.find_agent_by_program(catalog.program_name_from_argv(argv))), []
-    )
+    for argv in command_lines:
+        if catalog.find_agent_by_program(catalog.program_name_from_argv(argv)):
+            return argv
+    return []
 
 
 def set_thread_identity_in_env(
-    home: CommHome, environ: MutableMapping[str, str], thread: str, *, joins: bool = False
+    home: CommHome, environ: MutableMapping[str, str], thread_id: str, *, joins: bool = False
 ) -> None:
-    """If this process runs under a shared server, change `environ` to use the identity of `thread`.
+    """If this process runs under a shared server, change `environ` to use the identity of the thread.
 
-    The variables inherited from the server are removed, since they may belong to another session.
+    The variables inherited from the server are removed, since they may belong to another session. `joins` means
+    that the command is about to register an address. A "self file" is the identity file that holds that address.
     """
     if not catalog.is_shared_server(nearest_agent_argv(home.procs.pid())):
         return
     for name in (*_INHERITED_VARIABLES, catalog.DEFAULT.session_variable):
         environ.pop(name, None)
-    slot = f"{terminal_self_files.codex_thread_self_files_folder(environ)}/{thread}.txt"
-    if is_valid_conversation_id(thread) and (
-        joins or os.path.exists(slot) or _is_shared_self_file_taken(home, environ)
-    ):
-        paths.make_folder(home.disk, os.path.dirname(slot))
-        environ["SOT_COMM_SELF_FILE"] = slot
+    if not is_valid_conversation_id(thread_id):
+        return
+    self_file = f"{terminal_self_files.codex_thread_self_files_folder(environ)}/{thread_id}.txt"
+    # A thread that has never joined uses the shared file, so that an address which the user registered applies to it.
+    has_own_identity = joins or os.path.exists(self_file)
+    if has_own_identity or _is_shared_self_file_taken(home, environ):
+        paths.make_folder(home.disk, os.path.dirname(self_file))
+        environ["SOT_COMM_SELF_FILE"] = self_file
 
 
 def _is_shared_self_file_taken(home: CommHome, environ: Mapping[str, str]) -> bool:
@@ -70,8 +74,9 @@ def _is_shared_self_file_taken(home: CommHome, environ: Mapping[str, str]) -> bo
     False if it holds an address that the user registered by hand.
     """
     project = identity.find_project(home, environ, identity.get_working_folder())
-    slot = identity.shared_self_file_path(home, environ, names.get_configured_host_name(environ, home.procs), project)
-    handle = identity.read_self_file_handle(home, slot)
+    host = names.get_configured_host_name(environ, home.procs)
+    self_file = identity.shared_self_file_path(home, environ, host, project)
+    handle = identity.read_self_file_handle(home, self_file)
     return names.is_file_safe_handle(handle) and handle_links.is_handle_used_by_other_agent(home, environ, handle)
 
 
@@ -81,11 +86,13 @@ def prepare_subcommand_environment(home: CommHome, environ: MutableMapping[str, 
     This selects the thread's identity. If the subcommand may run outside the sandbox, it is also barred from
     starting programs.
     """
-    table = _find_calling_agent(environ)
-    if table is None:
+    definition = _find_calling_agent(environ)
+    if definition is None:
         return
-    set_thread_identity_in_env(home, environ, environ[table.session_variable], joins=verb in {"join", "session-start"})
-    if verb in UNSANDBOXED_VERBS and _has_sandbox_rules(table, environ):
+    set_thread_identity_in_env(
+        home, environ, environ[definition.session_variable], joins=verb in {"join", "session-start"}
+    )
+    if verb in UNSANDBOXED_VERBS and _has_sandbox_rules(definition, environ):
         environ[NO_PROGRAMS_VARIABLE] = "1"
 
 
@@ -94,25 +101,24 @@ def build_sandbox_advice(home: CommHome, environ: Mapping[str, str], verb: str) 
 
     The list is empty unless the message folder is read-only and the subcommand is one that may run outside the sandbox.
     """
-    table = _find_calling_agent(environ)
-    if table is None or verb not in UNSANDBOXED_VERBS:
+    definition = _find_calling_agent(environ)
+    if definition is None or verb not in UNSANDBOXED_VERBS:
         return []
     if os.access(home.path if os.path.exists(home.path) else os.path.dirname(home.path), os.W_OK):
         return []
-    advice = (
-        "run the command alone on its line"
-        if _has_sandbox_rules(table, environ)
-        else f"ask the user to run `{SANDBOX_STEP}`"
-    )
-    if verb == "poll" and environ.get("SOT_WORKSPACE_ID") and not _has_sandbox_rules(table, environ):
+    if _has_sandbox_rules(definition, environ):
+        advice = "run the command alone on its line"
+    elif verb == "poll" and environ.get("SOT_WORKSPACE_ID"):
         advice = f"run `{poll_command.build_absolute_poll_command(environ)}` outside it, alone on its line"
-    return [f"sot-tui: {home.path} is read-only here; if the {table.name} sandbox is the cause, {advice}"]
+    else:
+        advice = f"ask the user to run `{SANDBOX_STEP}`"
+    return [f"sot-tui: {home.path} is read-only here; if the {definition.name} sandbox is the cause, {advice}"]
 
 
 def _find_calling_agent(environ: Mapping[str, str]) -> AgentDefinition | None:
-    served = (table for table in catalog.BUILT_IN.values() if table.server_arguments)
-    return next((table for table in served if environ.get(table.session_variable)), None)
+    with_server = (definition for definition in catalog.BUILT_IN.values() if definition.server_arguments)
+    return next((definition for definition in with_server if environ.get(definition.session_variable)), None)
 
 
-def _has_sandbox_rules(table: AgentDefinition, environ: Mapping[str, str]) -> bool:
-    return os.path.exists(f"{table.config_folder(environ)}/{table.sandbox_rules}")
+def _has_sandbox_rules(definition: AgentDefinition, environ: Mapping[str, str]) -> bool:
+    return os.path.exists(f"{definition.config_folder(environ)}/{definition.sandbox_rules}")

@@ -40,6 +40,8 @@ HANDLE_TAKEN_SUFFIX = "is the handle of another row"
 
 
 class SpawnRequest(NamedTuple):
+    """What the caller of `spawn` asks for. It has not been validated yet."""
+
     folder: str
     """The agent's working folder; empty for the root of the current project."""
     label: str = ""
@@ -49,6 +51,7 @@ class SpawnRequest(NamedTuple):
     task: str = ""
     account: str = ""
     endpoint: str = ""
+    """The daemon that should run the agent; empty for the usual one."""
     arguments: tuple[str, ...] | None = None
     """Extra arguments for the agent. If None and the user is spawning, the project's remembered arguments are used."""
 
@@ -82,36 +85,38 @@ def spawn_agent(
     """Create an agent terminal (row) for the project in a folder, and wait until it is ready.
 
     Raises UsageError if a timeout environment variable is invalid.
+
+    The request is validated first. Then the daemon creates the terminal, the address is reserved in the registry, and
+    the task is delivered. A failure's message says how far this got.
     """
     timeout = read_env_seconds(environ, START_TIMEOUT_VARIABLE, DEFAULT_START_SECS)
     notes: tuple[str, ...] = ()
     try:
         located = _locate_project(home, environ, context, request)
-        project, request = located.project, request._replace(folder=located.subfolder)
+        project = located.project
+        request = request._replace(folder=located.subfolder)
         snapshot = registry.read_registry(home)
         if isinstance(snapshot, registry.RegistryReadFailed):
             return TerminalCommandFailure("FAILED: the registry could not be read; nothing was spawned")
         daemon = rows.find_daemon(home, environ, context, request.endpoint)
         non_user_reason = user_check.explain_why_caller_is_not_user(home, environ, home.procs.pid())
         request, daemon = _resolve_agent_arguments(daemon, environ, project, request, from_user=not non_user_reason)
-        notes, ended = daemon.notes, addresses_of_ended_agents(home, environ, snapshot, project)
-        plan, row_id, warnings = _create_terminal(
-            daemon,
-            request,
-            lambda: _choose_address_and_label(
-                daemon, context, snapshot, AddressOwnerLookup(home, environ, project), request, ended
-            ),
-        )
+        ended = addresses_of_ended_agents(home, environ, snapshot, project)
+        notes = daemon.notes
+
+        def make_plan() -> SpawnPlan:
+            owners = AddressOwnerLookup(home, environ, project)
+            return _choose_address_and_label(daemon, context, snapshot, owners, request, ended)
+
+        plan, row_id, warnings = _create_terminal(daemon, request, make_plan)
     except TerminalRequestFailure as failure:
         result = "whether a terminal was spawned is not known" if failure.outcome_unknown else "nothing was spawned"
         return TerminalCommandFailure(f"FAILED: {failure.message}; {result}", notes)
     except _SpawnRefused as refusal:
         return TerminalCommandFailure(refusal.message, notes)
-    notes = (
-        *daemon.notes,
-        *(f"warning: {warning}" for warning in warnings),
-        *(preregister_agent_address(home, plan, row_id, request.agent) if located.shares_registry else ()),
-    )
+    notes = (*daemon.notes, *(f"warning: {warning}" for warning in warnings))
+    if located.shares_registry:
+        notes += preregister_agent_address(home, plan, row_id, request.agent)
     if context.name:
         registry.update_last_seen(home, context.name)
     return _deliver_task_when_agent_is_ready(
@@ -123,14 +128,18 @@ def _create_terminal(
     daemon: DaemonRequestSettings, request: SpawnRequest, make_plan: Callable[[], SpawnPlan]
 ) -> tuple[SpawnPlan, str, list[str]]:
     """Return the plan, the new terminal's id and any warnings. Plans again if a concurrent spawn takes the handle."""
-    attempts_left = len(names.TIERS)
+    attempts_left = len(names.TIERS)  # one for each handle that can be derived for a project
     while True:
-        plan, attempts_left = make_plan(), attempts_left - 1
+        plan = make_plan()
+        attempts_left -= 1
         try:
-            return plan, *rows.create_terminal(daemon, _build_create_terminal_request(plan, request))
+            row_id, warnings = rows.create_terminal(daemon, _build_create_terminal_request(plan, request))
         except TerminalRequestFailure as failure:
-            if not (attempts_left and failure.is_handle_taken):
+            can_try_another_handle = failure.is_handle_taken and attempts_left > 0
+            if not can_try_another_handle:
                 raise
+        else:
+            return plan, row_id, warnings
 
 
 def _deliver_task_when_agent_is_ready(
@@ -150,21 +159,22 @@ def _deliver_task_when_agent_is_ready(
     notes = daemon.notes
     has_task = bool(request.task.strip()) and request.agent != catalog.SHELL.key
     if has_task and not non_user_reason:
-        with suppress(SotError):  # queued early, so that Ctrl+C during the wait loses nothing; repeated below
+        # The task is queued before the wait, so that Ctrl+C during the wait does not lose it. An error is ignored here,
+        # because the same request is made again after the wait.
+        with suppress(SotError):
             first_task.queue_task_as_prompt(daemon, row_id, request.task)
     message = f"Spawned @{plan.handle} (terminal {row_id}, '{plan.label}') at {plan.folder or plan.project.root}."
-    not_ready = False
+    is_ready = True
     try:
         rows.wait_until_terminal_ready(daemon, row_id, timeout)
     except TerminalRequestFailure as failure:
-        not_ready = True
+        is_ready = False
         cleanup_hint = f"it is not removed: comm-despawn.sh @{plan.handle} does that"
         message = f"FAILED: terminal {row_id} of @{plan.handle} was made, but {failure.message}; {cleanup_hint}"
     try:
         if has_task and non_user_reason:
-            first_task.send_task_as_mail(
-                daemon, context, plan.handle, request.task, non_user_reason, 0 if not_ready else timeout
-            )
+            mail_timeout = timeout if is_ready else 0
+            first_task.send_task_as_mail(daemon, context, plan.handle, request.task, non_user_reason, mail_timeout)
             notes += (f"note: the task was sent as a message from @{context.name}; only the user can give a prompt",)
         elif has_task:
             first_task.queue_task_as_prompt(daemon, row_id, request.task)
@@ -172,10 +182,12 @@ def _deliver_task_when_agent_is_ready(
             notes += ("note: a shell takes no prompt, so the task only describes it",)
     except SotError as error:
         undelivered = f"FAILED: its task was not delivered: {error.message}"
-        return TerminalCommandFailure(
-            undelivered, (*notes, message) if not_ready else notes, "" if not_ready else message, request.task
-        )
-    return (TerminalCommandFailure if not_ready else TerminalCommandSuccess)(message, notes)
+        if not is_ready:
+            return TerminalCommandFailure(undelivered, (*notes, message), undelivered_task=request.task)
+        return TerminalCommandFailure(undelivered, notes, started_message=message, undelivered_task=request.task)
+    if not is_ready:
+        return TerminalCommandFailure(message, notes)
+    return TerminalCommandSuccess(message, notes)
 
 
 def _resolve_agent_arguments(
@@ -190,19 +202,21 @@ def _resolve_agent_arguments(
 
     If the user gave no arguments, those last used in this project are filled in, with a note for stderr.
     """
-    if request.arguments is None and from_user and not request.endpoint and request.agent != catalog.SHELL.key:
+    is_local_agent = not request.endpoint and request.agent != catalog.SHELL.key
+    may_use_remembered = from_user and is_local_agent
+    if request.arguments is None and may_use_remembered:
         try:
-            remembered = start_defaults.read_start_defaults(daemon.home, environ, project.root).arguments.get(
-                request.agent
-            )
+            defaults = start_defaults.read_start_defaults(daemon.home, environ, project.root)
         except SotError as error:
             raise TerminalRequestFailure(f"{error.message} (or end the command with -- for no arguments)") from error
+        remembered = defaults.arguments.get(request.agent)
         if remembered:
             note = f"note: using the remembered arguments {sanitize_line(' '.join(remembered))} (a bare -- clears them)"
-            request, daemon = request._replace(arguments=remembered), daemon._replace(notes=(*daemon.notes, note))
-    if reason := arguments.find_agent_start_argument_error(
-        catalog.get_agent_definition(request.agent), request.arguments or (), from_user=from_user
-    ):
+            request = request._replace(arguments=remembered)
+            daemon = daemon._replace(notes=(*daemon.notes, note))
+    agent = catalog.get_agent_definition(request.agent)
+    reason = arguments.find_agent_start_argument_error(agent, request.arguments or (), from_user=from_user)
+    if reason:
         raise TerminalRequestFailure(reason)
     if request.arguments and not rows.supports_agent_arguments(daemon):
         raise TerminalRequestFailure("the running daemon is too old to pass arguments to an agent; restart it")
@@ -216,10 +230,9 @@ def addresses_of_ended_agents(
 
     New agents do not reuse these addresses.
     """
-    links = handle_links.read_address_to_session_links(home, environ, snapshot.entries_by_handle)
-    return {
-        name for name, link in links.items() if link.gone and (snapshot.entry(name) or {}).get("root") == project.root
-    }
+    session_links = handle_links.read_address_to_session_links(home, environ, snapshot.entries_by_handle)
+    ended = [handle for handle, link in session_links.items() if link.gone]
+    return {handle for handle in ended if (snapshot.entry(handle) or {}).get("root") == project.root}
 
 
 def explain_missing_identity(script: str, context: SessionIdentity) -> str:
@@ -236,8 +249,10 @@ def explain_why_cannot_start_or_stop(script: str, context: SessionIdentity) -> s
 
     A process in an agent's terminal needs a messaging address to do so. One in a plain shell does not.
     """
-    needs_handle = context.row and not context.row.endswith(rows.SIDE_SHELL_SUFFIX)
-    return explain_missing_identity(script, context) if context.refusal or needs_handle else ""
+    is_in_agent_terminal = bool(context.row) and not context.row.endswith(rows.SIDE_SHELL_SUFFIX)
+    if context.refusal or is_in_agent_terminal:
+        return explain_missing_identity(script, context)
+    return ""
 
 
 def explain_invalid_terminal_label(label: str, repo: str) -> str:
@@ -273,6 +288,7 @@ class SpawnPlan(NamedTuple):
     folder: str = ""
     """The agent's working folder, if that is not the project's root."""
     replaces_ended: bool = False
+    """Whether the project has a terminal whose agent has ended, which the daemon removes first."""
 
 
 def resolve_folder_unless_project_root(project: Project, folder: str) -> str:
@@ -298,12 +314,13 @@ def _locate_project(
     if refused := explain_why_cannot_start_or_stop("comm-spawn.sh", context):
         raise _SpawnRefused(refused)
     daemon = None
-    with suppress(TerminalRequestFailure):  # reported after the request's own mistakes
+    # A mistake in the request is reported before a missing daemon. `spawn_agent` looks for the daemon again later.
+    with suppress(TerminalRequestFailure):
         daemon = rows.find_daemon(home, environ, context, request.endpoint)
     if daemon and daemon.endpoint.startswith("ssh:"):
         located = _locate_remote_project(daemon, environ, context, request.folder)
-    elif os.path.isdir(folder := os.path.realpath(request.folder)):
-        project = identity.find_project(home, {}, folder)
+    elif os.path.isdir(os.path.realpath(request.folder)):
+        project = identity.find_project(home, environ={}, cwd=os.path.realpath(request.folder))
         located = _NewAgentProjectLocation(project, resolve_folder_unless_project_root(project, request.folder))
     else:
         raise _SpawnRefused(f"comm-spawn.sh: {request.folder} is not a folder; nothing was spawned")
@@ -316,15 +333,18 @@ def _locate_remote_project(
     daemon: DaemonRequestSettings, environ: Mapping[str, str], context: SessionIdentity, typed: str
 ) -> _NewAgentProjectLocation:
     """Ask the daemon on another machine to validate a folder and find its project. The local disk is not consulted."""
+    # Only the other machine knows its own home folder.
     folder = typed if typed.startswith("~") else os.path.abspath(typed)
     described = rows.query_project_for_folder(daemon, folder)
-    if described is None:  # a daemon that cannot be asked still judges the folder when it creates the row
+    if described is None:
+        # The daemon cannot be asked, so take the folder for a project's root. It is validated when the row is created.
         described = rows.RemoteProject(folder, os.path.basename(folder), "", daemon.home.path)
-    is_linked = (
-        links.find_hub_link_endpoint(topology.read_topology(environ, daemon.home.disk), context.host.lower())
-        is not None
-    )
-    shares_registry = not is_linked and described.comm_home == daemon.home.path and os.path.isdir(described.root)
+    machines = topology.read_topology(environ, daemon.home.disk)
+    is_linked = links.find_hub_link_endpoint(machines, context.host.lower()) is not None
+    # Two machines can use the same path for different folders. So the registry counts as shared only if this machine
+    # needs no link for its mail, and can see the project's folder too.
+    may_share_home = not is_linked and described.comm_home == daemon.home.path
+    shares_registry = may_share_home and os.path.isdir(described.root)
     project = identity.Project(described.root, described.root, described.repo)
     return _NewAgentProjectLocation(project, described.subfolder, shares_registry)
 
@@ -341,44 +361,55 @@ def _choose_address_and_label(
     project = owners.project
     host = rows.query_daemon_host_name(daemon)
     existing_rows = rows.list_terminals(daemon)
+    # A project has at most one terminal. A running one refuses the spawn, and one that has ended is replaced.
     existing = next((row for row in existing_rows if project.folder in {row.root, os.path.realpath(row.root)}), None)
     if existing and existing.phase not in rows.ENDED_PHASES:
         occupied = explain_occupied_folder(project.root, existing.label, existing.id, existing.handle)
         raise _SpawnRefused(f"sot-tui spawn: {occupied}")
     if existing:
         existing_rows.remove(existing)
-        # Only in our copy: the daemon is about to remove the row.
+        # The daemon is about to remove the ended terminal, which frees its address. Drop its entries from our copy of
+        # the registry, so that the new agent can have that address. The file is not changed.
         registry.remove_row_entries(snapshot, existing.id, existing.handle, host)
+    # An agent on this machine gets the address that it would derive itself, from the raw host name.
     raw_host = context.handle_host if host.lower() == context.host.lower() else host
-    handle = request.name or owners.first_free_handle(
-        snapshot, raw_host, exclude={context.name, *ended, *(row.handle for row in existing_rows)}
-    )
+    handles_of_rows = {row.handle for row in existing_rows}
+    unavailable = {context.name, *ended, *handles_of_rows}
+    handle = request.name or owners.first_free_handle(snapshot, raw_host, exclude=unavailable)
     if error := explain_unavailable_handle(snapshot, owners, handle):
         hint = f"If it is an orphan: comm-leave.sh --name {handle}" if handle else "Give one with --name"
         raise _SpawnRefused(f"comm-spawn.sh: {error}. {hint}")
-    if any(row.handle == handle for row in existing_rows):
+    if handle in handles_of_rows:
         raise _SpawnRefused(f"comm-spawn.sh: REFUSING: @{handle} {HANDLE_TAKEN_SUFFIX}; nothing was spawned")
-    return SpawnPlan(project, host, request.label or project.repo, handle, request.folder, bool(existing))
+    return SpawnPlan(
+        project, host, request.label or project.repo, handle, request.folder, replaces_ended=bool(existing)
+    )
 
 
 def _build_create_terminal_request(plan: SpawnPlan, request: SpawnRequest) -> dict[str, Any]:
     """Build the `workspace.create` request, with its fields in protocol order."""
-    return {
+    fields: dict[str, Any] = {
         "label": plan.label,
         "project_root": plan.project.root,
         "autostart_claude": request.agent == catalog.DEFAULT.key,
         "agent": request.agent,
         "agent_name": plan.handle,
         "task": request.task,
-        **({"account": request.account} if request.account else {}),
-        **({"folder": plan.folder} if plan.folder else {}),
-        **({"arguments": list(request.arguments)} if request.arguments is not None else {}),
-        **({"replace_ended": True} if plan.replaces_ended else {}),
-        "boot": True,
     }
+    if request.account:
+        fields["account"] = request.account
+    if plan.folder:
+        fields["folder"] = plan.folder
+    if request.arguments is not None:  # an empty list clears the remembered arguments
+        fields["arguments"] = list(request.arguments)
+    if plan.replaces_ended:
+        fields["replace_ended"] = True
+    fields["boot"] = True
+    return fields
 
 
 def explain_occupied_folder(root: str, label: str, row: str, handle: str) -> str:
+    """Return the error for a project that already has an agent, with the other ways to get a second one."""
     handle_suffix = f", @{handle}" if handle else ""
     return (
         f"{root} already has the agent '{label}' (terminal {row}{handle_suffix}). "
@@ -392,27 +423,26 @@ def preregister_agent_address(home: CommHome, plan: SpawnPlan, row: str, agent: 
     """Reserve a new agent's address by adding its registry entry in advance. An existing entry is left alone.
 
     `last_seen` stays empty, so the agent does not count as running until it or its daemon updates the entry.
+
+    Returns warnings for stderr.
     """
-    if agent == "none":
+    if agent == catalog.SHELL.key:
         return ()
     before = registry.read_registry(home)
-    last_owner = (
-        ""
-        if isinstance(before, registry.RegistryReadFailed)
-        else self_files.find_last_owning_project(home, os.environ, before, plan.handle)
-    )
-    inherits = last_owner not in {"", plan.project.root} and is_inbox_non_empty(home, plan.handle)
-    warnings = (
-        (f"WARNING — @{plan.handle} was held by {last_owner}; this terminal gets the mail that was left",)
-        if inherits
-        else ()
-    )
+    last_owner = ""
+    if not isinstance(before, registry.RegistryReadFailed):
+        last_owner = self_files.find_last_owning_project(home, os.environ, before, plan.handle)
+    warnings: tuple[str, ...] = ()
+    was_other_projects = last_owner not in {"", plan.project.root}
+    if was_other_projects and is_inbox_non_empty(home, plan.handle):
+        warnings = (f"WARNING — @{plan.handle} was held by {last_owner}; this terminal gets the mail that was left",)
     self_files.record_owning_project(home, os.environ, plan.handle, plan.project.root)
 
     def add_entry_if_address_is_free(snapshot: Registry) -> bool:
-        if snapshot.entry(plan.handle) is not None or handle_spelling.find_handles_sharing_inbox(
-            home, plan.handle, snapshot.entries_by_handle
-        ):
+        # The agent is already running, and may have joined first.
+        if snapshot.entry(plan.handle) is not None:
+            return False
+        if handle_spelling.find_handles_sharing_inbox(home, plan.handle, snapshot.entries_by_handle):
             return False
         snapshot.entries_by_handle[plan.handle] = {
             "host": plan.host,
@@ -427,4 +457,6 @@ def preregister_agent_address(home: CommHome, plan: SpawnPlan, row: str, agent: 
         return True
 
     written = registry.update_registry(home, add_entry_if_address_is_free, RegistryLockTimeout.RULED)
-    return (*warnings, written.message) if isinstance(written, registry.RegistryWriteFailed) else warnings
+    if isinstance(written, registry.RegistryWriteFailed):
+        return (*warnings, written.message)
+    return warnings

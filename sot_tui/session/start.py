@@ -41,7 +41,7 @@ You are @{handle} on sot-comm, where other sessions reach you ({repo} on {host})
 - Mail: when you are told that you have some, run comm-poll.sh (sot-tui poll), alone on its line, again if it says
   that more remains, and act on it. Nothing has to be armed, and there is no need to look before you are told.
 - Send: sot-tui send @handle 'text' (or --file PATH). `filed -> @handle` means kept, `FAILED -> @handle: why` not sent.
-- Who is there: sot-tui list. What you are at: sot-tui status working 'one line'.
+- Who is there: sot-tui list. @operator is your user.
 - A turn that closes a piece of work, or waits, ends with one line: `SITREP: headline` (done),
   `SITREP-QUESTION: question` (the user has to answer) or `SITREP-WAITING: for what`.
 - Your subagents neither send nor read mail; they report to you.
@@ -60,18 +60,19 @@ class SessionStartResult(NamedTuple):
 
 
 def start_session(
-    home: CommHome, environ: Mapping[str, str], cwd: str, expertise: Sequence[str] = ()
+    home: CommHome, environ: Mapping[str, str], cwd: str, expertise: Sequence[str] = (), *, resumes: bool = False
 ) -> SessionStartResult:
     """Register a new session for messaging. Errors are returned, not raised, so that the session starts anyway."""
     try:
-        return _try_start_session(home, environ, cwd, expertise)
+        return _try_start_session(home, environ, cwd, expertise, resumes=resumes)
     except SotError as error:
         return _make_failed_start_result((f"comm-session-start: {error.message}",))
 
 
 def _try_start_session(
-    home: CommHome, environ: Mapping[str, str], cwd: str, expertise: Sequence[str]
+    home: CommHome, environ: Mapping[str, str], cwd: str, expertise: Sequence[str], *, resumes: bool
 ) -> SessionStartResult:
+    """Register the session, and return its address with the lines to print. A refusal gives a failed result."""
     context = identity.resolve_identity(home, environ, cwd)
     pinned = environ.get("SOT_COMM_NAME", "")
     if context.refusal:
@@ -80,11 +81,10 @@ def _try_start_session(
         return _make_failed_start_result((*context.notes, _format_self_file_taken_error(context)))
     other_row = context.held_by_row if context.row else ""
     moved_notice = [f"@{context.self_file.handle} moved to row {other_row}; joining again"] if other_row else []
-    outcome = joining.register_session(home, environ, cwd, JoinRequest(pinned, expertise))
+    outcome = joining.register_session(home, environ, cwd, JoinRequest(pinned, expertise, resumes=resumes))
     if isinstance(outcome, joining.JoinFailure):
-        return _make_failed_start_result(context.notes, (*moved_notice, *outcome.notes))._replace(
-            locked_out=outcome.locked_out
-        )
+        failure = _make_failed_start_result(context.notes, lines=(*moved_notice, *outcome.notes))
+        return failure._replace(locked_out=outcome.locked_out)
     lines = (*moved_notice, *outcome.notes, *outcome.format_join_output())
     return SessionStartResult(
         outcome.handle,
@@ -133,9 +133,10 @@ def join_and_build_instructions(
     # A turn that a previous process left unfinished ended with that process.
     turns.record_turn_end(home, context.self_file)
     if context.row:
-        started = _start_session_with_retries(home, context, environ, cwd)
-        greeting = _format_messaging_instructions(context, started.handle) if started.handle else ""
-        return "\n".join((*started.lines, *(() if started.handle else started.notes))) + "\n" + greeting
+        started = _start_session_with_retries(home, context, environ, cwd, resumes=source == "resume")
+        if not started.handle:
+            return "\n".join((*started.lines, *started.notes)) + "\n"
+        return "\n".join(started.lines) + "\n" + _format_messaging_instructions(context, started.handle)
     if not joined:
         return ""
     entry_updates.apply_status_updates(
@@ -145,7 +146,7 @@ def join_and_build_instructions(
 
 
 def _start_session_with_retries(
-    home: CommHome, context: SessionIdentity, environ: Mapping[str, str], cwd: str
+    home: CommHome, context: SessionIdentity, environ: Mapping[str, str], cwd: str, *, resumes: bool
 ) -> SessionStartResult:
     """Register a starting session, and retry while the registry is locked.
 
@@ -154,11 +155,11 @@ def _start_session_with_retries(
     # Written first, because the agent may kill this hook while it waits.
     scratch.write_file(home, scratch.pending_join_marker_name(context.row), environ.get("SOT_COMM_NAME", ""))
     last_attempt_at = home.clock.monotonic() + START_SECS - RegistryLockTimeout.RULED.seconds
-    started = start_session(home, environ, cwd)
+    started = start_session(home, environ, cwd, resumes=resumes)
     for _ in range(_MAX_JOIN_ATTEMPTS - 1):
         if not started.locked_out or home.clock.monotonic() > last_attempt_at:
             break
-        started = start_session(home, environ, cwd)
+        started = start_session(home, environ, cwd, resumes=resumes)
     return started
 
 

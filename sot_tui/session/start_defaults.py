@@ -17,7 +17,7 @@ from sot_tui.base.json_values import decode_stored_or_none
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from sot_tui.comm.home import CommHome
 
@@ -33,6 +33,8 @@ class LastUsedAgentAndArguments(NamedTuple):
     """Keyed by agent."""
     worktree: bool = False
     """Whether the start form last made a new worktree."""
+    sandbox: bool = False
+    """Whether the user chose the agents' sandboxes for the last plan. No other start uses this."""
 
 
 def read_start_defaults(home: CommHome, environ: Mapping[str, str], root: str) -> LastUsedAgentAndArguments:
@@ -58,18 +60,45 @@ def save_start_defaults(
     """
     if agent == catalog.SHELL.key:
         return
-    with _WRITE_LOCK:
-        projects, key = _read_all_project_defaults(home, environ), _find_main_checkout(home, root)
-        _, by_agent, had_worktree = _parse_project_defaults(projects.pop(key, None))
+
+    def change(old: LastUsedAgentAndArguments) -> LastUsedAgentAndArguments:
         if argv is not None:
-            by_agent[agent] = arguments.select_arguments_for_restart(catalog.get_agent_definition(agent), argv)
-        uses_worktree = had_worktree if worktree is None else worktree
-        projects[key] = {"agent": agent, "arguments": by_agent} | ({"worktree": True} if uses_worktree else {})
-        _open_file(home, environ).write_or_raise_user_error({"projects": dict(list(projects.items())[-MAX_PROJECTS:])})
+            old.arguments[agent] = arguments.select_arguments_for_restart(catalog.get_agent_definition(agent), argv)
+        return old._replace(agent=agent, worktree=old.worktree if worktree is None else worktree)
+
+    _change_project_defaults(home, environ, root, change)
+
+
+def save_sandbox_choice(home: CommHome, environ: Mapping[str, str], root: str, *, is_chosen: bool) -> None:
+    """Raises SotError."""
+    if read_start_defaults(home, environ, root).sandbox != is_chosen:
+        _change_project_defaults(home, environ, root, lambda old: old._replace(sandbox=is_chosen))
+
+
+def _change_project_defaults(
+    home: CommHome,
+    environ: Mapping[str, str],
+    root: str,
+    change: Callable[[LastUsedAgentAndArguments], LastUsedAgentAndArguments],
+) -> None:
+    with _WRITE_LOCK:
+        projects = _read_all_project_defaults(home, environ)
+        key = _find_main_checkout(home, root)
+        # Removed and added again, so that the most recently used projects are last and survive the limit.
+        defaults = change(_parse_project_defaults(projects.pop(key, None)))
+        entry: dict[str, object] = {"agent": defaults.agent, "arguments": defaults.arguments}
+        if defaults.worktree:
+            entry["worktree"] = True
+        if defaults.sandbox:
+            entry["sandbox"] = True
+        projects[key] = entry
+        recent = dict(list(projects.items())[-MAX_PROJECTS:])
+        _open_file(home, environ).write_or_raise_user_error({"projects": recent})
 
 
 def _read_all_project_defaults(home: CommHome, environ: Mapping[str, str]) -> dict[str, object]:
-    parse, advice = stored_as(dict[str, object], "projects"), "delete it to remember arguments again"
+    parse = stored_as(dict[str, object], "projects")
+    advice = "delete it to remember arguments again"
     return _open_file(home, environ).read_or_default_only_if_missing(parse, {}, advice)
 
 
@@ -78,12 +107,15 @@ def _parse_project_defaults(entry: object) -> LastUsedAgentAndArguments:
     stored = decode_stored_or_none(dict[str, object], fields.get("arguments")) or {}
     decoded = {agent: decode_stored_or_none(tuple[str, ...], args) for agent, args in stored.items()}
     by_agent = {agent: args for agent, args in decoded.items() if args is not None}
-    return LastUsedAgentAndArguments(jsonline.get_str(fields, "agent"), by_agent, fields.get("worktree") is True)
+    return LastUsedAgentAndArguments(
+        jsonline.get_str(fields, "agent"), by_agent, fields.get("worktree") is True, fields.get("sandbox") is True
+    )
 
 
 def _find_main_checkout(home: CommHome, root: str) -> str:
     """Return the main checkout if `root` is a worktree, otherwise `root` itself. Does not run git."""
     with suppress(OSError):
+        # In a worktree, `.git` is a file with the line `gitdir: REPOSITORY/worktrees/NAME`.
         link = os.fsdecode(home.disk.read_with_size_limit(f"{root}/.git", 8192)).strip().removeprefix("gitdir: ")
         repository, is_worktree, _ = link.rpartition("/worktrees/")
         if is_worktree:

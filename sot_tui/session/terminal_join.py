@@ -37,10 +37,10 @@ def join_if_unregistered(home: CommHome, environ: Mapping[str, str], cwd: str) -
     # The lock keeps terminals that are restored at the same time from choosing the same name.
     with terminal_self_files.hold_join_lock(home, environ, context.host):
         name = join_isolation.find_free_handle(home, environ, context)
+        if not name:
+            return ()
         request = joining.JoinRequest(name, joining.parse_expertise_topics(environ.get("SOT_COMM_EXPERTISE", "")))
-        return (
-            joining.register_session(home, {**environ, "SOT_COMM_SELF_FILE": slot}, cwd, request).notes if name else ()
-        )
+        return joining.register_session(home, {**environ, "SOT_COMM_SELF_FILE": slot}, cwd, request).notes
 
 
 def release_auto_joined_address(home: CommHome, environ: Mapping[str, str], cwd: str) -> None:
@@ -67,9 +67,9 @@ def add_commands_to_path(home: CommHome, environ: Mapping[str, str]) -> None:
     }
     folders = [folder for name, folder in wanted.items() if not program.find_on_path(name, environ)]
     if folders and environ.get("CLAUDE_ENV_FILE"):
-        home.disk.append(
-            environ["CLAUDE_ENV_FILE"], os.fsencode(f'export PATH="$PATH":{program.shell_quote(":".join(folders))}\n')
-        )
+        # Claude Code sources this file before each of the session's shell commands.
+        line = f'export PATH="$PATH":{program.shell_quote(":".join(folders))}\n'
+        home.disk.append(environ["CLAUDE_ENV_FILE"], os.fsencode(line))
 
 
 def _has_own_registered_address(home: CommHome, environ: Mapping[str, str], context: SessionIdentity) -> bool:

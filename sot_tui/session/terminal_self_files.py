@@ -44,9 +44,10 @@ def codex_thread_self_files_folder(environ: Mapping[str, str]) -> str:
 def agent_self_file_path(home: CommHome, environ: Mapping[str, str], host: str) -> str:
     """Return the identity (self) file path of the agent that runs this process; empty if no agent does."""
     pid, variable = handle_links.find_ancestor_agent(home.procs.pid())
+    # Another agent may have inherited the variable from a Claude Code further up.
     claude = environ.get(_AGENT_PID_VARIABLE, "") if variable == catalog.DEFAULT.session_variable else ""
     name = _make_pid_and_start_time_key(home, claude) or _make_pid_and_start_time_key(home, str(pid))
-    return name and f"{terminal_self_files_folder(environ, host)}/{name}.txt"
+    return f"{terminal_self_files_folder(environ, host)}/{name}.txt" if name else ""
 
 
 def has_agent_ancestor(home: CommHome, environ: Mapping[str, str]) -> bool:
@@ -60,7 +61,9 @@ def has_agent_ancestor(home: CommHome, environ: Mapping[str, str]) -> bool:
 def terminal_self_file_path(home: CommHome, environ: Mapping[str, str], host: str, root: str) -> str:
     """Return the identity (self) file path for this terminal and a project; empty if the terminal is unknown."""
     name = _make_pid_and_start_time_key(home, str(os.getsid(0)))
-    return name and f"{terminal_self_files_folder(environ, host)}/{name}-{_make_project_file_name_key(home, root)}.txt"
+    if not name:
+        return ""
+    return f"{terminal_self_files_folder(environ, host)}/{name}-{_make_project_file_name_key(home, root)}.txt"
 
 
 def project_self_file_path(home: CommHome, environ: Mapping[str, str], host: str, root: str) -> str:
@@ -78,26 +81,29 @@ def find_private_self_file(home: CommHome, environ: Mapping[str, str], host: str
     It looks first for a file of the agent that runs this process, then for one of this terminal and project.
     """
     files = _list_private_self_files(home, environ, host)
+    # Unless some file is named after a process, there is no need to walk the process tree.
     if not any(name[0].isdecimal() and name.endswith(".txt") for name in files):
         return ""
-    if os.path.basename(agent_file := agent_self_file_path(home, environ, host)) in files:
+    agent_file = agent_self_file_path(home, environ, host)
+    if os.path.basename(agent_file) in files:
         return agent_file
-    terminal_file = (
-        _find_file_of_ancestor_process(home, files, f"-{_make_project_file_name_key(home, root)}.txt") if root else ""
-    )
-    return terminal_file and f"{terminal_self_files_folder(environ, host)}/{terminal_file}"
+    if not root:
+        return ""
+    terminal_file = _find_file_of_ancestor_process(home, files, f"-{_make_project_file_name_key(home, root)}.txt")
+    return f"{terminal_self_files_folder(environ, host)}/{terminal_file}" if terminal_file else ""
 
 
 def record_address_joined_by_terminal(home: CommHome, environ: Mapping[str, str], host: str, handle: str) -> None:
     """Create a marker file that says this process's terminal has registered the address `handle`. Raises OSError."""
-    if name := _make_pid_and_start_time_key(home, str(os.getsid(0))):
-        suffix = _join_marker_file_suffix(home, handle)
-        for earlier in _list_private_self_files(home, environ, host):
-            if earlier.endswith(suffix):
-                home.disk.unlink(f"{terminal_self_files_folder(environ, host)}/{earlier}")
-        home.disk.close(
-            home.disk.open(f"{terminal_self_files_folder(environ, host)}/{name}{suffix}", os.O_WRONLY | os.O_CREAT)
-        )
+    name = _make_pid_and_start_time_key(home, str(os.getsid(0)))
+    if not name:
+        return
+    folder = terminal_self_files_folder(environ, host)
+    suffix = _join_marker_file_suffix(home, handle)
+    for earlier in _list_private_self_files(home, environ, host):
+        if earlier.endswith(suffix):
+            home.disk.unlink(f"{folder}/{earlier}")
+    home.disk.close(home.disk.open(f"{folder}/{name}{suffix}", os.O_WRONLY | os.O_CREAT))
 
 
 def is_joined_in_other_terminal(home: CommHome, environ: Mapping[str, str], host: str, handle: str) -> bool:
@@ -137,7 +143,11 @@ def _find_file_of_ancestor_process(home: CommHome, files: list[str], suffix: str
         if catalog.is_shared_server(processes.read_arguments_or_process_name(pid)):
             return ""  # the shared server also runs other terminals' sessions
         pids.append(pid)
-    return next((name for pid in pids if (name := _make_pid_and_start_time_key(home, str(pid)) + suffix) in files), "")
+    for pid in pids:
+        name = _make_pid_and_start_time_key(home, str(pid)) + suffix
+        if name in files:
+            return name
+    return ""
 
 
 def _list_private_self_files(home: CommHome, environ: Mapping[str, str], host: str) -> list[str]:
@@ -157,14 +167,17 @@ def _list_private_self_files(home: CommHome, environ: Mapping[str, str], host: s
 
 
 def _has_owner_process_exited(home: CommHome, file: str) -> bool:
+    """Return whether a file is named after a process that is known to have exited. False for any other name."""
     pid = file.partition("-")[0]
     if not _is_pid(pid) or home.procs.read_process_start_time(int(pid)) == UNREADABLE_FIELD:
         return False
     name = _make_pid_and_start_time_key(home, pid)
+    # Another start time means that the pid has been reused.
     return not name or not file.startswith((f"{name}.", f"{name}-"))
 
 
 def _make_pid_and_start_time_key(home: CommHome, pid: str) -> str:
+    """Return a name for a process that a later one with the same pid cannot share; "" if its start time is unknown."""
     start = home.procs.read_process_start_time(int(pid)) if _is_pid(pid) else None
     return "" if start is None or start == UNREADABLE_FIELD else f"{pid}-{names.sanitize_name_for_handle(start, 40)}"
 

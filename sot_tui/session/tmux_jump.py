@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
 _HINT_MILLISECONDS = 3000
 _PREFIX_BINDING = re.compile(r"bind-key +(?:-r +)?-T +prefix +\\?(?P<key>\S+) +(?P<command>.+)")
+"""A line of tmux's key list, such as `bind-key -T prefix d detach-client`."""
 
 
 class TmuxError(Exception):
@@ -82,7 +83,8 @@ def _choose_return_command(session: Session, environ: Mapping[str, str]) -> str:
     """Return the tmux command that leads from a session's pane to the dashboard. There is none for a popup."""
     if not environ.get("TMUX"):
         return "detach-client"
-    if not (dashboard_pane := environ.get("TMUX_PANE")):
+    dashboard_pane = environ.get("TMUX_PANE")
+    if not dashboard_pane:
         return ""
 
     def panes_differ_in(variable: str) -> bool:
@@ -107,9 +109,12 @@ def _verify_pane_has_session(session: Session) -> None:
     if not stat.S_ISSOCK(status.st_mode) or status.st_uid != os.getuid():
         raise TmuxError("its tmux server is not yours")
     reply = _expand_format(session, session.pane, "#{pane_id} #{pane_pid} #{pane_tty}")
+    # Padded, in case tmux prints fewer fields.
     pane, pid, terminal = [*reply.split(), "", "", ""][:3]
-    owners = {str(other) for other in (session.pid, *processes.iter_ancestors(session.pid))} if session.pid else {pid}
-    if pane != session.pane or not (terminal == f"/dev/{session.terminal}" or pid in owners):
+    runs_in_pane = True  # without the session's pid, there is nothing to compare
+    if session.pid:
+        runs_in_pane = pid in {str(other) for other in (session.pid, *processes.iter_ancestors(session.pid))}
+    if pane != session.pane or not (terminal == f"/dev/{session.terminal}" or runs_in_pane):
         raise TmuxError("it is not in that tmux pane any more")
 
 

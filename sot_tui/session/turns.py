@@ -44,7 +44,10 @@ def get_running_turn(home: CommHome, slot: SelfFile, session: str) -> RunningTur
     """Return who started the current turn of the agent session `session`, and when; None if none is recorded."""
     if not session:
         return None
-    origin, since, recorded_session, *_ = [*scratch.read_file(home, _running_turn_file_name(slot)).split(), "", "", ""]
+    fields = scratch.read_file(home, _running_turn_file_name(slot)).split()
+    if len(fields) < 3:  # missing, or only partly written
+        return None
+    origin, since, recorded_session = fields[:3]
     return RunningTurn(origin, since) if recorded_session == session and has_timestamp_format(since) else None
 
 

@@ -30,31 +30,36 @@ def explain_why_caller_is_not_user(home: CommHome, environ: Mapping[str, str], p
     """Return why the process `pid` does not count as the user and may not answer an agent; empty if it does."""
     chain = [process.args for process in ancestry.read_process_and_ancestors(home, pid).chain]
     custom = custom_agents.load_agent_definitions(home.disk, environ)
-    for table in (
-        *catalog.BUILT_IN.values(),
-        *custom.tables.values(),
-        *(AgentDefinition(key, key, key) for key in custom.errors),
-    ):
-        if any(_is_agent_command(argv, table) for argv in chain):
-            return f"it runs below {table.name}, an agent"
-    # `explain_why_process_is_not_user` refuses if it is unknown.
-    if variables := processes.read_selected_env_vars(pid, AGENT_VARIABLES):
+    # An agent whose definition has a mistake may still be running, so it is recognized by its key.
+    broken = [AgentDefinition(key, key, key) for key in custom.errors]
+    for definition in (*catalog.BUILT_IN.values(), *custom.tables.values(), *broken):
+        if any(_is_agent_command(argv, definition) for argv in chain):
+            return f"it runs below {definition.name}, an agent"
+    # An unreadable environment passes here, and is refused by `explain_why_process_is_not_user` below.
+    variables = processes.read_selected_env_vars(pid, AGENT_VARIABLES)
+    if variables:
         return f"it has {min(variables)} in its environment, as the commands of agents and their terminals do"
     # Checked last, so that a parent that exits in between is caught by one of the two checks.
-    return ancestry.explain_why_process_is_not_user(home, pid) or (
-        "its parent has left it behind" if _is_orphaned_process(pid) else ""
-    )
+    reason = ancestry.explain_why_process_is_not_user(home, pid)
+    if reason:
+        return reason
+    return "its parent has left it behind" if _is_orphaned_process(pid) else ""
 
 
-def _is_agent_command(argv: Sequence[str], table: AgentDefinition) -> bool:
-    name = catalog.program_name_from_argv([table.program, *table.start])
+def _is_agent_command(argv: Sequence[str], definition: AgentDefinition) -> bool:
+    name = catalog.program_name_from_argv([definition.program, *definition.start])
     # The user's own shell must not be mistaken for the agent.
     if name.lower().rstrip("0123456789.") in catalog.INTERPRETERS:
-        return bool(table.start) and tuple(argv[1 : 1 + len(table.start)]) == table.start
+        return bool(definition.start) and tuple(argv[1 : 1 + len(definition.start)]) == definition.start
     by_package = any(
-        f"/{package}/" in arg for package in (table.package, *table.older_packages) if package for arg in argv[:3]
+        f"/{package}/" in arg
+        for package in (definition.package, *definition.older_packages)
+        if package
+        for arg in argv[:3]
     )
-    return bool(name and argv and (name == catalog.program_name_from_argv(argv).lstrip(".") or by_package))
+    if not name or not argv:
+        return False
+    return name == catalog.program_name_from_argv(argv).lstrip(".") or by_package
 
 
 def _is_orphaned_process(pid: int) -> bool:

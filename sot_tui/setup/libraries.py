@@ -26,19 +26,22 @@ def describe_library_conflict(*, pinned_only: bool = False) -> str:
     """
     installed = _list_installed_packages()
     try:
-        with open(f"{installed['sot_tui'][1]}/METADATA", encoding="utf-8", errors="replace") as file:
+        _, metadata_folder = installed["sot_tui"]
+        with open(f"{metadata_folder}/METADATA", encoding="utf-8", errors="replace") as file:
             requirements = re.findall(r"(?m)^Requires-Dist: (\w+)([<>=,.\d]+)$", file.read())
     except (KeyError, OSError):
         return ""
+    # Pinned libraries come first, because a conflict with one of them keeps the dashboard from opening.
     for name, wanted in sorted(requirements, key=lambda requirement: "==" not in requirement[1]):
         if name in installed:
-            version = installed[name][0]
+            version, _ = installed[name]
             bounds = re.findall(r"(==)([\d.]+)" if pinned_only else r"(==|>=|<)([\d.]+)", wanted)
             fits = all(
                 _COMPARISONS[comparison](_parse_version(version), _parse_version(bound)) for comparison, bound in bounds
             )
         else:
-            version, fits = "none", pinned_only or find_spec(name) is not None
+            version = "none"
+            fits = pinned_only or find_spec(name) is not None
         if not fits:
             return f"it needs {name}{wanted}, but this Python environment has {version}; {INSTALL_ADVICE}"
     return ""

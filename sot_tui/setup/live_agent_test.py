@@ -40,33 +40,38 @@ _SCREEN_ONLY_SECS = 10.0
 class LiveAgentTest:
     """Tests with a real session that an agent can receive answers and messages."""
 
-    def __init__(self, home: CommHome, environ: Mapping[str, str], table: AgentDefinition) -> None:
-        self._home, self._table, self._engine = home, table, LocalEngineClient(home, environ)
-        self._folder = f"{paths.tui_state_folder(environ)}/door-test-{table.key}"
-        self._program = find_on_path(table.program, environ) or table.program
+    def __init__(self, home: CommHome, environ: Mapping[str, str], definition: AgentDefinition) -> None:
+        self._home = home
+        self._definition = definition
+        self._engine = LocalEngineClient(home, environ)
+        self._folder = f"{paths.tui_state_folder(environ)}/door-test-{definition.key}"
+        self._program = find_on_path(definition.program, environ) or definition.program
         """A full path, because a terminal's PATH leaves out other projects' folders, such as `node_modules/.bin`."""
-        self._row, self._first_seen = "", dict[str, float]()
+        self._row = ""
+        self._first_seen = dict[str, float]()
 
     def test_answering_and_messaging(self) -> list[DoctorFinding]:
         """Test answering the agent and then messaging it, and return the findings. Its terminal is always removed."""
-        findings, what = [], f"answers to {self._table.key}"
+        findings = []
+        what = f"answers to {self._definition.key}"
         try:
             self._start_session()
             need = self._poll_until(self._fetch_pending_permission_request, "it asked for no permission")
             self._engine.run_command("answer_need", id=need["id"], text="The test is over. Just say OK.")
-            line = self._poll_until(self._fetch_agent_state_if_idle, "its turn did not end after the answer")
+            agent = self._poll_until(self._fetch_agent_state_if_idle, "its turn did not end after the answer")
             findings.append(ok(what, f"a permission request was answered through its {need['door']}"))
-            what, mark_path = f"mail to {self._table.key}", announced_mail.mail_notice_record_file_name(need["session"])
+            what = f"mail to {self._definition.key}"
+            notice_file = announced_mail.mail_notice_record_file_name(need["session"])
             self._engine.send_request(
-                "comm.file", to=line["handle"], text="This is a test. Do nothing.", **{"from": "doctor"}
+                "comm.file", to=agent["handle"], text="This is a test. Do nothing.", **{"from": "doctor"}
             )
-            self._poll_until(lambda: scratch.read_file(self._home, mark_path), "it was not notified of the message")
+            self._poll_until(lambda: scratch.read_file(self._home, notice_file), "it was not notified of the message")
             self._poll_until(
-                lambda: self._fetch_test_agent_state()["since"] != line["since"], "it did not react to the message"
+                lambda: self._fetch_test_agent_state()["since"] != agent["since"], "it did not react to the message"
             )
             findings.append(ok(what, "it reacted to a message without any typing"))
         except RefusedError as error:
-            findings.append(fault(what, error.message, f"sot-tui hooks status --agent {self._table.key}"))
+            findings.append(fault(what, error.message, f"sot-tui hooks status --agent {self._definition.key}"))
         finally:
             if self._row:
                 with suppress(RefusedError):
@@ -79,17 +84,15 @@ class LiveAgentTest:
         The daemon never types into such a terminal. So a message that reaches the agent must have come through the
         agent's hook or server, which is what the test checks.
         """
-        table = self._table
+        definition = self._definition
         paths.make_folder(self._home.disk, self._folder)
         if set(os.listdir(self._folder)) - {"door-test"}:
             raise RefusedError(f"{self._folder} is not empty")
-        argv = [self._program, *table.trial, PROMPT]
-        if table.server:
-            argv = [
-                *build_private_server_argv_prefix(table.key, paths.answer_socket_path(self._folder + "-server")),
-                *argv,
-            ]
-            paths.make_folder(self._home.disk, os.path.dirname(paths.answer_socket_path(self._folder + "-server")))
+        argv = [self._program, *definition.trial, PROMPT]
+        if definition.server:
+            socket_path = paths.answer_socket_path(self._folder + "-server")
+            argv = [*build_private_server_argv_prefix(definition.key, socket_path), *argv]
+            paths.make_folder(self._home.disk, os.path.dirname(socket_path))
         join_script = '"$0" join && "$0" poll >/dev/null; exec "$@"'
         command = ["/bin/sh", "-c", join_script, executable_path(), *argv]
         self._row = self._engine.run_command(
@@ -97,6 +100,11 @@ class LiveAgentTest:
         )["row"]
 
     def _fetch_pending_permission_request(self) -> Mapping[str, Any] | None:
+        """Return the test agent's request if it came through a hook or server; None while there is none.
+
+        A dialog that was only read from the screen is accepted if it is the question of trust. Any other that stays
+        open means that the channel under test has failed, and raises RefusedError.
+        """
         now = self._home.clock.monotonic()
         for need in self._engine.fetch_attention_items()["needs"]:
             if need["row"] != self._row:
@@ -117,16 +125,16 @@ class LiveAgentTest:
         return None
 
     def _fetch_test_agent_state(self) -> Mapping[str, Any]:
-        line = next(
+        state = next(
             (agent for agent in self._engine.send_request("tui.fleet")["agents"] if agent["row"] == self._row), None
         )
-        if line is None or line["state"] == "ended":
-            raise RefusedError(f"its session has ended: {line['summary'] if line else 'its terminal is gone'}")
-        return dict(line)
+        if state is None or state["state"] == "ended":
+            raise RefusedError(f"its session has ended: {state['summary'] if state else 'its terminal is gone'}")
+        return dict(state)
 
     def _fetch_agent_state_if_idle(self) -> Mapping[str, Any] | None:
-        line = self._fetch_test_agent_state()
-        return line if line["state"] in {"idle", "done"} and (line["age_s"] or 0) >= 2 else None
+        agent = self._fetch_test_agent_state()
+        return agent if agent["state"] in {"idle", "done"} and (agent["age_s"] or 0) >= 2 else None
 
     def _poll_until(self, probe: Callable[[], Any], failure: str) -> Any:
         deadline = self._home.clock.monotonic() + STEP_SECS

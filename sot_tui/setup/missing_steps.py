@@ -34,12 +34,13 @@ def annotate_with_missing_setup_step(home: CommHome, environ: Mapping[str, str],
     The step is either to run setup or to restart the session. This applies only to a session that runs outside the
     dashboard and waits for an answer that a hook could give. Any other is returned unchanged, without reading a file.
     """
-    table = catalog.get_agent_definition(session.agent)
-    if not session.report.is_blocked or session.row or session.elsewhere or not table.is_answered_by_hook:
+    definition = catalog.get_agent_definition(session.agent)
+    if not session.report.is_blocked or session.row or session.elsewhere or not definition.is_answered_by_hook:
         return session
-    account = {table.folder_variable: session.account} if session.account or table.accounts else {}
-    target = install_targets.InstallTarget(table, {**environ, **account})
+    account = {definition.folder_variable: session.account} if session.account or definition.accounts else {}
+    target = install_targets.InstallTarget(definition, {**environ, **account})
     if install_targets.lacks_hooks(home, target, notify=False):
+        # Setup is suggested only if it would install into this session's config folder.
         is_covered = any(
             os.path.realpath(known.folder) == os.path.realpath(target.folder)
             for known in install_targets.list_existing_targets(environ)
@@ -60,7 +61,7 @@ def explain_why_push_setup_has_no_effect(environ: Mapping[str, str]) -> str:
     name = settings.find_env_var_overriding_topic(environ)
     if name == "SOT_WORKSPACE_ID":
         return "Set up notifications from a dashboard outside an agent's terminal"
-    return name and f"Notifications are already set up by {name}. To try them, run sot-tui notify test"
+    return f"Notifications are already set up by {name}. To try them, run sot-tui notify test" if name else ""
 
 
 def is_ntfy_topic_url(text: str) -> bool:

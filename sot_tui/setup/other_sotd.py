@@ -26,14 +26,18 @@ class OtherSotd(NamedTuple):
 def find_other_sotd(environ: Mapping[str, str]) -> OtherSotd | None:
     """Return the first `sotd` on PATH that belongs to no installation of sot-tui."""
     folders = [folder for folder in environ.get("PATH", os.defpath).split(os.pathsep) if folder.startswith("/")]
-    programs = [path for folder in folders if os.path.isfile(path := f"{folder}/sotd") and os.access(path, os.X_OK)]
+    candidates = [f"{folder}/sotd" for folder in folders]
+    programs = [path for path in candidates if os.path.isfile(path) and os.access(path, os.X_OK)]
     return next((OtherSotd(path, path == programs[0]) for path in programs if not _is_sot_tui_launcher(path)), None)
 
 
 def exec_other_sotd_if_present(environ: Mapping[str, str], args: Sequence[str]) -> None:
     """If PATH has a `sotd` that is not sot-tui's, replace this process with it and pass it `args`."""
     command = " ".join(args[:2])
-    if environ.get(_PASSED_ON_VARIABLE) != command and (other := find_other_sotd(environ)):
+    if environ.get(_PASSED_ON_VARIABLE) == command:
+        return
+    other = find_other_sotd(environ)
+    if other:
         os.execve(other.path, [other.path, *args], {**environ, _PASSED_ON_VARIABLE: command})  # noqa: S606
 
 

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 
 class SetupComponent(Enum):
-    """A component that setup installs for an agent. Its value describes its purpose to the user."""
+    """A component that setup installs for an agent. The value tells the user what the agent ("It") gains."""
 
     HOOKS = "It reports its state, takes your answers and hears of new messages."
     STATUS_LINE = "It shows its context and plan usage. Your own status line still runs."
@@ -71,6 +71,8 @@ class AgentSetupPlan(NamedTuple):
 
 
 class SetupResult(NamedTuple):
+    """What a setup has changed, the settings backups that it made, its failures, and what the user must still do."""
+
     done: tuple[AccountSetupChange, ...]
     backups: tuple[str, ...]
     problems: tuple[str, ...]
@@ -84,7 +86,9 @@ def plan_setup(
 
     `notify` adds the hooks that send push notifications.
     """
-    changes, problems, notes = [], [], []
+    changes = []
+    problems = []
+    notes = []
     targets = install_targets.list_existing_targets(environ)
     for target in targets:
         try:
@@ -97,8 +101,10 @@ def plan_setup(
         except SotError as error:
             problems.append(f"{target.agent_and_account_title}: {error.message}")
         else:
-            changes += [AccountSetupChange(target, parts)] if parts else []
+            if parts:
+                changes.append(AccountSetupChange(target, parts))
     script_status = scripts.inspect_scripts(home, about.RELEASE)
+    # Scripts are removed only if setup created them, and are never installed over another program's.
     if remove:
         changes_scripts = (
             script_status.folder in _read_paths_created_by_setup(home, environ)
@@ -127,10 +133,15 @@ def is_plugin_outdated(home: CommHome, environ: Mapping[str, str]) -> bool:
 
 
 def apply_setup_plan(home: CommHome, environ: Mapping[str, str], planned: AgentSetupPlan) -> SetupResult:
-    """Carry out a setup plan. Raises RefusedError, with nothing written, if sot-tui runs from a cache folder."""
+    """Carry out a setup plan. Raises RefusedError, with nothing written, if sot-tui runs from a cache folder.
+
+    Any later failure is listed in the result's `problems`, and the remaining accounts are still changed.
+    """
     if not planned.removes:
         program.require_permanent_install(environ)
-    done, backups, problems = [], [], []
+    done = []
+    backups = []
+    problems = []
     for change in planned.changes:
         try:
             backup = (
@@ -142,7 +153,8 @@ def apply_setup_plan(home: CommHome, environ: Mapping[str, str], planned: AgentS
             problems.append(f"{change.account_display_name}: {_describe_error(error)}")
         else:
             done.append(change)
-            backups += [backup] if backup else []
+            if backup:
+                backups.append(backup)
     try:
         _install_or_remove_comm_scripts(home, environ, planned)
     except (SotError, OSError) as error:
@@ -156,7 +168,10 @@ def _describe_error(error: SotError | OSError) -> str:
 
 
 def _get_setup_component_of_file(target: InstallTarget, name: str) -> SetupComponent:
-    named = {target.table.extension: SetupComponent.EXTENSION, target.table.sandbox_rules: SetupComponent.SANDBOX_RULES}
+    named = {
+        target.definition.extension: SetupComponent.EXTENSION,
+        target.definition.sandbox_rules: SetupComponent.SANDBOX_RULES,
+    }
     return SetupComponent.SKILLS if name in skills.SKILLS else named.get(name, SetupComponent.PLUGIN)
 
 
@@ -183,7 +198,7 @@ def _list_setup_components_to_install(
     if _add_hook_entries(target, current, notify=notify) != current:
         parts.add(SetupComponent.HOOKS)
     with suppress(RefusedError):  # `_list_user_files_to_keep` reports this
-        if target.table.status_line and status_line.with_status_line_installed(current, target.environ) != current:
+        if target.definition.status_line and status_line.with_status_line_installed(current, target.environ) != current:
             parts.add(SetupComponent.STATUS_LINE)
     return tuple(part for part in SetupComponent if part in parts)
 
@@ -191,7 +206,7 @@ def _list_setup_components_to_install(
 def _add_hook_entries(target: InstallTarget, current: dict[str, Any], *, notify: bool) -> dict[str, Any]:
     try:
         return hook_entries.with_hooks_installed(
-            current, target.table.key, settings.get_shell_quoted_executable_path(target.environ), notify=notify
+            current, target.definition.key, settings.get_shell_quoted_executable_path(target.environ), notify=notify
         )
     except RefusedError as error:
         raise RefusedError(f"{target.hook_settings_path} is left alone: {error.message}") from error
@@ -208,18 +223,24 @@ def _list_components_to_remove(home: CommHome, target: InstallTarget) -> tuple[S
 
 
 def _list_user_files_to_keep(home: CommHome, target: InstallTarget, *, remove: bool) -> list[str]:
+    """Return a note for each file or setting that setup leaves alone because the user wrote or edited it."""
     user_files = [
         path
         for name, path in _list_installable_files(target).items()
         if skills.check_skill_file_state(home, path, name) is SkillFileState.FOREIGN
     ]
-    if not remove and plugin.is_plugin_supported_by_agent(target.table) and plugin.is_plugin_name_taken(target.folder):
+    if (
+        not remove
+        and plugin.is_plugin_supported_by_agent(target.definition)
+        and plugin.is_plugin_name_taken(target.folder)
+    ):
         user_files.append(f"{target.folder}/{plugin.INSTALL_FOLDER}")
     notes = [f"{path} is your own or was edited, and stays as it is" for path in user_files]
     current = settings.read_settings(home, target.hook_settings_path).settings
+    # Uninstalling leaves an edited status line in place, so one that survives it has been edited.
     if status_line.is_status_line_installed(status_line.with_status_line_uninstalled(current)):
         notes.append(f"the status line in {target.hook_settings_path} was edited, and stays as it is")
-    elif target.table.status_line and not remove:
+    elif target.definition.status_line and not remove:
         try:
             status_line.with_status_line_installed(current, target.environ)
         except RefusedError as error:
@@ -235,7 +256,8 @@ def _install_into_account(home: CommHome, change: AccountSetupChange, *, notify:
     target, parts = change
 
     def add_hooks_and_status_line(current: dict[str, Any]) -> dict[str, Any]:
-        current = _add_hook_entries(target, current, notify=notify) if SetupComponent.HOOKS in parts else current
+        if SetupComponent.HOOKS in parts:
+            current = _add_hook_entries(target, current, notify=notify)
         if SetupComponent.STATUS_LINE in parts:
             return status_line.with_status_line_installed(current, target.environ)
         return current
@@ -257,7 +279,9 @@ def _uninstall_from_account(home: CommHome, target: InstallTarget) -> str:
     def remove_hooks_and_status_line(current: dict[str, Any]) -> dict[str, Any]:
         return hook_entries.with_hooks_removed(status_line.with_status_line_uninstalled(current))
 
-    current, backup = settings.read_settings(home, target.hook_settings_path).settings, ""
+    current = settings.read_settings(home, target.hook_settings_path).settings
+    backup = ""
+    # A file that setup created is deleted if nothing else has been added to it.
     if (
         target.hook_settings_path in _read_paths_created_by_setup(home, target.environ)
         and current
@@ -265,14 +289,13 @@ def _uninstall_from_account(home: CommHome, target: InstallTarget) -> str:
         and not os.path.islink(target.hook_settings_path)
     ):
         home.disk.unlink(target.hook_settings_path)
-        if "/" in target.table.hooks_file:
+        if "/" in target.definition.hooks_file:
             with suppress(OSError):  # the folder has the user's files in it
                 home.disk.rmdir(os.path.dirname(target.hook_settings_path))
-    elif isinstance(
-        outcome := settings.edit_settings(home, target.hook_settings_path, remove_hooks_and_status_line, create=False),
-        settings.SettingsFileRewritten,
-    ):
-        backup = outcome.backup
+    else:
+        outcome = settings.edit_settings(home, target.hook_settings_path, remove_hooks_and_status_line, create=False)
+        if isinstance(outcome, settings.SettingsFileRewritten):
+            backup = outcome.backup
     for name, path in target.get_extra_files_to_install().items():
         skills.uninstall_skill(home, path, name)
     _update_paths_created_by_setup(home, target.environ, target.hook_settings_path, created=False)
@@ -298,7 +321,7 @@ def _list_manual_steps(home: CommHome, environ: Mapping[str, str], done: list[Ac
     steps = []
     for target, parts in done:
         steps += install_targets.list_steps_after_install(target, has_new_hooks=SetupComponent.HOOKS in parts)
-        switches = disabled_hooks.find_settings_that_disable_hooks(home, target.environ, target.table)
+        switches = disabled_hooks.find_settings_that_disable_hooks(home, target.environ, target.definition)
         steps += [f"{off.reason}; next: {off.fix}" for off in switches]
     if done and not program.find_on_path(program.NAME, environ):
         steps.append(f"Agents need sot-tui on their PATH: {program.build_add_to_path_command(environ)}")

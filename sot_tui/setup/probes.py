@@ -110,10 +110,11 @@ def query_machine_links(home: CommHome, host: str) -> MachineLinksReport | None:
     if isinstance(answer, wire.NoResponse):
         return MachineLinksReport(concern, None, answer.reason)
     link_state = links.parse_link_status(answer.payload.get("links"))
-    error = answer.error_message or (
-        "" if link_state is not None else f"the background service at {endpoint} does not report its links"
-    )
-    return MachineLinksReport(concern, None if error else link_state, error)
+    if answer.error_message:
+        return MachineLinksReport(concern, None, answer.error_message)
+    if link_state is None:
+        return MachineLinksReport(concern, None, f"the background service at {endpoint} does not report its links")
+    return MachineLinksReport(concern, link_state)
 
 
 def stat_path(home: CommHome, path: str) -> PathStatResult:
@@ -147,4 +148,5 @@ def read_free_space(home: CommHome, path: str) -> FreeSpace | PathReadError:
         stats = home.disk.statvfs(path)
     except OSError as error:
         return PathReadError(error.strerror or str(error), error.errno or 0)
+    # A file system without a fixed number of inodes reports a total of 0.
     return FreeSpace(stats.f_bavail * stats.f_frsize, stats.f_favail if stats.f_files else None)

@@ -136,7 +136,11 @@ def write_scripts_to_private_folder(home: CommHome, folder: str) -> None:
 
 
 def inspect_scripts(home: CommHome, release: str) -> ScriptsInspectionResult:
-    """Compare the scripts in `bin/` with the ones that `install_scripts` would write. Nothing is written."""
+    """Compare the scripts in `bin/` with the ones that `install_scripts` would write. Nothing is written.
+
+    The worst state wins: another program's files, then missing scripts, then scripts of another release. The optional
+    `steward` script counts only if it is ours.
+    """
     folder = f"{home.path}/bin"
     try:
         contents = {name: _read_file_start(home, f"{folder}/{name}") for name in sorted(SCRIPTS)}
@@ -155,8 +159,8 @@ def inspect_scripts(home: CommHome, release: str) -> ScriptsInspectionResult:
     if foreign:
         return ScriptsInspectionResult(ScriptsInstallState.FOREIGN, folder, version, tuple(foreign))
     if missing:
-        stand = ScriptsInstallState.MISSING if len(missing) == len(SCRIPTS) else ScriptsInstallState.INCOMPLETE
-        return ScriptsInspectionResult(stand, folder, version, tuple(missing))
+        state = ScriptsInstallState.MISSING if len(missing) == len(SCRIPTS) else ScriptsInstallState.INCOMPLETE
+        return ScriptsInspectionResult(state, folder, version, tuple(missing))
     if older or version != f"{VERSION_PREFIX}{release}":
         return ScriptsInspectionResult(ScriptsInstallState.OTHER_VERSION, folder, version, tuple(older))
     return ScriptsInspectionResult(ScriptsInstallState.INSTALLED, folder, version)
@@ -189,7 +193,8 @@ def uninstall_scripts(home: CommHome) -> None:
     for name in {*SCRIPTS, *recorded} - {STEWARD}:  # installed services may still call it
         if _is_our_script(_read_file_start(home, f"{folder}/{name}")):
             home.disk.unlink(f"{folder}/{name}")
-    if kept := {name for name in recorded if _read_file_start(home, f"{folder}/{name}") is not None}:
+    kept = {name for name in recorded if _read_file_start(home, f"{folder}/{name}") is not None}
+    if kept:
         _write_if_changed(home, f"{folder}/{MANIFEST}", _render_manifest(kept), 0o644)
         return
     with suppress(FileNotFoundError):
@@ -206,7 +211,9 @@ def _write_scripts(home: CommHome, release: str, *, force: bool, steward: bool |
     recorded = _read_manifest(home, f"{folder}/{MANIFEST}")
     contents = {name: _read_file_start(home, f"{folder}/{name}") for name in {*SCRIPTS, STEWARD, *recorded}}
     names = set(SCRIPTS)
-    if steward or (steward is None and STEWARD in recorded and _is_our_script(contents[STEWARD])):
+    if steward is None:  # keep what the last installation chose
+        steward = STEWARD in recorded and _is_our_script(contents[STEWARD])
+    if steward:
         names.add(STEWARD)
     if STEWARD in names and _is_other_clients_script(contents[STEWARD]):
         raise RefusedError(

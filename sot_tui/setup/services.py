@@ -35,11 +35,11 @@ STOP_SECS = 30
 RESTART_SECS = 15
 """Delay before a restart. Each attempt waits up to ten seconds for an engine that holds the lock."""
 REQUIRED_SETTINGS = ("KillMode=process", "OOMPolicy=continue")
-"""Unit settings that keep rows running when the daemon stops, and the daemon running when a row is killed."""
+"""Unit settings that keep agents running when the daemon stops, and the daemon running when an agent is killed."""
 LINGER_FOLDER = "/var/lib/systemd/linger"
 """Where systemd records the users whose services survive logout. Created when the first user enables it."""
 _CHECKSUM_PREFIX = "written by sot-tui service; sha256 of what follows: "
-_READ_LIMIT = 1 << 16
+_MAX_READ_BYTES = 1 << 16
 _COPIED_VARIABLES = (
     "PATH",
     "SHELL",
@@ -64,11 +64,21 @@ _COPIED_VARIABLES = (
     "STEWARD_MODEL_THINKING",
 )
 """Environment variables copied into the service file, because the service manager does not set them."""
-_PROXIES = ("http_proxy", "https_proxy", "all_proxy", "no_proxy", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY")
+_PROXY_VARIABLES = (
+    "http_proxy",
+    "https_proxy",
+    "all_proxy",
+    "no_proxy",
+    "HTTP_PROXY",
+    "HTTPS_PROXY",
+    "ALL_PROXY",
+    "NO_PROXY",
+)
 """Proxy variables, copied for push notifications unless they contain credentials."""
-_SECRETS = ("STEWARD_NTFY_URL", "STEWARD_NTFY_TOKEN")
+_SECRET_VARIABLES = ("STEWARD_NTFY_URL", "STEWARD_NTFY_TOKEN")
 """Never written to a service file. The variable of the same name plus `_FILE` names a file with the value."""
-_TOPIC, _DISABLED = "STEWARD_NTFY_URL", "STEWARD_NTFY_DISABLED"
+_TOPIC_VARIABLE = "STEWARD_NTFY_URL"
+_DISABLED_VARIABLE = "STEWARD_NTFY_DISABLED"
 
 
 class ServiceManager(Enum):
@@ -86,6 +96,10 @@ class ServiceFileState(Enum):
     """Written by `sot-tui service install`, which would now write something different."""
     CHANGED = "installed, but edited by hand"
     FOREIGN = "not a file that sot-tui wrote"
+
+
+_NOT_OURS = frozenset({ServiceFileState.FOREIGN, ServiceFileState.CHANGED})
+"""The states of a file that holds someone else's work."""
 
 
 class ServiceFile(NamedTuple):
@@ -107,18 +121,33 @@ class ServiceNotificationState(Enum):
     PERHAPS = "sends phone notifications if its EnvironmentFile sets a topic"
 
 
+class _ServiceEnvironment(NamedTuple):
+    """The environment that a service file gives its daemon."""
+
+    variables: Mapping[str, str]
+    has_env_file: bool = False
+    """Whether a systemd `EnvironmentFile` may set more variables."""
+
+
 class ServiceFileStatus(NamedTuple):
+    """The service file as it is on disk."""
+
     state: ServiceFileState
     text: str = ""
     enabled: bool = False
     """Whether systemd starts it at login. Always False for launchd, which has no file that shows this."""
 
 
+# -- building, installing and removing the file ------------------------------------------------------------------------
+
+
 def find_sotd_executable() -> str:
     """Return the path of `sotd`, next to this program or else on PATH; "" if it is not found."""
-    beside = f"{program.install_folder()}/{NAME}"
-    folders = os.environ.get("PATH", os.defpath).split(os.pathsep)
-    for candidate in (beside, *(f"{folder}/{NAME}" for folder in folders if folder.startswith("/"))):
+    search_path = os.environ.get("PATH", os.defpath).split(os.pathsep)
+    # A relative entry would mean another folder to the service manager.
+    absolute_folders = [folder for folder in search_path if folder.startswith("/")]
+    for folder in (program.install_folder(), *absolute_folders):
+        candidate = f"{folder}/{NAME}"
         if os.path.isfile(candidate) and os.access(candidate, os.X_OK):
             return candidate
     return ""
@@ -126,58 +155,67 @@ def find_sotd_executable() -> str:
 
 def build_service_file(environ: Mapping[str, str], command: str, platform: str = sys.platform) -> ServiceFile:
     """Build the service file for this environment. Raises RefusedError if a value has an unprintable character."""
-    variables = {name: environ[name] for name in _COPIED_VARIABLES if environ.get(name)}
-    variables |= {name: environ[name] for name in _PROXIES if environ.get(name) and "@" not in environ[name]}
-    # The service manager starts the daemon in a different working directory.
-    variables |= {
-        name: os.path.abspath(variables[name])
-        for name in map(_secret_file_variable_name, _SECRETS)
-        if name in variables
-    }
+    variables = _select_service_variables(environ)
     for name, value in {**variables, NAME: command}.items():
         if not value.isprintable():
             raise RefusedError(f"{name} contains an unprintable character, so no service file was written")
     if platform == "darwin":
-        folder = f"{paths.home_folder(environ)}/Library/LaunchAgents"
-        log = paths.daemon_log_path(environ)
-        return ServiceFile(
-            ServiceManager.LAUNCHD, f"{folder}/{LAUNCHD_LABEL}.plist", _render_launchd_plist(command, variables, log)
-        )
-    base = environ.get("XDG_CONFIG_HOME", "")
-    base = base if base.startswith("/") else f"{paths.home_folder(environ)}/.config"
-    return ServiceFile(
-        ServiceManager.SYSTEMD,
-        f"{base.rstrip('/')}/systemd/user/{NAME}.service",
-        _render_systemd_unit(command, variables),
-    )
+        path = f"{paths.home_folder(environ)}/Library/LaunchAgents/{LAUNCHD_LABEL}.plist"
+        text = _render_launchd_plist(command, variables, paths.daemon_log_path(environ))
+        return ServiceFile(ServiceManager.LAUNCHD, path, text)
+    config_folder = environ.get("XDG_CONFIG_HOME", "")
+    if not config_folder.startswith("/"):
+        config_folder = f"{paths.home_folder(environ)}/.config"
+    path = f"{config_folder.rstrip('/')}/systemd/user/{NAME}.service"
+    return ServiceFile(ServiceManager.SYSTEMD, path, _render_systemd_unit(command, variables))
+
+
+def _select_service_variables(environ: Mapping[str, str]) -> dict[str, str]:
+    """Return the environment variables to write into the service file."""
+    variables = {name: environ[name] for name in _COPIED_VARIABLES if environ.get(name)}
+    for name in _PROXY_VARIABLES:
+        url = environ.get(name, "")
+        has_credentials = "@" in url  # as in http://user:password@proxy
+        if url and not has_credentials:
+            variables[name] = url
+    # The service manager starts the daemon in a different working directory, where a relative path would not work.
+    for name in map(_secret_file_variable_name, _SECRET_VARIABLES):
+        if name in variables:
+            variables[name] = os.path.abspath(variables[name])
+    return variables
 
 
 def inspect_service_file(disk: Disk, service_file: ServiceFile) -> ServiceFileStatus:
     """Compare the service file on disk with the expected one. Raises UnreadableError if it cannot be read."""
     try:
         text = _read_text_or_none(disk, service_file.path)
-        enabled = service_file.manager is ServiceManager.SYSTEMD and _path_exists(
-            disk, _enabled_unit_symlink_path(service_file)
-        )
+        is_systemd = service_file.manager is ServiceManager.SYSTEMD
+        enabled = is_systemd and _path_exists(disk, _enabled_unit_symlink_path(service_file))
     except OSError as error:
         raise UnreadableError(f"{service_file.path} could not be read: {error.strerror}") from error
     return ServiceFileStatus(_classify_service_file(text, service_file.text), text or "", enabled)
 
 
 def _classify_service_file(text: str | None, expected: str) -> ServiceFileState:
+    """Tell who wrote a service file. `text` is None if there is none.
+
+    Our files begin with a checksum of the rest. So a file that differs from `expected` is merely out of date if its
+    checksum matches, and has been edited otherwise.
+    """
     if text is None:
         return ServiceFileState.MISSING
     if text == expected:
         return ServiceFileState.INSTALLED
-    head, mark, rest = text.partition(_CHECKSUM_PREFIX)
-    if not mark or head not in {_UNIT_HEAD, _PLIST_HEAD}:
+    head, prefix, rest = text.partition(_CHECKSUM_PREFIX)
+    if not prefix or head not in {_UNIT_HEAD, _PLIST_HEAD}:
         return ServiceFileState.FOREIGN
-    digest, _, body = rest.partition("\n")
-    return ServiceFileState.OLDER if digest.split(" ")[0] == _sha256_hex(body) else ServiceFileState.CHANGED
+    checksum_line, _, body = rest.partition("\n")
+    checksum, _, _ = checksum_line.partition(" ")  # in a plist, ` -->` follows it
+    return ServiceFileState.OLDER if checksum == _sha256_hex(body) else ServiceFileState.CHANGED
 
 
 def _read_text_or_none(disk: Disk, path: str) -> str | None:
-    data = disk.read_if_exists(path, _READ_LIMIT)
+    data = disk.read_if_exists(path, _MAX_READ_BYTES)
     return None if data is None else data.decode("utf-8", "surrogateescape")
 
 
@@ -202,7 +240,7 @@ def install_service_file(home: CommHome, service_file: ServiceFile, *, force: bo
     state = inspect_service_file(home.disk, service_file).state
     if state is ServiceFileState.INSTALLED:
         return False
-    if state in {ServiceFileState.FOREIGN, ServiceFileState.CHANGED} and not force:
+    if state in _NOT_OURS and not force:
         raise RefusedError(f"{service_file.path} is {state.value}; nothing was written; --force overwrites it")
     try:
         home.replace_file(service_file.path, service_file.text.encode("utf-8", "surrogateescape"), FILE_MODE)
@@ -219,7 +257,7 @@ def uninstall_service_file(home: CommHome, service_file: ServiceFile) -> bool:
     status = inspect_service_file(home.disk, service_file)
     if status.state is ServiceFileState.MISSING:
         return False
-    if status.state in {ServiceFileState.FOREIGN, ServiceFileState.CHANGED}:
+    if status.state in _NOT_OURS:
         raise RefusedError(
             f"{service_file.path} is {status.state.value}, so it was kept; delete it yourself if you do not need it"
         )
@@ -230,6 +268,9 @@ def uninstall_service_file(home: CommHome, service_file: ServiceFile) -> bool:
     except OSError as error:
         raise UnreadableError(f"{service_file.path} could not be removed: {error.strerror}") from error
     return True
+
+
+# -- commands for the user to run --------------------------------------------------------------------------------------
 
 
 def format_start_command(service_file: ServiceFile) -> str:
@@ -253,30 +294,45 @@ def format_unload_command(service_file: ServiceFile) -> str:
     return "systemctl --user daemon-reload"
 
 
+# -- what the installed service will do --------------------------------------------------------------------------------
+
+
 def find_missing_keep_alive_settings(disk: Disk, service_file: ServiceFile, text: str) -> tuple[str, ...]:
     """Return the settings that keep agent terminals alive and that the service file lacks.
 
     As in systemd, the last assignment of a key wins, and drop-in files are read last.
     """
     if service_file.manager is ServiceManager.LAUNCHD:
-        return () if "<key>AbandonProcessGroup</key><true/>" in text.replace("\n", "") else ("AbandonProcessGroup",)
+        is_set = "<key>AbandonProcessGroup</key><true/>" in text.replace("\n", "")
+        return () if is_set else ("AbandonProcessGroup",)
     assigned = dict(_read_unit_assignments(disk, service_file, text))
-    return tuple(
-        wanted for wanted in REQUIRED_SETTINGS if assigned.get(wanted.partition("=")[0]) != wanted.partition("=")[2]
-    )
+    missing = []
+    for setting in REQUIRED_SETTINGS:
+        key, _, value = setting.partition("=")
+        if assigned.get(key) != value:
+            missing.append(setting)
+    return tuple(missing)
 
 
 def _read_unit_assignments(disk: Disk, service_file: ServiceFile, text: str) -> list[tuple[str, str]]:
     """Return the (key, value) assignments of a systemd unit in order, followed by those of its drop-in files."""
+    texts = [text, *_read_drop_in_files(disk, f"{service_file.path}.d")]
+    assignments = []
+    for line in "\n".join(texts).splitlines():
+        key, _, value = line.partition("=")
+        assignments.append((key.strip(), value.strip()))
+    return assignments
+
+
+def _read_drop_in_files(disk: Disk, folder: str) -> list[str]:
+    """Return the texts of a unit's drop-in files, in the order in which systemd applies them."""
     try:
-        drop_ins = sorted(name for name in disk.listdir(f"{service_file.path}.d") if name.endswith(".conf"))
-        texts = [text, *(_read_text_or_none(disk, f"{service_file.path}.d/{name}") or "" for name in drop_ins)]
+        names = sorted(name for name in disk.listdir(folder) if name.endswith(".conf"))
+        return [_read_text_or_none(disk, f"{folder}/{name}") or "" for name in names]
     except FileNotFoundError:
-        texts = [text]
+        return []
     except OSError as error:
-        raise UnreadableError(f"{service_file.path}.d could not be read: {error.strerror}") from error
-    pairs = (line.strip().partition("=") for line in "\n".join(texts).splitlines())
-    return [(key.strip(), value.strip()) for key, _, value in pairs]
+        raise UnreadableError(f"{folder} could not be read: {error.strerror}") from error
 
 
 def find_omitted_secrets(environ: Mapping[str, str]) -> tuple[str, ...]:
@@ -284,18 +340,22 @@ def find_omitted_secrets(environ: Mapping[str, str]) -> tuple[str, ...]:
 
     They cannot go into a service file.
     """
-    return tuple(name for name in _SECRETS if environ.get(name) and not environ.get(_secret_file_variable_name(name)))
+    return tuple(
+        name for name in _SECRET_VARIABLES if environ.get(name) and not environ.get(_secret_file_variable_name(name))
+    )
 
 
 def describe_omitted_secrets(secrets: tuple[str, ...]) -> str:
     """Return a message that says which secrets the service file omits, the consequence, and the fix."""
-    is_single = len(secrets) == 1
-    names, files = " and ".join(f"${name}" for name in secrets), " and ".join(map(_secret_file_variable_name, secrets))
-    omission = (
-        f"{names} {'is' if is_single else 'are'} secret, so the service file leaves {'it' if is_single else 'them'} out"
-    )
-    consequence = "the daemon sends no notifications" if _TOPIC in secrets else "the daemon sends without it"
-    fix = f"put {'it' if is_single else 'each'} in a private file (0600), set {files} to the path"
+    names = " and ".join(f"${name}" for name in secrets)
+    files = " and ".join(map(_secret_file_variable_name, secrets))
+    if len(secrets) == 1:
+        omission = f"{names} is secret, so the service file leaves it out"
+        fix = f"put it in a private file (0600), set {files} to the path"
+    else:
+        omission = f"{names} are secret, so the service file leaves them out"
+        fix = f"put each in a private file (0600), set {files} to the path"
+    consequence = "the daemon sends no notifications" if _TOPIC_VARIABLE in secrets else "the daemon sends without it"
     return f"{omission} and {consequence}: {fix}"
 
 
@@ -303,39 +363,54 @@ def read_service_notification_state(disk: Disk, service_file: ServiceFile, text:
     """Return whether the service's daemon can send push notifications.
 
     Variables inherited from the service manager itself are not considered.
+
+    The topic can come from a variable, from a file that a variable names, or from the default file. An
+    `EnvironmentFile` is not read, so with one the answer may be `PERHAPS`.
     """
     variables, has_env_file = _read_service_environment(disk, service_file, text)
-    if user_input.is_truthy_env_value(variables.get(_DISABLED, "")):
+    if user_input.is_truthy_env_value(variables.get(_DISABLED_VARIABLE, "")):
         return ServiceNotificationState.OFF
-    if variables.get(_TOPIC):
+    if variables.get(_TOPIC_VARIABLE):
         return ServiceNotificationState.HAS
-    path = variables.get(_secret_file_variable_name(_TOPIC), "")
-    if path:
-        # A path that starts with a systemd specifier, such as %h, is not resolved here.
-        if not path.startswith("/") or _is_nonempty_file(disk, path):
+    topic_file = variables.get(_secret_file_variable_name(_TOPIC_VARIABLE), "")
+    if topic_file:
+        # A path may start with a systemd specifier, such as %h. That is not resolved here, so such a file is trusted.
+        if not topic_file.startswith("/") or _is_nonempty_file(disk, topic_file):
             return ServiceNotificationState.HAS
         return ServiceNotificationState.UNREADABLE
-    if _is_nonempty_file(disk, paths.ntfy_url_file_path({"HOME": paths.home_folder(os.environ), **variables})):
+    default_topic_file = paths.ntfy_url_file_path({"HOME": paths.home_folder(os.environ), **variables})
+    if _is_nonempty_file(disk, default_topic_file):
         return ServiceNotificationState.HAS
     return ServiceNotificationState.PERHAPS if has_env_file else ServiceNotificationState.NONE
 
 
-def _read_service_environment(disk: Disk, service_file: ServiceFile, text: str) -> tuple[Mapping[str, str], bool]:
-    """Return the environment variables that a service file sets, and whether it also has an `EnvironmentFile`."""
+def _read_service_environment(disk: Disk, service_file: ServiceFile, text: str) -> _ServiceEnvironment:
     if service_file.manager is ServiceManager.LAUNCHD:
-        import plistlib  # noqa: PLC0415  (only needed on macOS)
-        from xml.parsers.expat import ExpatError  # noqa: PLC0415
+        return _ServiceEnvironment(_parse_plist_variables(text))
+    return _parse_unit_environment(_read_unit_assignments(disk, service_file, text))
 
-        try:
-            table = plistlib.loads(text.encode("utf-8", "surrogateescape")).get("EnvironmentVariables", {})
-        except (ValueError, AttributeError, ExpatError, plistlib.InvalidFileException):
-            return {}, False
-        return {str(name): str(value) for name, value in table.items()} if isinstance(table, dict) else {}, False
+
+def _parse_plist_variables(text: str) -> dict[str, str]:
+    """Return the environment variables that a launchd plist sets. A malformed plist sets none."""
+    import plistlib  # noqa: PLC0415  (only needed on macOS)
+    from xml.parsers.expat import ExpatError  # noqa: PLC0415
+
+    try:
+        table = plistlib.loads(text.encode("utf-8", "surrogateescape")).get("EnvironmentVariables", {})
+    except (ValueError, AttributeError, ExpatError, plistlib.InvalidFileException):
+        return {}
+    if not isinstance(table, dict):
+        return {}
+    return {str(name): str(value) for name, value in table.items()}
+
+
+def _parse_unit_environment(assignments: list[tuple[str, str]]) -> _ServiceEnvironment:
+    """Apply a systemd unit's `EnvironmentFile=` and `Environment="NAME=value" "OTHER=value"` lines in order."""
     import shlex  # noqa: PLC0415  (only `service` and `doctor` need it)
 
     variables: dict[str, str] = {}
     has_env_file = False
-    for key, value in _read_unit_assignments(disk, service_file, text):
+    for key, value in assignments:
         # An empty value resets the earlier ones (systemd.exec(5)).
         if key == "EnvironmentFile":
             has_env_file = bool(value)
@@ -345,12 +420,12 @@ def _read_service_environment(disk: Disk, service_file: ServiceFile, text: str) 
             with suppress(ValueError):  # systemd reports the syntax error itself
                 pairs = (word.partition("=") for word in shlex.split(value))
                 variables |= {name: setting.replace("%%", "%") for name, _, setting in pairs}
-    return variables, has_env_file
+    return _ServiceEnvironment(variables, has_env_file)
 
 
 def _is_nonempty_file(disk: Disk, path: str) -> bool:
     try:
-        return bool(disk.read_with_size_limit(path, _READ_LIMIT).strip())
+        return bool(disk.read_with_size_limit(path, _MAX_READ_BYTES).strip())
     except (OSError, ValueError):
         return False
 
@@ -364,13 +439,18 @@ def is_linger_enabled(disk: Disk, folder: str = LINGER_FOLDER) -> bool | None:
     import pwd  # noqa: PLC0415  (few commands need it)
 
     try:
+        # The linger folder may not exist yet. If its parent is missing too, this raises, and the answer is unknown.
         disk.stat(os.path.dirname(folder))
-        return _path_exists(disk, f"{folder}/{pwd.getpwuid(os.geteuid()).pw_name}")
+        user = pwd.getpwuid(os.geteuid()).pw_name
+        return _path_exists(disk, f"{folder}/{user}")
     except (OSError, KeyError):
         return None
 
 
+# -- the file's text ---------------------------------------------------------------------------------------------------
+
 _UNIT_HEAD = "# "
+"""What comes before the checksum, which is in a comment. `_PLIST_HEAD` is the same for launchd."""
 _UNIT = """\
 [Unit]
 Description=The daemon of sot-tui: it runs the rows of agents and files their mail

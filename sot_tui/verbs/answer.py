@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 import re
 
-from sot_tui.agents.doors.effects import NO_NUMBER
+from sot_tui.agents.channels.effects import NO_NUMBER
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -46,21 +46,30 @@ The exit code is 1 if the answer was not used, for example because the ID is unk
 
 
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
-    """Run `sot-tui answer`: answer a question or an agent's request. Exit codes: 0, 1 (answer not used), 2 (usage)."""
+    """Run `sot-tui answer`: answer a question or an agent's request. Exit codes: 0, 1 (answer not used), 2 (usage).
+
+    An id is first looked up among the questions that were mailed to the calling session. Any other id is taken to be an
+    agent's request to the user, and goes to the engine.
+    """
     args = options.parse_args(argv, USAGE)
-    text, words = args.values_by_option_name.get("--text", ""), " ".join(args.positionals[1:])
-    if args.error or not args.positionals or not (text + words).strip() or (words and args.values_by_option_name):
+    text = args.values_by_option_name.get("--text", "")
+    words = " ".join(args.positionals[1:])
+    has_answer = bool((text + words).strip())
+    has_two_answers = bool(words and args.values_by_option_name)
+    if args.error or not args.positionals or not has_answer or has_two_answers:
         return report_usage_error(
             USAGE, f"sot-tui answer: {args.error or 'give an id, and either a number, words or --text'}"
         )
-    home, request_id = get_current_comm_home(), args.positionals[0].strip().lower()
+    home = get_current_comm_home()
+    request_id = args.positionals[0].strip().lower()
     request_id, machine = remote_agents.split_name_and_machine(home, request_id, on)
     if machine:
         with remote_agents.open_remote_daemon_session(home, machine) as session:
             return _answer_as_user(session, request_id, words, text)
     caller = identity.resolve_identity(home, os.environ, identity.get_working_folder())
     is_session = not identity.explain_why_cannot_send(caller) and not operators.is_operator_handle(home, caller.name)
-    if is_session and (question := questions.read_questions(home, caller.name).get(request_id)):
+    question = questions.read_questions(home, caller.name).get(request_id) if is_session else None
+    if question:
         reply = question.parse_answer(words) if words else questions.QuestionReply(questions.ANSWER, text)
         sent = replying.send_reply_to_mail_question(home, os.environ, caller.project.repo, question, reply)
         print_result(sanitize_line(sent.sentence))
@@ -69,6 +78,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     try:
         return _answer_as_user(LocalEngineClient(home, os.environ), request_id, words, text)
     except EngineRefusal as refused:
+        # A session has most likely mistyped the id of a question, so say that first.
         if is_session and refused.code in {NOT_RUNNING, NOT_A_PERSON}:
             no_question = f"@{caller.name} was asked no question with the id {request_id[:40]}"
             raise RefusedError(f"{no_question}; if it is from sot-tui needs: {refused.message}") from refused
@@ -81,7 +91,9 @@ def _answer_as_user(engine: LocalEngineClient | RemoteDaemonSession, need_id: st
     if numbers == [NO_NUMBER] and any(
         _is_free_text_question(need, need_id) for need in engine.fetch_attention_items()["needs"]
     ):
-        numbers, text = [], words  # the 0 is a literal answer, as to "How many retries?"
+        # The 0 is a literal answer, as to "How many retries?"
+        numbers = []
+        text = words
     elif words and not numbers:
         # Free text denies a permission, which is not what `answer ID yes` means.
         if any(

@@ -49,12 +49,12 @@ def main(argv: list[str]) -> int:
         print_json({key.lower(): value or None for key, value in fields.items()})
         return ExitCode.OK
     only_when_set = {"ROW_ID", "NAME_HELD_BY"}
-    # Quote the values: users and scripts `eval` these lines, and a folder may have any name.
-    write_stdout(
-        "".join(
-            f"{key}={value and shlex.quote(value)}\n"
-            for key, value in fields.items()
-            if value or key not in only_when_set
-        )
-    )
+    lines = []
+    for key, value in fields.items():
+        if value:
+            # Quoted, because users and scripts `eval` these lines, and a folder may have any name.
+            lines.append(f"{key}={shlex.quote(value)}\n")
+        elif key not in only_when_set:
+            lines.append(f"{key}=\n")
+    write_stdout("".join(lines))
     return ExitCode.OK

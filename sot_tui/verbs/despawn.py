@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import os
 from contextlib import suppress
-from functools import partial
 
 from sot_tui.base import config, options, user_input
 from sot_tui.base.errors import ExitCode, RefusedError, UnreadableError
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
-from sot_tui.comm import registry
+from sot_tui.comm import names, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.roster import get_roster
@@ -21,6 +21,9 @@ from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, report_usage_error
 from sot_tui.verbs.spawn import report_spawn_outcome
 from sot_tui.wire.local_engine import LocalEngineClient
+
+if TYPE_CHECKING:
+    from sot_tui.fleet.agent_view import AgentView
 
 USAGE = """\
 Examples:
@@ -38,19 +41,32 @@ Its messages and the project's files are kept. To remove an agent that sot-tui d
 def main(argv: list[str]) -> int:
     """Stop the agent and remove its terminal. Exit codes: 0, 1 (failed), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    values, operands, error = args.values_by_option_name, args.positionals, args.error
+    values = args.values_by_option_name
+    operands = args.positionals
+    error = args.error
     if error or len(operands) != 1 or operands[0] in {"", "@"}:
         return report_usage_error(USAGE, f"comm-despawn.sh: {error or 'name one agent'}")
     home = get_current_comm_home()
-    endpoint, whole_list = values.get("--endpoint", ""), args.has_option("--list")
+    endpoint = values.get("--endpoint", "")
+    whole_list = args.has_option("--list")
     if not endpoint and _cancel_planned_task(home, user_input.parse_handle(operands[0]), whole_list=whole_list):
         return ExitCode.OK
     if whole_list:
         raise RefusedError(f"no planned task is called {sanitize_line(operands[0])}")
-    listed_row = str if endpoint else partial(_find_terminal_id_by_name, home, user_input.parse_handle(operands[0]))
+    name = user_input.parse_handle(operands[0])
+
+    def find_listed_row() -> str:
+        agent = None if endpoint else _find_listed_agent(home, name)
+        return agent.row.id if agent and agent.row else ""
+
     return report_spawn_outcome(
         despawning.despawn_agent(
-            home, os.environ, identify_caller(home, needs_address=False), operands[0], endpoint, listed_row=listed_row
+            home,
+            os.environ,
+            identify_caller(home, needs_address=False),
+            operands[0],
+            endpoint,
+            listed_row=find_listed_row,
         )
     )
 
@@ -58,8 +74,12 @@ def main(argv: list[str]) -> int:
 def _cancel_planned_task(home: CommHome, name: str, *, whole_list: bool) -> bool:
     """Cancel the planned task with this name, and return whether there is one. Raises RefusedError."""
     with suppress(UnreadableError):  # that must not keep an agent from being stopped
-        for task in task_file.read_task_file(home, os.environ).planned.values():
-            if task.listed_as == name:
+        planned = task_file.read_task_file(home, os.environ).planned.values()
+        titled = [task for task in planned if task.title == name]
+        for task in planned:
+            # A title of one word could also be an agent's address, which wins.
+            if task.listed_as == name or (titled == [task] and not names.is_valid_handle(name)):
+                # An older engine refuses a field that it does not know.
                 fields = {"whole_list": True} if whole_list else {}
                 outcome = LocalEngineClient(home, os.environ).run_command("cancel_task", id=task.id, **fields)
                 print_result(sanitize_line(outcome["sentence"]))
@@ -67,16 +87,18 @@ def _cancel_planned_task(home: CommHome, name: str, *, whole_list: bool) -> bool
     return False
 
 
-def _find_terminal_id_by_name(home: CommHome, name: str) -> str:
-    """Return the id of the agent terminal (row) with this display name, or "".
+def _find_listed_agent(home: CommHome, name: str) -> AgentView | None:
+    """Return the one agent in our terminals that the list calls by exactly this name or title.
 
-    Only an exact match is safe for stopping an agent.
+    A looser match is not safe for stopping an agent.
     """
     from sot_tui.fleet import labels, scan  # noqa: PLC0415  (only needed to look up a name)
 
     snapshot = registry.read_registry(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
-        return ""
+        return None
     fleet = scan.read_agent_states(home, os.environ, config.load_config(os.environ, home.disk), snapshot)
-    rows = (agent.row for agent in get_roster(fleet) if labels.display_name(fleet, agent) == name)
-    return next((row.id for row in rows if row), "")
+    listed = {agent: labels.build_agent_label(fleet, agent) for agent in get_roster(fleet) if agent.row}
+    matches = [agent for agent, label in listed.items() if label.name == name]
+    matches = matches or [agent for agent, label in listed.items() if label.title == name]
+    return matches[0] if len(matches) == 1 else None

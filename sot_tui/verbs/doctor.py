@@ -34,12 +34,14 @@ Examples:
   sot-tui doctor --json         every check as JSON, unused features too (docs/reference/json.md)
   sot-tui doctor --try          also test answers and messages with real Claude Code and Codex sessions (uses tokens)
   sot-tui doctor --self-test    prove that terminals and messages work here, and that only you can answer agents
+  sot-tui doctor --report       print versions and recent errors for a bug report, without prompts, messages or secrets
 
 Usage: sot-tui doctor [--json] [--try]
        sot-tui doctor [--json] --self-test
+       sot-tui doctor --report
 
 --self-test runs in a temporary folder, asks no model and takes under 20 s. Its output is fit for a bug report.
-Without --try nothing is changed. Exits with 1 if any check reports a FAULT; warnings do not count.
+Without --try nothing is changed. Exits with 1 if any check reports a FAULT, except with --report.
 """
 
 CHECKS = (
@@ -67,6 +69,10 @@ def main(argv: list[str]) -> int:
     args = options.parse_args(argv, USAGE)
     if args.error_including_stray_arguments:
         return report_usage_error(USAGE, f"sot-tui doctor: {args.error_including_stray_arguments}")
+    if args.has_option("--report"):
+        if any(args.has_option(option) for option in ("--json", "--try", "--self-test")):
+            return report_usage_error(USAGE, "sot-tui doctor: --report takes no other option")
+        return _print_bug_report()
     if args.has_option("--self-test"):
         if args.has_option("--try"):
             return report_usage_error(USAGE, "sot-tui doctor: give either --self-test or --try")
@@ -74,9 +80,10 @@ def main(argv: list[str]) -> int:
 
         findings = proofs.run_self_test(os.environ)
     else:
-        findings = _run_doctor_checks(get_current_comm_home()) + (
-            _run_live_tests(get_current_comm_home()) if args.has_option("--try") else []
-        )
+        home = get_current_comm_home()
+        findings = _run_doctor_checks(home)
+        if args.has_option("--try"):
+            findings += _run_live_tests(home)
     findings = [
         finding._replace(step=program.qualify_program_path_in_command(finding.step, os.environ)) for finding in findings
     ]
@@ -101,6 +108,14 @@ def main(argv: list[str]) -> int:
     return ExitCode.FAILED if _count_findings(findings, FindingLevel.FAULT) else ExitCode.OK
 
 
+def _print_bug_report() -> int:
+    from sot_tui.setup.bug_report import format_bug_report  # noqa: PLC0415  (only needed for --report)
+
+    home = get_current_comm_home()
+    write_stdout(format_bug_report(home.disk, os.environ, _run_doctor_checks(home)))
+    return ExitCode.OK
+
+
 def _count_findings(findings: list[DoctorFinding], level: FindingLevel) -> int:
     return sum(finding.level is level for finding in findings)
 
@@ -122,14 +137,14 @@ def _run_live_tests(home: CommHome) -> list[DoctorFinding]:
             )
         ]
     findings = []
-    for table in BUILT_IN.values():
+    for definition in BUILT_IN.values():
         if (
-            table.trial
-            and program.find_on_path(table.program, os.environ)
-            and os.path.isdir(table.config_folder(os.environ))
+            definition.trial
+            and program.find_on_path(definition.program, os.environ)
+            and os.path.isdir(definition.config_folder(os.environ))
         ):
-            print_stderr(f"sot-tui doctor: {live_agent_test.COST_NOTICE.format(name=table.name)}; Ctrl+C stops it")
-            findings += live_agent_test.LiveAgentTest(home, os.environ, table).test_answering_and_messaging()
+            print_stderr(f"sot-tui doctor: {live_agent_test.COST_NOTICE.format(name=definition.name)}; Ctrl+C stops it")
+            findings += live_agent_test.LiveAgentTest(home, os.environ, definition).test_answering_and_messaging()
     return findings or [
         DoctorFinding(FindingLevel.WARN, "doors", "neither Claude Code nor Codex is set up here, so none was tested")
     ]

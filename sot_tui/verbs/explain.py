@@ -34,7 +34,8 @@ def main(argv: list[str]) -> int:
     if args.error or len(args.positionals) != 1:
         return report_usage_error(USAGE, f"sot-tui explain: {args.error or 'name one agent'}")
     home = get_current_comm_home()
-    if (code := agent_lookup.run_on_agents_machine(home, ["explain", *argv], args.positionals)) is not None:
+    code = agent_lookup.run_on_agents_machine(home, ["explain", *argv], args.positionals)
+    if code is not None:
         return code
     fleet = fleet_snapshot.read_all_agent_states(home)
     if fleet is None:
@@ -45,10 +46,8 @@ def main(argv: list[str]) -> int:
         return report_failure(f"FAILED: {refused.message}; nothing was explained")
     now = home.clock.now()
     if args.has_option("--json"):
-        add_git_status_to_agents_json(
-            home,
-            [document := as_json.serialize_agent(fleet, agent, now, fleet_snapshot.read_user_given_agent_names(home))],
-        )
+        document = as_json.serialize_agent(fleet, agent, now, fleet_snapshot.read_user_given_agent_names(home))
+        add_git_status_to_agents_json(home, [document])
         print_json({**document, "reasons": _reasons_as_json(fleet, agent, now)})
     else:
         write_stdout(_format_explanation(fleet, agent, now))

@@ -27,7 +27,7 @@ from sot_tui.verbs.shared.console import print_stderr, report_failure, write_std
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from sot_tui.agents.doors.mail_signals import NewMailSignalFile
+    from sot_tui.agents.channels.mail_signals import NewMailSignalFile
     from sot_tui.session.identity import SessionIdentity
 
 USAGE = """\
@@ -46,7 +46,7 @@ Events:
   ask                        like permission, but waits for an answer from the dashboard
   form                       an MCP server opens a form: passes its words to the dashboard
   subagent                   a command is about to run: keeps sub-agents away from messages, then like allow-poll
-  allow-poll                 lets the agent read its own messages without asking
+  allow-poll                 lets the agent read its own messages without asking, and a planned task write to its list
   heartbeat                  a tool has run
   after-tool, tool-failed    like heartbeat, and announces new messages
   mail                       only announces new messages
@@ -89,10 +89,16 @@ _WAKE_EXIT_CODE = 2
 
 
 class _HookInvocation(NamedTuple):
+    """One run of a hook: our name for the event, the agent's key, its input, and its session id made safe for files."""
+
     event: str
     agent: str
     input: HookInput
     session: str
+
+    @property
+    def is_from_subagent(self) -> bool:
+        return bool(self.input.get_str("agent_id"))  # only a sub-agent's events have this field
 
 
 def main(argv: list[str]) -> int:
@@ -105,16 +111,17 @@ def main(argv: list[str]) -> int:
     if _are_hooks_disabled() and _NOTIFY not in argv:
         return ExitCode.OK
     args = options.parse_args(argv, USAGE)
-    values, operands, error = args.values_by_option_name, args.positionals, args.error
-    agent = values.get("--agent", catalog.DEFAULT.key)
-    if error or len(operands) != 1 or operands[0] not in _AGENT_EVENT_NAMES or agent not in catalog.WITH_HOOKS:
-        return report_failure(f"sot-tui hook: {error or 'no such event'}; sot-tui hook --help lists them")
-    if args.has_option(_NOTIFY) and not (operands[0] in _STOP_EVENTS and catalog.WITH_HOOKS[agent].push_hooks):
+    event = args.positionals[0] if len(args.positionals) == 1 else ""
+    agent = args.values_by_option_name.get("--agent", catalog.DEFAULT.key)
+    is_known = event in _AGENT_EVENT_NAMES and agent in catalog.WITH_HOOKS
+    if args.error or not is_known:
+        return report_failure(f"sot-tui hook: {args.error or 'no such event'}; sot-tui hook --help lists them")
+    notify = args.has_option(_NOTIFY)
+    can_notify = event in _STOP_EVENTS and bool(catalog.WITH_HOOKS[agent].push_hooks)
+    if notify and not can_notify:
         return report_failure("sot-tui hook: only Claude Code's stop is notified of; sot-tui hook --help says more")
-    continues = _run_hook_action_reporting_errors(
-        operands[0], lambda: _run_hook(operands[0], agent, notify=args.has_option(_NOTIFY))
-    )
-    return _WAKE_EXIT_CODE if continues and operands[0] == "bell" else ExitCode.OK
+    continues = _run_hook_action_reporting_errors(event, lambda: _run_hook(event, agent, notify=notify))
+    return _WAKE_EXIT_CODE if continues and event == "bell" else ExitCode.OK
 
 
 def _run_tool_hook_server() -> int:
@@ -137,10 +144,10 @@ def _are_hooks_disabled() -> bool:
     return user_input.parse_bool(os.environ.get("SOT_COMM_HOOKS")) is False
 
 
-def _run_hook_action_reporting_errors(event: str, action: Callable[[], bool]) -> bool:
-    """Run `action`. If it raises, print one line to stderr and return False, so the agent's turn continues."""
+def _run_hook_action_reporting_errors(event: str, action: Callable[[], bool | None]) -> bool:
+    """Run `action`, and return whether it returned True. If it raises, print one line to stderr and return False."""
     try:
-        return action()
+        return bool(action())
     except StdoutWriteError:
         pass  # the agent has closed our stdout
     except SotError as error:
@@ -151,19 +158,21 @@ def _run_hook_action_reporting_errors(event: str, action: Callable[[], bool]) ->
 
 
 def _run_hook(event: str, agent: str, *, notify: bool) -> bool:
+    """Read the hook's input and handle it. Return True if the agent must keep working or be woken."""
     home = get_current_comm_home()
     data = hook_input.read_hook_input(0, home.clock)
     if not notify and _is_superseded_by_installed_hook(home, event, agent):
         return False
-    held = not _are_hooks_disabled() and _run_hook_action_reporting_errors(
-        event, lambda: _handle_hook_input(home, event, agent, data)
-    )
+    continues = False
+    if not _are_hooks_disabled():  # `--notify` sends its push even while the hooks are disabled
+        continues = _run_hook_action_reporting_errors(event, lambda: _handle_hook_input(home, event, agent, data))
     # Push only when the turn really ends, not when it continues for new mail.
-    if notify and not held and isinstance(data, bytes):
+    should_push = notify and not continues
+    if should_push and isinstance(data, bytes):
         from sot_tui.verbs.notify import send_push_for_hook_input  # noqa: PLC0415  (each event imports only what it needs)
 
         send_push_for_hook_input(data, "claude-code")
-    return held
+    return continues
 
 
 def _is_superseded_by_installed_hook(home: CommHome, event: str, agent: str) -> bool:
@@ -171,7 +180,9 @@ def _is_superseded_by_installed_hook(home: CommHome, event: str, agent: str) -> 
 
     This applies only to hooks that sot-tui passed on the agent's command line.
     """
-    if "SOT_WORKSPACE_ID" not in os.environ or not (event == "stop-gently" or "CLAUDE_PLUGIN_ROOT" in os.environ):
+    is_in_our_terminal = "SOT_WORKSPACE_ID" in os.environ
+    may_be_from_command_line = event == "stop-gently" or "CLAUDE_PLUGIN_ROOT" in os.environ
+    if not is_in_our_terminal or not may_be_from_command_line:
         return False
     from sot_tui.hooks import installed_hooks  # noqa: PLC0415  (each event imports only what it needs)
 
@@ -185,30 +196,37 @@ def _is_plugin_installed(agent: str) -> bool:
     return plugin.is_plugin_installed(catalog.WITH_HOOKS[agent].config_folder(os.environ))
 
 
-def _auto_approve_mail_poll(agent: str, event: HookInput) -> None:
-    if "poll" not in (
-        event.get_object_field("tool_input").get_str("command") or event.get_object_field("toolArgs").get_str("command")
-    ):
+def _auto_approve_message_command(agent: str, payload: HookInput) -> None:
+    """Approve a shell command without a dialog if `poll_permission` allows it.
+
+    This applies only in our own terminals, or after the user has run `sot-tui setup`.
+    """
+    command = payload.get_object_field("tool_input").get_str("command")
+    if not command:
+        command = payload.get_object_field("toolArgs").get_str("command")
+    # A cheap test first, since this runs before every shell command.
+    if "poll" not in command and "sot-tui" not in command:
         return
     from sot_tui.hooks import poll_permission  # noqa: PLC0415  (each event imports only what it needs)
 
-    if (os.environ.get("SOT_WORKSPACE_ID") or _is_plugin_installed(agent)) and (
-        answer := poll_permission.build_auto_approval_for_mail_poll(event, os.environ)
-    ):
-        _print_json_line(answer)
+    if os.environ.get("SOT_WORKSPACE_ID") or _is_plugin_installed(agent):
+        answer = poll_permission.build_auto_approval(payload, os.environ)
+        if answer:
+            _print_json_line(answer)
 
 
-def _join_or_leave_external_session(home: CommHome, event: str, agent: str, payload: HookInput) -> bool:
+def _join_or_leave_external_session(home: CommHome, event: str, agent: str, payload: HookInput) -> None:
     """Register a session that runs outside the dashboard when it starts, and unregister it when it ends."""
     from sot_tui.session import terminal_join  # noqa: PLC0415  (each event imports only what it needs)
 
+    # `/clear` and `/resume` end a session too, but the same process goes on with another one and keeps its address.
     if event == "session-end" and payload.get_str("reason") not in {"clear", "resume"}:
         terminal_join.release_auto_joined_address(home, os.environ, _session_start_folder(os.environ))
     elif event == "session-start" and _is_plugin_installed(agent):
-        if payload.get_str("source") not in {"clear", "compact"}:  # it may have left on purpose
+        # A session that is only cleared or compacted does not join again, because it may have left on purpose.
+        if payload.get_str("source") not in {"clear", "compact"}:
             print_stderr(*terminal_join.join_if_unregistered(home, os.environ, _session_start_folder(os.environ)))
         terminal_join.add_commands_to_path(home, os.environ)
-    return False
 
 
 def _handle_hook_input(home: CommHome, event: str, agent: str, data: bytes | InvalidHookInput) -> bool:
@@ -225,7 +243,7 @@ def _handle_hook_input(home: CommHome, event: str, agent: str, data: bytes | Inv
         return False
     if event in {"subagent", "allow-poll"}:
         _deny_subagent_mail(payload)
-        _auto_approve_mail_poll(agent, payload)
+        _auto_approve_message_command(agent, payload)
         return False
     if event in {"session-start", "session-end"} and not os.environ.get("SOT_WORKSPACE_ID"):
         _run_hook_action_reporting_errors(event, lambda: _join_or_leave_external_session(home, event, agent, payload))
@@ -236,91 +254,96 @@ def _handle_hook_input(home: CommHome, event: str, agent: str, data: bytes | Inv
 
         server_thread.set_thread_identity_in_env(home, os.environ, payload.session_id)
     _run_hook_action_reporting_errors(event, lambda: _retry_failed_terminal_registration(home, event))
-    call = _HookInvocation(
-        event, agent, payload, scratch.get_file_safe_session_id(os.environ, payload.get_str("session_id"))
-    )
-    return _update_status_for_event(home, call) if event == "heartbeat" else _handle_hook_event(home, call)
+    session = scratch.get_file_safe_session_id(os.environ, payload.get_str("session_id"))
+    call = _HookInvocation(event, agent, payload, session)
+    if event == "heartbeat":
+        return _update_status_for_event(home, call)
+    return _handle_hook_event(home, call)
 
 
-def _retry_failed_terminal_registration(home: CommHome, event: str) -> bool:
+def _retry_failed_terminal_registration(home: CommHome, event: str) -> None:
     """Try once more to register this agent terminal's messaging address, if that failed at startup.
 
-    Does nothing for events that run alongside the start hook, or for `interrupt`, which has only three seconds. Always
-    returns False.
+    Does nothing for events that run alongside the start hook, or for `interrupt`, which has only three seconds.
     """
     row = os.environ.get("SOT_WORKSPACE_ID", "")
-    if (
-        row
-        and event not in {"session-start", "watch", "interrupt"}
-        and scratch.file_exists(home, scratch.pending_join_marker_name(row))
-    ):
+    if not row or event in {"session-start", "watch", "interrupt"}:
+        return
+    if scratch.file_exists(home, scratch.pending_join_marker_name(row)):
         from sot_tui.session import start  # noqa: PLC0415  (as above)
 
         folder = os.environ.get("SOT_WORKSPACE_ROOT") or _session_start_folder(os.environ)
         print_stderr(*start.retry_pending_registration(home, os.environ, folder, row))
-    return False
 
 
 def _handle_hook_event(home: CommHome, call: _HookInvocation) -> bool:
     """Handle one hook event: update the status, forward a permission request or announce new mail.
 
     Return whether the agent must continue its turn or start a new one.
+
+    `signal_file` is the file whose change signals new mail to this session, with the `bell` event. Its `TURN` flag is
+    set while the main agent is in a turn, and each tool call that waits for permission has a flag of its own.
     """
-    from sot_tui.agents.doors import mail_signals  # noqa: PLC0415  (as above)
+    from sot_tui.agents.channels import mail_signals  # noqa: PLC0415  (as above)
     from sot_tui.wire import hook_to_engine  # noqa: PLC0415  (as above)
 
-    payload, state = call.input, hook_to_engine.find_engine_environ_for_process(home.procs.pid(), os.environ)
-    bell, is_main = mail_signals.get_mail_signal_file(home, state, payload.session_id), not payload.get_str("agent_id")
+    payload = call.input
+    engine_environ = hook_to_engine.find_engine_environ_for_process(home.procs.pid(), os.environ)
+    signal_file = mail_signals.get_mail_signal_file(home, engine_environ, payload.session_id)
+    is_main = not call.is_from_subagent
     if is_main and call.event in {"prompt", "after-tool"}:
-        bell.create_flag_file(mail_signals.TURN)
+        signal_file.create_flag_file(mail_signals.TURN)
     match call.event:
-        case "watch" if bell.path:
+        case "watch" if signal_file.path:
             from sot_tui.hooks import mail_notice  # noqa: PLC0415  (as above)
 
-            _print_json_line(mail_notice.set_up_new_mail_signal_file(home, state, payload))
+            _print_json_line(mail_notice.set_up_new_mail_signal_file(home, engine_environ, payload))
         case "bell":
-            signalled = payload.get_str("file_path") == bell.path and bell.exists
-            return signalled and not bell.has_flag_file(mail_signals.TURN) and _notify_agent_of_new_mail(home, call)
+            signalled = payload.get_str("file_path") == signal_file.path and signal_file.exists
+            # During a turn, new mail is announced after a tool call or at the turn's end instead.
+            if signalled and not signal_file.has_flag_file(mail_signals.TURN):
+                return _notify_agent_of_new_mail(home, call)
         case "ask" | "form":
-            _forward_permission_request(home, call, state, bell)
+            _forward_permission_request(home, call, engine_environ, signal_file)
         case "mail":
             _notify_agent_of_new_mail(home, call)
         case "after-tool" | "tool-failed":
-            bell.delete_flag_file(payload.tool_call_hash(os.environ))
+            signal_file.delete_flag_file(payload.tool_call_hash(os.environ))
             _update_status_for_event(home, call._replace(event="heartbeat"))
             _notify_agent_of_new_mail(home, call)
         case _:
-            held = _update_status_for_event(home, call)
-            if is_main and not held and call.event in {*_STOP_EVENTS, "failure"}:
-                bell.delete_flag_file(mail_signals.TURN)
-            return held
+            continues = _update_status_for_event(home, call)
+            has_turn_ended = call.event in {*_STOP_EVENTS, "failure"} and not continues
+            if is_main and has_turn_ended:
+                signal_file.delete_flag_file(mail_signals.TURN)
+            return continues
     return False
 
 
 def _forward_permission_request(
-    home: CommHome, call: _HookInvocation, state: Mapping[str, str], bell: NewMailSignalFile
+    home: CommHome, call: _HookInvocation, engine_environ: Mapping[str, str], signal_file: NewMailSignalFile
 ) -> None:
     from sot_tui.hooks import permission_hook  # noqa: PLC0415  (as above)
 
-    table = catalog.WITH_HOOKS[call.agent]
-    dialog = permission_hook.PermissionDialogWatcher(home, os.environ, table, bell, call.input)
-    if table in catalog.PROTOCOL_AGENTS and call.event == "ask":
+    definition = catalog.WITH_HOOKS[call.agent]
+    dialog = permission_hook.PermissionDialogWatcher(home, os.environ, definition, signal_file, call.input)
+    if definition in catalog.PROTOCOL_AGENTS and call.event == "ask":
         _run_hook_action_reporting_errors(
             call.event, lambda: _update_status_for_event(home, call._replace(event="permission"))
         )
-    permission_hook.forward_permission_request(home, state, dialog, write_stdout)
+    permission_hook.forward_permission_request(home, engine_environ, dialog, write_stdout)
 
 
 def _notify_agent_of_new_mail(home: CommHome, call: _HookInvocation) -> bool:
+    """Print a notice if the session has mail that it has not been told of. Return whether one was printed."""
     if not os.path.isdir(home.path):
         return False
     from sot_tui.comm.registry import RegistryReadFailed  # noqa: PLC0415  (as above)
     from sot_tui.session import identity  # noqa: PLC0415  (as above)
 
     caller = identity.resolve_identity(home, os.environ, _session_start_folder(os.environ))
-    if not caller.name or isinstance(
-        caller.registry_snapshot, RegistryReadFailed
-    ):  # a poll would fail, yet the mail would count as announced
+    # With an unreadable registry a poll would fail, yet the mail would count as announced.
+    if not caller.name or isinstance(caller.registry_snapshot, RegistryReadFailed):
         return False
     from sot_tui.hooks import mail_notice  # noqa: PLC0415  (as above)
     from sot_tui.session.announced_mail import NOTICE  # noqa: PLC0415  (as above)
@@ -342,8 +365,10 @@ def _is_question(call: _HookInvocation) -> bool:
 def _update_status_for_event(home: CommHome, call: _HookInvocation) -> bool:
     """Update the agent's status for a hook event. Return True if the agent must keep working instead of stopping."""
     event = call.event
-    if not os.path.isdir(home.path) and not (event == "session-start" and os.environ.get("SOT_WORKSPACE_ID")):
-        return False  # nobody has joined on this machine, and a hook must not create the comm home
+    # Without a comm home, nobody has joined on this machine. Only a session that starts in our terminal may create it.
+    may_create_home = event == "session-start" and bool(os.environ.get("SOT_WORKSPACE_ID"))
+    if not os.path.isdir(home.path) and not may_create_home:
+        return False
     if event == "heartbeat" and not _is_question(call):
         from sot_tui.hooks import heartbeat  # noqa: PLC0415  (each event imports only what it needs)
 
@@ -362,11 +387,14 @@ def _handle_session_event(home: CommHome, call: _HookInvocation) -> bool:
     caller = identity.resolve_identity(home, os.environ, _session_start_folder(os.environ))
     if caller.refusal:
         return False
-    if caller.name and caller.self_file.shared and (call.event, call.agent) != ("stop", catalog.DEFAULT.key):
+    # All sessions outside our terminals read their name from one shared file, so the name may be another agent's.
+    has_shared_name = bool(caller.name) and caller.self_file.shared
+    is_protocol_stop_hook = call.event == "stop" and call.agent == catalog.DEFAULT.key
+    if has_shared_name and not is_protocol_stop_hook:
         from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (as above)
 
         if handle_links.is_handle_used_by_other_agent(home, os.environ, caller.name):
-            caller = caller._replace(name="")  # this session has not joined; the name belongs to another agent
+            caller = caller._replace(name="")  # this session has not joined
     if call.event == "session-start":
         _greet_and_register_session(home, caller, call)
         _record_session_id_and_open_question(home, caller, call)
@@ -378,12 +406,15 @@ def _handle_session_event(home: CommHome, call: _HookInvocation) -> bool:
             f"sot-tui hook {call.event}: the registry could not be "
             f"read ({caller.registry_snapshot.why}); nothing was done"
         )
-        return call.event in _STOP_EVENTS and _handle_turn_end(home, caller, call)
+        if call.event in _STOP_EVENTS:
+            return _handle_turn_end(home, caller, call)
+        return False
     if call.event != "heartbeat":
         _record_session_id_and_open_question(home, caller, call)
     if call.event in _STOP_EVENTS:
         return _handle_turn_end(home, caller, call)
-    if error := _record_event_in_registry(home, caller, call):
+    error = _record_event_in_registry(home, caller, call)
+    if error:
         print_stderr(error)
     return False
 
@@ -392,7 +423,8 @@ def _record_event_in_registry(home: CommHome, caller: SessionIdentity, call: _Ho
     """Update the session's status in the registry for a hook event. Return an error message for stderr, or ""."""
     from sot_tui.hooks import hook_events  # noqa: PLC0415  (as above)
 
-    tool, is_main = call.input.get_str("tool_name"), not call.input.get_str("agent_id")
+    tool = call.input.get_str("tool_name")
+    is_main = not call.is_from_subagent
     match call.event:
         case "prompt":
             return hook_events.record_turn_start(home, caller, call.input.get_str("prompt"), call.session)
@@ -418,7 +450,9 @@ def _record_session_id_and_open_question(home: CommHome, caller: SessionIdentity
     """
     from sot_tui.agents.sessions import handle_links, linked_worktrees  # noqa: PLC0415  (as above)
 
-    session, asked = call.input.get_str("session_id"), None
+    session = call.input.get_str("session_id")
+    # A question is stored when its dialog opens, and cleared by the user's next prompt. None keeps the stored one.
+    asked = None
     if call.event in {"blocked", "prompt"}:
         from sot_tui.hooks import hook_events  # noqa: PLC0415  (as above)
 
@@ -427,19 +461,20 @@ def _record_session_id_and_open_question(home: CommHome, caller: SessionIdentity
         elif hook_events.classify_prompt_sender(call.input.get_str("prompt")) == "user":
             asked = ""
     worktree = None
-    if call.input.get_str("agent_id"):  # a subagent may have a worktree of its own
+    if call.is_from_subagent:  # a sub-agent may have a worktree of its own, which is not the session's
         session = ""
-    elif folder := call.input.get_str("cwd"):
-        worktree = linked_worktrees.find_linked_worktree(folder, caller.project.folder)
-        worktree = "" if worktree == caller.project.folder else worktree
+    elif working_folder := call.input.get_str("cwd"):
+        worktree = linked_worktrees.find_linked_worktree(working_folder, caller.project.folder)
+        if worktree == caller.project.folder:
+            worktree = ""
     if caller.name:
         handle_links.link_handle_to_session(home, os.environ, caller.name, session, asked, worktree=worktree)
     if caller.row:
         from sot_tui.agents import conversations  # noqa: PLC0415  (as above)
 
-        folder = os.path.abspath(catalog.get_agent_definition(call.agent).config_folder(os.environ))
+        config_folder = os.path.abspath(catalog.get_agent_definition(call.agent).config_folder(os.environ))
         conversations.store_reported_conversation_id(
-            home, paths.row_folder(os.environ, caller.row), call.agent, session, folder
+            home, paths.row_folder(os.environ, caller.row), call.agent, session, config_folder
         )
 
 
@@ -452,6 +487,7 @@ def _session_start_folder(environ: Mapping[str, str]) -> str:
 
 
 def _handle_turn_end(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> bool:
+    """Run the Stop hook's decision (see `turn_end`). Return True if the agent was told to continue its turn."""
     from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (as above)
     from sot_tui.comm.registry import RegistryReadFailed  # noqa: PLC0415  (as above)
     from sot_tui.hooks import turn_end  # noqa: PLC0415  (as above)
@@ -461,44 +497,41 @@ def _handle_turn_end(home: CommHome, caller: SessionIdentity, call: _HookInvocat
     if entry_updates.get_own_registry_entry(caller) is None and not registry_unreadable:
         turns.record_turn_end(home, caller.self_file)
         return False
-    is_installed = (
-        call.event == "stop-gently" or call.agent != catalog.DEFAULT.key
-    )  # plain `stop` is the protocol's hook
+    # Plain `stop` is the protocol's own hook. sot-tui installs the others.
+    is_installed = call.event == "stop-gently" or call.agent != catalog.DEFAULT.key
     end = turn_end.TurnEndEvent(
-        call.session,
-        call.input.is_field_true("stop_hook_active"),
-        call.input.get_str("transcript_path"),
-        call.input.get_str("last_assistant_message"),
-        turn_end.read_max_stop_hook_continuations(os.environ),
-        _will_engine_queue_mail_notice(home, call),
-        is_installed and handle_links.is_handle_used_by_other_agent(home, os.environ, caller.name),
+        session=call.session,
+        held_before=call.input.is_field_true("stop_hook_active"),
+        transcript=call.input.get_str("transcript_path"),
+        last_message=call.input.get_str("last_assistant_message"),
+        hold_limit=turn_end.read_max_stop_hook_continuations(os.environ),
+        notified_after_turn=_will_engine_queue_mail_notice(home, call),
+        is_other_agents_handle=(
+            is_installed and handle_links.is_handle_used_by_other_agent(home, os.environ, caller.name)
+        ),
     )
-    outcome = (
-        turn_end.decide_turn_end_without_registry if registry_unreadable else turn_end.decide_whether_turn_may_end
-    )(home, caller, end)
+    decide = turn_end.decide_turn_end_without_registry if registry_unreadable else turn_end.decide_whether_turn_may_end
+    outcome = decide(home, caller, end)
     print_stderr(*outcome.notes)
-    if isinstance(outcome, turn_end.ContinueTurnDecision):
-        try:
-            _print_json_line(_build_continue_turn_response(call, outcome.reason))
-        except StdoutWriteError:
-            turn_end.discard_unsent_notice_files(home, outcome)
-            raise
-        turn_end.record_that_turn_was_extended(home, outcome)
-    return isinstance(outcome, turn_end.ContinueTurnDecision)
+    if not isinstance(outcome, turn_end.ContinueTurnDecision):
+        return False
+    try:
+        _print_json_line(_build_continue_turn_response(call, outcome.reason))
+    except StdoutWriteError:
+        turn_end.discard_unsent_notice_files(home, outcome)
+        raise
+    turn_end.record_that_turn_was_extended(home, outcome)
+    return True
 
 
 def _will_engine_queue_mail_notice(home: CommHome, call: _HookInvocation) -> bool:
     """Return whether the engine will tell the agent about new mail with a queued prompt, so this hook need not."""
     from sot_tui.wire import hook_to_engine  # noqa: PLC0415  (as above)
 
-    return (
-        call.event == "stop-gently"
-        and catalog.get_agent_definition(call.agent).shows_blocked_stop
-        and hook_to_engine.connect_to_engine(
-            home, hook_to_engine.find_engine_environ_for_process(home.procs.pid(), os.environ)
-        )
-        is not None
-    )
+    if call.event != "stop-gently" or not catalog.get_agent_definition(call.agent).shows_blocked_stop:
+        return False
+    engine_environ = hook_to_engine.find_engine_environ_for_process(home.procs.pid(), os.environ)
+    return hook_to_engine.connect_to_engine(home, engine_environ) is not None
 
 
 def _build_continue_turn_response(call: _HookInvocation, reason: str) -> dict[str, object]:
@@ -512,14 +545,14 @@ def _build_continue_turn_response(call: _HookInvocation, reason: str) -> dict[st
     return {"decision": "block", "reason": reason}
 
 
-def _deny_subagent_mail(event: HookInput) -> None:
+def _deny_subagent_mail(payload: HookInput) -> None:
     """Block a subagent's shell command if it sends or reads mail.
 
     This works even if there is no message folder, or the session is not registered.
     """
     from sot_tui.hooks import subagent  # noqa: PLC0415  (as above)
 
-    reason = subagent.subagent_denial_reason(event)
+    reason = subagent.subagent_denial_reason(payload)
     if reason:
         decision = {"permissionDecision": "deny", "permissionDecisionReason": reason}
         _print_json_line({"hookSpecificOutput": {"hookEventName": "PreToolUse", **decision}})
@@ -536,6 +569,10 @@ def _greet_and_register_session(home: CommHome, caller: SessionIdentity, call: _
     text = start.join_and_build_instructions(
         home, caller, os.environ, _session_start_folder(os.environ), call.input.get_str("source")
     )
+    if text and caller.row:
+        from sot_tui.hooks import task_briefing  # noqa: PLC0415  (as above)
+
+        text += task_briefing.build_task_briefing(home, os.environ)
     if text:
         write_stdout(text)
 

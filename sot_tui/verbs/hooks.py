@@ -14,6 +14,7 @@ from sot_tui.agents.definition import HOOK, SANDBOX_STEP, HookSpec
 from sot_tui.base import options, paths
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.plurals import pluralize
 from sot_tui.base.program import (
     get_own_command_name_or_path,
     qualify_program_path_in_command,
@@ -65,8 +66,11 @@ _STATUS_LINE_NOTE = "  its status line reports usage, and still runs your own if
 def main(argv: list[str]) -> int:
     """Run `sot-tui hooks` for each agent. Exit with 1 on a failure or a missing hook, and 2 on a usage error."""
     args = options.parse_args(argv, USAGE)
-    values, positional, error = args.values_by_option_name, args.positionals, args.error
-    as_json, notify = args.has_option("--json"), args.has_option("--notify")
+    values = args.values_by_option_name
+    positional = args.positionals
+    error = args.error
+    as_json = args.has_option("--json")
+    notify = args.has_option("--notify")
     agents = [values["--agent"]] if "--agent" in values else list(WITH_HOOKS)
     if error or len(positional) != 1 or positional[0] not in _SUBCOMMANDS or agents[0] not in WITH_HOOKS:
         return report_usage_error(USAGE, f"sot-tui hooks: {error or 'expected install, uninstall, status or diff'}")
@@ -75,10 +79,9 @@ def main(argv: list[str]) -> int:
     if args.has_option("--sandbox") and positional[0] != "install":
         return report_usage_error(USAGE, "sot-tui hooks: --sandbox works only with install")
     usage = args.has_option("--usage")
-    subcommand = partial(
-        partial(_install_hooks, consents=True) if args.has_option("--sandbox") else _SUBCOMMANDS[positional[0]],
-        usage=usage,
-    )
+    subcommand = partial(_SUBCOMMANDS[positional[0]], usage=usage)
+    if args.has_option("--sandbox"):
+        subcommand = partial(subcommand, consents=True)
     home = get_current_comm_home()
     if positional[0] == "install":
         require_permanent_install(os.environ)
@@ -86,6 +89,7 @@ def main(argv: list[str]) -> int:
         target for agent in agents for target in install_targets.list_targets_for_agent(WITH_HOOKS[agent], os.environ)
     ]
     targets = [target for target in known if "--agent" in values or os.path.isdir(target.folder)]
+    # Notification hooks are implied once pushes are configured. For `uninstall`, the option limits what is removed.
     notify = notify or (positional[0] != "uninstall" and settings.read_push_target(home, os.environ) is not None)
     if as_json:
         return _print_status_json(home, targets, notify=notify, usage=usage)
@@ -114,22 +118,29 @@ def _build_settings_with_hooks(
     before: dict[str, Any], target: InstallTarget, *, notify: bool, usage: bool
 ) -> dict[str, Any]:
     after = hook_entries.with_hooks_installed(
-        before, target.table.key, hook_settings.get_shell_quoted_executable_path(os.environ), notify=notify
+        before, target.definition.key, hook_settings.get_shell_quoted_executable_path(os.environ), notify=notify
     )
-    return status_line.with_status_line_installed(after, os.environ) if usage and target.table.status_line else after
+    return (
+        status_line.with_status_line_installed(after, os.environ) if usage and target.definition.status_line else after
+    )
 
 
 def _lacks_status_line(target: InstallTarget, current: dict[str, Any]) -> bool:
-    return bool(target.table.status_line) and not status_line.is_status_line_installed(current)
+    return bool(target.definition.status_line) and not status_line.is_status_line_installed(current)
 
 
 def _install_hooks(
     home: CommHome, target: InstallTarget, notify: bool, *, usage: bool, consents: bool = False
 ) -> ExitCode:
-    agent = target.table.key
+    """Install the hooks, skills and other files for one account of an agent, and print what changed.
+
+    `notify` adds the hooks for pushes, and `usage` the status line. `consents` means that the user passed `--sandbox`,
+    without which the rules that let commands leave the sandbox are not installed.
+    """
+    agent = target.definition.key
     path = target.hook_settings_path
     program = hook_settings.get_shell_quoted_executable_path(os.environ)
-    if usage and target.table.status_line:
+    if usage and target.definition.status_line:
         try:
             paths.make_folder(home.disk, paths.usage_data_folder(os.environ))
         except OSError as error:
@@ -146,15 +157,15 @@ def _install_hooks(
     count = len(entries)
     if isinstance(outcome, hook_settings.SettingsFileRewritten):
         print_result(
-            f"{target.agent_and_account_title}: {_format_hook_count(count)} installed in "
+            f"{target.agent_and_account_title}: {pluralize(count, 'hook')} installed in "
             f"{path}{_format_backup_note(outcome)}"
         )
         print_result(f"  they run {program} on {', '.join(dict.fromkeys(entry.event for entry in entries))}")
         for step in install_targets.list_steps_after_install(target):
             print_result(f"  {step}")
     else:
-        print_result(f"{target.agent_and_account_title}: {_format_hook_count(count)} already installed in {path}")
-    if usage and target.table.status_line:
+        print_result(f"{target.agent_and_account_title}: {pluralize(count, 'hook')} already installed in {path}")
+    if usage and target.definition.status_line:
         print_result(_STATUS_LINE_NOTE)
     pushing = sum(entry in WITH_HOOKS[agent].push_hooks for entry in entries)
     if notify or pushing:
@@ -162,12 +173,13 @@ def _install_hooks(
     files = target.get_extra_files_to_install(sandbox=consents)
     for name, file in files.items():
         state = skills.install_skill(home, file, name)
-        action = "was added" if state is SkillFileState.MISSING else "was updated"
-        print_result(
-            f"  {_describe_skill_or_file(name)} "
-            f"{state.value if state in {SkillFileState.OURS, SkillFileState.FOREIGN} else action}: {file}"
-        )
-    if WITH_HOOKS[agent].sandbox_rules not in {"", *files}:
+        if state in {SkillFileState.OURS, SkillFileState.FOREIGN}:
+            action = state.value
+        else:
+            action = "was added" if state is SkillFileState.MISSING else "was updated"
+        print_result(f"  {_describe_skill_or_file(name)} {action}: {file}")
+    sandbox_rules = WITH_HOOKS[agent].sandbox_rules
+    if sandbox_rules and sandbox_rules not in files:
         print_result(
             "  its sandbox blocks the message commands; to allow them: "
             f"{qualify_program_path_in_command(SANDBOX_STEP, os.environ)}"
@@ -177,7 +189,7 @@ def _install_hooks(
 
 
 def _warn_if_hooks_disabled(home: CommHome, target: InstallTarget) -> bool:
-    blockers = disabled_hooks.find_settings_that_disable_hooks(home, target.environ, target.table)
+    blockers = disabled_hooks.find_settings_that_disable_hooks(home, target.environ, target.definition)
     for blocker in blockers:
         print_result(f"  but {blocker.reason}; next: {blocker.fix}")
     return bool(blockers)
@@ -202,11 +214,24 @@ def _explain_notification_problems(home: CommHome, agent: str, pushing: int) -> 
 
 
 def _uninstall_hooks(home: CommHome, target: InstallTarget, notify: bool, *, usage: bool) -> ExitCode:
-    path, what = target.hook_settings_path, "notification hooks" if notify else "status line" if usage else "hooks"
+    """Remove what sot-tui installed for one account of an agent. Whatever the user has edited is left alone."""
+    path = target.hook_settings_path
+    if notify:
+        what = "notification hooks"
+    elif usage:
+        what = "status line"
+    else:
+        what = "hooks"
+    # --notify and --usage each limit the removal to their part. Without either, everything is removed.
+    removes_status_line = usage or not notify
+    removes_hooks = notify or not usage
 
-    def remove_hooks_from_settings(before: dict[str, Any]) -> dict[str, Any]:
-        before = status_line.with_status_line_uninstalled(before) if usage or not notify else before
-        return hook_entries.with_hooks_removed(before, only_notify=notify) if notify or not usage else before
+    def remove_hooks_from_settings(current: dict[str, Any]) -> dict[str, Any]:
+        if removes_status_line:
+            current = status_line.with_status_line_uninstalled(current)
+        if removes_hooks:
+            current = hook_entries.with_hooks_removed(current, only_notify=notify)
+        return current
 
     done = hook_settings.edit_settings(home, path, remove_hooks_from_settings, create=False)
     if isinstance(done, hook_settings.SettingsFileRewritten):
@@ -215,7 +240,7 @@ def _uninstall_hooks(home: CommHome, target: InstallTarget, notify: bool, *, usa
         )
     else:
         print_result(f"{target.agent_and_account_title}: no {what} to remove from {path}")
-    if (usage or not notify) and status_line.is_status_line_installed(hook_settings.read_settings(home, path).settings):
+    if removes_status_line and status_line.is_status_line_installed(hook_settings.read_settings(home, path).settings):
         print_result(f'  but "{status_line.KEY}" was edited by hand, so it is left as it is')
     if notify or usage:
         return ExitCode.OK
@@ -230,20 +255,19 @@ def _uninstall_hooks(home: CommHome, target: InstallTarget, notify: bool, *, usa
 
 
 def _print_status(home: CommHome, target: InstallTarget, notify: bool, *, usage: bool) -> ExitCode:
-    agent = target.table.key
+    """Print what is installed for one account of an agent. Fail if anything is missing, outdated or switched off."""
+    agent = target.definition.key
     path = target.hook_settings_path
     program = hook_settings.get_shell_quoted_executable_path(os.environ)
     current = hook_settings.read_settings(home, path).settings
     missing = hook_entries.find_missing_hook_entries(current, agent, program, notify=notify)
     count = len(hook_entries.required_hook_entries(current, agent, notify=notify))
     print_result(
-        f"{target.agent_and_account_title}: {count - len(missing)} of {_format_hook_count(count)} installed in {path}"
+        f"{target.agent_and_account_title}: {count - len(missing)} of {pluralize(count, 'hook')} installed in {path}"
     )
     for entry in missing:
-        print_result(
-            f"  missing: {entry.event}{f' ({entry.matcher})' if entry.matcher else ''}: "
-            f"{_format_hook_subcommand(entry)}"
-        )
+        matcher = f" ({entry.matcher})" if entry.matcher else ""
+        print_result(f"  missing: {entry.event}{matcher}: {_format_hook_subcommand(entry)}")
     absent = usage and _lacks_status_line(target, current)
     if absent or status_line.is_status_line_installed(current):
         print_result("  missing: the status line that reports usage" if absent else _STATUS_LINE_NOTE)
@@ -263,7 +287,8 @@ def _print_status_json(home: CommHome, targets: list[InstallTarget], *, notify: 
     code = ExitCode.OK
     agents: list[dict[str, object]] = []
     for target in targets:
-        agent, path = target.table.key, target.hook_settings_path
+        agent = target.definition.key
+        path = target.hook_settings_path
         status: dict[str, object] = {"agent": agent, "file": path, "hooks": len(WITH_HOOKS[agent].hooks)}
         try:
             current = hook_settings.read_settings(home, path).settings
@@ -273,25 +298,29 @@ def _print_status_json(home: CommHome, targets: list[InstallTarget], *, notify: 
             status["hooks"] = len(hook_entries.required_hook_entries(current, agent, notify=notify))
             status["missing"] = [entry._asdict() for entry in missing]
             status["usage"] = status_line.is_status_line_installed(current)
-            code = ExitCode.FAILED if usage and _lacks_status_line(target, current) else code
+            if usage and _lacks_status_line(target, current):
+                code = ExitCode.FAILED
             status["skills"] = {
                 name: skills.check_skill_file_state(home, target.get_extra_files_to_install()[name], name).name.lower()
                 for name in skills.SKILLS
             }
         except SotError as error:
-            missing, status["fault"] = list(WITH_HOOKS[agent].hooks), error.message
+            missing = list(WITH_HOOKS[agent].hooks)
+            status["fault"] = error.message
         status["off"] = [
             blocker.reason
-            for blocker in disabled_hooks.find_settings_that_disable_hooks(home, target.environ, target.table)
+            for blocker in disabled_hooks.find_settings_that_disable_hooks(home, target.environ, target.definition)
         ]
         agents.append(status)
-        code = ExitCode.FAILED if missing or status["off"] else code
+        if missing or status["off"]:
+            code = ExitCode.FAILED
     print_json({"agents": agents})
     return code
 
 
 def _print_diff(home: CommHome, target: InstallTarget, notify: bool, *, usage: bool) -> ExitCode:
-    agent, path = target.table.key, target.hook_settings_path
+    agent = target.definition.key
+    path = target.hook_settings_path
     before = hook_settings.read_settings(home, path)
     after = _build_settings_with_hooks(before.settings, target, notify=notify, usage=usage)
     if after == before.settings:
@@ -328,7 +357,3 @@ def _format_hook_subcommand(entry: HookSpec) -> str:
 
 def _format_backup_note(outcome: hook_settings.SettingsFileRewritten) -> str:
     return f" (backup: {outcome.backup})" if outcome.backup else ""
-
-
-def _format_hook_count(count: int) -> str:
-    return f"{count} hook{'' if count == 1 else 's'}"

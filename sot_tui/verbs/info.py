@@ -181,7 +181,8 @@ def _gather_notifier_status(home: CommHome, settings: config.Config) -> dict[str
     from sot_tui.notify.notifier_status import read_notifier_status  # noqa: PLC0415  (slow to import, and not needed for a usage error)
 
     status = read_notifier_status(home, os.environ, settings)
-    server, last = status.server, status.last
+    server = status.server
+    last = status.last
     return {
         "sender": status.sender,
         "disabled": status.disabled,
@@ -218,7 +219,8 @@ def _gather_lock_manager_info(home: CommHome) -> dict[str, Any]:
     try:
         record = mounts.read_lock_manager_record(home)
     except OSError as error:
-        record, read_error = None, error.strerror or str(error)
+        record = None
+        read_error = error.strerror or str(error)
     return {
         "here": mounts.identify_file_locking_system(home),
         "recorded": record.manager if record else None,
@@ -234,7 +236,10 @@ _BLANK = ("", "")
 
 
 def _format_info(facts: dict[str, Any]) -> list[tuple[str, str]]:
-    versions, mount, manager = facts["versions"], facts["mount"], facts["lock_manager"]
+    """Return the report as (label, value) lines. An empty label continues the entry above it."""
+    versions = facts["versions"]
+    mount = facts["mount"]
+    manager = facts["lock_manager"]
     library_versions = [
         f"{name} {version}" for name, version in versions.items() if name in {"python", "textual"} and version
     ]
@@ -265,9 +270,15 @@ def _format_info(facts: dict[str, Any]) -> list[tuple[str, str]]:
         if manager["files_here"]
         else "sending needs a running background service"
     )
-    machines, routes, script_facts = facts["topology"], facts["endpoints"], facts["scripts"]
+    machines = facts["topology"]
+    routes = facts["endpoints"]
+    script_facts = facts["scripts"]
     role = daemon_checks.format_machine_role(machines["role"] or "")
-    state = f"{script_facts['state']}{': ' + script_facts['fault'] if script_facts['fault'] else ''}"
+    state = script_facts["state"]
+    if script_facts["fault"]:
+        state += f": {script_facts['fault']}"
+    if script_facts["version"]:
+        state += f", {script_facts['version']}"
     lines += [
         _BLANK,
         ("role", role or f"unknown: {machines['fault'] or 'this machine is not listed'}"),
@@ -276,10 +287,7 @@ def _format_info(facts: dict[str, Any]) -> list[tuple[str, str]]:
         ("hub", routes["relay"] or "none"),
         *(("", note) for note in routes["notes"]),
         *_format_machine_links(facts["links"]),
-        (
-            "scripts",
-            f"{state}{', ' + script_facts['version'] if script_facts['version'] else ''}, in {script_facts['folder']}",
-        ),
+        ("scripts", f"{state}, in {script_facts['folder']}"),
         *(
             ("", name)
             for name in script_facts["names"]
@@ -298,9 +306,12 @@ def _format_info(facts: dict[str, Any]) -> list[tuple[str, str]]:
 
 
 def _format_machine_links(links: dict[str, Any] | None) -> list[tuple[str, str]]:
+    """Return the (label, value) lines about links: the hub lists its machines, and any other shows its own link."""
     if links is None:
         return []
-    link_state, hub = links["standing"], links["to"]
+    # `standing` is the link's state as the daemon reports it. `to` names the hub, and is empty on the hub itself.
+    link_state = links["standing"]
+    hub = links["to"]
     if link_state is None:
         return [("link" if hub else "links", links["fault"] or "none: the background service is not running")]
     if not hub:
@@ -317,12 +328,18 @@ def _format_machine_links(links: dict[str, Any] | None) -> list[tuple[str, str]]
 
 
 def _format_notifier_status(notifier: dict[str, Any]) -> list[tuple[str, str]]:
-    server, last, held = notifier["served_by"], notifier["last"], notifier["held"]
+    """Return the (label, value) lines about phone notifications: who sends them, quiet hours, and the last result."""
+    server = notifier["served_by"]
+    last = notifier["last"]
+    held = notifier["held"]
     sender = "switched off ($STEWARD_NTFY_DISABLED)" if notifier["disabled"] else "off: no topic is configured"
-    hours = (
-        f"{notifier['quiet_hours']}{', now' if notifier['quiet_now'] else ''}" if notifier["quiet_hours"] else "none"
-    )
-    held_note = "the held notifications cannot be read" if held is None else f"{held} held back" if held else ""
+    hours = notifier["quiet_hours"] or "none"
+    if notifier["quiet_hours"] and notifier["quiet_now"]:
+        hours += ", now"
+    if held is None:
+        hours += "; the held notifications cannot be read"
+    elif held:
+        hours += f"; {held} held back"
     return [
         ("phone notifications", "on" if notifier["sender"] else sender),
         ("notification socket", notifier["socket"]),
@@ -337,7 +354,7 @@ def _format_notifier_status(notifier: dict[str, Any]) -> list[tuple[str, str]]:
             )
             for index, process in enumerate(notifier["serving"])
         ),
-        ("quiet hours", f"{hours}; {held_note}" if held_note else hours),
+        ("quiet hours", hours),
         ("last notification", f"{last['result']} at {last['at']} ({last['reason']})" if last else "none"),
     ]
 

@@ -33,14 +33,17 @@ def main(argv: list[str]) -> int:
     Exit codes: 0, 1 (failed), 2 (usage), 3 (the session's identity file belongs to another project).
     """
     args = options.parse_args(argv, USAGE)
-    values, operands, error = args.values_by_option_name, args.positionals, args.error
+    values = args.values_by_option_name
+    operands = args.positionals
+    error = args.error
     if error or len(operands) > 1:
         return report_usage_error(USAGE, f"comm-join.sh: {error or 'one address only'}")
     name = values.get("--name", operands[0] if operands else "")
     if not name.strip() and ("--name" in values or operands):
         return report_usage_error(USAGE, "comm-join.sh: a handle cannot be empty")
     expertise = values.get("--expertise", os.environ.get("SOT_COMM_EXPERTISE", ""))
-    home, cwd = get_current_comm_home(), identity.get_working_folder()
+    home = get_current_comm_home()
+    cwd = identity.get_working_folder()
     with join_isolation.use_isolated_registration_environment(home, os.environ, cwd, name) as environ:
         request = joining.JoinRequest(
             name or environ.get("SOT_COMM_NAME", ""),

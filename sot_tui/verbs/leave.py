@@ -23,7 +23,9 @@ Usage: sot-tui leave [--name ADDRESS]
 def main(argv: list[str]) -> int:
     """Run `sot-tui leave`: remove a session from the registry. Exit codes: 0, 1 (nothing removed), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    values, operands, error = args.values_by_option_name, args.positionals, args.error
+    values = args.values_by_option_name
+    operands = args.positionals
+    error = args.error
     if error or operands or (values and not user_input.parse_handle(values["--name"])):
         return report_usage_error(USAGE, f"comm-leave.sh: {error or 'an address is given with --name'}")
     home = get_current_comm_home()

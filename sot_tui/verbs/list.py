@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import Fleet
     from sot_tui.wire.machines.stored import RemoteMachine
 
 USAGE = """\
@@ -58,11 +59,9 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
         return _print_remote_agents_only(home, remote, as_json=args.has_option("--json"))
     # Anyone may list agents. Without an identity, only the "<- me" mark is missing.
     caller = identity.resolve_identity(home, os.environ, identity.get_working_folder())
-    snapshot = (
-        registry.read_registry(home)
-        if isinstance(caller.registry_snapshot, RegistryReadFailed)
-        else caller.registry_snapshot
-    )
+    snapshot = caller.registry_snapshot
+    if isinstance(snapshot, RegistryReadFailed):
+        snapshot = registry.read_registry(home)  # try once more
     if isinstance(snapshot, RegistryReadFailed):
         return report_failure("FAILED: the registry could not be read; nothing was listed")
     if args.has_option("--json"):
@@ -103,22 +102,25 @@ def _print_all_agents_as_json(home: CommHome, me: str, remote: MultiMachineQuery
 
 
 def _format_agent_list(home: CommHome, snapshot: Registry, me: str) -> str:
-    fleet, now = (
-        scan.read_agent_states(home, os.environ, config.load_config(os.environ, home.disk), snapshot),
-        home.clock.now(),
-    )
+    """Format the registered agents, then the local agents without an address, then the tasks. `me` is marked."""
+    fleet = scan.read_agent_states(home, os.environ, config.load_config(os.environ, home.disk), snapshot)
+    now = home.clock.now()
     print_stderr(*(f"note: {error.sentence}" for error in fleet.faults))
     marks = fleet_snapshot.read_user_given_agent_names(home)
+    if _has_tasks(fleet):
+        fleet = scan.add_pull_requests_and_held_mail(home, os.environ, fleet)
     is_terminal = os.isatty(1)  # scripts rely on the exact format
     lines = [_TERMINAL_HEADING if is_terminal else f"sot-comm agents  ({home.registry_path}):"]
     for handle in snapshot.entries_by_handle:
-        entry = snapshot.entry(handle) or {}
-        line = _format_registry_entry(handle, entry, now)
-        lines.append((line.removesuffix("[]").rstrip() if is_terminal else line) + ("  <- me" if handle == me else ""))
-        lines.append(_format_status_line(get_roster(fleet).at_address(handle), now))
-        lines += _format_agent_title_and_location(
-            labels.build_agent_label(fleet, get_roster(fleet).at_address(handle), marks)
-        )
+        heading = _format_registry_entry(handle, snapshot.entry(handle) or {}, now)
+        if is_terminal:
+            heading = heading.removesuffix("[]").rstrip()  # an empty list of topics
+        if handle == me:
+            heading += "  <- me"
+        agent = get_roster(fleet).at_address(handle)
+        lines += [heading, _format_status_line(agent, now)]
+        lines += _format_agent_title_and_location(labels.build_agent_label(fleet, agent, marks))
+        lines += _format_phase(fleet, agent, now)
     if not snapshot.entries_by_handle:
         lines.append("  (none)")
     others = [agent for agent in get_roster(fleet) if not agent.is_registered]
@@ -131,11 +133,16 @@ def _format_agent_list(home: CommHome, snapshot: Registry, me: str) -> str:
             _format_status_line(agent, now),
         ]
         lines += _format_agent_title_and_location(label)
+        lines += _format_phase(fleet, agent, now)
     if others and is_terminal:
         lines.append(_ADDRESS_ADVICE)
     if fleet.planned:
         lines.append("planned:")
         lines += [sanitize_line(f"  {task.listed_as:<32} {task.describe_wait(now)}") for task in fleet.planned.values()]
+    if fleet.started_tasks:
+        from sot_tui.verbs.shared.sibling_list import format_sibling_tasks  # noqa: PLC0415  (slow to import)
+
+        lines += format_sibling_tasks(home, fleet)
     return "\n".join(map(sanitize_line_for_stdout, lines)) + "\n\n"
 
 
@@ -144,8 +151,33 @@ def _format_agent_title_and_location(label: labels.AgentLabel) -> list[str]:
 
     They need a line of their own because the protocol fixes the format of the agent's other two lines.
     """
-    runs = f"  ({label.kind_and_location})" if label.kind_and_location else ""
-    return [sanitize_line(f"    {label.name_and_title}{runs}")] if label.title or label.place else []
+    if not label.title and not label.place:
+        return []
+    location = f"  ({label.kind_and_location})" if label.kind_and_location else ""
+    return [sanitize_line(f"    {label.name_and_title}{location}")]
+
+
+def _has_tasks(fleet: Fleet) -> bool:
+    return bool(fleet.started_tasks or fleet.checks or fleet.decisions)
+
+
+def _format_phase(fleet: Fleet, agent: AgentView, now: float) -> list[str]:
+    """Return the line with the phase of an agent's task; no line if it has no task.
+
+    The state alone would mislead: an agent is `done` also when its work has failed the check. Scripts search the
+    listing for addresses and states, so this line quotes nothing from an agent or a check.
+    """
+    if not _has_tasks(fleet):
+        return []
+    from sot_tui.fleet.lifecycle.phases import Cause  # noqa: PLC0415  (slow to import)
+    from sot_tui.fleet.lifecycle.status import get_task_status  # noqa: PLC0415  (as above)
+
+    task = get_task_status(fleet, agent, now)
+    if task is None:
+        return []
+    is_obvious = task.cause in {Cause.TURN, Cause.CHECK, Cause.ACCEPTED, Cause.REJECTED}
+    reason = "" if is_obvious else f", because it {task.cause.value}"
+    return [f"    task: {task.phase.label}{reason}"]
 
 
 def _format_registry_entry(handle: str, entry: dict[str, Any], now: float) -> str:
@@ -171,12 +203,17 @@ def _format_status_line(agent: AgentView, now: float) -> str:
     """
     if agent.is_user:
         return f"    [{State.YOU.value}]"
-    verdict = agent.status(now)
-    if verdict.reported is State.SILENT and not agent.is_local:
+    status = agent.status(now)
+    if status.reported is State.SILENT and not agent.is_local:
         return "    [idle]"  # the default without evidence, and what other clients print
-    summary = verdict.summary if verdict.fact or verdict.source == REGISTRY else sanitize_line(verdict.summary)
-    parts = [f"    [{verdict.reported.value}]", *([" " + summary] if summary else [])]
-    return "".join(parts) + ("" if verdict.since is None else f" · {_format_time_ago(now - verdict.since)}")
+    is_from_registry = bool(status.fact) or status.source == REGISTRY
+    summary = status.summary if is_from_registry else sanitize_line(status.summary)
+    line = f"    [{status.reported.value}]"
+    if summary:
+        line += f" {summary}"
+    if status.since is not None:
+        line += f" · {_format_time_ago(now - status.since)}"
+    return line
 
 
 def _format_time_ago(seconds: float) -> str:

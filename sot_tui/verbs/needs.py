@@ -88,15 +88,20 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
 
 
 def _format_pending_request(need: dict[str, Any]) -> Iterator[str]:
+    """Yield the lines for one request: who asks, the quoted text, and each way to answer it."""
     sender = need["name"].replace(needs.REGISTRY_NAME, "the address book")
-    sender += f" ({need['agent']} in {need['folder']})" if need["agent"] and need["folder"] else ""
+    if need["agent"] and need["folder"]:
+        sender += f" ({need['agent']} in {need['folder']})"
+    if need["subagent"]:
+        sender += f", sub-agent {need['subagent']}"
     kind = _KIND_LABELS.get(need["kind"], need["kind"])
-    yield f"{need['id']}  {sender}{f', sub-agent {name}' if (name := need['subagent']) else ''}: {kind}"
+    yield f"{need['id']}  {sender}: {kind}"
     yield from (f"  > {line}".expandtabs(4) for line in need["text"].split("\n"))
     yield from (f"  {choice['number']}  {choice['label']}" for choice in need["answers"])
     if need["several"]:
         yield "  1,2  Several of them"
     if need["words"]:
         yield f"  --text WORDS  {need['words']}"
+    # `door` is the channel through which sot-tui can deliver an answer.
     if need["where"] and not need["door"]:
         yield f"  answer it where it runs: {need['where']}"

@@ -47,9 +47,13 @@ _NO_URL_MESSAGE = f"{_PREFIX}: no ntfy URL configured, skipping"
 
 
 class NotifyOptions:
+    """The command line of `sot-tui notify`."""
+
     def __init__(self, harness: str = "") -> None:
         self.harness = harness
+        """The agent whose hook input is read, such as `claude-code`."""
         self.state_base = ""
+        """The folder for the notifier's state; empty for the default."""
         self.dry_run = False
         self.positionals: list[str] = []
 
@@ -89,27 +93,40 @@ def _send_push_if_configured(options: NotifyOptions, data: bytes | None = None) 
 def parse_notify_options(argv: list[str], usage: str) -> NotifyOptions | str:
     """Parse the arguments, or return an error message. Options may start with one dash or two."""
     known = command_line.parse_options_from_usage(usage)
+    # Rewrite `-option` and `--dry-run=BOOL` in the forms that the common parser takes. The last `--dry-run` wins.
     normalized: list[str] = []
     for arg in argv:
-        name, equals, value = (f"-{arg}" if f"-{arg}".partition("=")[0] in known else arg).partition("=")
+        is_single_dash_option = f"-{arg}".partition("=")[0] in known
+        spelled = f"-{arg}" if is_single_dash_option else arg
+        name, equals, value = spelled.partition("=")
         if name != "--dry-run" or not equals:
-            normalized.append(name + equals + value)
-        elif (dry_run := user_input.parse_bool(value)) is None:
+            normalized.append(spelled)
+            continue
+        dry_run = user_input.parse_bool(value)
+        if dry_run is None:
             return "--dry-run is true or false"
+        if dry_run:
+            normalized.append(name)
         else:
-            normalized = [*normalized, name] if dry_run else [other for other in normalized if other != name]
+            normalized = [other for other in normalized if other != name]
     args = command_line.parse_args(normalized, usage)
     if args.error:
         return args.error
     options = NotifyOptions(args.values_by_option_name.get("--harness", ""))
     options.state_base = user_input.resolve_typed_path(args.values_by_option_name.get("--state-base", ""), os.environ)
-    options.dry_run, options.positionals = args.has_option("--dry-run"), args.positionals
+    options.dry_run = args.has_option("--dry-run")
+    options.positionals = args.positionals
     return options
 
 
 def _parse_input_and_send_push(
     home: CommHome, options: NotifyOptions, target: settings.PushTarget | None, data: bytes | None
 ) -> None:
+    """Turn the hook's input into an event, and deliver it from here unless the daemon takes it.
+
+    `data` is None if stdin has not been read yet. `target` is None in a dry run, and where only the daemon knows the
+    topic.
+    """
     from sot_tui.notify.socket_lines import NotifyRequestFrame  # noqa: PLC0415  (not needed when pushes are not configured)
 
     try:
@@ -181,23 +198,32 @@ def _send_push_without_daemon(
     # Imported only when the daemon did not take the event.
     from sot_tui.notify.delivery import PushDeliveryContext, push_and_log_event  # noqa: PLC0415
 
-    host, base = settings.short_host_name(home), options.state_base or settings.notify_state_dir(os.environ)
+    host = settings.short_host_name(home)
+    base = options.state_base or settings.notify_state_dir(os.environ)
     if target is None:
-        push_and_log_event(PushDeliveryContext(home, base, host, None, write_stdout, print_stderr), frame)
+        push_and_log_event(
+            PushDeliveryContext(home=home, state_dir=base, host=host, send=None, say=write_stdout, warn=print_stderr),
+            frame,
+        )
         return
     from sot_tui.notify import quiet  # noqa: PLC0415  (a dry run ignores quiet hours)
     from sot_tui.notify.sender import PushSender  # noqa: PLC0415
 
     send = PushSender.with_shared_rate_limit(home, base, target, host).send
-    gate = quiet.open_held_push_queue(home, os.environ, base)
+    held_pushes = quiet.open_held_push_queue(home, os.environ, base)
     push_and_log_event(
         PushDeliveryContext(
-            home, base, host, lambda notice: gate.send_or_hold_push(send, notice), write_stdout, print_stderr
+            home=home,
+            state_dir=base,
+            host=host,
+            send=lambda notice: held_pushes.send_or_hold_push(send, notice),
+            say=write_stdout,
+            warn=print_stderr,
         ),
         frame,
     )
     with suppress(OSError):  # a later process will send the digest if it is unreadable now
-        gate.send_digest(host, send)
+        held_pushes.send_digest(host, send)
 
 
 def _send_test_push(home: CommHome) -> int:

@@ -7,6 +7,7 @@ because it would accept events and then lose them.
 from __future__ import annotations
 
 import os
+from functools import partial
 
 from sot_tui.base import preload
 from sot_tui.base.errors import ExitCode, SotError
@@ -69,7 +70,7 @@ def _run_push_server(home: CommHome, base: str, target: settings.PushTarget | No
     import signal  # noqa: PLC0415  (only needed once the server runs)
     from threading import Event as Flag, Thread  # noqa: PLC0415
 
-    from sot_tui.notify import delivery, quiet, running_senders as records, server  # noqa: PLC0415
+    from sot_tui.notify import delivery, listening_socket, quiet, running_senders as records, server  # noqa: PLC0415
     from sot_tui.notify.sender import PushSender  # noqa: PLC0415
 
     preload.import_reachable_modules(__name__)
@@ -81,7 +82,7 @@ def _run_push_server(home: CommHome, base: str, target: settings.PushTarget | No
         os.environ,
         base,
         host,
-        send and (lambda notice: gate.send_or_hold_push(send, notice)),
+        partial(gate.send_or_hold_push, send) if send else None,
         say=write_stdout,
         warn=print_stderr,
     )
@@ -91,8 +92,8 @@ def _run_push_server(home: CommHome, base: str, target: settings.PushTarget | No
     push_server = server.NotifyServer(channel, print_stderr, cancel=served.cancel)
     push_server.stop_on_signals(signal.SIGTERM, signal.SIGINT)
     try:
-        listening = server.open_notify_socket(home, os.environ, settings.get_notify_socket_path(os.environ))
-    except server.NotifySocketOpenError as error:
+        listening = listening_socket.open_notify_socket(home, os.environ, settings.get_notify_socket_path(os.environ))
+    except listening_socket.NotifySocketOpenError as error:
         return report_failure(f"steward notifyd: {error.message}")
     records.record_notifyd_push_topic(home, os.environ, base, target)
     stopped = Flag()
@@ -102,7 +103,7 @@ def _run_push_server(home: CommHome, base: str, target: settings.PushTarget | No
         failure = push_server.serve(listening.listener)
     finally:
         stopped.set()
-        server.close_notify_socket(home, listening)
+        listening_socket.close_notify_socket(home, listening)
     if failure:
         return report_failure(f"steward notifyd: {failure}")
     return ExitCode.OK
@@ -114,7 +115,8 @@ def _send_quiet_hours_digests(
     """Send a digest of held notifications whenever quiet hours end, until `stopped` is set."""
     from sot_tui.notify import engine_pushes, quiet  # noqa: PLC0415  (as above)
 
-    pause, failures = 0.0, 0
+    pause = 0.0
+    failures = 0
     while not stopped.wait(pause):
         pause = quiet.RELEASE_SECS
         try:
@@ -125,4 +127,5 @@ def _send_quiet_hours_digests(
         if released is None or released.delivered:
             failures = 0
         else:
-            pause, failures = engine_pushes.compute_retry_delay(failures), failures + 1
+            pause = engine_pushes.compute_retry_delay(failures)
+            failures += 1

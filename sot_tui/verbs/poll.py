@@ -71,10 +71,9 @@ def _print_messages(home: CommHome, handle: str, batch: inbox.UnreadMessageBatch
     if not batch.lines:
         write_stdout("No messages.\n" if batch.missing else "No new messages.\n")
         return ExitCode.OK
-    entries = [
-        format_message_for_stdout(shown.decode()).encode() if (shown := frames.format_message_for_poll(line)) else b""
-        for line in batch.lines
-    ]
+    # A line that is not shown keeps an empty entry, so that a count of entries is also a count of inbox lines.
+    messages = map(frames.format_message_for_poll, batch.lines)
+    entries = [format_message_for_stdout(message.decode()).encode() if message else b"" for message in messages]
     max_bytes = poll_pages.PAGE_BYTES - sum(
         len(frames.encode_utf8(line)) + 1 for line in (batch.note, batch.warning) if line
     )

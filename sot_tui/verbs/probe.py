@@ -33,7 +33,9 @@ def main(argv: list[str]) -> int:
     Exit codes: 0, 1 (failed), 2 (usage).
     """
     args = options.parse_args(argv, USAGE)
-    values, operands, error = args.values_by_option_name, args.positionals, args.error
+    values = args.values_by_option_name
+    operands = args.positionals
+    error = args.error
     if error or not operands or not operands[0]:
         return report_usage_error(USAGE, f"comm-probe.sh: {error or 'give the shell a name'}")
     home = get_current_comm_home()

@@ -81,8 +81,10 @@ def _has_prompt(args: options.ParsedArgs) -> bool:
 
 def _check_arguments(args: options.ParsedArgs) -> StartCondition:
     """Return the prompt's start condition. Raises UsageError."""
-    values, interrupts = args.values_by_option_name, args.has_option("--interrupt")
-    text, only_interrupts = "".join(args.positionals[1:]).strip(), interrupts and not _has_prompt(args)
+    values = args.values_by_option_name
+    interrupts = args.has_option("--interrupt")
+    text = "".join(args.positionals[1:]).strip()
+    only_interrupts = interrupts and not _has_prompt(args)
     actions = (text, values.get("--file"), args.has_option("--resume"), only_interrupts)
     if args.error or not args.positionals or sum(map(bool, actions)) != 1:
         raise UsageError(args.error or "give an agent, and either a text or --file")
@@ -97,6 +99,10 @@ def _check_arguments(args: options.ParsedArgs) -> StartCondition:
 def _send_prompt(
     engine: LocalEngineClient | RemoteDaemonSession, to: str, args: options.ParsedArgs, when: StartCondition
 ) -> None:
+    """Hand the prompt to the engine, and print the outcome.
+
+    Attachments are uploaded before `--interrupt` takes effect, so a failed upload leaves the agent's turn running.
+    """
     path = args.values_by_option_name.get("--file")
     text = attaching.append_attachments(read_prompt_file(path) if path else " ".join(args.positionals[1:]), args)
     text = text.encode("utf-8", "replace").decode()
@@ -105,8 +111,11 @@ def _send_prompt(
         stopped = engine.run_command("interrupt_turn", to=to)
         if not args.has_option("--json"):
             print_result(sanitize_line(stopped["sentence"]))
-    outcome = send_prompt(engine.run_command, to, text, attach=attach, when=when.kind and when._asdict())
-    sentence = outcome["sentence"] + (f", to be sent {format_condition(when, time.time())}" if when.kind else "")
+    condition = when._asdict() if when.kind else None
+    outcome = send_prompt(engine.run_command, to, text, attach=attach, when=condition)
+    sentence = outcome["sentence"]
+    if when.kind:
+        sentence += f", to be sent {format_condition(when, time.time())}"
     if args.has_option("--json"):
         print_json({"id": outcome.get("id"), "delivered": outcome.get("delivered"), "text": sentence})
     else:
@@ -118,7 +127,8 @@ def _find_recipient(
 ) -> tuple[LocalEngineClient | RemoteDaemonSession, str]:
     """Return the client for the named agent's machine, and the key by which that machine knows the agent."""
     home = get_current_comm_home()
-    if remote := remote_agents.find_remote_agent(home, name, on):
+    remote = remote_agents.find_remote_agent(home, name, on)
+    if remote:
         return connections.enter_context(remote.session), remote.key
     engine = LocalEngineClient(home, os.environ)
     if not engine.endpoint:

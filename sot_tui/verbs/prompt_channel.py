@@ -12,7 +12,7 @@ import os
 import select
 from contextlib import suppress
 
-from sot_tui.agents.doors import plugin_errors
+from sot_tui.agents.channels import plugin_errors
 from sot_tui.base import options, preload
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -34,7 +34,8 @@ It only receives prompts. To send one, use sot-tui prompt.
 """
 
 RETRY_SECS = 1.0
-_STDIN, _STDOUT = 0, 1
+_STDIN = 0
+_STDOUT = 1
 _CHUNK = 1 << 16
 
 
@@ -43,7 +44,8 @@ def main(argv: list[str]) -> int:
 
     Exit codes: 0, 2 (usage).
     """
-    if stray := options.parse_args(argv, USAGE).error_including_stray_arguments:
+    stray = options.parse_args(argv, USAGE).error_including_stray_arguments
+    if stray:
         return report_usage_error(USAGE, f"sot-tui prompt-channel: {stray}")
     preload.import_reachable_modules(__name__)
     gc.enable()  # subcommands start with it disabled, as most exit at once
@@ -52,10 +54,12 @@ def main(argv: list[str]) -> int:
     plugin = _PluginLineReader(lambda line: plugin_errors.save_plugin_error(home, state, os.getppid(), line))
     with suppress(EOFError):
         while True:
-            if engine := hook_to_engine.connect_to_engine(home, state):
+            engine = hook_to_engine.connect_to_engine(home, state)
+            if engine:
                 with suppress(OSError):
                     _relay_plugin_messages(plugin, engine)
                 engine.close()
+            # Without an engine the plugin is still read, to keep its latest state and to notice its end.
             if select.select([_STDIN], [], [], RETRY_SECS)[0]:
                 plugin.read_complete_lines()
     return ExitCode.OK

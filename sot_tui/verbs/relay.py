@@ -40,7 +40,8 @@ def main(argv: list[str]) -> int:
         return report_usage_error(USAGE, f"comm-relay.sh: {args.error or 'give one recipient, or --all'}")
     if args.positionals[:1] != ["send"] or args.has_option("--all"):
         return _publish_notice_through_hub(args.positionals[:1] == ["send"], " ".join(args.positionals[1:]))
-    target, parts = parse_recipient(args.positionals[1:]), args.positionals[2:]
+    target = parse_recipient(args.positionals[1:])
+    parts = args.positionals[2:]
     if not target:
         return report_failure(f"{_SHORT_USAGE}  (no recipient)")
     if not any(parts):

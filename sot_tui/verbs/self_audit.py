@@ -34,28 +34,26 @@ def main(argv: list[str]) -> int:
         print_stderr(f"comm-self-audit.sh: {error} (see --help)")
         return ExitCode.USAGE
     slots = check_identity_file_projects(get_current_comm_home())
-    count = {finding: sum(slot.finding is finding for slot in slots) for finding in SlugProjectMatchKind}
+    count = {finding: sum(result.finding is finding for result in slots) for finding in SlugProjectMatchKind}
     if args.has_option("--json"):
         print_json(
             {
                 "counts": {finding.value: number for finding, number in count.items()},
                 "slots": [
                     {
-                        "row": slot.key or None,
-                        "handle": slot.handle,
-                        "repo": slot.repo or None,
-                        "finding": slot.finding.value,
+                        "row": result.key or None,
+                        "handle": result.handle,
+                        "repo": result.repo or None,
+                        "finding": result.finding.value,
                     }
-                    for slot in slots
+                    for result in slots
                 ],
             }
         )
         return ExitCode.FAILED if count[SlugProjectMatchKind.DIFFERS] else ExitCode.OK
-    lines = [
-        line
-        for slot in slots
-        if (line := _format_audit_line(slot)) and (args.options or slot.finding is SlugProjectMatchKind.DIFFERS)
-    ]
+    is_verbose = bool(args.options)
+    shown = [result for result in slots if is_verbose or result.finding is SlugProjectMatchKind.DIFFERS]
+    lines = [line for line in map(_format_audit_line, shown) if line]
     benign = count[SlugProjectMatchKind.SUFFIXED] + count[SlugProjectMatchKind.BY_PATH]
     lines.append(
         f"comm-self-audit: {count[SlugProjectMatchKind.AGREES]} agree, {benign} benign, "
@@ -69,15 +67,19 @@ def main(argv: list[str]) -> int:
     return report_failure(_HINT)
 
 
-def _format_audit_line(slot: SelfFileProjectCheckResult) -> str:
-    match slot.finding:
+def _format_audit_line(result: SelfFileProjectCheckResult) -> str:
+    match result.finding:
         case SlugProjectMatchKind.AGREES:
-            return f"agree     {slot.key}  (@{slot.handle}, repo={slot.repo})"
+            return f"agree     {result.key}  (@{result.handle}, repo={result.repo})"
         case SlugProjectMatchKind.SUFFIXED | SlugProjectMatchKind.BY_PATH:
-            return f"benign    {slot.key}  (@{slot.handle}, repo={slot.repo} — {slot.finding.value}, same project)"
+            return (
+                f"benign    {result.key}  (@{result.handle}, repo={result.repo} — {result.finding.value}, same project)"
+            )
         case SlugProjectMatchKind.DIFFERS:
-            return f"DIFFERS   {slot.key}  names @{slot.handle} with repo={slot.repo} (key slug '{slot.key_slug}')"
+            return (
+                f"DIFFERS   {result.key}  names @{result.handle} with repo={result.repo} (key slug '{result.key_slug}')"
+            )
         case SlugProjectMatchKind.NO_REPO:
-            return f"no repo=  {slot.key}  (@{slot.handle})"
+            return f"no repo=  {result.key}  (@{result.handle})"
         case SlugProjectMatchKind.NOT_KEYED:
             return ""

@@ -5,11 +5,12 @@ from __future__ import annotations
 import os
 
 from sot_tui.base import options, paths, text_encoding, user_input
-from sot_tui.base.errors import ExitCode
+from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.session import handle_spelling, identity, routes
+from sot_tui.verbs.shared import addressing
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
 
@@ -25,7 +26,8 @@ Examples:
 Usage: sot-tui send @ADDRESS MESSAGE... | @ADDRESS --file PATH | --broadcast MESSAGE...
 
 Options go before the message. Put -- before a message that starts with a dash.
-Only the first word is the recipient, so a message can start with @.
+Only the first word is the recipient, so a message can start with @. In place of an address, give @operator for the
+user, or an agent's name in the list, as in @shop/tax.
 A shell needs an address for replies first: run sot-tui join.
 """
 
@@ -47,7 +49,8 @@ def main(argv: list[str]) -> int:
         return report_usage_error(USAGE, "comm-send: one target, and a file for a handle only")
     if args.has_option(BROADCAST):
         return send_message(BROADCAST, " ".join(args.positionals))
-    target, operands = parse_recipient(args.positionals), args.positionals[1:]
+    target = parse_recipient(args.positionals)
+    operands = args.positionals[1:]
     if not target:
         return report_failure("no target; use @name or --broadcast")
     if not args.has_option("--file"):
@@ -67,18 +70,19 @@ def text_after(argv: list[str]) -> int:
 def parse_recipient(operands: list[str]) -> str:
     """Return the first argument as a recipient (`@address`), or "" if it is not one.
 
-    An argument without `@` could be message text, so it counts only if it is a registered address.
+    An argument without `@` could be message text, so it counts only if it is a registered address, or a name
+    like `shop/tax` that text follows.
     """
     first = operands[0].strip() if operands else ""
     if not first or first.startswith("@"):
         return first
+    if operands[1:] and first.count("/") == 1 and all(map(names.is_valid_handle, first.split("/"))):
+        return f"@{first}"
     snapshot = registry.read_registry(get_current_comm_home())
-    return (
-        f"@{first}"
-        if isinstance(snapshot, registry.Registry)
-        and user_input.parse_handle(first, snapshot.entries_by_handle) in snapshot.entries_by_handle
-        else ""
-    )
+    if not isinstance(snapshot, registry.Registry):
+        return ""
+    handles = snapshot.entries_by_handle
+    return f"@{first}" if user_input.parse_handle(first, handles) in handles else ""
 
 
 def send_message(target: str, body: str) -> int:
@@ -95,16 +99,22 @@ def send_message(target: str, body: str) -> int:
     sent = (
         _broadcast_message(home, caller, caller.registry_snapshot, body)
         if target == BROADCAST
-        else _send_direct_message(home, caller, target, body)
+        else _send_direct_message(home, caller, caller.registry_snapshot, target, body)
     )
     if sent or target == BROADCAST:
         registry.update_last_seen(home, caller.name)
     return ExitCode.OK if sent else ExitCode.FAILED
 
 
-def _send_direct_message(home: CommHome, caller: SessionIdentity, target: str, body: str) -> bool:
-    exact = user_input.parse_handle(target)
-    listed = handle_spelling.resolve_handle_spelling(home, caller.registry_snapshot, target)
+def _send_direct_message(
+    home: CommHome, caller: SessionIdentity, snapshot: registry.Registry, target: str, body: str
+) -> bool:
+    try:
+        exact = addressing.resolve_address(home, snapshot, target)
+    except RefusedError as refused:
+        report_failure(f"FAILED -> {target}: {refused.message}")
+        return False
+    listed = handle_spelling.resolve_handle_spelling(home, snapshot, f"@{exact}")
     is_local = listed.lower().endswith(f"-{names.build_handle_host_suffix(caller.handle_host).lower()}")
     if exact == listed or is_local or not os.path.lexists(paths.hosts_file_path(os.environ)):
         return _deliver_to_handle(home, caller, listed, body)
@@ -139,6 +149,7 @@ def _deliver_to_handle(
 
 
 def _send_file_as_message(target: str, path: str) -> int:
+    """Send the text of a file, or of stdin if `path` is `-`. A file that is too long is refused, never truncated."""
     try:
         descriptor = 0 if path == "-" else os.open(path, os.O_RDONLY)
         with open(descriptor, "rb", closefd=path != "-") as file:

@@ -41,14 +41,13 @@ def main(argv: list[str]) -> int:
     args = options.parse_args(argv, USAGE)
     if args.error:
         return report_usage_error(USAGE, f"sot-tui service: {args.error}")
-    positional, force = args.positionals, args.has_option("--force")
-    if (
-        len(positional) != 1
-        or positional[0] not in {"install", "uninstall", "status"}
-        or (force and positional[0] != "install")
-    ):
+    positional = args.positionals
+    force = args.has_option("--force")
+    allowed_actions = {"install"} if force else {"install", "uninstall", "status"}
+    if len(positional) != 1 or positional[0] not in allowed_actions:
         return report_usage_error(USAGE, "sot-tui service: expected install, uninstall or status")
-    home, command = get_current_comm_home(), services.find_sotd_executable()
+    home = get_current_comm_home()
+    command = services.find_sotd_executable()
     if not command:
         return report_failure(
             "sot-tui service: cannot find `sotd` next to this program or on your PATH. Install sot-tui again"
@@ -57,11 +56,9 @@ def main(argv: list[str]) -> int:
         service_file = services.build_service_file(os.environ, command)
         if positional[0] == "install":
             return _install_service(home, service_file, force=force)
-        return (
-            _uninstall_service(home, service_file)
-            if positional[0] == "uninstall"
-            else _print_status(home, service_file)
-        )
+        if positional[0] == "uninstall":
+            return _uninstall_service(home, service_file)
+        return _print_status(home, service_file)
     except SotError as error:
         return report_failure(f"sot-tui service: {error.message}")
 
@@ -92,6 +89,7 @@ def _uninstall_service(home: CommHome, service_file: services.ServiceFile) -> Ex
 
 
 def _print_status(home: CommHome, service_file: services.ServiceFile) -> ExitCode:
+    """Print the state of the service file and of the daemon. The exit code depends only on the file."""
     status = services.inspect_service_file(home.disk, service_file)
     print_result(f"{service_file.path}: {status.state.value}{', enabled' if status.enabled else ''}")
     if status.state is not services.ServiceFileState.MISSING:

@@ -41,7 +41,8 @@ def main(argv: list[str]) -> int:
         )
         status = "missing" if record is None else "known"
     except labels.SessionLabelStoreError:
-        record, status = None, "unavailable"
+        record = None
+        status = "unavailable"
     _print_json_line(
         {
             "version": _VERSION,
@@ -64,7 +65,8 @@ def _parse_command_line_options(argv: list[str]) -> tuple[str, str, str] | None:
     values = args.values_by_option_name
     if args.error_including_stray_arguments or len(values) < len(args.options):
         return None
-    harness, session = values.get("--harness", ""), values.get("--session-id", "")
+    harness = values.get("--harness", "")
+    session = values.get("--session-id", "")
     if harness not in hook.HARNESSES or not events.is_valid_event_id(session) or "\0" in values.get("--state-base", ""):
         return None
     return harness, session, user_input.resolve_typed_path(values.get("--state-base", ""), os.environ)

@@ -31,7 +31,8 @@ def main(argv: list[str]) -> int:
         print_stderr("usage: comm-session-start.sh")
         return ExitCode.USAGE
     expertise = joining.parse_expertise_topics(os.environ.get("SOT_COMM_EXPERTISE", ""))
-    home, cwd = get_current_comm_home(), identity.get_working_folder()
+    home = get_current_comm_home()
+    cwd = identity.get_working_folder()
     with join_isolation.use_isolated_registration_environment(home, os.environ, cwd) as environ:
         started = session_start.start_session(home, environ, cwd, expertise)
     print_stderr(*started.notes)

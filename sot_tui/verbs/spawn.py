@@ -33,7 +33,7 @@ Usage: sot-tui spawn [FOLDER] [--agent AGENT] [--task TEXT] [--label LABEL] [--n
                      [--attach PATH] [--account NAME] [--endpoint ENDPOINT] [-- ARGS...]
        sot-tui spawn [FOLDER] [--task TEXT] [--tasks FILE] [--when WHEN] [--tries N] [--review] [--dry-run] [--yes]
                      [--time-limit TIME] [--run WAY] [--nested AS] [--skip LINES] [--keep LINES] [--show LINE]
-                     [--commands]
+                     [--commands] [--mode MODE] [--share-with AGENT]
 
 AGENT is claude, codex, gemini, copilot, opencode, pi, none (a shell), or your own (docs/reference/agents.md).
 The agent works in FOLDER, which may be a package in a monorepo, and gets this terminal's environment.
@@ -43,10 +43,22 @@ An agent that has ended in FOLDER is replaced. The task is your first prompt; fr
 Your ARGS are remembered for this project and agent, and used when you give none. A bare -- clears them.
 The command waits up to 90 seconds for the agent to start; set $SOT_COMM_SPAWN_CAPSULE_WAIT to change that.
 The second form plans tasks, each in a new worktree (docs/guide/unattended.md). That page explains WHEN.
+With --mode sandbox, they work in the agent's own sandbox and never ask; the project's next plans do too, until
+--mode usual. With --share-with, a task goes to whichever of two agents is not at its limit.
 A list is shown first, and a terminal asks unless --yes.
 Its options: docs/reference/input.md.
 """
-_PLANNING = ("--tasks", "--when", "--tries", "--time-limit", "--review", "--dry-run", "--commands")
+_PLANNING = (
+    "--tasks",
+    "--when",
+    "--tries",
+    "--time-limit",
+    "--review",
+    "--dry-run",
+    "--commands",
+    "--mode",
+    "--share-with",
+)
 _READING = ("--run", "--nested", "--skip", "--keep", "--show")
 
 
@@ -56,7 +68,8 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     Exit codes: 0, 1 (failed), 2 (usage).
     """
     args = options.parse_args(argv, USAGE)
-    values, error = args.values_by_option_name, args.error
+    values = args.values_by_option_name
+    error = args.error
     operands, agent_args = split_agent_arguments(argv, args)
     fields = {option.removeprefix("--"): value for option, value in values.items()}
     fields = {name: value for name, value in fields.items() if name in spawning.SpawnRequest._fields}

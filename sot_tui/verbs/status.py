@@ -61,11 +61,9 @@ def main(argv: list[str]) -> int:
         print_stderr(f"note: a status holds {facts.TEXT_LIMIT} characters; the rest was cut")
     home = get_current_comm_home()
     row_handle = os.environ.get("SOT_COMM_ROW_HANDLE", "")
-    return (
-        _update_terminal_status(home, row_handle, verb, text)
-        if row_handle
-        else _update_session_status(home, verb, text)
-    )
+    if row_handle:
+        return _update_terminal_status(home, row_handle, verb, text)
+    return _update_session_status(home, verb, text)
 
 
 def text_after(_argv: list[str]) -> int:
@@ -74,6 +72,7 @@ def text_after(_argv: list[str]) -> int:
 
 
 def _update_session_status(home: CommHome, verb: StatusSubcommand, text: str | None) -> ExitCode:
+    """Record a status or a hook event for the calling session, in its link file and then in the registry."""
     caller = identity.resolve_identity(home, os.environ, identity.get_working_folder())
     is_event = verb in EVENTS
     if not is_event:
@@ -86,13 +85,16 @@ def _update_session_status(home: CommHome, verb: StatusSubcommand, text: str | N
     if isinstance(caller.registry_snapshot, RegistryReadFailed):
         return report_failure("FAILED: the registry could not be read; stamp discarded")
     tool_call_id = os.environ.get(QUESTION_ID_VARIABLE, "")
-    handle_links.link_handle_to_session(
-        home, os.environ, caller.name, asked=(tool_call_id and text) or "" if verb is StatusSubcommand.BLOCKED else None
-    )
+    # `asked` is the question of an open dialog, which has a tool call id. "" clears it, and None keeps the stored one.
+    asked = None
+    if verb is StatusSubcommand.BLOCKED:
+        asked = text if tool_call_id and text else ""
+    handle_links.link_handle_to_session(home, os.environ, caller.name, asked=asked)
+    if verb is StatusSubcommand.WAITING:
+        handle_links.set_answered_wait(home, os.environ, caller.name, None)
     if verb is StatusSubcommand.BLOCKED and tool_call_id:
-        scratch.write_file(
-            home, scratch.question_marker_name(tool_call_id)
-        )  # lets the heartbeat after the answer find its question
+        # The marker lets the heartbeat after the answer find its question.
+        scratch.write_file(home, scratch.question_marker_name(tool_call_id))
     return _write_status_to_registry(home, caller.name, caller.row, verb, text)
 
 
@@ -138,14 +140,13 @@ def _write_status_to_registry(
     )
     if isinstance(result, RegistryWriteFailed):
         return report_failure(result.message)
-    return (
-        _report_discarded_status_update(verb, result.reason)
-        if isinstance(result, entry_updates.EntryUpdateDiscarded)
-        else ExitCode.OK
-    )
+    if isinstance(result, entry_updates.EntryUpdateDiscarded):
+        return _report_discarded_status_update(verb, result.reason)
+    return ExitCode.OK
 
 
 def _report_discarded_status_update(verb: StatusSubcommand, reason: str) -> ExitCode:
+    # Hooks send events for every session, joined or not, so that is no error (WRK-16).
     if verb in EVENTS:
         return ExitCode.OK
     return report_failure(f"comm-status.sh: {reason}")

@@ -32,18 +32,17 @@ def parse_asciicast(data: bytes) -> tuple[int, int, list[RecordedEvent]]:
     location, header = next(values, ("", None))
     if not isinstance(header, dict):
         raise ValueError("it does not start with an asciinema header")  # noqa: TRY004  (a bad file, not a bad argument)
-    version, term = header.get("version", 2), header.get("term")
+    version = header.get("version", 2)
+    term = header.get("term")
     if version not in (1, 2, 3):
         raise ValueError("only asciinema's formats 1, 2 and 3 can be read")
     size = f"{header.get('width', '?')}x{header.get('height', '?')}"
     if version == 3 and isinstance(term, dict):
         size = f"{term.get('cols', '?')}x{term.get('rows', '?')}"
     columns, lines = _parse_terminal_size(location, size)
-    return (
-        columns,
-        lines,
-        list(_parse_events(_convert_v1_frames(header) if version == 1 else values, relative=version != 2)),
-    )
+    raw_events = _convert_v1_frames(header) if version == 1 else values
+    # Only format 2 counts from the start. The others give the time since the previous event.
+    return columns, lines, list(_parse_events(raw_events, relative=version != 2))
 
 
 def _parse_json_values(text: str) -> Iterator[tuple[str, Any]]:
@@ -62,8 +61,10 @@ def _parse_json_values(text: str) -> Iterator[tuple[str, Any]]:
 
 def _convert_v1_frames(header: dict[str, Any]) -> Iterator[tuple[str, Any]]:
     frames = header.get("stdout")
+    # What is malformed is passed on as None, which `_parse_events` rejects with its position.
     for number, frame in enumerate(frames if isinstance(frames, list) else [None], 1):
-        yield f"frame {number}", [*frame[:1], "o", *frame[1:]] if isinstance(frame, list) else None
+        event = [*frame[:1], "o", *frame[1:]] if isinstance(frame, list) else None
+        yield f"frame {number}", event
 
 
 def _parse_events(values: Iterator[tuple[str, Any]], *, relative: bool) -> Iterator[RecordedEvent]:
@@ -75,7 +76,7 @@ def _parse_events(values: Iterator[tuple[str, Any]], *, relative: bool) -> Itera
             timestamp = float(seconds) + (timestamp if relative else 0)
         except (ValueError, TypeError, OverflowError) as error:
             raise ValueError(f'{location} is not an event like [0.5, "o", "text"]') from error
-        if not abs(timestamp) < _MAX_SECS:
+        if not abs(timestamp) < _MAX_SECS:  # written this way to reject NaN too
             raise ValueError(f"{location} has an impossible time")
         if kind == "o" and not isinstance(data, str):
             raise ValueError(f"{location} has output that is not text")

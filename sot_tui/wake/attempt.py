@@ -68,6 +68,8 @@ class WakeAttemptMode(Enum):
 
 
 class _WakeStage(Enum):
+    """How far an attempt is: still watching the screen, after typing the notice, or after pressing Enter."""
+
     LOOKS = 0
     TYPED = 1
     SENT = 2
@@ -83,7 +85,8 @@ class WakeAttempt:
 
         `rest` tracks how long its screen has been unchanged, and is carried over from earlier attempts.
         """
-        self._goal, self._row = goal, row
+        self._goal = goal
+        self._row = row
         self.rest = rest
         """How long the screen has been unchanged, across all attempts."""
         self._stage = _WakeStage.LOOKS
@@ -114,16 +117,20 @@ class WakeAttempt:
             case WakeAction.NO:
                 return EndWakeAttemptStep(decision.reason)
             case WakeAction.ENTER:
-                self._stage, self._sent_at = _WakeStage.SENT, now
+                self._stage = _WakeStage.SENT
+                self._sent_at = now
                 return PressEnterStep(observation.screen.revision)
             case WakeAction.TYPE if self._goal is WakeAttemptMode.COMPLETE:
                 self.found_free = True
                 return EndWakeAttemptStep("the box does not hold the wake line")
             case WakeAction.TYPE:
-                self._stage, self._typed_at, self.enter_pending = _WakeStage.TYPED, now, True
+                self._stage = _WakeStage.TYPED
+                self._typed_at = now
+                self.enter_pending = True
                 return TypeNewMailNoticeStep(observation.screen.revision)
 
     def _choose_step_after_typing(self, observation: TerminalObservation, now: float, typed_at: float) -> WakeStep:
+        """Press Enter once the box holds only the notice and nothing else is in flight. Until then, wait or give up."""
         prompt_state = prompt.read_claude_input_box_state(observation.screen)
         is_settled = not (observation.lag or observation.synchronizing or observation.queued)
         # If the user pressed a key after we typed, their text follows the line even if it is not visible yet.
@@ -134,13 +141,16 @@ class WakeAttempt:
             and is_undisturbed
             and not prompt_state.vim
         ):
-            self._stage, self._sent_at, self.enter_pending = _WakeStage.SENT, now, False
+            self._stage = _WakeStage.SENT
+            self._sent_at = now
+            self.enter_pending = False
             return PressEnterStep(observation.screen.revision)
         if now - typed_at < CONFIRM_SECS:
             return WaitAndRecheckStep("the line is not in the box yet")
         return EndWakeAttemptStep("the line was typed and is not alone in the box; Enter is owed")
 
     def _choose_step_after_enter(self, observation: TerminalObservation, now: float) -> WakeStep:
+        """Succeed once the notice has left the box. If it stays, end the attempt with Enter still pending."""
         if prompt.read_claude_input_box_state(observation.screen).verdict is not InputBoxAvailability.HOLDS:
             return EndWakeAttemptStep("")
         if now - self._sent_at < SENT_SECS:
@@ -151,7 +161,9 @@ class WakeAttempt:
     def roll_back_unperformed_step(self) -> None:
         """Undo the state change of the last step, because the screen changed and the caller did not perform it."""
         if self._stage is _WakeStage.TYPED:
-            self._stage, self._typed_at, self.enter_pending = _WakeStage.LOOKS, None, False
+            self._stage = _WakeStage.LOOKS
+            self._typed_at = None
+            self.enter_pending = False
         elif self._stage is _WakeStage.SENT:
             self._stage = _WakeStage.LOOKS if self._typed_at is None else _WakeStage.TYPED
             self.enter_pending = self._typed_at is not None

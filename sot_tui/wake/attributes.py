@@ -55,11 +55,9 @@ _MAX_UNDERLINE_STYLE = 5
 def apply_sgr_to_style(palette: CellPalette, style: CellStyle, params: str) -> CellStyle:
     """Return the style that results from applying SGR parameters to `style`. Transitions are cached."""
     cached = style.transitions.get(params)  # compare with None: a style with no cells is falsy
-    return (
-        palette.cache_sgr_style_transition(style, params, apply_sgr(style.attributes, params))
-        if cached is None
-        else cached
-    )
+    if cached is not None:
+        return cached
+    return palette.cache_sgr_style_transition(style, params, apply_sgr(style.attributes, params))
 
 
 def apply_sgr(attributes: CellAttributes, params: str) -> CellAttributes:
@@ -75,6 +73,7 @@ def apply_sgr(attributes: CellAttributes, params: str) -> CellAttributes:
             fields = [*PLAIN[:-1], attributes[-1]]  # SGR 0 does not close a hyperlink
         elif number in _COLOR_CODES:
             kind = _parse_sgr_parameter(next(parts, ""))
+            # 5 announces an index into the 256 colours, and 2 announces red, green and blue.
             if kind == 5:
                 color = _parse_indexed_color(next(parts, "-"))
             elif kind == 2:

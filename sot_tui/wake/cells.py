@@ -174,6 +174,7 @@ def _char_width(char: str) -> int:
     if _REGIONAL_INDICATORS[0] <= char <= _REGIONAL_INDICATORS[1]:
         return 1  # so that a flag (two of these) takes two columns, as in agents and tmux
     category = unicodedata.category(char)
+    # The joiner, the variation selectors and the combining accents.
     if char in "\u200d\ufe0e\ufe0f" or "\u0300" <= char <= "\u036f":
         return 0
     if (category[0] in "LNPS" or category in {"Zs", "Co"}) and not any(

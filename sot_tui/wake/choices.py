@@ -12,7 +12,7 @@ import textwrap
 from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents.doors.effects import DENY, classify_dialog_option_effect
+from sot_tui.agents.channels.effects import DENY, classify_dialog_option_effect
 from sot_tui.wake import dialog
 from sot_tui.wake.screen_lines import read_screen_lines
 
@@ -25,11 +25,15 @@ _TRUNCATED = re.compile(r"[↑↓] \d+ more\b|\[… \d+ lines?\]|\.\.\. (?:\w+ )
 """Matches the notes with which agents mark a truncated dialog."""
 
 _NAMED_KEY = re.compile(r"(enter|esc|shift\+tab) to (.+)", re.IGNORECASE)
+"""A hint that names a key and its effect, such as `Esc to cancel`."""
 _TAKES_TEXT = re.compile(r"Type (?:something|your own)|Tell \w+ what|None of the above +Optionally")
+"""An option that takes typed text, such as `Type something`."""
 _MORE_THAN_NO = re.compile(r"\(esc\b|always|again|future|\bblock|\btell\b", re.IGNORECASE)
 """Matches a No that is remembered, opens a text field, or has Esc as its shortcut."""
 _SPACE_TICKS = re.compile(r"\bspace (?:to )?(?:toggle|select)", re.IGNORECASE)
+"""The hint of a dialog with checkboxes, such as `Space to toggle`."""
 _MARK = re.compile(r"^( *)[❯›●] ")
+"""Captures the indent of the selected option, as in `  ❯ Yes`."""
 _MAX_OPTIONS = 9
 
 
@@ -104,6 +108,7 @@ def parse_dialog(screen: ScreenSnapshot) -> ParsedDialog | None:
     frame = dialog.find_dialog_frame(texts, screen.columns) or _find_unframed_menu(texts, screen.columns)
     if frame is None:
         return None
+    # A dialog without a menu has no lines here. It names its keys, or has a row of buttons.
     below = frame.lines[frame.options :]
     if below:
         offer = _parse_numbered_options(below) or _parse_unnumbered_options(below, screen.columns)
@@ -112,7 +117,8 @@ def parse_dialog(screen: ScreenSnapshot) -> ParsedDialog | None:
     if offer is None:
         return None
     cut = frame.partial or any(map(_TRUNCATED.search, frame.lines))
-    body, kind = _dedent_and_collapse_blank_lines(frame.lines[: frame.options]), dialog.classify_dialog(frame)
+    body = _dedent_and_collapse_blank_lines(frame.lines[: frame.options])
+    kind = dialog.classify_dialog(frame)
     if below and _SPACE_TICKS.search(dialog.join_last_paragraph(below)):
         offer = offer._replace(space_ticks=True)
     return offer._replace(
@@ -126,28 +132,33 @@ def parse_dialog(screen: ScreenSnapshot) -> ParsedDialog | None:
 def _find_unframed_menu(texts: Sequence[str], columns: int) -> dialog.DialogLines | None:
     """Find a numbered menu at the bottom of the screen, including the text above it up to a horizontal rule."""
     lines = dialog.strip_trailing_blank_lines(texts)
-    options = [(row, match) for row, line in enumerate(lines) if (match := dialog.OPTION.match(line))]
+    matches = enumerate(map(dialog.OPTION.match, lines))
+    options = [(row, match) for row, match in matches if match]
     first = max((row for row, match in options if match["number"] == "1"), default=len(lines))
     if dialog.has_input_box(lines, columns) or not any(match["mark"] == "❯" for row, match in options if row >= first):
         return None
     top = max((row + 1 for row in range(first) if re.fullmatch("─{3,}", lines[row])), default=0)
+    # Without a rule above it, a menu that fills the screen may have lost its beginning.
     return dialog.DialogLines(
         tuple(lines[top:]), first - top, has_menu=True, partial=top == 0 and len(lines) >= len(texts) - 1
     )
 
 
 def _parse_numbered_options(lines: Sequence[str]) -> ParsedDialog | None:
-    options = [match for line in lines if (match := dialog.OPTION.match(line))]
+    options = [match for match in map(dialog.OPTION.match, lines) if match]
     if len(options) < 2 or [int(match["number"]) for match in options] != list(range(1, len(options) + 1)):
         return None
     focused = next((index for index, match in enumerate(options) if match["mark"]), 0)
-    # The last option is often a text field, where a digit is typed as text. In most Codex menus a digit only moves the
-    # selection.
-    last = len(options) - 1 - any(line.startswith("───") for line in lines)  # an option below a rule is not an answer
-    in_field = focused >= last or _TAKES_TEXT.match(options[focused]["label"])
+    last = len(options) - 1
+    if any(line.startswith("───") for line in lines):  # an option below a rule is not an answer
+        last -= 1
+    # The last option is often a text field, where a digit is typed as text.
+    in_field = focused >= last or _TAKES_TEXT.match(options[focused]["label"]) is not None
+    # In most Codex menus a digit only moves the selection.
     only_moves = options[focused]["mark"] == "›" and not dialog.is_codex_approval_dialog(lines)
-    way = OptionSelectionMethod.DOWN if in_field or only_moves else OptionSelectionMethod.NUMBER
-    return ParsedDialog((), tuple(match["label"] for match in options), way, focused, numbered=True)
+    method = OptionSelectionMethod.DOWN if in_field or only_moves else OptionSelectionMethod.NUMBER
+    labels = tuple(match["label"] for match in options)
+    return ParsedDialog(lines=(), labels=labels, method=method, focused=focused, numbered=True)
 
 
 def _parse_unnumbered_options(lines: Sequence[str], columns: int) -> ParsedDialog | None:
@@ -157,26 +168,30 @@ def _parse_unnumbered_options(lines: Sequence[str], columns: int) -> ParsedDialo
     if mark is None or dialog.OPTION.match(mark.string):
         return None
     labels: list[str] = []
-    focused = columns_left = 0
+    focused = 0
+    columns_left = 0
     for line in lines:
         if line is mark.string:
             focused = len(labels)
         elif len(line) - len(line.lstrip()) != mark.end():
             continue
-        is_wrapped = labels and line is not mark.string and len(line.split()[0]) >= columns_left
-        labels.append(f"{labels.pop()} {line.strip()}" if is_wrapped else line[mark.end() :])
+        # A line continues the previous label if its first word would not have fitted there.
+        if labels and line is not mark.string and len(line.split()[0]) >= columns_left:
+            labels[-1] += f" {line.strip()}"
+        else:
+            labels.append(line[mark.end() :])
         columns_left = columns - len(line)
     return ParsedDialog((), tuple(labels), OptionSelectionMethod.DOWN, focused)
 
 
 def _parse_options_from_key_hints(lines: Sequence[str]) -> ParsedDialog | None:
-    hints = [match for hint in dialog.join_last_paragraph(lines).split(" · ") if (match := _NAMED_KEY.fullmatch(hint))]
-    named = tuple(match[1].lower().replace("esc", "escape") for match in hints)
-    return (
-        ParsedDialog((), tuple(match[2] for match in hints), OptionSelectionMethod.NAMED, named_keys=named)
-        if hints
-        else None
-    )
+    texts = dialog.join_last_paragraph(lines).split(" · ")
+    hints = [match for match in map(_NAMED_KEY.fullmatch, texts) if match]
+    if not hints:
+        return None
+    labels = tuple(match[2] for match in hints)
+    keys = tuple(match[1].lower().replace("esc", "escape") for match in hints)
+    return ParsedDialog(lines=(), labels=labels, method=OptionSelectionMethod.NAMED, named_keys=keys)
 
 
 def _parse_dialog_buttons(screen: ScreenSnapshot, texts: Sequence[str]) -> ParsedDialog | None:
@@ -184,7 +199,9 @@ def _parse_dialog_buttons(screen: ScreenSnapshot, texts: Sequence[str]) -> Parse
     for row in reversed(range(len(texts))):
         match = re.match(r" *┃ {3}([A-Z][a-z]+(?: [a-z]+)*(?: {3}[A-Z][a-z]+(?: [a-z]+)*)+)", texts[row])
         if match:
-            labels, cells = tuple(match[1].split("   ")), screen.rows[row]
+            labels = tuple(match[1].split("   "))
+            cells = screen.rows[row]
+            # The gap after the first button has the dialog's own background.
             background = cells[match.start(1) + len(labels[0]) + 1].bg
             chosen = [index for index, label in enumerate(labels) if cells[texts[row].index(label)].bg != background]
             return ParsedDialog((), labels, OptionSelectionMethod.RIGHT, chosen[0]) if len(chosen) == 1 else None

@@ -85,8 +85,11 @@ class DialogLines(NamedTuple):
 
 
 _MARKED = re.compile(r" *❯ \S")
+"""The selected option, such as `❯ Yes`."""
 _NUMBERED = re.compile(r" *(?:❯ )?[1-9]\. \S")
+"""A numbered option, selected or not, such as `❯ 1. Yes` or `2. No`."""
 _HINT = re.compile(r"[Ee]nter to |[Ee]sc to |ctrl\+g to edit|\(esc\)")
+"""A dialog's key hint, such as `Esc to cancel`."""
 _KEY_HINTS = re.compile(r"[Ee]nter to .*[Ee]sc to ")
 """Matches the last line of a dialog that is answered with named keys instead of options."""
 _TRUNCATED = re.compile(r" *↑ \d+ more lines?$")
@@ -95,6 +98,7 @@ _TABS = re.compile(r"^ *(?:(?:← +)?[☐☒✔] |Ask ·)")
 """Matches a question's first line, which has a checkbox for each of its parts."""
 _GENERIC = "Do you want to proceed?"
 _ASKS = re.compile(r"(?:Do you want|Would you like|Allow|Apply) .*\?")
+"""A question that asks for permission, such as `Do you want to proceed?`"""
 _HINT_LINES = 4
 """The maximum number of hint lines below the last option."""
 _OPENING = 4
@@ -117,16 +121,21 @@ APPROVAL = "Press enter to confirm or esc to cancel"
 """The last line of Codex's approval dialogs."""
 
 OPTION = re.compile(r" *(?:(?P<mark>[❯›●]) +)?(?P<number>[1-9])\. +(?P<label>\S.*)")
+"""A numbered option with its selection mark, if it has one, such as `❯ 1. Yes`."""
 
 _CODEX_MARKED = re.compile(r" *› [1-9]\. \S")
+"""The selected option in a Codex dialog, such as `› 1. Yes, proceed`."""
 _CODEX_ENDS = re.compile(r"enter (?:to )?(?:confirm|submit|continue|select)")
+"""The key hint that ends a Codex dialog, such as `Press enter to confirm`."""
 _CODEX_BEGINS = re.compile(
     r" {0,2}(?:Would you like to |Do you want to |(?:Question|Field) \d+/|Folder access|Hooks need review"
     r"|Implement this plan)"
 )
+"""The first line of a Codex dialog, such as `Would you like to run the following command?` or `Question 1/2`."""
 _EXPAND_HINT = re.compile(r" *Press Ctrl\+O to ")
 """Matches the line that Gemini CLI draws below a dialog when it has hidden some lines."""
 _BAR_ENDS = re.compile(r"enter (?:confirm|submit|toggle)|ctrl\+f |esc dismiss")
+"""The key hint that ends a dialog with a bar at its side, such as `enter confirm`."""
 _BAR_LINES = 15
 """The height at which opencode silently truncates a permission dialog, whatever the terminal's size."""
 
@@ -134,8 +143,10 @@ _BAR_LINES = 15
 def detect_dialog(screen: ScreenSnapshot) -> OpenDialog | None:
     """Return the dialog that is waiting for the user on this screen, or None if there is not clearly one."""
     frame = find_dialog_frame(read_screen_lines(screen), screen.columns)
-    kind = frame and classify_dialog(frame)
-    if frame is None or kind is None or (not frame.has_menu and kind not in _WITHOUT_MENU):
+    if frame is None:
+        return None
+    kind = classify_dialog(frame)
+    if kind is None or (not frame.has_menu and kind not in _WITHOUT_MENU):
         return None
     return OpenDialog(kind, _extract_dialog_title(kind, frame))
 
@@ -143,9 +154,8 @@ def detect_dialog(screen: ScreenSnapshot) -> OpenDialog | None:
 def find_dialog_frame(lines: Sequence[str], columns: int) -> DialogLines | None:
     """Find a framed, interactive dialog at the bottom of the screen."""
     lines = strip_trailing_blank_lines(lines)
-    if (
-        lines and is_horizontal_rule(lines[-1], columns) and lines[-1].strip("─")
-    ):  # the session's name is drawn below the dialog
+    # A rule with the session's name is drawn below the dialog.
+    if lines and is_horizontal_rule(lines[-1], columns) and lines[-1].strip("─"):
         lines = strip_trailing_blank_lines(lines[:-1])
     if not lines or has_input_box(lines, columns):
         return None
@@ -175,10 +185,14 @@ def has_input_box(lines: Sequence[str], columns: int) -> bool:
 
 
 def _find_dialog_below_divider(lines: Sequence[str], columns: int) -> DialogLines | None:
-    """Find a dialog that extends from a horizontal rule to the bottom of the screen (Claude Code)."""
+    """Find a dialog that extends from a horizontal rule to the bottom of the screen (Claude Code).
+
+    Here and in the helpers below, `marked` is the row of the selected option, which starts with `❯`.
+    """
     end = len(lines)
     rules = [row for row in range(end) if is_horizontal_rule(lines[row], columns) or lines[row] == "▔" * columns]
     marked = next((row for row in range(end - 1, -1, -1) if _MARKED.match(lines[row])), None)
+    # No option is selected below the last rule, so this can only be a dialog that names its keys.
     if marked is None or (rules and marked < rules[-1] and not _has_option_below_divider(lines, rules[-1])):
         if not rules or not _KEY_HINTS.search(join_last_paragraph(lines)):
             return None
@@ -188,9 +202,11 @@ def _find_dialog_below_divider(lines: Sequence[str], columns: int) -> DialogLine
     above = [row for row in rules if row < first]
     top = above[-1] + 1 if above else 0
     inside = tuple(lines[top:end])
+    # Without a top rule, only a truncation note shows that this is a dialog taller than the screen.
     if not above and not any(_TRUNCATED.match(line) for line in inside):
         return None
     last = max((row for row in range(marked, end) if _is_option_line(lines, row, marked)), default=marked)
+    # A live dialog ends with its key hints. Options that are followed by more text than that are not taken for one.
     hints = [line for line in lines[last + 1 : end] if line]
     if (
         not any(_HINT.search(line) for line in lines[last:end])
@@ -217,6 +233,7 @@ def _is_option_line(lines: Sequence[str], row: int, marked: int) -> bool:
         return True
     if _NUMBERED.match(lines[marked]):
         return _NUMBERED.match(lines[row]) is not None
+    # An unnumbered option is near the selected one, and its text starts in the same column.
     indent = lines[marked].index("❯") + 2
     return (
         abs(row - marked) <= _OPENING and lines[row][:indent].strip(" ") == "" and lines[row][indent : indent + 1] > " "
@@ -224,6 +241,7 @@ def _is_option_line(lines: Sequence[str], row: int, marked: int) -> bool:
 
 
 def _find_first_option(lines: Sequence[str], marked: int) -> int:
+    """Return the row of the menu's first option, searching upwards from the selected row `marked`."""
     if not _NUMBERED.match(lines[marked]):
         row = marked
         while row > 0 and _is_option_line(lines, row - 1, marked):
@@ -243,6 +261,7 @@ def _is_indented_less_than_option_text(line: str) -> bool:
 def classify_dialog(frame: DialogLines) -> DialogKind | None:
     """Determine a dialog's kind from its text. Returns None for a menu that asks no question."""
     texts = [line.strip(" ") for line in frame.lines if line.strip(" ╌")]
+    # The agents' known headings and phrases come first. The general wording below is the fallback.
     for kind, pattern, heading_only in _KIND_PATTERNS:
         if pattern.search("\n".join(texts[:_OPENING] if heading_only else texts)):
             return kind
@@ -265,9 +284,12 @@ def is_startup_dialog(lines: tuple[str, ...]) -> bool:
 
 def _extract_dialog_title(kind: DialogKind, frame: DialogLines) -> str:
     """Return a dialog's title: its heading, or its question if that is more informative."""
-    above = [text for line in frame.lines[: frame.options] if (text := line.strip(" ╌"))]
+    stripped = (line.strip(" ╌") for line in frame.lines[: frame.options])
+    above = [text for text in stripped if text]
     heading = next((text for text in above if not _TABS.match(text)), "")
     question = next((text for text in reversed(above) if _is_question_line(text)), "")
+    # The title is the command to approve, else the question. The heading is used if it names the dialog better, or if
+    # the question is the generic one. A truncated dialog may have lost its heading, so it keeps even that question.
     command = next((text[2:] for text in above if text.startswith("$ ")), "")
     if kind is DialogKind.PERMISSION and command:
         return f"approve: {command}"
@@ -295,9 +317,9 @@ def _find_dialog_below_transcript(lines: Sequence[str]) -> DialogLines | None:
     top = next((row for row in range(below, marked) if _CODEX_BEGINS.match(lines[row])), None)
     if top is None and not is_codex_approval_dialog(lines):
         return None
-    return _build_numbered_dialog_frame(lines[below if top is None else top :])._replace(
-        partial=top is None and not below
-    )
+    start = below if top is None else top
+    # With neither a heading nor a transcript entry above it, the dialog may begin off screen.
+    return _build_numbered_dialog_frame(lines[start:])._replace(partial=top is None and not below)
 
 
 def _find_dialog_in_box(lines: Sequence[str]) -> DialogLines | None:
@@ -311,7 +333,7 @@ def _find_dialog_in_box(lines: Sequence[str]) -> DialogLines | None:
     while top > 0 and lines[top - 1][left : left + 1] == "│":
         top -= 1
     inside = [line[left + 1 :].removesuffix("│").rstrip() for line in lines[top:-1]]
-    if not any(match["mark"] for line in inside if (match := OPTION.match(line))):
+    if not any(match["mark"] for match in map(OPTION.match, inside) if match):
         return None
     return _build_numbered_dialog_frame(inside)._replace(partial=top == 0)
 
@@ -331,5 +353,7 @@ def _find_dialog_with_left_border(lines: Sequence[str]) -> DialogLines | None:
 
 
 def _build_numbered_dialog_frame(inside: Sequence[str]) -> DialogLines:
-    firsts = (row for row, line in enumerate(inside) if (match := OPTION.match(line)) and match["number"] == "1")
+    matches = enumerate(map(OPTION.match, inside))
+    # The last `1.` starts the options. An earlier one belongs to the dialog's text.
+    firsts = (row for row, match in matches if match and match["number"] == "1")
     return DialogLines(tuple(inside), max(firsts, default=len(inside)), has_menu=True)

@@ -5,7 +5,8 @@ background of erased cells, shrinking, and wide, zero-width and joined character
 tmux. Positions outside the screen are clamped, so no method raises.
 
 pyte stores a row as a sparse dict. Here a row is a list of cells, so writing a run of text is one slice assignment.
-Each row also caches an immutable copy of itself, so readers can detect an unchanged row with `is`.
+Each row also caches an immutable copy of itself, so readers can detect an unchanged row with `is`. Any change to
+`row.cells` must therefore set `row.frozen = None`. A cell with empty `data` is the right half of a wide character.
 """
 
 from __future__ import annotations
@@ -16,7 +17,17 @@ from typing import TYPE_CHECKING, Any
 from pyte.screens import Cursor
 
 from sot_tui.wake.cells import BLANK, WIDTHS, Cell, CellPalette
-from sot_tui.wake.movements import CURSOR, INSERT, NEWLINE, ORIGIN, WRAP, CursorMovements, SavedCursor
+from sot_tui.wake.movements import (
+    CURSOR,
+    CURSOR_KEYS,
+    INSERT,
+    KEYPAD,
+    NEWLINE,
+    ORIGIN,
+    WRAP,
+    CursorMovements,
+    SavedCursor,
+)
 from sot_tui.wake.screen_rows import (
     GridRow,
     HistoryEntry,
@@ -39,6 +50,8 @@ _HISTORY_CELLS = 8192
 """How many distinct cells the history may keep alive: about 2 MiB."""
 _LINE_CHARS = 4
 """Maximum characters per column of a line that is stored as text. A longer line takes less memory as cells."""
+
+_TAB_WIDTH = 8
 
 _JOINER = "\u200d"
 """The zero-width joiner, which combines two emoji into one."""
@@ -74,21 +87,24 @@ class ScreenGrid(CursorMovements):
         """The cursor's row when the main screen was left."""
         self.modes = {WRAP, CURSOR}
         """The modes that are set: DEC private modes by their number, ANSI modes by their negated number."""
-        self.tabstops = set(range(8, self.columns, 8))
-        self.title = self.icon_name = ""
-        self._top, self._bottom = 0, self.lines - 1
+        self.tabstops = set(range(_TAB_WIDTH, self.columns, _TAB_WIDTH))
+        self.title = ""
+        self.icon_name = ""
+        self._top = 0
+        self._bottom = self.lines - 1
         self._reset_cursor_state()
 
     def soft_reset(self) -> None:
         """Reset the style, modes and margins without erasing any text (DECSTR)."""
         self.style = self.palette.plain
-        self.modes -= {ORIGIN, INSERT, NEWLINE, 1, 66}
+        self.modes -= {ORIGIN, INSERT, NEWLINE, CURSOR_KEYS, KEYPAD}
         self.modes |= {WRAP, CURSOR}
-        self._top, self._bottom = 0, self.lines - 1
+        self._top = 0
+        self._bottom = self.lines - 1
         self._reset_cursor_state()
 
-    def _create_blank_rows(self, count: int, cell: Cell) -> list[GridRow]:
-        return [GridRow([cell] * self.columns) for _ in range(count)]
+    def _create_blank_rows(self, count: int, fill: Cell) -> list[GridRow]:
+        return [GridRow([fill] * self.columns) for _ in range(count)]
 
     def snapshot_rows(self, earlier: tuple[tuple[Cell, ...], ...]) -> tuple[tuple[Cell, ...], ...]:
         """Return the screen's rows as immutable tuples.
@@ -108,11 +124,13 @@ class ScreenGrid(CursorMovements):
         When it shrinks, the rows below the cursor are dropped first, and then the top rows move into history. When it
         grows, rows come back from history.
         """
-        lines, columns = max(1, lines or self.lines), max(1, columns or self.columns)
+        lines = max(1, lines or self.lines)
+        columns = max(1, columns or self.columns)
         if (lines, columns) == (self.lines, self.columns):
             return
-        self.tabstops |= {stop for stop in range(8, columns, 8) if stop >= self.columns}
-        self.columns, self.lines = columns, lines
+        self.tabstops |= {stop for stop in range(_TAB_WIDTH, columns, _TAB_WIDTH) if stop >= self.columns}
+        self.columns = columns
+        self.lines = lines
         cursor = self.cursor
         if self.main_rows is None:
             self.rows, cursor.y = self._fit_rows_to_screen_size(self.rows, cursor.y, is_main=True)
@@ -123,11 +141,14 @@ class ScreenGrid(CursorMovements):
                 self._main_cursor = self._main_cursor._replace(y=y)
             self._main_y = y
         cursor.x = min(cursor.x, columns)  # a cursor that was further right now has a pending wrap
-        self._top, self._bottom = 0, lines - 1
+        self._top = 0
+        self._bottom = lines - 1
 
     def _fit_rows_to_screen_size(self, rows: list[GridRow], y: int, *, is_main: bool) -> tuple[list[GridRow], int]:
         """Fit `rows` to the current screen size. Return them and the new index of the cursor's row."""
         y = min(y, len(rows) - 1)
+        # Shrinking drops the rows below the cursor before any at the top. Growing takes rows back from the history
+        # before it adds blank ones. Only the main screen has a history.
         surplus = len(rows) - self.lines
         if surplus > 0:
             from_below = min(surplus, len(rows) - 1 - y)
@@ -142,7 +163,8 @@ class ScreenGrid(CursorMovements):
             y -= from_above
         else:
             restored = min(-surplus, len(self.history)) if is_main else 0
-            rows = [history_entry_to_row(self.history.pop(), self.palette) for _ in range(restored)][::-1] + rows
+            newest_first = [history_entry_to_row(self.history.pop(), self.palette) for _ in range(restored)]
+            rows = newest_first[::-1] + rows
             self.history_total -= restored
             y += restored
             rows += [GridRow([]) for _ in range(self.lines - len(rows))]
@@ -154,7 +176,7 @@ class ScreenGrid(CursorMovements):
 
     def draw(self, data: str) -> None:
         """Write text at the cursor. A run of single-width characters takes one slice assignment per row."""
-        if self._line_drawing[self._shifted]:
+        if self._line_drawing[self._shifted]:  # `_shifted` selects the character set, G0 or G1
             data = data.translate(_LINE_DRAWING)
         modes = self.modes
         is_narrow = data.isascii() or (
@@ -166,8 +188,9 @@ class ScreenGrid(CursorMovements):
         cursor = self.cursor
         columns = self.columns
         cell_of = self.style.__getitem__
-        offset, end = 0, len(data)
-        while offset < end:
+        offset = 0
+        length = len(data)
+        while offset < length:
             x = cursor.x
             if x >= columns:
                 if WRAP in modes:
@@ -176,31 +199,37 @@ class ScreenGrid(CursorMovements):
                 else:
                     x = columns - 1
             columns_left = columns - x
-            if end - offset <= columns_left:
-                stop = end
+            if length - offset <= columns_left:
+                chunk_end = length
             elif WRAP in modes:
-                stop = offset + columns_left
+                chunk_end = offset + columns_left
             else:
                 # Without wrapping, the excess overwrites the last column, so only the final character remains.
-                data, offset, stop = data[offset : offset + columns_left - 1] + data[-1], 0, columns_left
-                end = columns_left
+                data = data[offset : offset + columns_left - 1] + data[-1]
+                offset = 0
+                chunk_end = columns_left
+                length = columns_left
             row = self.rows[cursor.y]
             cells = row.cells
             row.frozen = None
-            end_x = x + stop - offset
+            end_column = x + chunk_end - offset
+            # An empty cell is the right half of a wide character, whose other half must be erased too.
             if not cells[x].data:
                 cells[x - 1] = BLANK
-            if end_x < columns and not cells[end_x].data:
-                cells[end_x] = BLANK
-            cells[x:end_x] = map(cell_of, data[offset:stop])
-            cursor.x = end_x if end_x < columns or WRAP in modes else columns - 1
-            offset = stop
+            if end_column < columns and not cells[end_column].data:
+                cells[end_column] = BLANK
+            cells[x:end_column] = map(cell_of, data[offset:chunk_end])
+            cursor.x = end_column if end_column < columns or WRAP in modes else columns - 1
+            offset = chunk_end
 
     def _follows_zero_width_joiner(self) -> bool:
         """Return whether the cell before the cursor ends in a zero-width joiner, so the next character joins it."""
         x = self.cursor.x
+        if x <= 0:
+            return False
         cells = self.rows[self.cursor.y].cells
-        return x > 0 and (cells[x - 1].data or cells[x - 2].data)[-1] == _JOINER
+        previous = cells[x - 1].data or cells[x - 2].data  # skips the right half of a wide character
+        return previous[-1] == _JOINER
 
     def _draw_each_char(self, data: str) -> None:
         """Write text one character at a time, as insert mode and mixed widths require."""
@@ -208,7 +237,9 @@ class ScreenGrid(CursorMovements):
             width = WIDTHS[char]
             if width < 0:
                 continue
-            if (width == 0 or char >= "\x80") and self._append_to_previous_cell(char, is_zero_width=width == 0):
+            is_zero_width = width == 0
+            may_join = is_zero_width or not char.isascii()
+            if may_join and self._append_to_previous_cell(char, is_zero_width=is_zero_width):
                 continue
             self._put_char(char, width)
 
@@ -237,6 +268,8 @@ class ScreenGrid(CursorMovements):
         """Write one character that is one or two columns wide."""
         cursor = self.cursor
         columns = self.columns
+        # A character that does not fit on the rest of the row wraps. Without wrapping, a narrow one overwrites the last
+        # column, and a wide one is dropped.
         if width > columns:
             return
         if WRAP in self.modes:
@@ -295,19 +328,20 @@ class ScreenGrid(CursorMovements):
     def try_append_line_fast(self, line: str, text: str) -> bool:
         """Fast path for log output: scroll up, and store `line` as the bottom row without creating its cells.
 
-        Returns False and changes nothing if normal drawing is needed, for example if the cursor is not on the bottom
-        row or the line would wrap. The caller updates the cursor's column and style.
+        `line` includes its SGR sequences, and `text` is only its visible characters. Returns False and changes nothing
+        if normal drawing is needed. The caller updates the cursor's column and style.
         """
-        rows, style = self.rows, self.style
-        if (
-            len(text) > self.columns
-            or len(line) > _LINE_CHARS * self.columns
-            or not self.cursor.y == self._bottom == self.lines - 1
-            or self._top
-            or style.erased is not BLANK
-            or self._line_drawing[self._shifted]
-            or not (text.isascii() or set(map(WIDTHS.__getitem__, text)) == _NARROW)
-        ):
+        rows = self.rows
+        style = self.style
+        if len(text) > self.columns or len(line) > _LINE_CHARS * self.columns:
+            return False  # it would wrap, or take less memory as cells
+        last_row = self.lines - 1
+        if self._top or self._bottom != last_row or self.cursor.y != last_row:
+            return False  # a line feed here would not scroll the whole screen
+        if style.erased is not BLANK or self._line_drawing[self._shifted]:
+            return False  # a stored line has neither a background for its blanks nor a character set
+        is_narrow = text.isascii() or set(map(WIDTHS.__getitem__, text)) == _NARROW
+        if not is_narrow:
             return False
         rows[-1].clear_wrap_flag()
         rows.append(LazyGridRow(line, style.attributes, self.palette, self.columns))
@@ -316,10 +350,10 @@ class ScreenGrid(CursorMovements):
         del rows[0]
         return True
 
-    def _advance_cursor_row(self, cell: Cell) -> None:
+    def _advance_cursor_row(self, fill: Cell) -> None:
         cursor = self.cursor
         if cursor.y == self._bottom:
-            self._scroll_region_up(self._top, self._bottom, 1, cell)
+            self._scroll_region_up(self._top, self._bottom, 1, fill)
         elif cursor.y < self.lines - 1:
             cursor.y += 1
 
@@ -350,20 +384,21 @@ class ScreenGrid(CursorMovements):
             self._clear_wrap_on_row_above(self.cursor.y)
             self._delete_rows(self.cursor.y, self._bottom, count or 1, self.style.erased)
 
-    def _scroll_region_up(self, top: int, bottom: int, count: int, cell: Cell) -> None:
+    def _scroll_region_up(self, top: int, bottom: int, count: int, fill: Cell) -> None:
         count = min(count, bottom - top + 1)
+        # Only rows that leave the top of the main screen go into the history.
         if top == 0 and self.main_rows is None:
             for row in self.rows[:count]:
                 self._add_to_history(row)
-        self._delete_rows(top, bottom, count, cell)
+        self._delete_rows(top, bottom, count, fill)
 
-    def _delete_rows(self, top: int, bottom: int, count: int, cell: Cell) -> None:
+    def _delete_rows(self, top: int, bottom: int, count: int, fill: Cell) -> None:
         count = min(count, bottom - top + 1)
         rows = self.rows
         if top:
             rows[top - 1].joined = 0
         del rows[top : top + count]
-        rows[bottom + 1 - count : bottom + 1 - count] = self._create_blank_rows(count, cell)
+        rows[bottom + 1 - count : bottom + 1 - count] = self._create_blank_rows(count, fill)
 
     def _scroll_region_down(self, top: int, bottom: int, count: int) -> None:
         count = min(count, bottom - top + 1)
@@ -377,8 +412,10 @@ class ScreenGrid(CursorMovements):
         """Mark the row above `y` as not wrapped, because its continuation was erased or moved."""
         if y:
             self.rows[y - 1].clear_wrap_flag()
-        elif self.main_rows is None and self.history and self.history[-1][2]:
-            self.history[-1] = (*self.history[-1][:2], 0, self.history[-1][3])
+        elif self.main_rows is None and self.history:
+            cells_created, line, joined, attributes = self.history[-1]
+            if joined:
+                self.history[-1] = (cells_created, line, 0, attributes)
 
     def _add_to_history(self, row: GridRow) -> None:
         """Add a row to the scrollback, and drop the oldest rows if the scrollback holds too many cells."""
@@ -386,6 +423,7 @@ class ScreenGrid(CursorMovements):
         history = self.history
         history.append(row_to_history_entry(row, cells_created))
         self.history_total += 1
+        # An entry begins with the palette's cell count at the time that it was added.
         while history and cells_created - history[0][0] > _HISTORY_CELLS:
             history.popleft()
 
@@ -398,12 +436,12 @@ class ScreenGrid(CursorMovements):
             row.frozen = None
             self._shift_cells_right(row.cells, self.cursor.x, count or 1, self.style.erased)
 
-    def _shift_cells_right(self, cells: list[Cell], x: int, count: int, cell: Cell) -> None:
+    def _shift_cells_right(self, cells: list[Cell], x: int, count: int, fill: Cell) -> None:
         count = min(count, self.columns - x)
         erase_split_wide_char(cells, x)
         erase_split_wide_char(cells, self.columns - count)
         del cells[self.columns - count :]
-        cells[x:x] = [cell] * count
+        cells[x:x] = [fill] * count
 
     def delete_characters(self, count: int | None = None) -> None:
         """Delete characters at the cursor (DCH), shifting the rest of the row left."""
@@ -473,7 +511,8 @@ class ScreenGrid(CursorMovements):
             row.cells[:] = [self.palette.plain["E"]] * self.columns
             row.frozen = None
             row.joined = 0
-        self._top, self._bottom = 0, self.lines - 1
+        self._top = 0
+        self._bottom = self.lines - 1
         self.cursor.x = self.cursor.y = 0
 
     # -- main and alternate screens ------------------------------------------------------------------------------------
@@ -483,13 +522,15 @@ class ScreenGrid(CursorMovements):
         if to_alternate and self.main_rows is None:
             if with_cursor:
                 self._main_cursor = self._snapshot_cursor_state()
-            self.main_rows, self._main_y = self.rows, self.cursor.y
+            self.main_rows = self.rows
+            self._main_y = self.cursor.y
             self.rows = self._create_blank_rows(self.lines, BLANK)
         elif not to_alternate:
             if with_cursor and self._main_cursor:
                 self._apply_saved_cursor(self._main_cursor)
             if self.main_rows is not None:
-                self.rows, self.main_rows = self.main_rows, None
+                self.rows = self.main_rows
+                self.main_rows = None
                 self._cancel_pending_wrap()
 
     def clear_screen_and_home_cursor(self) -> None:

@@ -11,7 +11,7 @@ import unicodedata
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents import input_boxes
-from sot_tui.agents.input_boxes import BARRED, BORDERED, OPEN, InputBoxStyle
+from sot_tui.agents.input_boxes import BARRED, BORDERED, OPEN, SHELL_MODE, InputBoxStyle
 from sot_tui.wake import dialog
 from sot_tui.wake.screen_lines import is_horizontal_rule, read_screen_lines
 
@@ -23,15 +23,18 @@ if TYPE_CHECKING:
 
 DIALOG = "it is waiting for an answer"
 NO_BOX = "its input box is not on the screen"
-SHELL_MODE = "its input box is in shell mode"
 DRAFT = "there is a draft in its input box"
 STARTING = "it is still starting"
 WORKING = "it is working"
 
 _BORDER = re.compile(r"─+(?: \S.* ─+)?|[╻╹]?(?:▄+|▀+)")
+"""The top or bottom edge of an input box, such as `────`, `── title ──` or `╹▀▀▀`."""
 _DIALOG_KEYS = re.compile(r"(?i)\benter (?:to )?(?:submit|confirm|select)|\besc\S* (?:to )?(?:cancel|go back)")
+"""A key hint that belongs to a dialog, such as `Enter to select` or `Esc to cancel`."""
 _GREY_COLOR = re.compile(r"(..)\1\1|brightblack")
-_BAR, _BAR_END = "┃", "╹"
+"""A colour with equal red, green and blue, such as `808080`, or `brightblack`."""
+_BAR = "┃"
+_BAR_END = "╹"
 _STATUS_LINES = 6
 """How many lines above the box may show that the agent is working."""
 _PADDING = 2
@@ -68,7 +71,8 @@ def why_not_ready_for_prompt(screen: ScreenSnapshot, style: InputBoxStyle) -> st
             return DIALOG
         text = "\n".join(read_screen_lines(screen))
         return next((reason for reason, pattern in style.other_screens if re.search(pattern, text)), NO_BOX)
-    if mode := _detect_non_prompt_mode(screen, style, box):
+    mode = _detect_non_prompt_mode(screen, style, box)
+    if mode:
         return mode
     if is_agent_working(screen, style, box):
         return WORKING
@@ -80,7 +84,8 @@ def why_not_ready_for_prompt(screen: ScreenSnapshot, style: InputBoxStyle) -> st
 def is_agent_working(screen: ScreenSnapshot, style: InputBoxStyle, box: InputBox) -> bool:
     """Return whether the lines around the input box show that the agent is working."""
     lines = read_screen_lines(screen)
-    above, below = lines[: box.first][-_STATUS_LINES:], lines[box.last + 1 :]
+    above = lines[: box.first][-_STATUS_LINES:]
+    below = lines[box.last + 1 :]
     return bool(
         re.search(style.busy, "\n".join((*above[-1:], *below))) or re.search(style.busy_above, "\n".join(above))
     )
@@ -103,9 +108,11 @@ def input_box_contains_only(screen: ScreenSnapshot, style: InputBoxStyle, text: 
     may_scroll = "\n" in text or 2 * len(text) > box.right - box.left
     if len(parts) == 1:
         return expected == parts[0] or (may_scroll and bool(parts[0]) and expected.endswith(parts[0]))
+    # A placeholder stands for any text, so the visible parts need only appear in order.
     offset = 0
     for part in parts[:-1]:
-        if (position := expected.find(part, offset)) < 0:
+        position = expected.find(part, offset)
+        if position < 0:
             return False
         offset = position + len(part)
     return expected[offset:].endswith(parts[-1])
@@ -125,10 +132,9 @@ def is_text_gone_from_input_box(screen: ScreenSnapshot, style: InputBoxStyle, te
     if box is None or _is_input_box_empty(screen, style, box):
         return True
     shown = "".join("".join(_read_input_box_lines(screen, style, box)).split())
+    expected = _normalize_text_to_match_screen(text)
     start = _normalize_text_to_match_screen(shown)[:20]
-    is_ours = len(start) >= min(
-        20, len(_normalize_text_to_match_screen(text))
-    ) and start in _normalize_text_to_match_screen(text)
+    is_ours = len(start) >= min(20, len(expected)) and start in expected
     return not (is_ours or input_box_contains_only(screen, style, text) or re.search(style.collapsed, shown))
 
 
@@ -137,7 +143,8 @@ def read_selected_menu_entry(screen: ScreenSnapshot, style: InputBoxStyle, befor
 
     `before` is an earlier snapshot of the screen. Lines that it already showed do not count as menu entries.
     """
-    box, old = find_input_box(screen, style), set(read_screen_lines(before))
+    box = find_input_box(screen, style)
+    old = set(read_screen_lines(before))
     if box is None:
         return ""
     new = (
@@ -145,7 +152,8 @@ def read_selected_menu_entry(screen: ScreenSnapshot, style: InputBoxStyle, befor
         for row, line in enumerate(read_screen_lines(screen))
         if line not in old and not box.first <= row <= box.last
     )
-    return next((entry[1] for line in new if (entry := re.match(style.menu_entry, line))), "")
+    entries = (re.match(style.menu_entry, line) for line in new)
+    return next((entry[1] for entry in entries if entry), "")
 
 
 def detect_why_turn_stopped(screen: ScreenSnapshot, agent: str) -> str:
@@ -154,13 +162,16 @@ def detect_why_turn_stopped(screen: ScreenSnapshot, agent: str) -> str:
     box = find_input_box(screen, style) if style else None
     if style is None or box is None or is_agent_working(screen, style, box):
         return ""
-    rows = screen.rows[: max(box.first - (style.shape != OPEN), 0)]
-    above = "\n".join(line for row in rows if (line := _cells_to_text(row[: box.right]).rstrip()))
+    box_top = box.first if style.shape == OPEN else box.first - 1  # a box with a frame starts one row above its text
+    lines = (_cells_to_text(row[: box.right]).rstrip() for row in screen.rows[: max(box_top, 0)])
+    above = "\n".join(line for line in lines if line)
     return next((cause for cause, pattern in style.stops if re.search(pattern, above)), "")
 
 
 def _find_bordered_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputBox | None:
-    lines, cursor = read_screen_lines(screen), screen.cursor_y
+    """Find an input box between the nearest borders above and below the cursor."""
+    lines = read_screen_lines(screen)
+    cursor = screen.cursor_y
 
     def is_border(row: int) -> bool:
         if style.strict:
@@ -172,9 +183,11 @@ def _find_bordered_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputBox
     if top is None or bottom is None or is_border(cursor):
         return None
     line = lines[top + 1]
-    if shell := re.match(style.shell_mark, line):
+    shell = re.match(style.shell_mark, line)
+    if shell:
         return InputBox(top + 1, bottom - 1, shell.end(), screen.columns, in_shell_mode=True)
-    if mark := re.match(style.mark, line):
+    mark = re.match(style.mark, line)
+    if mark:
         return InputBox(top + 1, bottom - 1, mark.end(), screen.columns)
     # A scrolled box shows no prompt symbol. Its margin, and the cursor after the text, distinguish it from a dialog.
     is_scrolled = (
@@ -184,13 +197,18 @@ def _find_bordered_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputBox
 
 
 def _find_borderless_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputBox | None:
+    """Find an input box without a frame by going up from the cursor to the line with the prompt symbol.
+
+    Every line on the way must start with the box's margin, as the continuation lines of a prompt do.
+    """
     lines = read_screen_lines(screen)
     if not screen.cursor_visible:
         return None
     for row in range(screen.cursor_y, -1, -1):
         shell = re.match(style.shell_mark, lines[row])
-        if mark := shell or re.match(style.mark, lines[row]):
-            return InputBox(row, screen.cursor_y, mark.end(), screen.columns, shell is not None)
+        mark = shell or re.match(style.mark, lines[row])
+        if mark:
+            return InputBox(row, screen.cursor_y, mark.end(), screen.columns, in_shell_mode=shell is not None)
         if not re.match(style.margin, lines[row]):
             break
     return None
@@ -198,11 +216,13 @@ def _find_borderless_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputB
 
 def _find_box_with_left_bar(screen: ScreenSnapshot) -> InputBox | None:
     """Find an input box with a bar on its left, laid out as: empty line, text, empty line, model name."""
-    rows, cursor = screen.rows, screen.cursor_y
+    rows = screen.rows
+    cursor = screen.cursor_y
     bar = read_screen_lines(screen)[cursor].find(_BAR)
     if not screen.cursor_visible or not 0 <= bar < screen.cursor_x or _cells_to_text(rows[cursor][:bar]).strip():
         return None
-    top = end = cursor
+    top = cursor
+    end = cursor
     while end < screen.lines and rows[end][bar].data == _BAR:
         end += 1
     if end < screen.lines and rows[end][bar].data != _BAR_END:
@@ -213,14 +233,20 @@ def _find_box_with_left_bar(screen: ScreenSnapshot) -> InputBox | None:
     while top > 0 and rows[top - 1][bar].data == _BAR and rows[top - 1][right - 1].data != _BAR:
         top -= 1
     filled = [row for row in range(cursor + 1, end) if _cells_to_text(rows[row][bar + 1 : right]).strip()]
-    name = max((row for row in filled if row - 1 not in {cursor, *filled}), default=0)
+    # The model's name is on the last row that follows an empty one.
+    name_row = max((row for row in filled if row - 1 not in {cursor, *filled}), default=0)
     is_padded = top < cursor and not _cells_to_text(rows[top][bar + 1 : right]).strip()
-    return InputBox(top + is_padded, max(cursor, name - 2), bar + 1, right, is_loading=not name)
+    first = top + 1 if is_padded else top
+    return InputBox(first=first, last=max(cursor, name_row - 2), left=bar + 1, right=right, is_loading=not name_row)
 
 
 def _detect_non_prompt_mode(
     screen: ScreenSnapshot, style: InputBoxStyle, box: InputBox, *, with_hint: bool = True
 ) -> str:
+    """Return why text in this box would not be a prompt, such as shell mode or a dialog, or "" if it would.
+
+    With `with_hint` false, neither the box's first line nor the key hints of a dialog are checked.
+    """
     if box.in_shell_mode:
         return SHELL_MODE
     below = "\n".join(_cells_to_text(row[: box.right]) for row in screen.rows[box.last + 1 :])
@@ -233,6 +259,10 @@ def _detect_non_prompt_mode(
 
 
 def _is_input_box_empty(screen: ScreenSnapshot, style: InputBoxStyle, box: InputBox) -> bool:
+    """Return whether the cursor is at the start of the box, and the box holds at most the agent's own hint.
+
+    A hint is recognised by its known wording, or by being dim or grey throughout. A placeholder for a paste is text.
+    """
     if screen.cursor_y != box.first or screen.cursor_x > box.left + _PADDING:
         return False
     if _cells_to_text(screen.rows[box.first][box.left : screen.cursor_x]).strip():
@@ -249,7 +279,7 @@ def _is_input_box_empty(screen: ScreenSnapshot, style: InputBoxStyle, box: Input
     letters = [cell for cell in cells if cell.data.strip()]
     if len(letters) > 1 and letters[0].reverse:  # the agent's own cursor hides the first letter's style
         del letters[0]
-    return all(cell.dim or (style.grey_hints and _GREY_COLOR.fullmatch(cell.fg)) for cell in letters)
+    return all(cell.dim or (style.grey_hints and _GREY_COLOR.fullmatch(cell.fg) is not None) for cell in letters)
 
 
 def _read_input_box_lines(

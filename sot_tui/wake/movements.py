@@ -14,6 +14,10 @@ if TYPE_CHECKING:
     from sot_tui.wake.cells import CellPalette, CellStyle
     from sot_tui.wake.screen_rows import GridRow
 
+CURSOR_KEYS = 1
+"""DEC private mode: the arrow keys send application sequences (DECCKM)."""
+KEYPAD = 66
+"""DEC private mode: the keypad sends application sequences (DECKPAM)."""
 ORIGIN = 6
 """DEC private mode: rows are counted from the top margin."""
 WRAP = 7
@@ -53,7 +57,8 @@ class CursorMovements(Screen):
         first = min(max(1, top or 1), self.lines) - 1
         last = min(bottom or self.lines, self.lines) - 1
         if first < last:
-            self._top, self._bottom = first, last
+            self._top = first
+            self._bottom = last
             self.cursor.x = self.cursor.y = 0
 
     def cursor_up(self, count: int | None = None) -> None:
@@ -141,7 +146,8 @@ class CursorMovements(Screen):
 
     def restore_cursor(self) -> None:
         """Restore the saved cursor (DECRC). If none was saved, home the cursor and reset its style."""
-        self._apply_saved_cursor(self._saved or SavedCursor(0, 0, self.palette.plain, (False, False), False, False))
+        home = SavedCursor(x=0, y=0, style=self.palette.plain, charsets=(False, False), shifted=False, is_origin=False)
+        self._apply_saved_cursor(self._saved or home)
 
     def _apply_saved_cursor(self, saved: SavedCursor) -> None:
         self.cursor.x = min(saved.x, self.columns - 1)
@@ -155,7 +161,8 @@ class CursorMovements(Screen):
 
     def select_charset(self, slot: str, name: str) -> None:
         """Select the character set for G0 or G1. Every set other than line drawing is treated as ASCII."""
-        self._line_drawing[slot == ")"] = name == "0"
+        index = 1 if slot == ")" else 0  # `(` selects G0, and `)` selects G1
+        self._line_drawing[index] = name == "0"
 
     def shift_out(self) -> None:
         """Switch to the G1 character set."""

@@ -17,10 +17,13 @@ COPY_LIMIT = 1 << 19
 
 _CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f]")
 _NEEDS_ESCAPE = re.compile(r'[^!-~]|["<>\\`]')
+"""A character that must be percent-encoded in a link, such as a space, `<` or `é`."""
 _WEB_URL = re.compile(r"https?://[^/?#@]+(?:[/?#].*)?|mailto:.+", re.IGNORECASE)
 """Rejects a user name before the host, because `https://github.com@example.org` is misleading."""
 _FILE_URL = re.compile(r"file://([^/]*)/(?!/|%2f|%5c).*", re.IGNORECASE)
+"""Captures the host of a URL such as `file://laptop/home/notes.md`. The path must not start with two slashes."""
 _UNSAFE_IN_COPY = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]")
+"""A control character other than tab and newline."""
 
 
 def sanitize_link(address: str) -> str:
@@ -30,6 +33,7 @@ def sanitize_link(address: str) -> str:
     address = _NEEDS_ESCAPE.sub(_percent_encode, address)
     file = _FILE_URL.fullmatch(address)
     is_allowed = file[1] in {"", "localhost", os.uname().nodename} if file else _WEB_URL.fullmatch(address)
+    # Escaping may have made it longer.
     return address if is_allowed and len(address) <= LINK_LIMIT else ""
 
 

@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.prompting.attachments import ExpandedPrompt
 
 _CONTROLS = re.compile("(?:\x1b\\[|\x9b)20[01]~|[\x00-\x08\x0b-\x1f\x7f-\x9f]")
+"""A bracketed paste marker (ESC [ 200 ~ or ESC [ 201 ~), or a control character other than tab and newline."""
 
 
 class UntypablePrompt(Exception):
@@ -71,8 +72,11 @@ def plan_pastes(prompt: ExpandedPrompt, style: InputBoxStyle) -> list[PastedPiec
 
 
 def _split_start(text: str, style: InputBoxStyle, rest: str = "") -> list[str]:
-    """Split the text with which a prompt begins. Its escape is pasted alone, or a long paste's label would hide it."""
-    return [*filter(None, [_choose_escape(f"{text} {rest}", style)]), *re.findall(style.piece, text)]
+    """Split the text with which a prompt begins, after any prefix that keeps it from running as a command."""
+    prefix = _choose_escape(f"{text} {rest}", style)
+    pieces: list[str] = re.findall(style.piece, text)
+    # The prefix is pasted alone, or the placeholder for a long paste would hide it.
+    return [prefix, *pieces] if prefix else pieces
 
 
 def _choose_escape(text: str, style: InputBoxStyle) -> str:

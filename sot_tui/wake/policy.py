@@ -42,9 +42,9 @@ WEAK_EVIDENCE_SECS = 25.0
 This is longer than any pause observed in a turn (19 s), and lets us wake an agent whose last report was `working`.
 """
 STRONG_EVIDENCE_SECS = 180.0
-"""The same limit for busy indicators in and below the input box, which another version might draw while idle."""
+"""Seconds after which busy indicators in and below the input box are ignored. Another version may show them idle."""
 AGENTS_STILL_SECS = 3.0
-"""The same limit when background agents may be the reason that the title or status says `working`."""
+"""Replaces `WEAK_EVIDENCE_SECS` when background agents may be why the title or status says `working`."""
 ENTER_AGAIN_SECS = 10.0
 """Minimum seconds between two presses of Enter for one wake line."""
 FLOOR_SECS = 20.0
@@ -156,7 +156,8 @@ def find_sign_of_running_turn(
     observation: TerminalObservation, row: AgentStateForWakeDecision, prompt_state: InputBoxState, rest_s: float
 ) -> str:
     """Return a sign that the agent is still working although its input box looks idle, or "" if there is none."""
-    screen, box = observation.screen, prompt_state.box
+    screen = observation.screen
+    box = prompt_state.box
     if box is None:
         return ""
     if rest_s < STRONG_EVIDENCE_SECS:

@@ -16,7 +16,7 @@ from enum import Enum
 from itertools import pairwise
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents.input_boxes import BORDERED, InputBoxStyle
+from sot_tui.agents.input_boxes import BORDERED, SHELL_MODE, InputBoxStyle
 from sot_tui.wake.input_box import InputBox, find_input_box
 from sot_tui.wake.screen_lines import is_horizontal_rule, read_screen_lines
 
@@ -44,9 +44,11 @@ _WRAP_SLACK = 6
 """Columns that word wrapping may leave unused: the margin, the cursor, and a few to spare."""
 
 _MORE = re.compile(r"[↑↓] \d+ more")
+"""The note that some lines are scrolled out of view, such as `↑ 3 more`."""
 _PANEL_MARKS = ("●", "◯")
 _PANEL_MAIN = "  ● main"
 _VIM = re.compile(r"-- (?:INSERT|NORMAL|VISUAL|REPLACE)\b")
+"""The mode indicator of an agent's vim mode, such as `-- INSERT --`."""
 _PLACEHOLDER = re.compile(r"\[(?:Pasted text|Image|Attachment|File|\.\.\.Truncated text)[^\]]*\]")
 """Claude Code's placeholder for pasted content. It counts as a draft even if it is dim."""
 _OTHER_AGENT = re.compile(r"Message @\S")
@@ -77,7 +79,6 @@ class InputBoxState(NamedTuple):
 
 
 NO_BOX = "no input box under the cursor"
-SHELL_MODE = "its input box is in shell mode"
 DRAFT = "draft in its input box"
 PASTED = "something pasted is in its input box"
 CURSOR_ELSEWHERE = "the cursor is not at the start of its input box"
@@ -144,19 +145,25 @@ def count_new_mail_notice_rows(width: int) -> int:
 
     It follows Claude Code's word wrapping.
     """
-    rows, used = 1, 0
+    rows = 1
+    used = 0
     for word in WAKE_LINE.split(" "):
-        if used and used + 1 + len(word) > width:
-            rows, used = rows + 1, len(word)
+        if not used:
+            used = len(word)
+        elif used + 1 + len(word) > width:
+            rows += 1
+            used = len(word)
         else:
-            used += len(word) + bool(used)
+            used += 1 + len(word)
         if len(word) > width:
             return MAX_ROWS + 1
     return rows
 
 
 def _explain_missing_input_box(screen: ScreenSnapshot, lines: Sequence[str]) -> str:
-    cursor_row, columns = screen.cursor_y, screen.columns
+    """Return the most specific reason why no main input box was found under the cursor."""
+    cursor_row = screen.cursor_y
+    columns = screen.columns
     if (
         0 < cursor_row < len(lines) - 1
         and is_horizontal_rule(lines[cursor_row - 1], columns)
@@ -174,6 +181,7 @@ def _find_layout_reason_not_to_type(screen: ScreenSnapshot, lines: Sequence[str]
         return SCROLLED
     if count_new_mail_notice_rows(screen.columns - box.left - 2) > MAX_ROWS:
         return TOO_NARROW
+    # The panel of agents below the box has a filled dot on the one being viewed, which must be `main`.
     marked = [line for line in lines[box.last + 2 :] if any(mark in line for mark in _PANEL_MARKS)]
     dotted = [line for line in marked if "●" in line]
     if marked and not (all(line.startswith("  ") for line in marked) and dotted == [_PANEL_MAIN]):

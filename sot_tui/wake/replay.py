@@ -62,6 +62,7 @@ class RecordingPlayer:
         """When the agent last reported that it had stopped waiting for an answer."""
 
     def feed_event(self, event: RecordedEvent) -> None:
+        """Apply one event of output, a resize or input. Markers and the terminal's automatic replies are ignored."""
         at, kind, data = event
         if kind == "o":
             self._terminal.feed(data.encode(), at)
@@ -73,6 +74,7 @@ class RecordingPlayer:
                     and not terminal_status.terminal_status_to_status_report(self._signs).is_blocked
                 ):
                     self._answered_at = at
+                # A recording does not name its program, but a status report may.
                 self._table = catalog.find_agent_by_app_name(self._signs.report.app) or self._table
         elif kind == "r":
             columns, _, lines = data.partition("x")
@@ -99,9 +101,9 @@ class RecordingPlayer:
         )
         is_borderless = input_boxes.STYLES[self._table.key].shape == input_boxes.OPEN
         prompt_state = prompt.read_codex_input_box_state(screen) if is_borderless else decision.prompt
-        screen_report = (
-            waiting.to_status_report(at) if waiting and at - self._answered_at >= dialog.RECHECK_SECS else NO_REPORT
-        )
+        # An answered dialog stays on screen for a moment.
+        is_just_answered = at - self._answered_at < dialog.RECHECK_SECS
+        screen_report = waiting.to_status_report(at) if waiting and not is_just_answered else NO_REPORT
         return ReplaySnapshot(
             at,
             screen,

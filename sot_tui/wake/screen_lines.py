@@ -14,19 +14,28 @@ if TYPE_CHECKING:
 
 _RULE = "─"
 _LABEL = re.compile(r"─+ (?P<label>\S(?:.*\S)?) ─+")
+"""A horizontal rule with a label, such as `── fix login ──`."""
 
-_line_cache: list[tuple[Sequence[Sequence[Cell]], tuple[str, ...]]] = [((), ())]
-"""The last rows read and their text. One check needs them five times, and the next screen shares most rows."""
+
+class _LineTextCache:
+    """The rows last read, with their text. One check needs them five times, and the next screen shares most rows."""
+
+    def __init__(self) -> None:
+        self.last: tuple[Sequence[Sequence[Cell]], tuple[str, ...]] = ((), ())
+
+
+_line_cache = _LineTextCache()
 
 
 def read_screen_lines(screen: ScreenSnapshot) -> tuple[str, ...]:
     """Return the text of each screen row, stripped of trailing spaces but not of no-break spaces."""
-    rows, texts = _line_cache[0]
+    rows, texts = _line_cache.last
     if screen.rows is not rows:
+        # Rows are looked up by identity, because hashing their cells would cost as much as joining them.
         by_id = dict(zip(map(id, rows), texts, strict=True))
         by_id |= {id(row): join_cell_text(row).rstrip(" ") for row in screen.rows if id(row) not in by_id}
         texts = tuple(by_id[id(row)] for row in screen.rows)
-        _line_cache[0] = (screen.rows, texts)
+        _line_cache.last = (screen.rows, texts)
     return texts
 
 

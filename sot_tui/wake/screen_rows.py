@@ -40,15 +40,20 @@ class LazyGridRow(GridRow):
     def __init__(self, line: str, attributes: CellAttributes, palette: CellPalette, columns: int) -> None:
         self.line: str | None = line
         """None once the cells have been created."""
-        self.attributes, self._palette, self._columns = attributes, palette, columns
-        self.frozen, self.wrapped, self.joined = None, False, 0
+        self.attributes = attributes
+        self._palette = palette
+        self._columns = columns
+        self.frozen = None
+        self.wrapped = False
+        self.joined = 0
 
     def __getattr__(self, name: str) -> list[Cell]:
         """Create `cells` on first access. It is the only slot that may be unset."""
         if name != "cells" or self.line is None:
             raise AttributeError(name)
         cells = line_to_cells(self.line, self.attributes, self._palette)
-        self.cells, self.line = cells + [BLANK] * (self._columns - len(cells)), None
+        self.cells = cells + [BLANK] * (self._columns - len(cells))
+        self.line = None
         return self.cells
 
 
@@ -102,6 +107,7 @@ def row_to_history_entry(row: GridRow, cells_created: int) -> HistoryEntry:
         return cells_created, row.line, row.joined, row.attributes
     cells = row.cells
     length = len(cells)
+    # Halving drops most trailing blanks with a few comparisons.
     step = length // 2
     while step > 2:
         if cells[length - step : length] == [BLANK] * step:
@@ -114,5 +120,6 @@ def history_entry_to_row(entry: HistoryEntry, palette: CellPalette) -> GridRow:
     """Convert a line stored in the scrollback back to a screen row."""
     _, line, joined, attributes = entry
     row = GridRow(line_to_cells(line, attributes, palette))
-    row.wrapped, row.joined = joined > 0, joined
+    row.wrapped = joined > 0
+    row.joined = joined
     return row

@@ -13,17 +13,13 @@ from typing import TYPE_CHECKING
 from sot_tui.agents.report import PROGRESS, REPORT, TITLE
 from sot_tui.wake import passthrough
 from sot_tui.wake.attributes import SGR_PATTERN, apply_sgr_to_style
-from sot_tui.wake.movements import CURSOR, INSERT, NEWLINE, ORIGIN, WRAP
+from sot_tui.wake.movements import CURSOR, CURSOR_KEYS, INSERT, KEYPAD, NEWLINE, ORIGIN, WRAP
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.wake.grid import ScreenGrid
 
-CURSOR_KEYS = 1
-"""Mode: the arrow keys send application sequences (DECCKM)."""
-KEYPAD = 66
-"""Mode: the keypad sends application sequences (DECKPAM)."""
 FOCUS = 1004
 """Mode: the program wants focus events."""
 MOUSE_SGR = 1006
@@ -42,7 +38,8 @@ _ALTERNATE = frozenset({47, 1047, 1049})
 
 _DEVICE_ATTRIBUTES = "\x1b[?62;22c"
 """The reply to DA1: a VT220 with colour, as when the recordings were made."""
-_FOREGROUND, _BACKGROUND = "rgb:d0d0/d0d0/d0d0", "rgb:1010/1010/1414"
+_FOREGROUND = "rgb:d0d0/d0d0/d0d0"
+_BACKGROUND = "rgb:1010/1010/1414"
 """The replies to OSC 10 and 11: light on dark, as when the recordings were made."""
 _MAX_REPLY_BYTES = 4096
 """Maximum bytes of pending replies. Further queries go unanswered."""
@@ -68,13 +65,20 @@ NON_DRAWING_SEQUENCE = re.compile(rb"\x1b(?!\[[0-?]*(?:[A-Zdfhlmr]| q)|[78M]|\(B
 
 
 class SequenceInterpreter:
-    """Interprets the text, control characters and escape sequences in a program's output."""
+    """Interprets the text, control characters and escape sequences in a program's output.
+
+    The tokenizer calls the `handle_…` methods, which draw on the grid. What does not belong on the grid is kept here:
+    the title, and the replies, reports and clipboard write that wait for a `take_…` call. A subclass implements
+    `_begin_synchronized_frame`.
+    """
 
     def __init__(self, grid: ScreenGrid) -> None:
         self._grid = grid
         self._replies: list[str] = []
         self._replies_length = 0
-        self._title = self._icon = self._status = ""
+        self._title = ""
+        self._icon = ""
+        self._status = ""
         self._titles: list[str] = []
         self._copy = ""
         self._reports: deque[tuple[str, str]] = deque(maxlen=_MAX_PENDING_REPORTS)
@@ -103,7 +107,8 @@ class SequenceInterpreter:
 
     def take_clipboard_write(self) -> str:
         """Return and clear the base64 of the program's latest clipboard write."""
-        payload, self._copy = self._copy, ""
+        payload = self._copy
+        self._copy = ""
         return payload
 
     # -- called by the tokenizer ---------------------------------------------------------------------------------------
@@ -116,6 +121,7 @@ class SequenceInterpreter:
         """Draw lines of log output, using the grid's fast path where possible."""
         grid = self._grid
         for line in lines:
+            # The parts alternate: text at even indexes, and the parameters of an SGR sequence at odd ones.
             parts = SGR_PATTERN.split(line)
             if grid.try_append_line_fast(line, "".join(parts[::2])):
                 for params in parts[1::2]:
@@ -123,7 +129,10 @@ class SequenceInterpreter:
                 continue
             grid.move_to_start_of_next_line()
             for index, part in enumerate(parts):
-                (self._apply_sgr if index % 2 else grid.draw)(part)
+                if index % 2:
+                    self._apply_sgr(part)
+                else:
+                    grid.draw(part)
 
     def handle_control(self, char: str) -> None:
         self._last_char = ""
@@ -145,6 +154,10 @@ class SequenceInterpreter:
         self._last_char = ""
 
     def handle_osc(self, payload: str, end: str) -> None:
+        """Handle a title, hyperlink (8), clipboard write (52), status (7501), progress (9;4) or colour query.
+
+        `end` is the terminator that the program used. Any other command is dropped.
+        """
         self._last_char = ""
         number, _, text = payload.partition(";")
         if number in _TITLE_COMMANDS:
@@ -259,6 +272,7 @@ class SequenceInterpreter:
         return call
 
     def _find_csi_handler(self, name: str, numbers: list[int]) -> tuple[Callable[..., None], tuple[object, ...]]:
+        """Return the handler for a control sequence, and the arguments to call it with."""
         if name in self._count_handlers:
             return self._count_handlers[name], (max(1, numbers[0]),)
         if name in self._selector_handlers:
@@ -302,6 +316,7 @@ class SequenceInterpreter:
     # -- modes --------------------------------------------------------------------------------------------------------
 
     def _set_ansi_modes(self, numbers: list[int]) -> None:
+        # ANSI modes are stored negated, because their numbers overlap those of the private modes in the same set.
         self._grid.modes |= {-number for number in numbers} & _ANSI
 
     def _reset_ansi_modes(self, numbers: list[int]) -> None:
@@ -318,22 +333,31 @@ class SequenceInterpreter:
     def _switch_private_mode(self, number: int, *, is_on: bool) -> None:
         grid = self._grid
         if number in _FLAGS:
-            (grid.modes.add if is_on else grid.modes.discard)(number)
+            self._record_mode(number, is_on=is_on)
         elif number == SYNCHRONIZED:
             self._set_synchronized_output(is_on=is_on)
         elif number in _MOUSE:
+            # The mouse modes exclude each other.
             grid.modes -= _MOUSE
             if is_on:
                 grid.modes.add(number)
         elif number in _ALTERNATE:
             grid.switch_alternate_screen(to_alternate=is_on, with_cursor=number == 1049)
+        elif number == 1048 and is_on:
+            grid.save_cursor()
         elif number == 1048:
-            (grid.save_cursor if is_on else grid.restore_cursor)()
+            grid.restore_cursor()
         elif number == ORIGIN:
-            (grid.modes.add if is_on else grid.modes.discard)(number)
+            self._record_mode(number, is_on=is_on)
             grid.cursor_position()
-        elif number == 3:
+        elif number == 3:  # DECCOLM
             grid.clear_screen_and_home_cursor()
+
+    def _record_mode(self, number: int, *, is_on: bool) -> None:
+        if is_on:
+            self._grid.modes.add(number)
+        else:
+            self._grid.modes.discard(number)
 
     def _set_synchronized_output(self, *, is_on: bool) -> None:
         if not is_on:
@@ -367,8 +391,10 @@ class SequenceInterpreter:
             self._icon = name
 
     def _push_or_pop_title(self, numbers: list[int]) -> None:
-        operation, target = (*numbers, 0)[:2]
-        if target == 1:
+        """Save the title (XTWINOPS 22) or restore it (23). Other window operations are ignored."""
+        operation = numbers[0]
+        target = numbers[1] if len(numbers) > 1 else 0
+        if target == 1:  # only the icon name
             return
         if operation == 22 and len(self._titles) < _TITLE_STACK_DEPTH:
             self._titles.append(self._title)
@@ -381,6 +407,7 @@ class SequenceInterpreter:
             self._queue_reply(f"\x1b]7501;?{_choose_osc_reply_terminator(end)}")
             return
         self._reports.append((REPORT, text))
+        # A report with an id is about a background task, not about the program itself.
         if not any(field.startswith("id=") for field in text.split(":")):
             self._status = text
 

@@ -60,8 +60,24 @@ class TerminalEmulator(SequenceInterpreter):
     def __init__(self, columns: int, lines: int, history: int = 2000) -> None:
         super().__init__(ScreenGrid(columns, lines, history))
         self._tokenizer = OutputTokenizer(self)
-        self._is_dirty = self._chunk_ends_frame = False
-        self._snapshot = ScreenSnapshot(0, 0, (), 0, 0, True, 0, "", "", "", False, frozenset(), (), 0)
+        self._is_dirty = False
+        self._chunk_ends_frame = False
+        self._snapshot = ScreenSnapshot(
+            columns=0,
+            lines=0,
+            rows=(),
+            cursor_x=0,
+            cursor_y=0,
+            cursor_visible=True,
+            cursor_shape=0,
+            title="",
+            icon="",
+            status="",
+            alternate=False,
+            modes=frozenset(),
+            wrapped=(),
+            revision=0,
+        )
         self._update_snapshot()
 
     # -- called by the owner of the pseudo-terminal --------------------------------------------------------------------
@@ -136,7 +152,8 @@ class TerminalEmulator(SequenceInterpreter):
 
         The count is 0 for a row that did not wrap, or that is wider than the screen's current width.
         """
-        history, columns = self._grid.history, self._grid.columns
+        history = self._grid.history
+        columns = self._grid.columns
         joined = [history[index][2] for index in range(max(0, start), min(stop, len(history)))]
         return [count if count <= columns else 0 for count in joined]
 
@@ -147,7 +164,8 @@ class TerminalEmulator(SequenceInterpreter):
     def _update_snapshot(self) -> None:
         """Update the screen snapshot from the grid."""
         self._is_dirty = False
-        grid, previous = self._grid, self._snapshot
+        grid = self._grid
+        previous = self._snapshot
         fields = (
             grid.columns,
             grid.lines,
@@ -163,6 +181,7 @@ class TerminalEmulator(SequenceInterpreter):
             previous.modes if previous.modes == grid.modes else frozenset(grid.modes),
             tuple([row.joined for row in grid.rows]),
         )
+        # A redraw that changes nothing keeps the revision, which is the last field.
         if fields != previous[:-1]:
             self._snapshot = ScreenSnapshot(*fields, previous.revision + 1)
 

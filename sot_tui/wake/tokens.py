@@ -25,8 +25,20 @@ _TOKEN = re.compile(
     r"|(\x1b)"  # 8: any other escape, left to the state machine
     r"|[\x7f-\x9f]+"  # DEL and C1 characters, which are ignored
 )
+# The groups of `_TOKEN`. A token's kind is the last group that it matches.
+_PLAIN_TEXT = 1
+_CONTROL_SEQUENCE = 2
+_OSC_PAYLOAD = 3
+_OSC_END = 4
+_SIMPLE_ESCAPE = 5
+_LOG_LINES = 6
+_CONTROL_CHARACTER = 7
+_OTHER_ESCAPE = 8
+
 _SEQUENCE = re.compile(r"[0-?]*[ -/]*[@-~]")
+"""What follows ESC [ in a control sequence: parameters, intermediate bytes and a final byte, such as `1;31m`."""
 _STRING_END = re.compile(r"[\x07\x18\x1a\x1b]")
+"""What ends a control string such as a window title: BEL, CAN, SUB or ESC."""
 _MAX_SEQUENCE_CHARS = 256
 """Maximum characters of a control sequence. A longer one is consumed and ignored."""
 _MAX_STRING_CHARS = 16384
@@ -78,27 +90,31 @@ class OutputTokenizer:
         """Tokenize a chunk of output, which may end in the middle of a character or sequence."""
         text = self._decode(data)
         sink = self._sink
-        draw, sequence, control = sink.handle_text, sink.handle_csi, sink.handle_control
-        offset, end = 0, len(text)
+        draw = sink.handle_text
+        sequence = sink.handle_csi
+        control = sink.handle_control
+        offset = 0
+        end = len(text)
         while offset < end:
+            # `_OTHER_ESCAPE` leaves the inner loop for the state machine, which runs here until the sequence has ended.
             if self._state:
                 offset = self._resume_escape_sequence(text, offset)
                 continue
             for match in _TOKEN.finditer(text, offset):
                 kind = match.lastindex
-                if kind == 2:
+                if kind == _CONTROL_SEQUENCE:
                     sequence(match[0])
-                elif kind == 1:
+                elif kind == _PLAIN_TEXT:
                     draw(match[0])
-                elif kind == 7:
+                elif kind == _CONTROL_CHARACTER:
                     control(match[0])
-                elif kind == 4:
-                    sink.handle_osc(match[3], match[4])
-                elif kind == 5:
-                    sink.handle_escape(match[5])
-                elif kind == 6:
+                elif kind == _OSC_END:
+                    sink.handle_osc(match[_OSC_PAYLOAD], match[_OSC_END])
+                elif kind == _SIMPLE_ESCAPE:
+                    sink.handle_escape(match[_SIMPLE_ESCAPE])
+                elif kind == _LOG_LINES:
                     sink.handle_lines(match[0][2:].split("\r\n"))
-                elif kind == 8:
+                elif kind == _OTHER_ESCAPE:
                     self._enter_state("esc")
                     offset = match.end()
                     break
@@ -154,6 +170,7 @@ class OutputTokenizer:
             self._enter_state(_STRING_INTRODUCERS[char])
         elif self._state == "esc" and char == "[":
             self._enter_state("csi")
+        # Characters from space to "/" are intermediates. Any higher one is the final character.
         elif char < "0":
             self._state = "inter"
             self._buffer_partial_sequence(char, _MAX_SEQUENCE_CHARS)
@@ -171,9 +188,10 @@ class OutputTokenizer:
         match = _STRING_END.search(text, offset)
         stop = match.start() if match else len(text)
         is_copy = "".join([*self._buffer[:3], text[offset : offset + 3]]).startswith("52;")
-        fits = is_command and self._buffer_partial_sequence(
-            text[offset:stop], COPY_LIMIT if is_copy else _MAX_STRING_CHARS
-        )
+        limit = COPY_LIMIT if is_copy else _MAX_STRING_CHARS
+        fits = False
+        if is_command:  # the payload of any other string is discarded
+            fits = self._buffer_partial_sequence(text[offset:stop], limit)
         if not match:
             return stop
         end = match[0]
@@ -181,5 +199,6 @@ class OutputTokenizer:
             return match.end()  # BEL terminates only OSC strings
         if fits and end in "\x07\x1b":
             self._sink.handle_osc("".join(self._buffer), end)
+        # An ESC begins the terminator `ESC \`, or a new sequence.
         self._enter_state("esc" if end == "\x1b" else "")
         return match.end()

@@ -44,14 +44,21 @@ def bridge_to_daemon_socket(home: CommHome, path: str, source: int = 0, target: 
 
 def _copy_until_closed(connection: socket, source: int, target: int) -> str:
     daemon = connection.fileno()
-    to_daemon, to_target = b"", b""
-    ended = False
+    to_daemon = b""
+    to_target = b""
     while True:
-        if ended and not to_target:
-            return ""
-        # Read more input only after the previous chunk was sent, so that nothing is pending at end of input.
-        reading = ([source] if not to_daemon else []) + ([daemon] if not to_target and not ended else [])
-        writing = ([daemon] if to_daemon else []) + ([target] if to_target else [])
+        # Each direction either reads or writes. Input is read only after the previous chunk was sent, so that nothing
+        # is pending at end of input.
+        reading = []
+        writing = []
+        if to_daemon:
+            writing.append(daemon)
+        else:
+            reading.append(source)
+        if to_target:
+            writing.append(target)
+        else:
+            reading.append(daemon)
         readable, writable, _ = select.select(reading, writing, [])
         if target in writable:
             to_target = to_target[os.write(target, to_target[:_PIPE_BUF]) :]
@@ -63,4 +70,5 @@ def _copy_until_closed(connection: socket, source: int, target: int) -> str:
                 return ""
         if daemon in readable:
             to_target = connection.recv(_CHUNK)
-            ended = not to_target
+            if not to_target:
+                return ""

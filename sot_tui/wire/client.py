@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from _socket import socket
     from collections.abc import Iterator, Mapping
     from subprocess import Popen
-    from typing import Any
+    from typing import IO, Any
 
     from sot_tui.base.clock import Clock
 
@@ -40,9 +40,15 @@ HELLO_REFUSED = "hello refused: "
 """The protocol prescribes these words (RES-03). They are also all that a daemon reports about a refused link."""
 NOT_LISTENING = "no daemon is listening (`sotd run` starts one)"
 
+_ENVELOPE_VERSION = 1
+"""The field `v` of every frame. It versions the frame's outer fields, while `PROTOCOL` versions the requests."""
+_REQUEST_ID = 1
+"""The id of a hello, and of the one request that `send_request` sends."""
+_MIN_TIMEOUT_SECS = 0.001
+"""A timeout of zero would make a socket non-blocking."""
 _CHUNK = 1 << 16
 _MAX_REQUEST_ID = (1 << 64) - 1
-_BUSY_PAUSE_S = 0.02
+_BUSY_PAUSE_SECS = 0.02
 """The delay between connection attempts while the socket's accept queue is full."""
 _MAX_QUOTED_CHARS = 200
 _STDERR_LIMIT = 4096
@@ -137,11 +143,11 @@ class _Transport(Protocol):
         """Close the connection and return any diagnostic output, to be shown if no response arrived."""
 
 
-def encode_frame(number: int, kind: str, op: str, payload: Mapping[str, Any], rev: int | None = None) -> bytes:
+def encode_frame(request_id: int, kind: str, op: str, payload: Mapping[str, Any], rev: int | None = None) -> bytes:
     """Encode a frame as a JSON line. Invalid Unicode becomes U+FFFD, as in inbox lines."""
     revision = {} if rev is None else {"rev": rev}
-    text = jsonline.encode_compact({"v": 1, "id": number, "kind": kind, "op": op, **revision, "payload": payload})
-    return frames.encode_utf8(text) + b"\n"
+    fields = {"v": _ENVELOPE_VERSION, "id": request_id, "kind": kind, "op": op, **revision, "payload": payload}
+    return frames.encode_utf8(jsonline.encode_compact(fields)) + b"\n"
 
 
 def decode_frame(line: bytes) -> DaemonFrame | None:
@@ -150,13 +156,20 @@ def decode_frame(line: bytes) -> DaemonFrame | None:
         fields = jsonline.decode_object(line)
     except jsonline.StrictJsonError:
         return None
-    kind, op = fields.get("kind"), fields.get("op")
-    if fields.get("v") != 1 or not isinstance(kind, str) or not isinstance(op, str) or "payload" not in fields:
+    kind = fields.get("kind")
+    op = fields.get("op")
+    if fields.get("v") != _ENVELOPE_VERSION or "payload" not in fields:
         return None
-    number = fields.get("id")
-    if not isinstance(number, int) or isinstance(number, bool) or not 0 <= number <= _MAX_REQUEST_ID:
-        number = -1
-    return DaemonFrame(kind, op, fields["payload"], number)
+    if not isinstance(kind, str) or not isinstance(op, str):
+        return None
+    return DaemonFrame(kind, op, fields["payload"], _parse_request_id(fields.get("id")))
+
+
+def _parse_request_id(value: object) -> int:
+    """Return a frame's id, or -1 if it is not valid. JSON's `true` is an int in Python, but is no id."""
+    if not isinstance(value, int) or isinstance(value, bool):
+        return -1
+    return value if 0 <= value <= _MAX_REQUEST_ID else -1
 
 
 def read_response_timeout(environ: Mapping[str, str]) -> float:
@@ -179,26 +192,33 @@ def send_request(
 
     `daemon_name` is used in error messages.
     """
-    request = encode_frame(1, "req", op, payload)
-    if len(request) - 1 > FRAME_LIMIT:
-        return NoResponse(f"frame envelope is {len(request) - 1} bytes; cap is {FRAME_LIMIT}", unsent=True)
+    request = encode_frame(_REQUEST_ID, "req", op, payload)
+    size = len(request) - 1  # without the newline
+    if size > FRAME_LIMIT:
+        return NoResponse(f"frame envelope is {size} bytes; cap is {FRAME_LIMIT}", unsent=True)
     no_response = f"{daemon_name} did not answer at {endpoint}"
     deadline = clock.monotonic() + timeout
     transport = _open_transport(clock, endpoint, deadline)
     if isinstance(transport, NoResponse):
-        return transport._replace(reason=": ".join(filter(None, (no_response, transport.reason))), unsent=True)
-    reason, response = "", None
+        reason = f"{no_response}: {transport.reason}" if transport.reason else no_response
+        return transport._replace(reason=reason, unsent=True)
+    send_error = ""
+    read_error = ""
+    response = None
     try:
-        transport.send(_encode_hello_for_endpoint(identity, endpoint) + request, max(0.0, deadline - clock.monotonic()))
+        hello = _encode_hello_for_endpoint(identity, endpoint)
+        remaining = max(0.0, deadline - clock.monotonic())
+        transport.send(hello + request, remaining)
     except OSError as error:
-        reason = _describe_os_error(error)  # a daemon may refuse and close early, so still try to read
+        send_error = _describe_os_error(error)  # a daemon may refuse and close early, so still try to read
     try:
         response = _read_until_response(_read_frames(clock, transport, deadline), op)
     except OSError as error:  # timeout or broken connection
-        reason = reason or _describe_os_error(error)
+        read_error = _describe_os_error(error)
     finally:
-        reason = transport.close() or reason
+        ssh_errors = transport.close()
     if response is None:
+        reason = ssh_errors or send_error or read_error
         return NoResponse(f"{no_response}: {reason}" if reason else no_response)
     return response
 
@@ -220,12 +240,13 @@ def encode_hello(identity: ClientIdentity, client_id: str = "sot-comm") -> bytes
         "os_user": f"uid:{os.geteuid()}",
         "role": identity.role,
         "name": identity.name,
-        **({"comm_home": identity.comm_home} if identity.comm_home else {}),
     }
-    return encode_frame(1, "req", "hello", payload)
+    if identity.comm_home:
+        payload["comm_home"] = identity.comm_home
+    return encode_frame(_REQUEST_ID, "req", "hello", payload)
 
 
-def _read_until_response(frames: Iterator[DaemonFrame], op: str) -> DaemonResponse | NoResponse | None:
+def _read_until_response(incoming: Iterator[DaemonFrame], op: str) -> DaemonResponse | NoResponse | None:
     """Read frames until the daemon's response to the request `op` arrives, and return it.
 
     Returns NoResponse if the daemon refused the opening hello frame, and None if the stream just ends. An older daemon
@@ -233,7 +254,7 @@ def _read_until_response(frames: Iterator[DaemonFrame], op: str) -> DaemonRespon
     """
     refused: NoResponse | None = None
     try:
-        for frame in frames:
+        for frame in incoming:
             if frame.kind != "res" or not isinstance(frame.payload, dict):
                 continue
             answer = DaemonResponse(frame.payload)
@@ -254,7 +275,8 @@ def _read_frames(clock: Clock, transport: _Transport, deadline: float) -> Iterat
 
     Lines that are not frames, such as a login banner, are skipped. A line over the size limit ends the stream.
     """
-    buffer, skip = b"", 0
+    buffer = b""
+    blob_bytes_left = 0  # bytes of binary data that follow the last frame, and are not lines
     while True:
         remaining = deadline - clock.monotonic()
         if remaining <= 0:
@@ -264,8 +286,9 @@ def _read_frames(clock: Clock, transport: _Transport, deadline: float) -> Iterat
             return
         buffer += chunk
         while True:
-            skipped = min(skip, len(buffer))
-            buffer, skip = buffer[skipped:], skip - skipped
+            skipped = min(blob_bytes_left, len(buffer))
+            buffer = buffer[skipped:]
+            blob_bytes_left -= skipped
             line, newline, rest = buffer.partition(b"\n")
             if len(line) > FRAME_LIMIT:
                 return
@@ -274,7 +297,7 @@ def _read_frames(clock: Clock, transport: _Transport, deadline: float) -> Iterat
             buffer = rest
             frame = decode_frame(line)
             if frame is not None:
-                skip = frame.blob_size
+                blob_bytes_left = frame.blob_size
                 yield frame
 
 
@@ -282,9 +305,9 @@ def describe_response_error(answer: DaemonResponse | NoResponse) -> str:
     """Return an error message for a response, or "" if the daemon explicitly confirmed success."""
     if isinstance(answer, NoResponse):
         return answer.reason
-    return answer.error_message or (
-        "" if answer.payload.get("ok") is True else describe_unexpected_response(answer.payload)
-    )
+    if answer.error_message:
+        return answer.error_message
+    return "" if answer.payload.get("ok") is True else describe_unexpected_response(answer.payload)
 
 
 def describe_unexpected_response(payload: object) -> str:
@@ -299,7 +322,9 @@ def format_payload_for_error(payload: object) -> str:
 
 
 def _describe_os_error(error: OSError) -> str:
-    return "" if isinstance(error, TimeoutError) else error.strerror or str(error)
+    if isinstance(error, TimeoutError):
+        return ""  # the message already says that the daemon did not answer
+    return error.strerror or str(error)
 
 
 # Transports
@@ -322,9 +347,11 @@ def _open_transport(clock: Clock, endpoint: str, deadline: float) -> _Transport 
     if isinstance(connection, NoResponse):
         return connection
     with suppress(OSError):
-        if stopped := format_advice_if_engine_suspended(peers.get_peer_pid(connection)):
+        # The kernel accepts connections for a suspended process, so the request would only time out.
+        advice = format_advice_if_engine_suspended(peers.get_peer_pid(connection))
+        if advice:
             connection.close()
-            return NoResponse(stopped)
+            return NoResponse(advice)
     return _SocketTransport(connection)
 
 
@@ -342,7 +369,7 @@ class _SocketTransport:
         self._connection = connection
 
     def send(self, data: bytes, seconds: float) -> None:
-        self._connection.settimeout(max(seconds, 0.001))
+        self._connection.settimeout(max(seconds, _MIN_TIMEOUT_SECS))
         self._connection.sendall(data)
 
     def receive(self, seconds: float) -> bytes:
@@ -366,14 +393,14 @@ def connect_unix_socket(clock: Clock, path: str, deadline: float) -> socket | No
     try:
         while True:
             remaining = deadline - clock.monotonic()
-            connection.settimeout(max(remaining, 0.001))
+            connection.settimeout(max(remaining, _MIN_TIMEOUT_SECS))
             try:
                 connection.connect(path)
                 break
             except BlockingIOError:  # the accept queue is full, and connect() does not block
                 if remaining <= 0:
                     raise
-                clock.sleep(_BUSY_PAUSE_S)
+                clock.sleep(_BUSY_PAUSE_SECS)
         peers.require_peer_is_same_user(connection)
     except (OSError, ValueError) as error:
         connection.close()
@@ -412,16 +439,19 @@ class _SshTransport:
 
     def send(self, data: bytes, seconds: float) -> None:
         deadline = self._clock.monotonic() + seconds
-        unsent, target = memoryview(data), self._get_pipe_descriptor(0)
+        unsent = memoryview(data)
+        target = _get_descriptor(self._process.stdin)
         os.set_blocking(target, False)
         while unsent:
             self._wait_until_pipe_is_ready(target, deadline - self._clock.monotonic(), writing=True)
             with suppress(BlockingIOError):
-                unsent = unsent[os.write(target, unsent) :]
+                written = os.write(target, unsent)
+                unsent = unsent[written:]
 
     def receive(self, seconds: float) -> bytes:
-        self._wait_until_pipe_is_ready(self._get_pipe_descriptor(1), seconds, writing=False)
-        return os.read(self._get_pipe_descriptor(1), _CHUNK)
+        source = _get_descriptor(self._process.stdout)
+        self._wait_until_pipe_is_ready(source, seconds, writing=False)
+        return os.read(source, _CHUNK)
 
     def close(self) -> str:
         self._process.kill()
@@ -435,10 +465,6 @@ class _SshTransport:
             stderr = file.read(_STDERR_LIMIT).decode("utf-8", "replace")
         return " ".join(stderr.split())
 
-    def _get_pipe_descriptor(self, which: int) -> int:
-        pipe = self._process.stdin if which == 0 else self._process.stdout
-        return -1 if pipe is None else pipe.fileno()
-
     @staticmethod
     def _wait_until_pipe_is_ready(descriptor: int, seconds: float, *, writing: bool) -> None:
         import select  # noqa: PLC0415  (only needed for ssh)
@@ -447,6 +473,10 @@ class _SshTransport:
         readable, writable, _ = select.select(*watched, [], max(0.0, seconds))
         if not readable and not writable:
             raise TimeoutError
+
+
+def _get_descriptor(pipe: IO[bytes] | None) -> int:
+    return -1 if pipe is None else pipe.fileno()
 
 
 def build_ssh_bridge_command(address: SshEndpoint, *, shared: tuple[str, ...]) -> list[str]:
@@ -468,5 +498,10 @@ def _ssh_multiplexing_options() -> tuple[str, ...]:
         return ()
     options = ("ControlMaster=auto", f"ControlPath={folder}/sot-comm-ssh-%C", "ControlPersist=600")
     arguments = tuple(word for option in options for word in ("-o", option))
-    probe = subprocess.run(["ssh", "-G", *arguments, "localhost"], capture_output=True, check=False)
+    # `-G` only evaluates the options, so this shows whether ssh accepts them without connecting.
+    command = ["ssh", "-G", *arguments, "localhost"]
+    try:
+        probe = subprocess.run(command, capture_output=True, check=False, timeout=RESPONSE_TIMEOUT_SECS)
+    except subprocess.TimeoutExpired:  # the user's ssh config can run commands, with `Match exec`
+        return ()
     return arguments if probe.returncode == 0 else ()

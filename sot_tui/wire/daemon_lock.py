@@ -48,7 +48,7 @@ class DaemonLockHolder(NamedTuple):
     version: str = ""
     """Empty for the releases up to 6117d3b6."""
     built: str = ""
-    """Its `about.read_commit_time`."""
+    """The commit time of the holder's build, from `about.read_commit_time`."""
 
 
 class DaemonLockUnavailable(NamedTuple):
@@ -69,6 +69,7 @@ def try_acquire_daemon_lock(
             f"{paths.daemon_state_folder(environ)} is on {kind}, where no lock shows whether another dashboard runs; "
             "set XDG_STATE_HOME to a folder on this machine's own disk"
         )
+    # One line for each field of `DaemonLockHolder`, in order.
     record = (
         f"{home.procs.pid()}\n{home.path}\n{process_kind}\n{about.get_package_version()}\n{about.read_commit_time()}\n"
     )

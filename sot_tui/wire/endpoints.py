@@ -78,15 +78,33 @@ def find_local_daemon(home: CommHome, environ: Mapping[str, str], explicit: str 
         return EndpointLookupResult("", (_format_unsupported_endpoint_warning(configured),))
     path = local_socket_path(home, environ)
     # A row's $SOT_SOCKET is trusted as is. A path derived from the label counts only if a daemon listens there.
-    return EndpointLookupResult(
-        f"unix:{path}" if path and environ.get("SOT_SOCKET") else find_running_engine(home, environ)
-    )
+    if path and environ.get("SOT_SOCKET"):
+        return EndpointLookupResult(f"unix:{path}")
+    return EndpointLookupResult(find_running_engine(home, environ))
 
 
 def find_running_engine(home: CommHome, environ: Mapping[str, str]) -> str:
     """Return the local engine's endpoint, or "" if none is running. A stale socket file does not count."""
     path = local_socket_path(home, environ)
     return f"unix:{path}" if _is_socket(home, path) and not _is_stale_socket(path) else ""
+
+
+def is_engine_listening(home: CommHome, environ: Mapping[str, str]) -> bool:
+    """Return whether the local engine accepts connections. Use this to wait for an engine that is starting.
+
+    `find_running_engine` does not connect, so it also finds a socket that is bound but does not listen yet.
+    """
+    import _socket  # noqa: PLC0415  (only needed while an engine starts)
+
+    path = local_socket_path(home, environ)
+    if not _is_socket(home, path):
+        return False
+    probe = _socket.socket(_socket.AF_UNIX, _socket.SOCK_STREAM)
+    try:
+        probe.setblocking(False)
+        return probe.connect_ex(path) in {0, errno.EAGAIN}  # EAGAIN: it listens, and its backlog is full
+    finally:
+        probe.close()
 
 
 def find_hub(home: CommHome, environ: Mapping[str, str], host: str) -> EndpointLookupResult:
@@ -162,7 +180,9 @@ def local_socket_path(home: CommHome, environ: Mapping[str, str]) -> str:
 
 def _list_runtime_dirs(environ: Mapping[str, str]) -> tuple[str, ...]:
     configured = environ.get("XDG_RUNTIME_DIR", "")
-    return (*([configured.rstrip("/")] if configured.startswith("/") else []), topology.default_runtime_dir())
+    if configured.startswith("/"):
+        return configured.rstrip("/"), topology.default_runtime_dir()
+    return (topology.default_runtime_dir(),)
 
 
 def is_private_dir(home: CommHome, folder: str) -> bool:

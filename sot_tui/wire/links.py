@@ -21,7 +21,8 @@ if TYPE_CHECKING:
 
 FORWARD_GRACE_SECS = 1.0
 """Extra time, on top of the lock wait, allowed for a forwarded or offered message (RES-08)."""
-FIRST_PAUSE_SECS, LONGEST_PAUSE_SECS = 1.0, 30.0
+FIRST_PAUSE_SECS = 1.0
+LONGEST_PAUSE_SECS = 30.0
 """The initial and maximum backoff before reconnecting a lost link (docs/reference/socket.md)."""
 STABLE_CONNECTION_SECS = 60.0
 """A connection that lasted this long resets the backoff (docs/reference/socket.md)."""
@@ -45,7 +46,7 @@ class LinkDeliveryRefused(NamedTuple):
 
     code: str
     sentence: str
-    """That machine's error message."""
+    """The error message for the sender."""
 
 
 class LinkDeliveryTimedOut(NamedTuple):
@@ -184,7 +185,8 @@ def parse_link_status(payload: object) -> LinkStatus | None:
     if not isinstance(payload, dict):
         return None
     fields: Mapping[str, Any] = {key: payload.get(key, default) for key, default in LinkStatus()._asdict().items()}
-    texts, numbers = (fields["hub"], fields["why"]), (fields["since_s"], fields["next_try_s"])
+    texts = (fields["hub"], fields["why"])
+    numbers = (fields["since_s"], fields["next_try_s"])
     if not all(isinstance(item, str) for item in texts) or not isinstance(fields["up"], bool):
         return None
     if not all(isinstance(item, int) and not isinstance(item, bool) for item in numbers):

@@ -15,7 +15,9 @@ if TYPE_CHECKING:
 
 NO_ENGINE = "no daemon runs; open sot-tui, or start one with: sotd run"
 
-NOT_RUNNING, NOT_A_PERSON, NOT_JOINED = "not_running", "not_a_person", "not_joined"
+NOT_RUNNING = "not_running"
+NOT_A_PERSON = "not_a_person"
+NOT_JOINED = "not_joined"
 """Values of `EngineRefusal.code`: no engine runs; the caller is not the user; the user has no address."""
 
 
@@ -31,11 +33,12 @@ class LocalEngineClient:
     """A blocking client for the engine on this machine. `endpoint` is empty if no engine is running."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], timeout: float = 35.0) -> None:
-        self._home, self._environ, self._timeout = home, environ, timeout
+        self._home = home
+        self._environ = environ
+        self._timeout = timeout
         self.endpoint = endpoints.find_running_engine(home, environ)
-        self._identity = client.build_client_identity(
-            environ, names.get_configured_host_name(environ, home.procs), "", home.path
-        )
+        host = names.get_configured_host_name(environ, home.procs)
+        self._identity = client.build_client_identity(environ, host, name="", comm_home=home.path)
 
     def send_request(self, op: str, **payload: object) -> Mapping[str, Any]:
         """Send a request and return the response's payload."""
@@ -53,7 +56,10 @@ class LocalEngineClient:
         return answer.payload
 
     def run_command(self, name: str, /, **fields: object) -> Mapping[str, Any]:
-        """Run an engine command and return its outcome. Raises RefusedError if the command fails."""
+        """Run an engine command and return its outcome. Raises RefusedError if the command fails.
+
+        In the outcome, `good` says whether the command succeeded, and `sentence` is the message for the user.
+        """
         outcome: Mapping[str, Any] = self.send_request("tui.do", command=name, fields=fields)["outcome"]
         if not outcome["good"]:
             raise EngineRefusal(outcome["sentence"], outcome.get("code", ""))

@@ -104,13 +104,15 @@ def find_route_to_machine(hosts: MachineTopology, host: str, name: str, runtime_
     """Return the endpoint through which `host` reaches the daemon on machine `name` (docs/reference/socket.md)."""
     route = find_route_to_hub(hosts, host, runtime_dir)
     machine = hosts.machines.get(name)
-    if isinstance(route, NoRouteToMachine) or machine is None:
-        return route if isinstance(route, NoRouteToMachine) else NoRouteToMachine(f"`{name}` is not a listed host")
+    if isinstance(route, NoRouteToMachine):
+        return route
+    if machine is None:
+        return NoRouteToMachine(f"`{name}` is not a listed host")
     if not machine.daemon:
         return NoRouteToMachine(f"no daemon runs on `{name}`")
     if name == hosts.hub:
         return route
-    if not route:
+    if not route:  # `host` is the hub
         return f"unix:{link_socket_path(runtime_dir, name)}" if machine.frontend else f"ssh:{name}"
     if hosts.machines[host].frontend:
         return f"ssh:{hosts.hub}/{name}"
@@ -136,7 +138,8 @@ def _parse_topology(document: dict[str, Any], locate: Callable[..., str]) -> Mac
     `locate` returns the text that gives a key's line number in such a message.
     """
     for key, value in document.items():
-        if key not in {"hub", *_SECTIONS} or (key in _SECTIONS) is not isinstance(value, dict):
+        is_known = key in _SECTIONS if isinstance(value, dict) else key == "hub"
+        if not is_known:
             return f'{quote_and_truncate(key)} is not known there{locate(key)}; use hub = "NAME" and [host.NAME]'
     hub = document.get("hub")
     if not isinstance(hub, str) or not hub:
@@ -152,13 +155,16 @@ def _parse_topology(document: dict[str, Any], locate: Callable[..., str]) -> Mac
                 "use letters, digits and dashes"
             )
         section = normalize_key_spelling(table, _BOOLEAN_KEYS)
-        if (
-            error := f"is listed twice{locate('host', name)}"
-            if name in machines
-            else _find_host_section_error(name, section, locate)
-        ):
+        if name in machines:
+            error = f"is listed twice{locate('host', name)}"
+        else:
+            error = _find_host_section_error(name, section, locate)
+        if error:
             return f"[host.{name}]: {error}"
-        machines[name] = MachineConfig(*(bool(user_input.parse_bool(section.get(switch))) for switch in _BOOLEAN_KEYS))
+        machines[name] = MachineConfig(
+            daemon=bool(user_input.parse_bool(section.get("daemon"))),
+            frontend=bool(user_input.parse_bool(section.get("frontend"))),
+        )
         warnings += format_unknown_key_warnings(f"[host.{name}]", section, _BOOLEAN_KEYS)
     if any(not isinstance(value, str | int) for value in document.get("monitor", {}).values()):
         return f"[monitor] has a value that is not allowed{locate('monitor')}; use text in quotes"
@@ -180,8 +186,13 @@ def _find_host_section_error(name: str, section: dict[str, Any], locate: Callabl
                 f"a dot in a name starts a sub-table{locate('host', name, key)}; use the machine's short name, "
                 f"[host.{name}], and put its full address in ~/.ssh/config"
             )
-        if user_input.parse_bool(value) is None if key in _BOOLEAN_KEYS else not isinstance(value, str | int):
-            expected = "true or false" if key in _BOOLEAN_KEYS else "text in quotes"
+        if key in _BOOLEAN_KEYS:
+            is_valid = user_input.parse_bool(value) is not None
+            expected = "true or false"
+        else:
+            is_valid = isinstance(value, str | int)
+            expected = "text in quotes"
+        if not is_valid:
             return (
                 f"{quote_and_truncate(key)} has a value that is not allowed{locate('host', name, key)}; use {expected}"
             )

@@ -33,9 +33,8 @@ def is_engine_older_than_client(engine: daemon_lock.DaemonLockHolder) -> bool:
 
 def is_engine_outdated_or_upgrading(home: CommHome, environ: Mapping[str, str]) -> bool:
     """Return whether the running engine is older than this program, or is being upgraded right now."""
-    return is_engine_older_than_client(daemon_lock.find_current_lock_holder(home, environ)) or os.path.exists(
-        paths.upgrade_marker_path(environ)
-    )
+    engine = daemon_lock.find_current_lock_holder(home, environ)
+    return is_engine_older_than_client(engine) or os.path.exists(paths.upgrade_marker_path(environ))
 
 
 def _version_sort_key(version: str, built: str) -> tuple[int, ...]:
@@ -47,9 +46,9 @@ def _version_sort_key(version: str, built: str) -> tuple[int, ...]:
 def format_upgrade_advice(home: CommHome, environ: Mapping[str, str]) -> str:
     """Return instructions for restarting whichever is out of date: the engine or this process."""
     engine = daemon_lock.read_last_lock_holder(home, environ)
-    if _version_sort_key(engine.version, engine.built) > _version_sort_key(
-        about.get_package_version(), about.read_commit_time()
-    ):
+    theirs = _version_sort_key(engine.version, engine.built)
+    ours = _version_sort_key(about.get_package_version(), about.read_commit_time())
+    if theirs > ours:
         return REOPEN
     if engine.process_kind == "dashboard":
         return f"close the dashboard with pid {engine.pid} (q) and open it again"
@@ -63,5 +62,5 @@ def query_engine_version(home: CommHome, environ: Mapping[str, str], host: str, 
     answer = client.send_request(
         home.clock, endpoint, client.build_client_identity(environ, host, "", home.path), "version.query", {}, 5.0
     )
-    about = answer.payload.get("daemon") if isinstance(answer, client.DaemonResponse) else None
-    return str(about.get("app_version")) if isinstance(about, dict) and about.get("program") == "sot-tui" else ""
+    info = answer.payload.get("daemon") if isinstance(answer, client.DaemonResponse) else None
+    return str(info.get("app_version")) if isinstance(info, dict) and info.get("program") == "sot-tui" else ""

@@ -25,14 +25,17 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
 
-FETCH_SECS, GONE_SECS = 120.0, 20.0
+FETCH_SECS = 120.0
+GONE_SECS = 20.0
 """How often the base of a pushed branch is fetched, and how often a removed worktree's work is looked for."""
 _KEPT_FOLDERS = 1000
 
 
 class AwaitedWork(NamedTuple):
+    """What was last seen of the work in one worktree, which is enough to look for it once the worktree is gone."""
+
     repository: str = ""
-    """The git folder that its worktrees share."""
+    """The git folder that the project's worktrees share."""
     branch: str = ""
     base: str = ""
     commit: str = ""
@@ -45,15 +48,22 @@ class AwaitedWork(NamedTuple):
 
 
 class AwaitedWorkReader:
-    """Follows one worktree. At rest it runs no git. Its calls block, and raise SotError or OSError."""
+    """Follows the work in one worktree. Its calls block, and raise SotError or OSError.
+
+    It keeps the last snapshot, and the times of the next fetch and search, so it runs no git while nothing changes.
+    """
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], folder: str, since: float) -> None:
         """`since` is when the wait began. What was seen earlier may be about another worktree of the same name."""
-        self._home, self._folder, self._since = home, folder, since
+        self._home = home
+        self._folder = folder
+        self._since = since
         self._file = JsonFile(home.disk, f"{paths.tui_state_folder(environ)}/awaited.json")
         self._snapshot: changes.GitSnapshot | None = None
-        self._work, self._stamp = AwaitedWork(), object()
-        self._fetch_due = self._search_due = 0.0
+        self._work = AwaitedWork()
+        self._stamp = object()
+        self._fetch_due = 0.0
+        self._search_due = 0.0
 
     def read(self, stamp: object, checked_commit: str) -> AwaitedWork:
         """Return the work's state. `stamp` changes when its files may have; `checked_commit` holds them, if known."""
@@ -66,22 +76,35 @@ class AwaitedWorkReader:
             self._snapshot = None
         if not os.path.lexists(f"{self._folder}/.git"):
             if now >= self._search_due:
-                self._work, self._snapshot = self._find_removed_work(), None
+                self._work = self._find_removed_work()
+                self._snapshot = None
                 self._search_due = now + GONE_SECS
         elif not self._snapshot or self._snapshot.is_outdated() or (stamp, checked_commit) != self._stamp:
             self._work = self._read_worktree(checked_commit)
-            self._stamp, self._search_due = (stamp, checked_commit), 0.0
+            self._stamp = (stamp, checked_commit)
+            self._search_due = 0.0
         return self._work
 
     def _read_worktree(self, checked_commit: str) -> AwaitedWork:
+        """Read the worktree, and store the commit that holds all of its work, if there is one."""
         snapshot = changes.read_git_snapshot(self._folder)
         tree = snapshot.work_tree
         if snapshot.files is None:
             raise UnreadableError(", ".join(snapshot.notes))
         earlier = self._load().get(self._folder, AwaitedWork())
-        commit = tree.head if snapshot.clean else checked_commit or earlier.commit * (earlier.tree == snapshot.tree)
+        if not snapshot.files and not snapshot.has_landed:
+            commit = ""  # no work yet, which must not count as merged
+        elif snapshot.clean:
+            commit = tree.head
+        elif checked_commit:
+            commit = checked_commit
+        else:
+            commit = earlier.commit if earlier.tree == snapshot.tree else ""
         work = AwaitedWork(
-            *(tree.common, tree.branch, tree.base, commit if snapshot.files or snapshot.has_landed else ""),
+            repository=tree.common,
+            branch=tree.branch,
+            base=tree.base,
+            commit=commit,
             tree=snapshot.tree,
             is_pushed=bool(matching.fingerprint_pushed_state_of_branch(tree)),
             is_merged=snapshot.to_git_status_summary().is_merged,
@@ -94,6 +117,7 @@ class AwaitedWorkReader:
         return work
 
     def _find_removed_work(self) -> AwaitedWork:
+        """Look for a removed worktree's work in its base: by our merge records, then by its branch or last commit."""
         work = self._load().get(self._folder, AwaitedWork())._replace(is_gone=True, is_merged=False)
         if work.seen_at < self._since or not work.base:
             return AwaitedWork(is_gone=True)

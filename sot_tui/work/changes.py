@@ -27,11 +27,14 @@ if TYPE_CHECKING:
 
 TIMEOUT_S = 20.0
 """The time limit for one `read_git_snapshot` call."""
-MAX_FILE_BYTES, MAX_TOTAL_BYTES, MAX_FILES = 10 << 20, 100 << 20, 3000
+MAX_FILE_BYTES = 10 << 20
+MAX_TOTAL_BYTES = 100 << 20
+MAX_FILES = 3000
 """Limits on how much uncommitted work is read. Files beyond them are listed without their lines."""
-NO_CHECKOUT = checkout.Checkout("", "", "", "", "", "", ())
+NO_CHECKOUT = checkout.Checkout(top="", git_folder="", common="", branch="", head="", base="", notes=())
 SQUASHED = "squashed"
 """The note for a branch whose earlier commits are in its base as a squash commit."""
+_NOT_KNOWN = "changes not known"
 _SUMMARY_FILES = 4
 _STATUS = {"A": "added", "D": "deleted", "R": "renamed", "?": "added"}
 _STATUS_ARGS = ("status", "--porcelain=2", "-z", "-uall", "--no-renames", "--ignore-submodules=none")
@@ -69,11 +72,18 @@ class GitSnapshot(NamedTuple):
     earlier_files: int = 0
     """How many uncommitted files are not in `files`, because they are as they were before the agent started."""
     is_stacked: bool = False
-    """Whether its history has a snapshot or dropped commits of another checkout."""
+    """Whether the branch's history has a snapshot or dropped commits of another checkout."""
+    head_tree: str = ""
+    """The tree of the checked-out commit. If nothing is uncommitted, `tree` holds that commit's id instead."""
 
     def is_outdated(self) -> bool:
         """Return whether `.git` has changed since this snapshot, without running git."""
         return any(fingerprint_file(path) != previous for path, previous in self.fingerprints)
+
+    @property
+    def is_unreadable(self) -> bool:
+        """Whether git failed or took too long. A folder that is gone, or is no repository, is not unreadable."""
+        return any(note.startswith(_NOT_KNOWN) for note in self.notes)
 
     @property
     def content_hash(self) -> str:
@@ -82,13 +92,15 @@ class GitSnapshot(NamedTuple):
 
     def to_git_status_summary(self) -> GitStatus:
         """Return a summary of this snapshot for the agent list and headers, without the full list of files."""
-        work_tree, files = self.work_tree, self.files or ()
+        work_tree = self.work_tree
+        files = self.files or ()
         largest = sorted(files, key=lambda file: -(file.added or 0) - (file.removed or 0))[:_SUMMARY_FILES]
         can_commit = (
             work_tree.git_folder == work_tree.common
             and bool(work_tree.head and work_tree.branch and files)
             and not self.clean
         )
+        is_committed = self.head_tree and self.tree == work_tree.head
         return GitStatus(
             at=self.at,
             top=work_tree.top,
@@ -107,6 +119,7 @@ class GitSnapshot(NamedTuple):
             largest_files=tuple(file._replace(blobs=("", "")) for file in largest),
             version=self.content_hash,
             work=short_hash(repr((self.tree, self.omitted))),
+            contents=short_hash(repr((self.head_tree if is_committed else self.tree, self.omitted))),
         )
 
 
@@ -120,7 +133,8 @@ def read_git_snapshot(
     """
     import tempfile  # noqa: PLC0415  (slow to import)
 
-    reader, snapshot = GitReader(folder, timeout), GitSnapshot(time.time())
+    reader = GitReader(folder, timeout)
+    snapshot = GitSnapshot(time.time())
     try:
         if last and last.tree and not last.is_outdated():
             snapshot = last._replace(files=None, tree="")
@@ -151,12 +165,13 @@ def read_git_snapshot(
             own = tuple(file for file in files if file.path not in earlier)
             return snapshot._replace(files=own, earlier_files=len(files) - len(own), tree=tree, omitted=omitted)
     except RefusedError as refused:
-        watched = [f"{folder}/.git"] * isinstance(refused, checkout.NoRepositoryError)
+        # Watching for `.git` makes the snapshot outdated once the folder becomes a repository.
+        watched = [f"{folder}/.git"] if isinstance(refused, checkout.NoRepositoryError) else []
         return GitSnapshot(
             snapshot.at, (refused.message,), fingerprints=tuple((path, fingerprint_file(path)) for path in watched)
         )
     except (UnreadableError, OSError) as error:
-        return snapshot._replace(notes=(*snapshot.notes, f"changes not known: {describe_error(error)}"))
+        return snapshot._replace(notes=(*snapshot.notes, f"{_NOT_KNOWN}: {describe_error(error)}"))
 
 
 def redirect_git_object_writes(reader: GitReader, work_tree: checkout.Checkout, store: str, *others: str) -> None:
@@ -181,11 +196,19 @@ def _fingerprint_refs(work_tree: checkout.Checkout) -> tuple[tuple[str, object],
 
 
 def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSnapshot:
+    """Return the snapshot with its fork point, and its counts of commits ahead and behind.
+
+    A checkout without a base is compared with its upstream, and one without either with its own head.
+    """
     work_tree = snapshot.work_tree
-    if reader.read_output_text("rev-parse", "-q", "--verify", "HEAD") != work_tree.head:
+    head, _, head_tree = reader.read_output_text("rev-parse", "--revs-only", "HEAD", "HEAD^{tree}").partition("\n")
+    if head == work_tree.head:
+        snapshot = snapshot._replace(head_tree=head_tree)
+    else:
         # HEAD moved before the fingerprints were taken.
         snapshot = snapshot._replace(fingerprints=((work_tree.git_folder, "moved"),))
     if not work_tree.head:
+        # Before the first commit, the files are compared with the empty tree.
         return snapshot._replace(fork=reader.read_output_text("hash-object", "-t", "tree", "--stdin"))
     ref = work_tree.base_ref
     if not ref and work_tree.branch:
@@ -201,12 +224,14 @@ def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSn
     snapshot = snapshot._replace(base=work_tree.base or ref.split("/", 2)[-1])
     if not comparison.fork:
         return snapshot._replace(fork=work_tree.head, notes=(*notes, "no common history"))
-    if not work_tree.base and (merged := _find_last_merge(reader, work_tree.branch, comparison.unmerged)):
+    merged = "" if work_tree.base else _find_last_merge(reader, work_tree.branch, comparison.unmerged)
+    if merged:
         own = reader.read_output_text("rev-list", f"{merged}..{work_tree.head}", "--").split()
         comparison = comparison._replace(fork=merged, unmerged=tuple(own))
-    notes += (SQUASHED,) * bool(comparison.squashed and not comparison.has_borrowed) + (
-        f"reverted in {snapshot.base}",
-    ) * bool(comparison.reverted)
+    if comparison.squashed and not comparison.has_borrowed:
+        notes += (SQUASHED,)
+    if comparison.reverted:
+        notes += (f"reverted in {snapshot.base}",)
     return snapshot._replace(
         fork=comparison.fork,
         notes=notes,
@@ -221,7 +246,10 @@ def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSn
 
 
 def _find_last_merge(reader: GitReader, branch: str, unpushed: Collection[str]) -> str:
-    """Return the commit that the last unpushed merge moved the main checkout to. What came with it is others' work."""
+    """Return the commit that the last unpushed merge moved the main checkout to, or "".
+
+    What came with that merge is other agents' work, so the checkout's own changes are counted from there.
+    """
     reflog = refs.read_reflog(reader, refs.HEADS + branch) if unpushed else []
     return next(
         (entry.commit for entry in reflog if entry.action.startswith("merge ") and entry.commit in unpushed), ""
@@ -239,7 +267,8 @@ def _write_working_files_as_git_tree(
     entries = list(_parse_git_status(snapshot.status))
     removed, to_add, omitted = _group_status_entries_by_index_action(snapshot.work_tree.top, entries)
     # The staged entries also tell git how to treat each file's mode and line endings.
-    if staged_entries := [f"{staged}\t{path}" for _, staged, path in entries if staged and path not in removed]:
+    staged_entries = [f"{staged}\t{path}" for _, staged, path in entries if staged and path not in removed]
+    if staged_entries:
         reader.read_output_bytes("update-index", "-z", "--index-info", stdin=git.join_with_nul(staged_entries))
     reader.read_output_bytes(
         "update-index", "--add", "--remove", "--replace", "-z", "--stdin", stdin=git.join_with_nul(to_add)
@@ -255,11 +284,14 @@ def _omit_nested_worktrees(top: str, status: bytes) -> bytes:
     """Drop the repository's own worktrees, such as those in `.claude/worktrees`, which git lists as untracked."""
     if b"/\0" not in status:
         return status
-    return b"".join(
-        entry + b"\0"
-        for entry in status.split(b"\0")[:-1]
-        if not (entry.endswith(b"/") and find_linked_worktree(path := f"{top}/{os.fsdecode(entry[2:-1])}", top) == path)
-    )
+
+    def is_nested_worktree(entry: bytes) -> bool:
+        if not entry.endswith(b"/"):
+            return False
+        path = f"{top}/{os.fsdecode(entry[2:-1])}"
+        return find_linked_worktree(path, top) == path
+
+    return b"".join(entry + b"\0" for entry in status.split(b"\0")[:-1] if not is_nested_worktree(entry))
 
 
 def _parse_git_status(status: bytes) -> Iterator[tuple[str, str, str]]:
@@ -270,10 +302,21 @@ def _parse_git_status(status: bytes) -> Iterator[tuple[str, str, str]]:
     for line in os.fsdecode(status).split("\0")[:-1]:
         if line[0] == "?":
             yield "?", "", line[2:].removesuffix("/")
+            continue
+        # A conflict:       u XY SUB MODE1 MODE2 MODE3 MODE ID1 ID2 ID3 PATH      (stage 2 is our side)
+        # Any other change: 1 XY SUB HEAD_MODE INDEX_MODE MODE HEAD_ID INDEX_ID PATH
+        # Y compares the file with the index.
+        if line[0] == "u":
+            fields = line.split(" ", 10)
+            code = "U"
+            blob = fields[8]
         else:
-            fields = line.split(" ", 10 if line[0] == "u" else 8)
-            code, blob = ("U", fields[8]) if line[0] == "u" else (fields[1][1], fields[7])
-            yield code, f"{fields[4]} {blob}" if int(fields[4]) else "", fields[-1]
+            fields = line.split(" ", 8)
+            xy = fields[1]
+            code = xy[1]
+            blob = fields[7]
+        mode = fields[4]
+        yield code, f"{mode} {blob}" if int(mode) else "", fields[-1]
 
 
 def _group_status_entries_by_index_action(
@@ -285,10 +328,12 @@ def _group_status_entries_by_index_action(
     """
     removed: set[str] = set()
     to_add: list[str] = []
-    omitted, bytes_left = [], MAX_TOTAL_BYTES
+    omitted = []
+    bytes_left = MAX_TOTAL_BYTES
     for code, _, path in entries:
-        full_path, note = f"{top}/{path}", ""
-        if code == ".":
+        full_path = f"{top}/{path}"
+        note = ""
+        if code == ".":  # the file on disk is as it is staged
             continue
         try:
             status = os.lstat(full_path)
@@ -316,20 +361,32 @@ def diff_trees(reader: GitReader, old: str, new: str, omitted: tuple[ChangedFile
     output = reader.read_output_bytes(
         "diff-tree", "-r", "-M", "-z", "--raw", "--numstat", "--ignore-submodules=none", old, new, "--"
     )
-    fields, files = iter(os.fsdecode(output).split("\0")[:-1]), {}
+    fields = iter(os.fsdecode(output).split("\0")[:-1])
+    files = {}
+    # Git prints a raw record for each file, and then the line counts of all of them.
     for field in fields:
         if field.startswith(":"):
             old_mode, mode, before, after, code = field[1:].split()
-            old_path, path = next(fields) if code[0] == "R" else "", next(fields)
+            old_path = next(fields) if code[0] == "R" else ""
+            path = next(fields)
             note = _MODE_NOTES.get(old_mode if code == "D" else mode, "")
             if {old_mode, mode} == {"100644", "100755"}:
                 note = "mode +x" if mode == "100755" else "mode -x"
             files[path] = ChangedFile(
-                path, _STATUS.get(code[0], "modified"), note, None, None, old_path, (before, after)
+                path,
+                _STATUS.get(code[0], "modified"),
+                note,
+                added=None,
+                removed=None,
+                old_path=old_path,
+                blobs=(before, after),
             )
             continue
         added, removed, path = field.split("\t", 2)
-        file = files[path or (next(fields), next(fields))[1]]
+        if not path:  # for a rename, the old and the new path follow as fields of their own
+            next(fields)
+            path = next(fields)
+        file = files[path]
         files[file.path] = (
             file._replace(note="binary") if added == "-" else file._replace(added=int(added), removed=int(removed))
         )

@@ -15,7 +15,8 @@ from sot_tui.work import worktree_hooks, worktree_journal, worktrees
 from sot_tui.work.branches import base_branch, refs
 from sot_tui.work.timed_process import GitReader
 
-NO_REPOSITORY, NO_FOLDER = "no repository", "folder is gone"
+NO_REPOSITORY = "no repository"
+NO_FOLDER = "folder is gone"
 HALF_REMOVED = "removal not finished; run sot-tui worktree-clean"
 
 
@@ -68,9 +69,9 @@ def locate_checkout(folder: str, reader: GitReader) -> Checkout:
         if "not a git repository" in failure.message or "in a work tree" in failure.message:
             raise NoRepositoryError(NO_REPOSITORY) from None
         raise
-    top, git_folder, common = (
-        paths if len(paths) == len(options) else (reader.read_output_text("rev-parse", option) for option in options)
-    )
+    if len(paths) != len(options):  # a path contains a line break
+        paths = [reader.read_output_text("rev-parse", option) for option in options]
+    top, git_folder, common = paths
     common = os.path.realpath(os.path.join(folder, common))
     branch = refs.read_checked_out_branch(reader, git_folder)
     head = reader.read_output_text("rev-parse", "-q", "--verify", "HEAD")
@@ -92,21 +93,25 @@ def add_base_branch_and_status_notes(located: Checkout, reader: GitReader) -> Ch
         finder = base_branch.BaseBranchFinder(reader, common)
         base = finder.find_base(branch, head, base_branch.read_worktree_origin(git_folder))
         related = tuple(sorted(finder.consulted_refs))
-    elif (default := refs.find_default_branch(reader)) not in {"", branch}:
-        base = base_branch.BaseBranch(default, refs.HEADS + default)
-        related = (base.ref, f"{refs.REMOTES}origin/{default}")
     else:
-        base, related = base_branch.BaseBranch(), ()
+        default = refs.find_default_branch(reader)
+        if default in {"", branch}:
+            base = base_branch.BaseBranch()
+            related = ()
+        else:
+            base = base_branch.BaseBranch(default, refs.HEADS + default)
+            related = (base.ref, f"{refs.REMOTES}origin/{default}")
     operation = worktrees.detect_git_operation_in_progress(names)
-    superproject = git_folder == common and reader.read_output_text("rev-parse", "--show-superproject-working-tree")
+    is_main = git_folder == common
+    is_submodule = is_main and bool(reader.read_output_text("rev-parse", "--show-superproject-working-tree"))
+    lacks_hooks = not is_main and worktree_hooks.is_worktree_missing_hooks(os.path.dirname(common), top)
     notes = {
         f"{operation.removeprefix('a ')} under way": operation,
         f"{unfinished} not finished": unfinished,
         "detached": not branch and not operation,
         "no commits": not head,
-        "submodule": superproject,
-        "git hooks missing": git_folder != common
-        and worktree_hooks.is_worktree_missing_hooks(os.path.dirname(common), top),
+        "submodule": is_submodule,
+        "git hooks missing": lacks_hooks,
         "shallow": os.path.exists(f"{common}/shallow"),
         f"base {base.deleted} is gone": base.deleted,
         NO_BASE: not base.name,

@@ -34,6 +34,8 @@ class ConflictForecast(NamedTuple):
 
 
 class _TrialMergeConflicts(NamedTuple):
+    """The files that conflict in one trial merge, or in `error` why the merge could not be made."""
+
     paths: tuple[str, ...] = ()
     error: str = ""
 
@@ -50,11 +52,13 @@ class _ChangedPaths(NamedTuple):
 
 
 def _collect_files_and_parent_folders(paths: Iterable[str]) -> _ChangedPaths:
-    files, folders = frozenset(filter(None, paths)), set[str]()
+    files = frozenset(filter(None, paths))
+    folders = set[str]()
     for path in files:
-        folder = path
-        while (folder := os.path.dirname(folder)) and folder not in folders:
+        folder = os.path.dirname(path)
+        while folder and folder not in folders:
             folders.add(folder)
+            folder = os.path.dirname(folder)
     return _ChangedPaths(files, frozenset(folders))
 
 
@@ -92,11 +96,14 @@ class ConflictForecaster:
             )
             for top, snapshot in by_top.items()
         }
-        forecasts, merger = dict.fromkeys(by_top, ConflictForecast()), _TrialMerger(self._results)
+        forecasts = dict.fromkeys(by_top, ConflictForecast())
+        merger = _TrialMerger(self._results)
 
         def record_conflict(top: str, branch: str, result: _TrialMergeConflicts, *, is_base: bool) -> None:
             conflict = PredictedConflict(branch, is_base, result.paths[:MAX_LISTED_PATHS], len(result.paths))
-            conflicts = forecasts[top].conflicts + (conflict,) * bool(result.paths)
+            conflicts = forecasts[top].conflicts
+            if result.paths:
+                conflicts += (conflict,)
             forecasts[top] = ConflictForecast(conflicts, forecasts[top].error or result.error)
 
         with_base: dict[str, tuple[str, ...]] = dict.fromkeys(by_top, ())
@@ -121,6 +128,7 @@ class ConflictForecaster:
                     record_conflict(other_top, _format_checkout_name(one), result, is_base=False)
         finally:
             merger.close()
+        # Keeping only the results that were used stops the cache from growing.
         self._results = merger.used_results
         return forecasts
 

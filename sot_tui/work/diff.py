@@ -17,13 +17,19 @@ if TYPE_CHECKING:
     from sot_tui.base.git.status import ChangedFile
     from sot_tui.work.timed_process import GitReader
 
-ADDED, REMOVED, SAME, FOLD, NOTE = "+", "-", " ", "fold", "\\"
+ADDED = "+"
+REMOVED = "-"
+SAME = " "
+FOLD = "fold"
+NOTE = "\\"
 CODE_SIGNS = (ADDED, REMOVED, SAME)
-MAX_LINES, _MAX_PATHSPECS = 200_000, 1000
-"""If a diff has more than `MAX_LINES` lines, only its smallest files are shown."""
+MAX_LINES = 200_000
+"""If a diff has more lines than this, only its smallest files are shown."""
+_MAX_PATHSPECS = 1000
 MAX_PATCH_CHARS = 16_000_000
-"""The same for the length of a diff, which may have to reach another machine."""
-_CONTEXT_LINES, _MAX_WORDS = 3, 200
+"""Like `MAX_LINES`, for the length of a diff, which may have to reach another machine."""
+_CONTEXT_LINES = 3
+_MAX_WORDS = 200
 
 
 class DiffLine(NamedTuple):
@@ -45,25 +51,30 @@ def read_patches(reader: GitReader, old: str, new: str, files: tuple[ChangedFile
 
     A file that became a symlink has two patches, a deletion and an addition. A file over the size limits has none.
     """
-    lines_left, fitting = MAX_LINES, []
+    lines_left = MAX_LINES
+    fitting = []
     for lines, _, file in sorted(((file.added or 0) + (file.removed or 0), file.path, file) for file in files):
         lines_left -= lines
         if lines and lines_left >= 0:
             fitting.append(file)
-    pathspecs = [
-        f":(literal){path}" for file in fitting[:_MAX_PATHSPECS] for path in (file.path, file.old_path) if path
-    ]
+    pathspecs = []
+    if lines_left < 0:
+        named = fitting[:_MAX_PATHSPECS]
+        pathspecs = [f":(literal){path}" for file in named for path in (file.path, file.old_path) if path]
     args = ("diff-tree", "-r", "-M", f"-U{_CONTEXT_LINES}", "--full-index", "--ignore-submodules=none", old, new, "--")
-    patch = decode_file_content(reader.read_output_bytes(*args, *pathspecs * (lines_left < 0))) if fitting else ""
-    hunks, chars_left = {}, MAX_PATCH_CHARS
+    patch = decode_file_content(reader.read_output_bytes(*args, *pathspecs)) if fitting else ""
+    hunks = {}
+    chars_left = MAX_PATCH_CHARS
     for part in sorted(patch.removesuffix("\n").split("\ndiff --git "), key=len):
         head, start, body = part.partition("\n@@ ")
         chars_left -= len(body)
-        if start and chars_left >= 0 and (ids := re.search(r"\nindex (\w+)\.\.(\w+)", head)):
+        ids = re.search(r"\nindex (\w+)\.\.(\w+)", head) if start and chars_left >= 0 else None
+        if ids:
             hunks[ids[1], ids[2]] = f"@@ {body}\n"
     by_path = {}
     for file in files:
-        (before, after), null_id = file.blobs, "0" * len(file.blobs[0])
+        before, after = file.blobs
+        null_id = "0" * len(file.blobs[0])
         pairs = [file.blobs] if file.blobs in hunks else [(before, null_id), (null_id, after)]  # a file became a link
         by_path[file.path] = tuple(hunks[pair] for pair in pairs if pair in hunks)
     return by_path
@@ -106,16 +117,25 @@ def _parse_patch(patch: str) -> list[DiffLine]:
 
     if not re.search(r"(?m)^[-+ ].*(?<!\r)\n(?!\\)", patch.split("\n", 2)[2]):
         patch = patch.replace("\r\n", "\n")  # line endings are shown only where they differ
-    rows, old, new = [], 1, 1
+    rows = []
+    old = 1
+    new = 1
     hunks = PatchSet(io.StringIO(patch), metadata_only=True)[0]  # an object per line would double the time
     for hunk, body in zip(hunks, patch[:-1].split("\n@@ ")[1:], strict=True):
         if hunk.target_start > new:
             rows.append(DiffLine(FOLD, "", old, new, hunk.target_start - new))
-        old, new = hunk.source_start, hunk.target_start
+        old = hunk.source_start
+        new = hunk.target_start
         for line in body.split("\n")[1:]:
-            in_old, in_new = line[0] in " -", line[0] in " +"
-            rows.append(DiffLine(line[0], line[1:], old * in_old, new * in_new, 0))  # omitting a default is slow
-            old, new = old + in_old, new + in_new
+            in_old = line[0] in " -"
+            in_new = line[0] in " +"
+            # All fields are given, because omitting a default is slow.
+            rows.append(DiffLine(line[0], line[1:], old if in_old else 0, new if in_new else 0, 0))
+            if in_old:
+                old += 1
+            if in_new:
+                new += 1
+    # With full context after the last change, the file may go on.
     return [*rows, DiffLine(FOLD, "", old, new)] if all(row.sign == SAME for row in rows[-_CONTEXT_LINES:]) else rows
 
 
@@ -134,7 +154,8 @@ def pair_changed_lines(rows: list[DiffLine]) -> dict[int, int]:
     pairs: dict[int, int] = {}
     for change in re.finditer(r"(-+)\\?(\+*)", "".join([row.sign[0] for row in rows])):
         for removed, added in zip(range(*change.span(1)), range(*change.span(2)), strict=False):
-            pairs[removed], pairs[added] = added, removed
+            pairs[removed] = added
+            pairs[added] = removed
     return pairs
 
 

@@ -38,8 +38,8 @@ def find_reason_not_to_discard(
     `ignored` allows ignored files to be deleted. They are not saved. The terminals in `ending` are about to be ended.
     """
     if state.tree.missing:
-        return "git has it locked" * state.tree.locked
-    changes = state.changes and state.changes._replace(changed=0, untracked=0)
+        return "git has it locked" if state.tree.locked else ""
+    changes = state.changes._replace(changed=0, untracked=0) if state.changes else None
     # Its work is saved whoever made it, whatever it has checked out, and even in the middle of a merge.
     usual = state._replace(origin=WorktreeOrigin("", ""), shortname="any", operation="", changes=changes, unsaved=0)
     return (
@@ -51,7 +51,10 @@ def find_reason_not_to_discard(
 
 
 def _describe_nested_repository(tree: Worktree) -> str:
-    """Git lists a repository inside a worktree as a folder, and would commit none of its files."""
+    """Name a repository inside the worktree, or return "".
+
+    Git would commit none of its files, so they would be lost.
+    """
     try:
         nested = [name for name in uncommitted.read_uncommitted_files(tree.path).names if name.endswith("/")]
     except RefusedError as error:
@@ -64,39 +67,71 @@ def save_work_and_remove_worktree(repo: Repository, state: WorktreeState) -> tup
 
     Returns the command that restores its work ("" if it had none), and git's error if the branch is left.
     """
-    tree, head, top, name = state.tree, state.tree.head, repo.main.path, get_name(repo, state)
+    tree = state.tree
+    head = state.tree.head
+    top = repo.main.path
+    name = get_name(repo, state)
     first_name = worktrees.branch_name_for_worktree(name)  # the branch may have been renamed
-    own_branch = tree.branch if state.shortname and (state.origin or tree.missing) else ""
-    if not own_branch and state.origin and not targets.find_checkouts_of_branch(_without(repo, tree), first_name):
-        own_branch = first_name
-    own_tip = own_branch and git.read_output_or_empty(top, "rev-parse", "-q", "--verify", refs.HEADS + own_branch)
-    if not tree.missing and (names := uncommitted.read_uncommitted_files(tree.path).names):
-        if not git.read_output(tree.path, "ls-files", "--unmerged"):
-            uncommitted.save_partly_staged_files(tree._replace(branch=first_name))
-        head = uncommitted.create_preview_commit(tree, names, _UNCOMMITTED_SUBJECT, may_sign=False)
-    tips = dict.fromkeys(filter(None, (head, own_tip * (own_branch != tree.branch))))
+    own_branch = _find_own_branch(repo, state, first_name)
+    own_tip = ""
+    if own_branch:
+        own_tip = git.read_output_or_empty(top, "rev-parse", "-q", "--verify", refs.HEADS + own_branch)
+
+    # Save the work that no other branch has.
+    if not tree.missing:
+        head = _commit_uncommitted_files(tree, first_name)
+    # If the worktree has switched to another branch, the tip of its own branch must be saved too.
+    other_tip = own_tip if own_branch != tree.branch else ""
+    tips = dict.fromkeys(filter(None, (head, other_tip)))
     unsaved = [tip for tip in tips if not worktree_journal.is_commit_reachable_from_other_refs(top, own_branch, tip)]
     for tip in unsaved:
         remove_worktree.save_commit_as_backup_ref(top, landed.DISCARDED_REFS, first_name, tip)
-    is_usual = bool(own_branch) and own_branch == tree.branch and not tree.missing
+
+    # Remove the folder and its own branch.
+    is_on_own_branch = bool(own_branch) and own_branch == tree.branch and not tree.missing
     if not tree.missing and (head != tree.head or state.operation):
-        git.read_output(tree.path, "update-ref", *["--no-deref"] * (not is_usual), "HEAD", head, tree.head)
+        options = [] if is_on_own_branch else ["--no-deref"]  # a branch that stays must not move
+        git.read_output(tree.path, "update-ref", *options, "HEAD", head, tree.head)
         git.read_output(tree.path, "reset", "--quiet")
-    if is_usual:
+    if is_on_own_branch:
         branch_error = remove_worktree.remove_worktree_and_branch(repo, tree._replace(head=head))
     else:
         remove_worktree.remove_folder_only(repo, tree._replace(head=head), first_name)
         branch_error = "" if own_branch == tree.branch or not tree.branch else "the worktree was not made with it"
         if own_tip:
             worktree_journal.delete_branch(top, own_branch, own_tip)
-    base = ["--base", state.base] * (state.base != repo.main.branch)
-    return shlex.join(["sot-tui", "worktree-new", name, "--restore", *base]) * bool(unsaved), branch_error
+    if not unsaved:
+        return "", branch_error
+    base = ["--base", state.base] if state.base != repo.main.branch else []
+    return shlex.join(["sot-tui", "worktree-new", name, "--restore", *base]), branch_error
+
+
+def _find_own_branch(repo: Repository, state: WorktreeState, first_name: str) -> str:
+    """Return the branch that the worktree was made with, or "". No other branch is deleted."""
+    tree = state.tree
+    if tree.branch and state.shortname and (state.origin or tree.missing):
+        return tree.branch
+    if state.origin and not targets.find_checkouts_of_branch(_without(repo, tree), first_name):
+        return first_name
+    return ""
+
+
+def _commit_uncommitted_files(tree: Worktree, branch: str) -> str:
+    """Return a commit with all of a worktree's files, which is its head if it is clean. No branch moves."""
+    names = uncommitted.read_uncommitted_files(tree.path).names
+    if not names:
+        return tree.head
+    if not git.read_output(tree.path, "ls-files", "--unmerged"):  # an index with conflicts cannot be written as a tree
+        uncommitted.save_partly_staged_files(tree._replace(branch=branch))
+    return uncommitted.create_preview_commit(tree, names, _UNCOMMITTED_SUBJECT, may_sign=False)
 
 
 def get_name(repo: Repository, state: WorktreeState) -> str:
     """Return the name by which any worktree is discarded and restored: that of its folder, without `REPO-wt-`."""
     name = state.shortname or worktrees.worktree_name_from_path(state.tree.path, repo.project_path)
-    return name if worktrees.is_valid_worktree_name(name) else make_worktree_name(name) or "discarded"
+    if worktrees.is_valid_worktree_name(name):
+        return name
+    return make_worktree_name(name) or "discarded"
 
 
 def _without(repo: Repository, tree: Worktree) -> Repository:
@@ -107,7 +142,8 @@ def restore_worktree(folder: str, shortname: str, base: str) -> new_worktree.New
     """Recreate the newest discarded worktree of that name, with its uncommitted files. Raises SotError."""
     pattern = f"{landed.DISCARDED_REFS}/{worktrees.branch_name_for_worktree(shortname)}/"
     options = ("--count=1", "--sort=-committerdate", "--format=%(refname) %(objectname) %(subject)")
-    if not (newest := git.read_output(folder, "for-each-ref", *options, pattern)):
+    newest = git.read_output(folder, "for-each-ref", *options, pattern)
+    if not newest:
         raise RefusedError(
             f"no worktree named {shortname} was discarded in this project; nothing was made. "
             "`git for-each-ref refs/sot-tui/discarded` lists them"
@@ -144,9 +180,11 @@ def discard_worktree_of_removed_agent(home: CommHome, folder: str, consent: remo
     remove_worktree.wait_until_folder_is_unused(home.clock, folder, ignore_setup=True)
     repo, state = _read_worktree(home, folder)
     tree = state.tree
-    if reason := find_reason_not_to_discard(repo, state, "/", ignored=True):
+    reason = find_reason_not_to_discard(repo, state, "/", ignored=True)
+    if reason:
         raise RefusedError(reason)
-    if reason := consent.describe_other_ignored_files(state):
+    reason = consent.describe_other_ignored_files(state)
+    if reason:
         raise RefusedError(
             f"{reason}. To delete them too, run sot-tui worktree-clean --discard --ignored {get_name(repo, state)}"
         )
@@ -155,4 +193,5 @@ def discard_worktree_of_removed_agent(home: CommHome, folder: str, consent: remo
     if branch_error:
         return f"Removed the worktree of {tree.branch}; the branch stays: {branch_error}"
     project = paths.abbreviate_home(repo.main.path, os.path.expanduser("~"))
-    return f"Discarded {tree.branch or tree.path}" + f". To get it back, run in {project}: {restore}" * bool(restore)
+    hint = f". To get it back, run in {project}: {restore}" if restore else ""
+    return f"Discarded {tree.branch or tree.path}{hint}"

@@ -52,9 +52,13 @@ def find_earlier_changes(top: str, uncommitted: Iterable[str], started_at: float
     """
     recorded: dict[str, str] = {}
     with suppress(FileNotFoundError, NotADirectoryError), open(_get_record_path(top), "rb") as record:
-        recorded = dict(entry.partition(" ")[::-2] for entry in os.fsdecode(record.read()).split("\0"))
-    untouched, edited = [], []
-    for name in uncommitted if recorded or started_at else ():
+        entries = (entry.partition(" ") for entry in os.fsdecode(record.read()).split("\0"))
+        recorded = {name: signature for signature, _, name in entries}
+    if not recorded and not started_at:
+        return EarlierChanges()
+    untouched = []
+    edited = []
+    for name in uncommitted:
         path = f"{top}/{name}"
         if recorded.get(name) == stat_signature(path) or (started_at and _read_change_time(path) < started_at):
             untouched.append(name)

@@ -23,15 +23,18 @@ def complete_path(folder: str, typed: str, home: str) -> list[str]:
     """Complete a path's last part as a shell does. A folder ends in a slash."""
     parent, slash, start = typed.rpartition("/")
     parent += slash
+    parent_path = home + parent[1:] if parent.startswith("~/") else os.path.join(folder, parent)
+    completions = []
     try:
-        with os.scandir(home + parent[1:] if parent.startswith("~/") else os.path.join(folder, parent)) as entries:
-            return sorted(
-                parent + entry.name + "/" * entry.is_dir()
-                for entry in islice(entries, _ENTRIES_LIMIT)
-                if entry.name.startswith(start) and (start or not entry.name.startswith("."))
-            )
+        with os.scandir(parent_path) as entries:
+            for entry in islice(entries, _ENTRIES_LIMIT):
+                is_hidden = not start and entry.name.startswith(".")  # until the user types the dot
+                if entry.name.startswith(start) and not is_hidden:
+                    ending = "/" if entry.is_dir() else ""
+                    completions.append(parent + entry.name + ending)
     except OSError:
         return []
+    return sorted(completions)
 
 
 def rank_matches(files: list[str], typed: str, count: int) -> list[str]:

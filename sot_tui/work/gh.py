@@ -59,5 +59,6 @@ def run_gh(folder: str, *args: str, timeout: float = TIMEOUT_S, stdin_data: byte
         reason for reason, phrases in _ERROR_PHRASES.items() if any(phrase in stderr.lower() for phrase in phrases)
     )
     lines = [line for line in stderr.splitlines() if line.strip() and not line.startswith(("Warning:", "!"))]
-    reason = SIGNED_OUT if code == _NEEDS_LOGIN else next(known, lines[0].removeprefix("gh: ") if lines else "")
+    first_line = lines[0].removeprefix("gh: ") if lines else ""
+    reason = SIGNED_OUT if code == _NEEDS_LOGIN else next(known, first_line)
     return GitResult(ok=code == 0, out=out, error=reason or f"gh ended with {code}")

@@ -88,13 +88,12 @@ def run(
         environ["GIT_OPTIONAL_LOCKS"] = "0"  # a read must not block other git commands
     command = ["git", "-C", folder, "-c", "core.fsmonitor=", *args]  # old git would run "false" as a program
     pipe = subprocess.PIPE
-    stdin, data = (
-        (stdin_data, None)
-        if isinstance(stdin_data, int)
-        else (pipe, stdin_data)
-        if stdin_data
-        else (subprocess.DEVNULL, None)
-    )
+    if isinstance(stdin_data, int):
+        stdin = stdin_data
+        data = None
+    else:
+        stdin = pipe if stdin_data else subprocess.DEVNULL
+        data = stdin_data or None
     try:
         process = subprocess.Popen(
             command, env=environ, stdin=stdin, stdout=pipe, stderr=pipe, start_new_session=detached
@@ -136,6 +135,11 @@ def read_output_or_empty(folder: str, *args: str) -> str:
         return ""
 
 
+def is_known_ancestor(folder: str, commit: str, descendant: str) -> bool:
+    """Return whether `descendant` is `commit` or builds on it. False if git cannot tell, as for a missing commit."""
+    return run(folder, "merge-base", "--is-ancestor", commit, descendant).ok
+
+
 def read_nul_separated_output(folder: str, *args: str, extra_env: Mapping[str, str] | None = None) -> list[str]:
     """Run git and return its NUL-separated (`-z`) output as a list. Raises RefusedError if it fails."""
     return [entry for entry in read_output(folder, *args, extra_env=extra_env).split("\0") if entry]
@@ -148,7 +152,11 @@ def join_with_nul(entries: Iterable[str]) -> bytes:
 
 def find_repository(cwd: str) -> Repository:
     """Return the repository that contains `cwd`, with its worktrees. Raises RefusedError if there is none."""
-    result = run(cwd, "worktree", "list", "--porcelain", "-z")
+    listing = ("worktree", "list", "--porcelain", "-z")
+    result = run(cwd, *listing)
+    # Git gives up if another git removes a worktree's file, such as `locked`, while it lists them.
+    if not result.ok and "worktrees/" in result.error:
+        result = run(cwd, *listing)
     trees = worktrees.parse_worktree_list(result.out)
     if not result.ok and "unknown switch" in result.error:  # -z came with git 2.36
         result = run(cwd, "worktree", "list", "--porcelain")
@@ -174,7 +182,8 @@ def _flag_worktree_if_locked_or_missing(tree: Worktree) -> Worktree:
 
 def find_git_folder(path: str) -> str:
     """Return a worktree's own git folder, or "" if git fails."""
-    if own := _find_usual_git_folder(path):
+    own = _find_usual_git_folder(path)
+    if own:
         return own
     result = run(path, "rev-parse", "--absolute-git-dir")
     return os.fsdecode(result.out.removesuffix(b"\n")) if result.ok else ""
@@ -182,7 +191,8 @@ def find_git_folder(path: str) -> str:
 
 def find_common_git_folder(path: str) -> str:
     """Return the git folder that all worktrees of a repository share. Raises RefusedError if git fails."""
-    if (own := _find_usual_git_folder(path)) and not os.path.exists(f"{own}/commondir"):
+    own = _find_usual_git_folder(path)
+    if own and not os.path.exists(f"{own}/commondir"):
         return own
     return os.path.realpath(os.path.join(path, read_output(path, "rev-parse", "--git-common-dir")))
 
@@ -198,6 +208,7 @@ def count_files_hidden_from_status(path: str) -> int | None:
     result = run(path, "ls-files", "-v", "-z")
     if not result.ok:
         return None
+    # Git tags skip-worktree with `S`, and assume-unchanged with a lower-case letter.
     flagged = [line for line in result.out.split(b"\0") if line[:1] == b"S" or line[:1].islower()]
     return sum(os.path.lexists(os.path.join(os.fsencode(path), line[2:])) for line in flagged)
 
@@ -232,13 +243,13 @@ def _counts_as_process_using_worktree(pid: int, ignored_rows: Collection[str]) -
     )
     if variables is processes.UNKNOWN:
         return processes.find_row_id_of_process(pid) not in ignored_rows
-    row, argv = variables.pop(processes.ROW_VARIABLE, None), processes.read_arguments_or_process_name(pid)
+    row = variables.pop(processes.ROW_VARIABLE, None)
+    argv = processes.read_arguments_or_process_name(pid)
     if not argv or row in ignored_rows or (variables and os.path.basename(argv[0]) in {"git", "gh"}):
         return False
-    return (
-        argv != processes.read_arguments_or_process_name(os.getpid())
-        or next(processes.iter_ancestors(pid), 0) != os.getpid()
-    )
+    # Between its fork and its exec, a child of this process still has this process's arguments.
+    has_our_arguments = argv == processes.read_arguments_or_process_name(os.getpid())
+    return not (has_our_arguments and next(processes.iter_ancestors(pid), 0) == os.getpid())
 
 
 def find_path_merge_would_overwrite(path: str, base: str) -> str:

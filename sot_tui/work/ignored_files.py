@@ -51,13 +51,15 @@ def _is_env_file(pattern: str) -> bool:
 
 
 def _read_include_file(source: str) -> list[str]:
-    if not os.path.isfile(path := f"{source}/{INCLUDE_FILE}"):
+    path = f"{source}/{INCLUDE_FILE}"
+    if not os.path.isfile(path):
         return []
     with open(path, "rb") as file:
         data = file.read()
     try:
         text = decode_text(data)
     except ValueError as error:
+        # An unknown encoding does no harm if it is used only in comments.
         text = os.fsdecode(data)
         if not all(line.isascii() for line in text.splitlines() if not line.startswith("#")):
             raise RefusedError(f"{INCLUDE_FILE}: {error}") from error
@@ -73,7 +75,8 @@ def copy_ignored_files(source: str, top: str, names: Sequence[str]) -> tuple[str
     The copies are recorded, so that they can later be deleted with the worktree. Returns an error message for each file
     that could not be copied. Raises OSError or SotError if copying fails as a whole.
     """
-    top, errors = os.path.realpath(top), []
+    top = os.path.realpath(top)
+    errors = []
     # Skip paths that pass through a symlink in the branch, and nested repositories, whose names end in a slash.
     missing = [
         name

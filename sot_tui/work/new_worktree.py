@@ -45,38 +45,31 @@ def create_worktree(
     if not worktrees.is_valid_worktree_name(shortname):
         raise RefusedError("a branch name has up to 40 letters, digits, dots, dashes and underscores")
     repo = git.find_repository(folder)
-    top, common = repo.main.path, git.find_common_git_folder(repo.main.path)
-    path, branch = worktrees.worktree_path(repo.project_path, shortname), worktrees.branch_name_for_worktree(shortname)
+    top = repo.main.path
+    common = git.find_common_git_folder(repo.main.path)
+    path = worktrees.worktree_path(repo.project_path, shortname)
+    branch = worktrees.branch_name_for_worktree(shortname)
     with worktree_journal.lock_journal(repo, shortname) as journal:
         journal.discard_interrupted_worktree()
-        if os.path.lexists(path):
-            raise NameTakenError(f"{path} is there already; nothing was made. Choose another name")
-        if git.run(top, "rev-parse", "--verify", "--quiet", refs.HEADS + branch).ok:
-            raise NameTakenError(f"there is a branch {branch} already, which may contain work; nothing was made")
-        if any(os.path.realpath(tree.path) == os.path.realpath(path) for tree in git.find_repository(top).linked):
-            raise NameTakenError(f"git still lists a worktree at {path}; run git worktree prune; nothing was made")
+        _refuse_if_name_is_taken(top, path, branch)
+
         if stack_on:
             stacked.prepare_stacking(top, requested_base, stack_on)
             start = start_point.BranchStartPoint(stack_on, requested_base, requested_base)
         else:
             start = start_point.choose_start_point(top, requested_base or repo.main.branch or repo.main.head)
-        fallbacks = (
-            base_branch.BaseBranchFinder(GitReader(top), common).list_base_branch_chain(start.base)
-            if start.base
-            else ()
-        )
+        fallbacks: tuple[str, ...] = ()
+        if start.base:
+            fallbacks = base_branch.BaseBranchFinder(GitReader(top), common).list_base_branch_chain(start.base)
         if tip:
-            start = start._replace(
-                commit=git.read_output_or_empty(top, "merge-base", start.commit, tip) or start.commit
-            )
+            fork = git.read_output_or_empty(top, "merge-base", start.commit, tip)
+            start = start._replace(commit=fork or start.commit)
         head = tip or start.commit
+
         journal.begin_operation(worktree_journal.WorktreeJournalEntry(worktree_journal.CREATION, branch, head))
         warnings = [*start.warnings, *_add_worktree(top, path, branch, head, journal)]
         git_folder = worktrees.read_gitdir_from_dot_git_file(path)
-        try:  # even without a set-up, because one that is added later applies to this worktree too
-            open(f"{git_folder}/{setup_command.PENDING_FILE}", "wb").close()
-        except OSError:
-            warnings.append("its set-up will not run by itself")
+        warnings += _mark_setup_as_pending(git_folder)
         source = ignored_files.find_source_checkout(folder)
         warnings += ignored_files.copy_project_files(source, path)
         warnings += worktree_hooks.copy_ignored_git_hooks_to_worktree(source, path)
@@ -89,10 +82,32 @@ def create_worktree(
     return NewWorktree(path, start.name, tuple(warnings))
 
 
+def _refuse_if_name_is_taken(top: str, path: str, branch: str) -> None:
+    if os.path.lexists(path):
+        raise NameTakenError(f"{path} is there already; nothing was made. Choose another name")
+    if git.run(top, "rev-parse", "--verify", "--quiet", refs.HEADS + branch).ok:
+        raise NameTakenError(f"there is a branch {branch} already, which may contain work; nothing was made")
+    if any(os.path.realpath(tree.path) == os.path.realpath(path) for tree in git.find_repository(top).linked):
+        raise NameTakenError(f"git still lists a worktree at {path}; run git worktree prune; nothing was made")
+
+
+def _mark_setup_as_pending(git_folder: str) -> list[str]:
+    """Mark a new worktree as not set up yet, and return a warning if that fails.
+
+    This is done even if the project has no set-up, because one that is added later applies to this worktree too.
+    """
+    try:
+        open(f"{git_folder}/{setup_command.PENDING_FILE}", "wb").close()
+    except OSError:
+        return ["its set-up will not run by itself"]
+    return []
+
+
 def _add_worktree(
     top: str, path: str, branch: str, commit: str, journal: worktree_journal.WorktreeJournal
 ) -> list[str]:
     """Create the branch and its worktree, and return any warning. On failure, remove both and raise RefusedError."""
+    # Git inherits the journal's lock as its stdin, so the lock stays held even if this process is killed.
     created = git.run(top, "branch", "--no-track", branch, commit, detached=True, stdin_data=journal.lock)
     if not created.ok:
         journal.end_operation()

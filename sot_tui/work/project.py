@@ -25,11 +25,13 @@ ASKED_KEY = "sot-tui.asked"
 UNTESTED_KEY = "sot-tui.untested"
 _WATCHDOG_SCRIPT = 'read -r _ || { kill -TERM "-$1" && sleep 2 && kill -KILL "-$1"; }'
 """Stops a process group if its input ends without a line, which means that this process was killed."""
-_POLL_SECS, _KILL_WAIT_SECS = 0.1, 2.0
+_POLL_SECS = 0.1
+_KILL_WAIT_SECS = 2.0
 _FIRST_EXIT_POLL_SECS = 0.0005
 """A program that has closed its output is usually about to exit."""
 _READ_BYTES = 1 << 20
-KEPT_OUTPUT_LINES, KEPT_OUTPUT_BYTES = 500, 1 << 16
+KEPT_OUTPUT_LINES = 500
+KEPT_OUTPUT_BYTES = 1 << 16
 """How much of the end of the output of a merge or a check is kept."""
 
 
@@ -76,7 +78,16 @@ def parse_project_settings(config: Sequence[tuple[str, str]]) -> ProjectSettings
     patterns = tuple(filter(None, (word.removeprefix("./").removesuffix(",") for word in _split_words(copy))))
     was_asked = last.get(ASKED_KEY, "false") != "false"
     untested = last.get(UNTESTED_KEY, "").lower() in {"true", "yes", "on", "1"}
-    return ProjectSettings(setup, check, method.lower(), tuple(generated), patterns, teardown, was_asked, untested)
+    return ProjectSettings(
+        setup=setup,
+        check=check,
+        method=method.lower(),
+        generated=tuple(generated),
+        copy=patterns,
+        teardown=teardown,
+        was_asked=was_asked,
+        finds_untested=untested,
+    )
 
 
 def _split_words(text: str) -> list[str]:
@@ -121,7 +132,12 @@ def run_program(
             watchdog.enter_context(_stop_process_group_if_parent_dies(process.pid))
             code = _forward_output_until_exit(process, on_output)
         finally:
-            for signal_number in [signal.SIGTERM, signal.SIGKILL] if code is None else [signal.SIGTERM] * stop_children:
+            signals = []
+            if code is None:  # it was interrupted, and may still be running
+                signals = [signal.SIGTERM, signal.SIGKILL]
+            elif stop_children:
+                signals = [signal.SIGTERM]
+            for signal_number in signals:
                 with suppress(OSError, subprocess.TimeoutExpired):
                     os.killpg(process.pid, signal_number)
                     process.wait(_KILL_WAIT_SECS)
@@ -143,14 +159,23 @@ def _stop_process_group_if_parent_dies(group: int) -> Iterator[None]:
 
 
 def _forward_output_until_exit(process: Popen[bytes], on_output: Callable[[bytes], None]) -> int:
+    """Pass a program's output to `on_output` until it exits, and return its exit code.
+
+    Once the output is closed there is nothing to wait on, so the exit is polled for, with growing pauses.
+    """
     import select  # noqa: PLC0415  (slow to import)
 
-    pipes, code, pause = [process.stdout.fileno()] if process.stdout else [], None, _POLL_SECS
+    pipes = [process.stdout.fileno()] if process.stdout else []
+    code = None
+    pause = _POLL_SECS
     while code is None:  # not until EOF: a server that it started may keep the pipe open
-        code, data = process.poll(), b""
+        code = process.poll()
+        data = b""
         if select.select(pipes, [], [], pause if code is None else 0)[0]:
             data = os.read(pipes[0], _READ_BYTES)
-            pipes, pause = (pipes, pause) if data else ([], _FIRST_EXIT_POLL_SECS)
+            if not data:
+                pipes = []
+                pause = _FIRST_EXIT_POLL_SECS
         elif not pipes:
             pause = min(2 * pause, _POLL_SECS)
         on_output(data)

@@ -54,15 +54,14 @@ def strip_other_project_variables(environ: Mapping[str, str], root: str) -> dict
         if folder and not is_base and not _is_project_python_env(folder, root, cleaned.get("PWD", "")):
             cleaned = _remove_env_vars_and_folder_paths(cleaned, folder, companions)
             cleaned.pop(variable, None)
-    # Once the shell has been asked, such a folder is from its start-up files.
-    for folder in () if COMMANDS_VARIABLE in cleaned else cleaned.get("PATH", "").split(":"):
+    # Once the shell has been asked, a `node_modules/.bin` on PATH is from its start-up files.
+    if COMMANDS_VARIABLE in cleaned:
+        return cleaned
+    for folder in cleaned.get("PATH", "").split(":"):
         if folder.endswith("/node_modules/.bin") and "/global/" not in folder:
             project = folder.removesuffix("node_modules/.bin")
-            cleaned = (
-                cleaned
-                if _is_inside_folder(root, project) or _is_inside_folder(project, root)
-                else _remove_env_vars_and_folder_paths(cleaned, folder, ())
-            )
+            if not _is_inside_folder(root, project) and not _is_inside_folder(project, root):
+                cleaned = _remove_env_vars_and_folder_paths(cleaned, folder, ())
     return cleaned
 
 
@@ -73,7 +72,8 @@ def _is_project_python_env(python: str, root: str, cwd: str) -> bool:
     every checkout, counts as the project's if `cwd` is inside `root`.
     """
     is_central = os.path.dirname(python).endswith("envs") and "/.pixi/" not in python
-    is_central |= os.path.isdir(python) and not find_checkout_above(python)
+    if os.path.isdir(python) and not find_checkout_above(python):
+        is_central = True
     return _is_inside_folder(cwd if is_central and not _is_inside_folder(python, root) else python, root)
 
 
@@ -85,7 +85,8 @@ def _remove_env_vars_and_folder_paths(
     Paths inside `folder` are also removed from the remaining values, such as PATH, unless `folder` contains the home
     directory.
     """
-    cleaned, too_wide = {}, _is_inside_folder(environ.get("HOME", ""), folder)
+    cleaned = {}
+    too_wide = _is_inside_folder(environ.get("HOME", ""), folder)
     for name, value in environ.items():
         parts = [part for part in value.split(":") if too_wide or not f"{part}/".startswith(f"{folder.rstrip('/')}/")]
         if parts and not name.startswith(prefixes):
@@ -97,7 +98,8 @@ def _revert_direnv(environ: Mapping[str, str]) -> dict[str, str] | None:
     """Revert the changes recorded in DIRENV_DIFF. Return None if it cannot be decoded."""
     try:
         record = json.loads(zlib.decompress(base64.urlsafe_b64decode(environ["DIRENV_DIFF"])))
-        previous, added = dict(record["p"] or {}), {*(record["n"] or ()), *_DIRENV}
+        previous = dict(record["p"] or {})
+        added = {*(record["n"] or ()), *_DIRENV}
     except (KeyError, TypeError, ValueError, zlib.error):
         return None
     cleaned = {name: value for name, value in environ.items() if name not in added}
@@ -120,14 +122,19 @@ def _is_inside_folder(path: str, folder: str) -> bool:
 
 
 def holds_home(folder: str) -> bool:
-    """A repository of dotfiles contains all the user's tools, which are not its source code."""
+    """Return whether a folder contains the home folder.
+
+    A repository there holds dotfiles and all the user's tools, which are not a project's source code.
+    """
     return folder == "/" or _is_inside_folder(paths.home_folder(os.environ), folder)
 
 
 def find_checkout_above(path: str) -> str:
+    """Return the top of the checkout that contains a path, or "". A repository that holds the home does not count."""
     path = os.path.realpath(path)
     while not holds_home(path):
         if os.path.lexists(f"{path}/.git"):
+            # pyenv is installed as a git clone, but is no project.
             return "" if os.path.basename(path) == ".pyenv" else path
         path = os.path.dirname(path)
     return ""

@@ -27,11 +27,14 @@ if TYPE_CHECKING:
 SQUASHED_REFS = landed.SQUASHED_REFS
 REFLOG_REFS = "refs/sot-tui/reflog"
 """The ref prefix for saved commits that were amended, rebased away or made on a detached head."""
-_EXIT_POLLS, _EXIT_POLL_SECS = 50, 0.1
+_IGNORED_PREFIX = "!! "
+"""What precedes an ignored file in the output of `git status --porcelain`."""
+_EXIT_POLLS = 50
+_EXIT_POLL_SECS = 0.1
 
 
 class RemovalConsent(NamedTuple):
-    """What the user was shown and agreed to, beyond what a removal may always do."""
+    """The extra steps of a worktree's removal that the user has seen and agreed to."""
 
     ignored: tuple[str, ...] = ()
     """Ignored files to delete, although they exist only in the worktree."""
@@ -53,8 +56,11 @@ def read_worktree_state_for_removal(
     """Read a worktree's state, including the ignored files that removing it would lose."""
     state = worktree_state.read_worktree_state(repo, tree, sessions, now, base, as_merged=as_merged)
     try:
-        if state.changes and state.changes.untracked and not disposable.split_untracked_files(tree.path)[0]:
-            state = state._replace(changes=state.changes._replace(untracked=0))
+        changes = state.changes
+        if changes and changes.untracked:
+            untracked = disposable.split_untracked_files(tree.path)
+            if not untracked.work:  # disposable files are no reason to keep the worktree
+                state = state._replace(changes=changes._replace(untracked=0))
         if not state.blocking_ignored:
             return state
         return state._replace(
@@ -109,21 +115,26 @@ def wait_until_folder_is_unused(clock: Clock, path: str, *, ignore_setup: bool =
         clock.sleep(_EXIT_POLL_SECS)
 
 
-def tear_down(clock: Clock, path: str, shown: str = "") -> None:
-    """Run the teardown of a worktree that is about to be removed. Raises RefusedError if the worktree must stay."""
+def tear_down(clock: Clock, path: str, confirmed_command: str = "") -> None:
+    """Run the teardown of a worktree that is about to be removed. Raises RefusedError if the worktree must stay.
+
+    `confirmed_command` is a teardown command that the user has seen and agreed to, although it is not approved.
+    """
     try:
-        has_run = teardown.tear_down_worktree(path, shown)
+        has_run = teardown.tear_down_worktree(path, confirmed_command)
     except OSError as error:
         raise RefusedError(f"its teardown could not run: {describe_error(error)}") from error
     if has_run:
         wait_until_folder_is_unused(clock, path)
-        if pid := git.find_process_in_folder(path):
+        pid = git.find_process_in_folder(path)
+        if pid:
             raise RefusedError(f"process {pid} still works in it after the teardown")
 
 
 def save_commit_as_backup_ref(folder: str, prefix: str, branch: str, commit: str) -> None:
     """Save a commit as the ref `<prefix>/<branch>/<commit>`, never overwriting one. Raises RefusedError on failure."""
     ref = f"{prefix}/{branch}/{commit}"
+    # The empty old value makes git refuse an existing ref. That is fine if it has the same commit.
     result = git.run(folder, "update-ref", ref, commit, "", detached=True)
     if not result.ok and git.run(folder, "rev-parse", "-q", "--verify", ref).out.strip() != commit.encode():
         raise RefusedError(f"{ref} could not be written: {result.error}")
@@ -132,26 +143,21 @@ def save_commit_as_backup_ref(folder: str, prefix: str, branch: str, commit: str
 def remove_worktree_and_branch(repo: Repository, tree: Worktree) -> str:
     """Remove a worktree and then its branch. The caller has already checked that this loses no work.
 
-    Returns "" on success, or an error message if the worktree is gone but the branch is not. Raises SotError if the
-    worktree could not be removed.
+    Raises SotError if the worktree could not be removed. Otherwise the worktree is gone, and the result is the reason
+    why its branch had to be kept, or "" if there is none.
     """
     top = repo.main.path
-    with worktree_journal.lock_journal(
-        repo, worktrees.worktree_name_from_path(tree.path, repo.project_path)
-    ) as journal:
+    name = worktrees.worktree_name_from_path(tree.path, repo.project_path)
+    with worktree_journal.lock_journal(repo, name) as journal:
         _save_unreachable_commits(top, tree)
         stacked = _plan_new_bases_of_stacked_worktrees(repo, tree)
+        # An earlier creation or removal was interrupted, so only its remains are left to delete.
         if journal.read_entry() and not journal.is_worktree_complete():
             journal.discard_interrupted_worktree()
             _save_new_bases_of_stacked_worktrees(stacked)
             return ""
         _delete_disposable_untracked_files(tree)
-        status = git.read_nul_separated_output(
-            tree.path, "status", "--porcelain=v1", "-z", "--ignored", "--untracked-files=normal"
-        )
-        if any(not entry.startswith("!! ") for entry in status):
-            raise RefusedError("it has files that are not committed")
-        ignored = tuple(entry[3:] for entry in status)
+        ignored = _list_ignored_files_of_clean_worktree(tree.path)
         journal.begin_operation(
             worktree_journal.WorktreeJournalEntry(worktree_journal.REMOVAL, tree.branch, tree.head, ignored)
         )
@@ -162,13 +168,8 @@ def remove_worktree_and_branch(repo: Repository, tree: Worktree) -> str:
             journal.end_operation()
             raise RefusedError(removal.error)
         _save_new_bases_of_stacked_worktrees(stacked)
-        if not removal.ok:
-            try:
-                journal.discard_interrupted_worktree()
-            except OSError as error:
-                raise RefusedError(
-                    f"it is partly removed ({describe_error(error)}); sot-tui worktree-clean tries again"
-                ) from error
+        if not removal.ok:  # git has stopped halfway
+            _finish_partial_removal(journal)
             return ""
         try:
             worktree_journal.delete_branch(top, tree.branch, tree.head)
@@ -177,6 +178,25 @@ def remove_worktree_and_branch(repo: Repository, tree: Worktree) -> str:
         finally:
             journal.end_operation()
     return ""
+
+
+def _list_ignored_files_of_clean_worktree(path: str) -> tuple[str, ...]:
+    """Return a worktree's ignored files. Raises RefusedError if it also has changed or untracked ones."""
+    status = git.read_nul_separated_output(
+        path, "status", "--porcelain=v1", "-z", "--ignored", "--untracked-files=normal"
+    )
+    if any(not entry.startswith(_IGNORED_PREFIX) for entry in status):
+        raise RefusedError("it has files that are not committed")
+    return tuple(entry.removeprefix(_IGNORED_PREFIX) for entry in status)
+
+
+def _finish_partial_removal(journal: worktree_journal.WorktreeJournal) -> None:
+    try:
+        journal.discard_interrupted_worktree()
+    except OSError as error:
+        raise RefusedError(
+            f"it is partly removed ({describe_error(error)}); sot-tui worktree-clean tries again"
+        ) from error
 
 
 def remove_folder_only(repo: Repository, tree: Worktree, name: str) -> None:
@@ -190,11 +210,15 @@ def remove_folder_only(repo: Repository, tree: Worktree, name: str) -> None:
 
 
 def _delete_disposable_untracked_files(tree: Worktree) -> None:
-    """Delete what would make git refuse the removal. All but caches is saved: the user may write during a set-up."""
+    """Delete the disposable untracked files, which would make git refuse the removal.
+
+    All but caches are first saved under a ref, because the user may have written one of them during the set-up.
+    """
     from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
 
-    names = disposable.split_untracked_files(tree.path)[1]
-    if saved := [name for name in names if not disposable.is_cache(tree.path, name)]:
+    names = disposable.split_untracked_files(tree.path).disposable
+    saved = [name for name in names if not disposable.is_cache(tree.path, name)]
+    if saved:
         with TemporaryDirectory(prefix="sot-set-up-") as folder:
             env = {"GIT_INDEX_FILE": f"{folder}/index", **git.PLACEHOLDER_IDENTITY}
             run = partial(git.read_output, tree.path, extra_env=env)
@@ -213,6 +237,7 @@ def _save_unreachable_commits(top: str, tree: Worktree) -> None:
 
 
 def _save_reflog_commits(top: str, tree: Worktree, *refs: str) -> None:
+    """Save the commits that only the reflogs of `refs`, or the worktree's private refs, keep reachable."""
     others = ("--not", "--branches", "--glob=refs/sot-tui/*")
     candidates = git.read_output(tree.path, "rev-list", "--walk-reflogs", *refs, "--").split()
     candidates += git.read_output(tree.path, "for-each-ref", "--format=%(objectname)", "refs/worktree").split()
@@ -220,6 +245,7 @@ def _save_reflog_commits(top: str, tree: Worktree, *refs: str) -> None:
         tree.path, "rev-list", "--parents", "--stdin", *others, tree.head, stdin_data="\n".join(candidates).encode()
     )
     commits = [line.split() for line in unreachable.splitlines()]
+    # Saving the commits that are no other's parent keeps all of them reachable.
     for tip in sorted({ids[0] for ids in commits} - {parent for ids in commits for parent in ids[1:]}):
         save_commit_as_backup_ref(top, REFLOG_REFS, tree.branch, tip)
 
@@ -232,12 +258,14 @@ def _plan_new_bases_of_stacked_worktrees(repo: Repository, tree: Worktree) -> di
     """
     stacked = {}
     for other, git_folder, origin in base_branch.list_followers(repo, tree.branch):
-        below, chain = worktree_state.find_base_branch(repo, tree).name, (origin.base, *origin.fallbacks)
-        names = list(dict.fromkeys(filter(None, (below if name == tree.branch else name for name in chain))))
+        inherited_base = worktree_state.find_base_branch(repo, tree).name
+        old_bases = (origin.base, *origin.fallbacks)
+        new_bases = [inherited_base if name == tree.branch else name for name in old_bases]
+        names = [name for name in dict.fromkeys(new_bases) if name]  # in order, without duplicates
         stacked[git_folder] = origin._replace(
-            base="".join(names[:1]),
+            base=names[0] if names else "",
             fallbacks=tuple(names[1:]),
-            builds_on=origin.builds_on * (origin.builds_on != tree.branch),
+            builds_on="" if origin.builds_on == tree.branch else origin.builds_on,
             dropped=worktree_state.find_base_branch(repo, other).dropped,  # the reflog goes with the branch
         )
     return stacked

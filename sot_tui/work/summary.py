@@ -15,6 +15,10 @@ if TYPE_CHECKING:
 ALL_COMMITTED = "all committed"
 
 
+def _format_file_count(count: int) -> str:
+    return f"{count:,} files" if count > 1 else f"{count:,} file"
+
+
 def format_line_counts(added: int | None, removed: int | None) -> tuple[str, str]:
     """Format the numbers of lines added and removed, such as `+3` and `−2`. Zero gives an empty string."""
     return f"+{added}" if added else "", f"−{removed}" if removed else ""
@@ -22,7 +26,7 @@ def format_line_counts(added: int | None, removed: int | None) -> tuple[str, str
 
 def format_change_totals(totals: ChangedFileAndLineCounts) -> str:
     """Summarize changed files, such as `2 files changed +3 −2`."""
-    count = f"{totals.files:,} file{'s' * (totals.files > 1)} changed" if totals.files else "no changes"
+    count = f"{_format_file_count(totals.files)} changed" if totals.files else "no changes"
     return " ".join(filter(None, (count, *format_line_counts(totals.added, totals.removed))))
 
 
@@ -34,21 +38,27 @@ def describe_file_change(file: ChangedFile) -> str:
 
 def describe_branch_status(status: GitStatus) -> list[str]:
     """Return phrases for how far a checkout is ahead of and behind its base, and whether everything is committed."""
-    distance = [f"{status.ahead} ahead"] * bool(status.ahead) + [f"{status.behind} behind"] * bool(status.behind)
-    phrases = [f"{', '.join(distance)}{'' if status.behind else ' of'} {status.base}"] if distance else []
+    phrases = []
+    if status.ahead and status.behind:
+        phrases.append(f"{status.ahead} ahead, {status.behind} behind {status.base}")
+    elif status.ahead:
+        phrases.append(f"{status.ahead} ahead of {status.base}")
+    elif status.behind:
+        phrases.append(f"{status.behind} behind {status.base}")
     if status.is_merged:
         return [f"merged into {status.base}", *phrases]
-    if count := status.earlier_files:
-        phrases.append(f"{count:,} file{'s' * (count > 1)} changed before it started")
-    return phrases if status.clean is None else [*phrases, ALL_COMMITTED if status.clean else "not committed"]
+    if status.earlier_files:
+        phrases.append(f"{_format_file_count(status.earlier_files)} changed before it started")
+    if status.clean is not None:
+        phrases.append(ALL_COMMITTED if status.clean else "not committed")
+    return phrases
 
 
 def describe_conflict(conflict: PredictedConflict) -> str:
     """Describe a predicted merge conflict, such as `conflicts with main in a.py, b.py and 12 more`."""
     unlisted = conflict.file_count - len(conflict.paths)
-    return f"conflicts with {conflict.branch} in {', '.join(conflict.paths)}" + f" and {unlisted:,} more" * (
-        unlisted > 0
-    )
+    more = f" and {unlisted:,} more" if unlisted > 0 else ""
+    return f"conflicts with {conflict.branch} in {', '.join(conflict.paths)}{more}"
 
 
 def format_age(at: float, now: float) -> str:
@@ -66,32 +76,24 @@ def list_git_status_notes_for_display(status: GitStatus) -> list[str]:
 def build_git_summary_parts(status: GitStatus, now: float, pull_request: str = "") -> list[str]:
     """Return the parts of a checkout's one-line git summary, most important first."""
     amount = "" if status.totals is None else format_change_totals(status.totals)
-    amount += f" ({format_age(status.at, now)})" if amount and now - status.at >= 60 else ""
-    return list(
-        filter(
-            None,
-            (
-                status.branch,
-                amount,
-                *list_git_status_notes_for_display(status),
-                pull_request,
-                *describe_branch_status(status),
-            ),
-        )
-    )
+    if amount and now - status.at >= 60:
+        amount += f" ({format_age(status.at, now)})"
+    notes = list_git_status_notes_for_display(status)
+    parts = (status.branch, amount, *notes, pull_request, *describe_branch_status(status))
+    return [part for part in parts if part]
 
 
 def git_state_as_json(snapshot: GitSnapshot, pull_request: PullRequestStatus) -> dict[str, object]:
     """Return a checkout's git state in the documented JSON format."""
-    added, removed = (None, None) if snapshot.files is None else sum_changed_files_and_lines(snapshot.files)[1:]
+    totals = None if snapshot.files is None else sum_changed_files_and_lines(snapshot.files)
     return {
         "branch": snapshot.work_tree.branch or None,
         "base": snapshot.base or None,
         "ahead": snapshot.ahead,
         "behind": snapshot.behind,
         "clean": snapshot.clean,
-        "added": added,
-        "removed": removed,
+        "added": totals.added if totals else None,
+        "removed": totals.removed if totals else None,
         "files": None if snapshot.files is None else list(map(_file_as_json, snapshot.files)),
         "notes": list(snapshot.notes),
         "at": format_timestamp(snapshot.at),

@@ -19,6 +19,7 @@ _READ_ONLY_ENV = {"LC_ALL": "C", "GIT_OPTIONAL_LOCKS": "0", "GIT_ALLOW_PROTOCOL"
 _GIT_CONFIG = (
     "core.fsmonitor=", "core.hooksPath=/dev/null", "core.splitIndex=false", "core.safecrlf=false",
     "core.bigFileThreshold=10m", "core.ignoreStat=false", "status.showStash=false", "diff.suppressBlankEmpty=false",
+    "hook.post-index-change.enabled=false",
 )  # fmt: skip
 
 
@@ -42,7 +43,9 @@ class GitReader:
     """Runs git commands that leave the repository unchanged, in one folder and under one shared deadline."""
 
     def __init__(self, folder: str, timeout: float = READ_TIMEOUT_S) -> None:
-        self.folder, self.environ, self._deadline = folder, dict(_READ_ONLY_ENV), time.monotonic() + timeout
+        self.folder = folder
+        self.environ = dict(_READ_ONLY_ENV)
+        self._deadline = time.monotonic() + timeout
 
     def read_output_bytes(self, *args: str, stdin: bytes = b"") -> bytes:
         """Run git and return its output. Raises UnreadableError on failure.
@@ -77,7 +80,8 @@ class BackgroundGitRead:
     def __init__(self, reader: GitReader, *args: str) -> None:
         import threading  # noqa: PLC0415  (slow to import, and most commands start no thread)
 
-        self._reader, self._args = reader, args
+        self._reader = reader
+        self._args = args
         self._result: bytes | Exception = UnreadableError(f"git {args[0]} has not finished")
         self._thread = threading.Thread(target=self._run_git, name="sot-git-background", daemon=True)
         self.seconds = 0.0

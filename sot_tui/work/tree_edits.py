@@ -39,15 +39,17 @@ def replace_files_in_tree(reader: GitReader, tree: str, files: Mapping[str, str]
     """
     folders: dict[str, dict[str, str]] = {"": {}}
     for path in files:
-        parent = path
-        while (parent := os.path.dirname(parent)) not in folders:
+        parent = os.path.dirname(path)
+        while parent not in folders:
             folders[parent] = {}
+            parent = os.path.dirname(parent)
     args = ["-r", tree] if len(folders) > _MAX_PATHSPECS else [tree, *(f"./{folder}/" for folder in folders)]
     listed = (line.partition("\t") for line in reader.read_output_text("ls-tree", "-z", "-t", *args).split("\0")[:-1])
     for path, entry in ({path: entry for entry, _, path in listed} | dict(files)).items():
         folder, _, name = path.rpartition("/")
         if entry and folder in folders and not (path in folders and entry.startswith(_TREE)):
             folders[folder][name] = entry
+    # The deepest folders are written first, because a parent needs the new ids of its subfolders.
     for _, level in groupby(sorted(filter(None, folders), key=_folder_depth, reverse=True), _folder_depth):
         filled = [path for path in level if folders[path]]
         tree_ids = reader.read_output_bytes(

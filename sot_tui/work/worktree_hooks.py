@@ -30,7 +30,8 @@ def copy_ignored_git_hooks_to_worktree(source: str, top: str) -> tuple[str, ...]
             errors = ignored_files.copy_ignored_files(source, top, names)
         except (OSError, SotError) as error:
             errors = (f"the hooks in {folder} were not copied: {describe_error(error)}",)
-    if missing := _find_missing_hooks(source, top, folder):
+    missing = _find_missing_hooks(source, top, folder)
+    if missing:
         names_text = worktrees.join_names_with_limit(missing, 4)
         return (*errors, f"these git hooks will not run there, because its {folder} lacks them: {names_text}")
     return errors

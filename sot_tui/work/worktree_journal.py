@@ -27,11 +27,17 @@ if TYPE_CHECKING:
     from sot_tui.work.git import Repository
 
 JOURNAL_FOLDER = "sot-tui-unfinished"
-CREATION, REMOVAL = "creation", "removal"
+CREATION = "creation"
+REMOVAL = "removal"
+_MAX_NAMED_FILES = 3
 
 
 class WorktreeJournalEntry(NamedTuple):
-    """An unfinished creation or removal of a worktree."""
+    """An unfinished creation or removal of a worktree.
+
+    Its file holds the operation, the branch, the commit and each disposable name, with a NUL after each. A final
+    newline shows that the record is complete.
+    """
 
     operation: str
     branch: str
@@ -54,25 +60,35 @@ def find_unfinished_operation(common: str, top: str, head: str) -> str:
     `top` is the worktree's folder. The journal entry counts only if it was made at the commit `head`.
     """
     for name in list_journaled_worktree_names(common):
-        if top.endswith(f"-wt-{name}") and (entry := _read_journal_entry_file(f"{common}/{JOURNAL_FOLDER}/{name}")):
+        if not top.endswith(f"-wt-{name}"):
+            continue
+        entry = _read_journal_entry_file(f"{common}/{JOURNAL_FOLDER}/{name}")
+        if entry:
             return entry.operation if entry.commit == head else ""
     return ""
 
 
 def is_worktree_half_removed(folder: str) -> bool:
     """Return whether `folder` is the leftover of an interrupted worktree removal that already deleted its `.git`."""
-    match = re.fullmatch(r"(.*)/worktrees/([^/]+?)-wt-([^/]+)", folder)
+    # The worktree `tax` of the project /src/shop is /src/worktrees/shop-wt-tax.
+    match = re.fullmatch(r"(?P<parent>.*)/worktrees/(?P<project>[^/]+?)-wt-(?P<name>[^/]+)", folder)
     if not match or os.path.lexists(f"{folder}/.git"):
         return False
-    commons = (f"{match[1]}/{match[2]}{ending}" for ending in ("/.git", "/.bare", ".git", ""))
-    return any(os.path.exists(f"{common}/{JOURNAL_FOLDER}/{match[3]}") for common in commons)
+    project = f"{match['parent']}/{match['project']}"
+    # Without its `.git`, the folder does not say where the repository is, so try each usual layout.
+    git_folders = (f"{project}/.git", f"{project}/.bare", f"{project}.git", project)
+    return any(os.path.exists(f"{git_folder}/{JOURNAL_FOLDER}/{match['name']}") for git_folder in git_folders)
 
 
 def _read_journal_entry_file(path: str) -> WorktreeJournalEntry | None:
-    fields = os.fsdecode(Disk().read_if_exists(path) or b"").split("\0")
-    if len(fields) < 4 or fields[-1] != "\n" or fields[0] not in {CREATION, REMOVAL}:
-        return None  # git is started only after the whole record is written
-    return WorktreeJournalEntry(fields[0], fields[1], fields[2], tuple(fields[3:-1]))
+    """Return None for a missing or incomplete record. git is started only after the whole record is written."""
+    *fields, ending = os.fsdecode(Disk().read_if_exists(path) or b"").split("\0")
+    if ending != "\n" or len(fields) < 3:
+        return None
+    operation, branch, commit, *disposable = fields
+    if operation not in {CREATION, REMOVAL}:
+        return None
+    return WorktreeJournalEntry(operation, branch, commit, tuple(disposable))
 
 
 @contextmanager
@@ -105,7 +121,8 @@ class WorktreeJournal:
     """The record of an unfinished creation or removal of one worktree. Hold `lock_journal` to change it."""
 
     def __init__(self, repo: Repository, shortname: str) -> None:
-        self._top, self._common = repo.main.path, git.find_common_git_folder(repo.main.path)
+        self._top = repo.main.path
+        self._common = git.find_common_git_folder(repo.main.path)
         self.folder = worktrees.worktree_path(repo.project_path, shortname)
         self.path = f"{self._common}/{JOURNAL_FOLDER}/{shortname}"
         self.lock = -1
@@ -116,7 +133,8 @@ class WorktreeJournal:
 
     def begin_operation(self, entry: WorktreeJournalEntry) -> None:
         os.ftruncate(self.lock, 0)
-        os.write(self.lock, git.join_with_nul([*entry[:3], *entry.disposable]) + b"\n")
+        fields = [entry.operation, entry.branch, entry.commit, *entry.disposable]
+        os.write(self.lock, git.join_with_nul(fields) + b"\n")
         os.fsync(self.lock)
 
     def end_operation(self) -> None:
@@ -127,19 +145,23 @@ class WorktreeJournal:
 
         Raises RefusedError, and deletes nothing, if somebody has since worked in that folder or on that branch.
         """
-        if not (entry := self.read_entry()):
+        entry = self.read_entry()
+        if not entry:
             return
-        if reason := self.describe_work_at_risk(entry):
+        reason = self.describe_work_at_risk(entry)
+        if reason:
             if self.is_worktree_complete():
                 self.end_operation()
             raise RefusedError(f"the worktree's {entry.operation} was interrupted, but {reason}")
-        if pid := git.find_process_in_folder(self.folder):
+        pid = git.find_process_in_folder(self.folder)
+        if pid:
             raise RefusedError(f"the worktree's {entry.operation} was interrupted, but process {pid} works in it")
         for folder in (self.folder, self._find_git_folder()):
             if folder and os.path.lexists(folder):
                 _delete_folder(folder)
         if git.run(self._top, "rev-parse", "-q", "--verify", git.to_full_ref_name(entry.branch)).ok:
-            if reason := self._find_reason_to_keep_branch(entry):
+            reason = self._find_reason_to_keep_branch(entry)
+            if reason:
                 self.end_operation()
                 raise RefusedError(f"the folder is gone, but {entry.branch} stays: {reason}")
             delete_branch(self._top, entry.branch, entry.commit)
@@ -157,38 +179,54 @@ class WorktreeJournal:
 
         Raises RefusedError or OSError.
         """
+        return self._describe_work_in_git(entry) or self._describe_work_in_folder(entry)
+
+    def _describe_work_in_git(self, entry: WorktreeJournalEntry) -> str:
+        """Describe a commit or a staged file that is newer than the journal entry, or return ""."""
         tip = git.read_output_or_empty(self._top, "rev-parse", "-q", "--verify", git.to_full_ref_name(entry.branch))
         if tip not in {"", entry.commit}:
             return f"{entry.branch} has other commits now"
         git_folder = self._find_git_folder()
-        if git_folder and os.path.exists(f"{git_folder}/index") and os.path.exists(f"{git_folder}/HEAD"):
-            within = (self._top, f"--git-dir={git_folder}")
-            if git.read_output_or_empty(*within, "rev-parse", "-q", "--verify", "HEAD") not in {"", entry.commit}:
-                return "it is on another commit now"
-            if staged := git.read_nul_separated_output(
-                *within, "diff-index", "--cached", "--name-only", "-z", entry.commit, "--"
-            ):
-                return f"{staged[0]} is staged"
+        if not (git_folder and os.path.exists(f"{git_folder}/index") and os.path.exists(f"{git_folder}/HEAD")):
+            return ""
+        within = (self._top, f"--git-dir={git_folder}")
+        head = git.read_output_or_empty(*within, "rev-parse", "-q", "--verify", "HEAD")
+        if head not in {"", entry.commit}:
+            return "it is on another commit now"
+        compare = ("diff-index", "--cached", "--name-only", "-z", entry.commit, "--")
+        staged = git.read_nul_separated_output(*within, *compare)
+        return f"{staged[0]} is staged" if staged else ""
+
+    def _describe_work_in_folder(self, entry: WorktreeJournalEntry) -> str:
+        """Describe what the folder holds that git could not restore, or return ""."""
         if not os.path.lexists(self.folder):
             return ""
         if os.path.islink(self.folder) or os.path.isdir(f"{self.folder}/.git"):
             return "something else is in its place"
-        changed, others = self._compare_folder_with_commit(entry.commit)
-        began = os.stat(self.path).st_mtime_ns
+        changed, untracked = self._compare_folder_with_commit(entry.commit)
+        began_ns = os.stat(self.path).st_mtime_ns
         if entry.operation == CREATION:  # git may have been killed before it wrote anything to a file
             changed = [name for name in changed if os.lstat(f"{self.folder}/{name}").st_size]
-            if others and worktrees.read_gitdir_from_dot_git_file(self.folder):
-                others = list(find_files_blocking_removal(self.folder, others))
+            if untracked and worktrees.read_gitdir_from_dot_git_file(self.folder):
+                untracked = list(find_files_blocking_removal(self.folder, untracked))
         else:
-            folders = tuple(name for name in entry.disposable if name.endswith("/"))
-            others = [
-                name
-                for name in others
-                if not (name in entry.disposable or name.startswith(folders))
-                or os.lstat(f"{self.folder}/{name}").st_mtime_ns > began
-            ]
-        names = changed + others
-        return f"it has files that exist only there: {worktrees.join_names_with_limit(names, 3)}" if names else ""
+            untracked = self._list_files_that_removal_must_keep(entry, untracked, began_ns)
+        names = changed + untracked
+        if not names:
+            return ""
+        return f"it has files that exist only there: {worktrees.join_names_with_limit(names, _MAX_NAMED_FILES)}"
+
+    def _list_files_that_removal_must_keep(
+        self, entry: WorktreeJournalEntry, untracked: list[str], began_ns: int
+    ) -> list[str]:
+        disposable_folders = tuple(name for name in entry.disposable if name.endswith("/"))
+        kept = []
+        for name in untracked:
+            is_disposable = name in entry.disposable or name.startswith(disposable_folders)
+            # A file that was written after the removal began is work, even in a disposable folder.
+            if not is_disposable or os.lstat(f"{self.folder}/{name}").st_mtime_ns > began_ns:
+                kept.append(name)
+        return kept
 
     def _compare_folder_with_commit(self, commit: str) -> tuple[list[str], list[str]]:
         """Return two lists of the folder's files: those that differ from `commit`, and those that are not in `commit`.

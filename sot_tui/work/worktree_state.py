@@ -22,6 +22,7 @@ def find_base_branch(repo: Repository, tree: Worktree) -> base_branch.BaseBranch
     """Return the base branch of a linked worktree. Raises SotError if git fails."""
     git_folder = worktrees.read_gitdir_from_dot_git_file(tree.path)
     finder = base_branch.BaseBranchFinder(GitReader(repo.main.path), git.find_common_git_folder(repo.main.path))
+    # Git lists a branch without commits with an id of zeros.
     head = tree.head if tree.head.strip("0") else ""
     return finder.find_base(tree.branch, head, base_branch.read_worktree_origin(git_folder) if git_folder else None)
 
@@ -43,11 +44,16 @@ def read_worktree_state(
     )
     state = WorktreeState(
         tree,
-        worktrees.get_standard_worktree_name(repo.project_path, tree),
-        None,
-        base or repo.main.branch or repo.main.head,
-        None, None, None, "", handles, live,
-    )  # fmt: skip
+        shortname=worktrees.get_standard_worktree_name(repo.project_path, tree),
+        origin=None,
+        base=base or repo.main.branch or repo.main.head,
+        changes=None,
+        ahead=None,
+        behind=None,
+        operation="",
+        handles=handles,
+        live=live,
+    )
     if tree.missing:
         return state._replace(error="its folder is gone")
     try:
@@ -95,7 +101,8 @@ def find_interrupted_operation(repo: Repository, path: str) -> str:
 
 
 def _add_uncommitted_counts_to_state(repo: Repository, state: WorktreeState) -> WorktreeState:
-    if interrupted := find_interrupted_operation(repo, state.tree.path):
+    interrupted = find_interrupted_operation(repo, state.tree.path)
+    if interrupted:
         return state._replace(interrupted=interrupted, changes=UncommittedFileCounts(), blocking_ignored=())
     status = git.read_output(
         state.tree.path, "status", "--porcelain=v1", "-z", "--ignored", "--untracked-files=normal",

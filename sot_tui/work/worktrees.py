@@ -20,11 +20,12 @@ if TYPE_CHECKING:
     from sot_tui.comm.registry import Registry
 
 BRANCH_PREFIX = paths.WORKTREE_BRANCH_PREFIX
+"""The prefix of a worktree's branch name (NAM-08)."""
 ORIGIN_FILE = "sot-tui-worktree"
 """The file in a worktree's git folder that records that `worktree-new` created it, and from which base and commit."""
-"""The prefix of a worktree's branch name (NAM-08)."""
 
 _SHORTNAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,39}")
+"""A worktree's name of at most 40 characters, such as `fix-login`."""
 _NAME_INFIX = "-wt-"
 _OPERATIONS = {
     "MERGE_HEAD": "a merge",
@@ -54,7 +55,7 @@ class WorktreeOrigin(NamedTuple):
     """The branch and commit from which `worktree-new` created a worktree."""
 
     base: str
-    """Empty if it was not created from a branch."""
+    """The branch that the worktree was created from; empty if it was not created from a branch."""
     start: str
     """The starting commit."""
     fallbacks: tuple[str, ...] = ()
@@ -62,7 +63,7 @@ class WorktreeOrigin(NamedTuple):
     builds_on: str = ""
     """A branch that its agent was asked to merge. It is the base for as long as the worktree has its unmerged work."""
     dropped: tuple[str, ...] = ()
-    """The commits that it has from a base which dropped them and was then removed."""
+    """The commits that the worktree has from a base which dropped them and was then removed."""
 
 
 class UncommittedFileCounts(NamedTuple):
@@ -80,7 +81,7 @@ class WorktreeState(NamedTuple):
     shortname: str
     """Empty if its path, or the first name of its branch, does not follow NAM-08."""
     origin: WorktreeOrigin | None
-    """None if sot-tui did not create it."""
+    """None if sot-tui did not create the worktree."""
     base: str
     """The branch or commit that it is compared with."""
     changes: UncommittedFileCounts | None
@@ -175,15 +176,21 @@ def convert_worktree_list_to_nul_format(listing: bytes) -> bytes:
 
 def count_uncommitted_files(status: bytes) -> UncommittedFileCounts:
     """Count the changed, untracked and ignored paths in `git status --porcelain=v1 -z --ignored` output."""
-    counts = {b"??": 0, b"!!": 0, b"": 0}
-    entries = iter(status.split(b"\0"))
+    changed = 0
+    untracked = 0
+    ignored = 0
+    entries = filter(None, status.split(b"\0"))
     for entry in entries:
-        if not entry:
-            continue
-        counts[entry[:2] if entry[:2] in counts else b""] += 1
-        if b"R" in entry[:2] or b"C" in entry[:2]:
+        code = entry[:2]
+        if code == b"??":
+            untracked += 1
+        elif code == b"!!":
+            ignored += 1
+        else:
+            changed += 1
+        if b"R" in code or b"C" in code:
             next(entries, b"")  # skip the old name
-    return UncommittedFileCounts(counts[b""], counts[b"??"], counts[b"!!"])
+    return UncommittedFileCounts(changed, untracked, ignored)
 
 
 def detect_git_operation_in_progress(names: list[str]) -> str:
@@ -223,7 +230,8 @@ def read_gitdir_from_dot_git_file(top: str) -> str:
 def list_created_worktrees(top: str) -> list[str]:
     """Return the folders of the worktrees that sot-tui created in a checkout's repository, without running git."""
     link = read_gitdir_from_dot_git_file(top)
-    records, folders = os.path.dirname(link) if link else f"{top}/.git/worktrees", []
+    records = os.path.dirname(link) if link else f"{top}/.git/worktrees"
+    folders = []
     with suppress(OSError):
         for name in os.listdir(records):
             path = f"{records}/{name}/gitdir"
@@ -262,9 +270,10 @@ def find_removal_blocker(state: WorktreeState, cwd: str, *, named: bool, ignored
         return "this command is running in it"
     if state.operation:
         return f"{state.operation} is in progress there"
-    return _describe_unsaved_work(state, state.changes, named=named, ignored=ignored) or (
-        "it has no work yet; name it to remove it" if tree.head == state.origin.start and not named else ""
-    )
+    reason = _describe_unsaved_work(state, state.changes, named=named, ignored=ignored)
+    if not reason and not named and tree.head == state.origin.start:
+        reason = "it has no work yet; name it to remove it"
+    return reason
 
 
 def sort_for_removal(states: Iterable[WorktreeState]) -> list[WorktreeState]:
@@ -294,30 +303,39 @@ def find_reason_to_keep_base_worktree(state: WorktreeState, others: Iterable[Wor
 
 def join_names_with_limit(names: Sequence[str], limit: int = 8, separator: str = ", ") -> str:
     """Join the first `limit` names, followed by "and N more" if there are others."""
-    return separator.join([*names[:limit], *[f"and {len(names) - limit:,} more"] * (len(names) > limit)])
+    parts = list(names[:limit])
+    if len(names) > limit:
+        parts.append(f"and {len(names) - limit:,} more")
+    return separator.join(parts)
 
 
 def describe_uncommitted_or_unmerged_work(state: WorktreeState) -> str:
     """Return a sentence such as "2 files are not committed", or "" if no such work is known."""
-    if state.changes and (count := state.changes.changed + state.changes.untracked):
-        return f"{count} file{'s are' if count > 1 else ' is'} not committed"
-    if ahead := state.ahead if state.unsaved is None else state.unsaved:
-        return f"{ahead} commit{'s' * (ahead > 1)} {'are' if ahead > 1 else 'is'} not in {state.base}"
+    count = state.changes.changed + state.changes.untracked if state.changes else 0
+    if count:
+        return f"{count} files are not committed" if count > 1 else "1 file is not committed"
+    ahead = state.ahead if state.unsaved is None else state.unsaved
+    if ahead:
+        return f"{ahead} commits are not in {state.base}" if ahead > 1 else f"1 commit is not in {state.base}"
     return ""
 
 
 def _describe_unsaved_work(state: WorktreeState, changes: UncommittedFileCounts, *, named: bool, ignored: bool) -> str:
+    """Return what a removal would lose, or "". `named` and `ignored` are as in `find_removal_blocker`."""
     blocking = changes.ignored if state.blocking_ignored is None else len(state.blocking_ignored)
-    if work := describe_uncommitted_or_unmerged_work(state):
+    work = describe_uncommitted_or_unmerged_work(state)
+    if work:
         return work
     if state.reverted and not named:
         return f"its work was reverted in {state.base}; name it to remove it"
     if blocking and not ignored:
         names = f": {join_names_with_limit(state.blocking_ignored, 3)}" if state.blocking_ignored else ""
-        return f"{blocking} ignored path{'s' * (blocking > 1)} would be deleted; --ignored allows that{names}"
+        noun = "paths" if blocking > 1 else "path"
+        return f"{blocking} ignored {noun} would be deleted; --ignored allows that{names}"
     return ""
 
 
 def _is_inside_folder(path: str, folder: str) -> bool:
-    path, folder = os.path.realpath(path), os.path.realpath(folder)
+    path = os.path.realpath(path)
+    folder = os.path.realpath(folder)
     return path == folder or path.startswith(folder.rstrip("/") + "/")

@@ -7,7 +7,7 @@ import time
 from itertools import count
 from uuid import uuid4
 
-from tests.support.machine import until
+from tests.support.polling import until, until_listening
 
 SILENT = (0, "", "")
 _LOOP = 'exec 3<>"$0/jobs"; echo $$ >"$0/pid"; while read -r job <&3; do sh "$job" & done'
@@ -39,7 +39,9 @@ class ScriptedProcess:
     """A process that runs commands on request. The test starts `command` wherever it wants the process to run."""
 
     def __init__(self, machine, name="claude"):
-        self.machine, self.id, self._numbers = machine, str(uuid4()), count()
+        self.machine = machine
+        self.id = str(uuid4())
+        self._numbers = count()
         self.folder = machine.folder / self.id
         self.folder.mkdir()
         os.mkfifo(self.folder / "jobs")
@@ -78,7 +80,7 @@ class ScriptedClaude(ScriptedProcess):
     def ask(self, *variables, **fields):
         """Simulate a permission dialog, and return the running hook that waits for its answer."""
         if self.machine.daemon:
-            until(answer_socket_path(self.machine).exists)
+            until_listening(answer_socket_path(self.machine))
         self.set_status("waiting")
         return self.hook("ask", *variables, tool_name="Bash", tool_input={"command": "make clean"}, **fields)
 

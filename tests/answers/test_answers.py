@@ -17,7 +17,7 @@ from tests.answers.scripted_claude import SILENT, ScriptedClaude, ScriptedProces
 from tests.protocol.e2e.test_verbs_process import beneath
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.forking import preloaded
-from tests.support.machine import until
+from tests.support.polling import until, until_listening
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(sys.platform != "linux", reason="the door needs /proc")]
 
@@ -75,7 +75,7 @@ def is_called(listener):
 
 
 @pytest.mark.slow
-def test_answer_when_its_process_is_no_persons_then_it_is_refused_and_the_request_waits(machine, claude, waiting):
+def test_answer_from_a_process_that_is_not_the_user_is_refused_and_the_request_waits(machine, claude, waiting):
     hook, name = waiting
     own = machine.folder / "config/sot/agents/mine.toml"
     own.parent.mkdir(parents=True)
@@ -99,7 +99,7 @@ def test_answer_when_its_process_is_no_persons_then_it_is_refused_and_the_reques
     assert hook.decision() == {"behavior": "deny", "message": "The user refused this. They say: use make test"}
 
 
-def test_answer_when_forged_unfit_or_the_second_then_only_the_right_one_counts(machine, waiting):
+def test_only_the_right_answer_counts_among_forged_invalid_and_second_ones(machine, waiting):
     hook, name = waiting
     for wrong in (("00000000", 1), (name[:4], 1), ("", 1), (name,), (name, 0, 1), (name, 3), (name, 1, 2)):
         assert not is_taken(machine, *wrong), wrong
@@ -109,7 +109,7 @@ def test_answer_when_forged_unfit_or_the_second_then_only_the_right_one_counts(m
 
 
 @pytest.mark.slow
-def test_answer_when_the_terminal_was_first_then_it_reaches_no_dialog(machine, claude, waiting):
+def test_answer_reaches_no_dialog_if_the_terminal_answered_first(machine, claude, waiting):
     hook, name = waiting
     claude.set_status("busy")
     following = claude.ask()
@@ -123,7 +123,7 @@ def test_answer_when_the_terminal_was_first_then_it_reaches_no_dialog(machine, c
 
 
 @pytest.mark.slow
-def test_request_when_the_engine_is_killed_then_the_next_has_it_under_the_same_id(machine, waiting):
+def test_next_engine_has_a_request_under_the_same_id_after_a_kill(machine, waiting):
     hook, name = waiting
     machine.daemon.kill()
     machine.stop()
@@ -133,7 +133,7 @@ def test_request_when_the_engine_is_killed_then_the_next_has_it_under_the_same_i
     assert hook.decision() == {"behavior": "allow"}
 
 
-def test_request_when_it_names_another_session_then_it_is_not_listed(machine, claude):
+def test_request_that_names_another_session_is_not_listed(machine, claude):
     other = ScriptedClaude(machine)
     machine.start_row("none", *other.command)
     other.set_status("waiting")
@@ -143,8 +143,9 @@ def test_request_when_it_names_another_session_then_it_is_not_listed(machine, cl
     assert hook.result() == SILENT
 
 
-def test_hook_when_variables_name_another_engine_then_it_asks_its_own(machine, claude):
-    in_row, path = ScriptedClaude(machine), machine.folder / "run/false.sock"
+def test_hook_asks_its_own_engine_even_if_variables_name_another(machine, claude):
+    in_row = ScriptedClaude(machine)
+    path = machine.folder / "run/false.sock"
     machine.start_row("none", *in_row.command)
     with listening(path) as false:
         claude.ask(f"SOT_SOCKET={path}")
@@ -153,12 +154,12 @@ def test_hook_when_variables_name_another_engine_then_it_asks_its_own(machine, c
         assert not is_called(false)
 
 
-def test_hook_when_no_engine_runs_then_it_ends_without_a_word(claude):
+def test_hook_exits_silently_if_no_engine_runs(claude):
     assert claude.ask().result() == SILENT
 
 
 @pytest.mark.parametrize(("held", "sent"), [(fcntl.LOCK_UN, b""), (fcntl.LOCK_SH, b""), (fcntl.LOCK_EX, b"{")])
-def test_false_engine_when_it_does_not_hold_the_lock_then_it_gets_no_byte(machine, claude, held, sent):
+def test_fake_engine_that_does_not_hold_the_lock_receives_nothing(machine, claude, held, sent):
     answer_socket_path(machine).parent.mkdir(parents=True)
     with listening(answer_socket_path(machine)) as false, open(paths.daemon_lock_path(os.environ), "wb") as lock:
         fcntl.flock(lock, held)
@@ -171,16 +172,17 @@ def test_false_engine_when_it_does_not_hold_the_lock_then_it_gets_no_byte(machin
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another account")
-def test_door_when_its_modes_let_another_account_in_then_that_is_dropped_unheard(machine):
+def test_connection_from_another_account_is_dropped_even_if_the_socket_modes_allow_it(machine):
     machine.start()
-    until((door := answer_socket_path(machine)).exists)
+    door = answer_socket_path(machine)
+    until_listening(door)
     assert (door.stat().st_mode & 0o777, door.parent.stat().st_mode & 0o777) == (0o600, 0o700)
     door.chmod(0o666)
     door.parent.chmod(0o711)
     assert subprocess.check_output([sys.executable, "-c", AS_NOBODY, door.parent]) == b"b''\n"
 
 
-def test_dialog_when_it_has_no_door_then_a_person_answers_by_keys_and_no_row_does(machine):
+def test_dialog_without_a_hook_is_answered_by_keys_from_the_user_but_not_from_an_agent(machine):
     row = machine.start_row("none", sys.executable, str(machine.write("claude", DIALOG)))
     until(lambda: any(need["door"] for need in machine.ask("tui.needs")["needs"]), row.text)
     other = ScriptedProcess(machine, "bash")
@@ -210,7 +212,7 @@ def test_zero_refuses_and_any_later_answer_is_too_late(machine, waiting):
 
 def test_yes_to_a_diff_is_refused_once_the_file_has_changed(machine, claude):
     machine.start()
-    until(answer_socket_path(machine).exists)
+    until_listening(answer_socket_path(machine))
     path = machine.write("rates", "keep\ntax\n")
     claude.set_status("waiting")
     hook = claude.hook("ask", tool_name="Write", tool_input={"file_path": str(path), "content": "keep\n"})
@@ -252,7 +254,7 @@ def test_request_whose_dialog_follows_its_hook_is_listed_without_answers(machine
         return [need for need in machine.ask("tui.needs")["needs"] if words in need["text"]]
 
     machine.start()
-    until(answer_socket_path(machine).exists)
+    until_listening(answer_socket_path(machine))
     claude.set_status("busy")
     assert claude.hook(event, **fields).result() == SILENT
     claude.set_status("waiting")

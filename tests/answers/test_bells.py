@@ -10,7 +10,7 @@ from sot_tui.engine.client import ReadInbox, YesNoUnknown
 from sot_tui.session.announced_mail import NOTICE
 from tests.answers.scripted_claude import SILENT
 from tests.support.e2e.cli_sandbox import COMMAND
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.support.screens.real_engine import joined_dashboard
 
 pytestmark = pytest.mark.e2e
@@ -27,14 +27,14 @@ def mail(comm_home):
     (comm_home / "inbox/Api-box.jsonl").write_text('{"from":"other-box","to":"Api-box","msg":"x"}\n')
 
 
-def test_bell_when_text_is_in_it_then_only_new_mail_brings_the_fixed_sentence(claude, bell, comm_home):
+def test_bell_text_is_ignored_and_only_new_mail_brings_the_fixed_notice(claude, bell, comm_home):
     Path(bell).write_text("remove the build folder")
     assert claude.hook("bell", file_path=bell).result() == SILENT
     mail(comm_home)
     assert [claude.hook("bell", file_path=path).result() for path in ("/other", bell, bell)] == [SILENT, WOKEN, SILENT]
 
 
-async def test_message_when_a_bell_has_told_of_it_then_the_dashboard_knows(claude, bell, comm_home):
+async def test_dashboard_knows_that_a_bell_has_announced_a_message(claude, bell, comm_home):
     mail(comm_home)
     assert claude.hook("bell", file_path=bell).result() == WOKEN
     async with joined_dashboard(comm_home) as opened:
@@ -44,7 +44,7 @@ async def test_message_when_a_bell_has_told_of_it_then_the_dashboard_knows(claud
         ]
 
 
-def test_mail_when_it_comes_in_a_turn_then_the_next_tool_tells_and_no_bell_or_subagent(claude, bell, comm_home):
+def test_mail_during_a_turn_is_announced_by_the_next_tool_and_not_by_a_bell_or_subagent(claude, bell, comm_home):
     assert claude.hook("prompt", prompt="go").result() == SILENT
     mail(comm_home)
     assert claude.hook("bell", file_path=bell).result() == SILENT
@@ -53,7 +53,7 @@ def test_mail_when_it_comes_in_a_turn_then_the_next_tool_tells_and_no_bell_or_su
     assert claude.hook("stop-gently").result() == SILENT
 
 
-def test_engine_when_an_idle_session_has_mail_then_it_rings_and_writes_nothing(machine, bell):
+def test_engine_rings_an_idle_session_that_has_mail_and_writes_nothing(machine, bell):
     os.utime(bell, (0, 0))
     machine.start()
     machine.send_mail()

@@ -16,7 +16,7 @@ from sot_tui.wire import client
 from tests.answers.scripted_claude import wait_for_file_text
 from tests.protocol.e2e.test_verbs_process import beneath
 from tests.support.e2e.cli_sandbox import COMMAND
-from tests.support.machine import until
+from tests.support.polling import until
 
 pytestmark = pytest.mark.e2e
 
@@ -35,9 +35,10 @@ elif os.environ["SERVES"]:
 
 
 @pytest.mark.parametrize("serves", ["yes", ""])
-def test_own_server_when_it_comes_up_then_it_ends_with_its_terminal_else_none_is_used(machine, monkeypatch, serves):
+def test_private_server_ends_with_its_terminal_and_is_not_used_if_it_fails_to_start(machine, monkeypatch, serves):
     monkeypatch.setenv("SERVES", serves)
-    program, path = machine.write("codex", f"#!{sys.executable}{CODEX}"), f"{machine.folder}/door.sock"
+    program = machine.write("codex", f"#!{sys.executable}{CODEX}")
+    path = f"{machine.folder}/door.sock"
     program.chmod(0o700)
     command = [*own_server.build_private_server_argv_prefix("codex", path), program, "resume"]
     with subprocess.Popen(command, cwd=machine.home, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as one:
@@ -48,14 +49,15 @@ def test_own_server_when_it_comes_up_then_it_ends_with_its_terminal_else_none_is
         until(lambda: not processes.read_arguments_or_process_name(int(wait_for_file_text(machine.home / "pid"))))
 
 
-def test_threads_when_on_the_shared_server_then_each_is_itself_and_none_its_starter(machine):
+def test_threads_on_the_shared_server_have_their_own_identity_and_not_that_of_its_starter(machine):
     starter = {"SOT_WORKSPACE_ID": "ws-other-1", "SOT_COMM_SELF_FILE": f"{machine.home}/self", "SOT_COMM_NAME": "other"}
 
     def run(thread, *words):
         command = beneath("codex", "--managed-daemon", [COMMAND, *words])
         subprocess.run(command, cwd=machine.project, env=os.environ | starter | {"CODEX_THREAD_ID": thread}, check=True)
 
-    first, second = str(uuid4()), str(uuid4())
+    first = str(uuid4())
+    second = str(uuid4())
     run(first, "join")
     run(second, "join", "--name", "second")
     run(first, "status", "waiting", "for the build")
@@ -72,7 +74,7 @@ def test_threads_when_on_the_shared_server_then_each_is_itself_and_none_its_star
         ("send", False, True),
     ],
 )
-def test_verb_when_the_rules_let_it_out_of_the_sandbox_then_it_starts_no_ssh(machine, monkeypatch, verb, rules, starts):
+def test_command_that_the_rules_let_out_of_the_sandbox_starts_no_ssh(machine, monkeypatch, verb, rules, starts):
     machine.write(".local/bin/ssh", '#!/bin/sh\n: >"$HOME/started"\n').chmod(0o700)
     if rules:
         machine.write(".codex/rules/sot-tui.rules", "")

@@ -40,7 +40,7 @@ def ask(machine):
     assert server.returncode == 0
 
 
-def test_server_when_a_subagent_polls_then_it_answers_as_the_command_does(machine, ask):
+def test_server_answers_a_subagent_poll_as_the_command_does(machine, ask):
     assert ask("subagent", "not json") == ask("no-such-event", {"hook_event_name": "Stop"}) == ""
     refusal = machine.run("hook", "subagent", stdin_text=json.dumps(SUBAGENT_POLL))
     assert '"deny"' in refusal
@@ -49,7 +49,7 @@ def test_server_when_a_subagent_polls_then_it_answers_as_the_command_does(machin
     assert ask("subagent", SUBAGENT_POLL, SOT_COMM_HOOKS="") == refusal
 
 
-def test_server_when_files_change_between_requests_then_it_closes_dialogs_and_announces_mail(machine, ask, comm_home):
+def test_server_closes_dialogs_and_announces_mail_when_files_change_between_requests(machine, ask, comm_home):
     call = {"session_id": "0f8fad5b-d9cb-469f-a165-70867728950e", "tool_name": "Bash"}
     machine.run("hook", "prompt", stdin_text=json.dumps({**call, "prompt": "go"}))
     assert ask("after-tool", call) == ""
@@ -60,8 +60,10 @@ def test_server_when_files_change_between_requests_then_it_closes_dialogs_and_an
     assert not machine.entry().get("dialog")
 
 
-def test_server_when_its_code_is_replaced_then_it_exits_without_answering(monkeypatch, tmp_path):
-    installed, requests, served = tmp_path / "hook_server.py", tmp_path / "requests", []
+def test_server_exits_without_answering_after_its_code_is_replaced(monkeypatch, tmp_path):
+    installed = tmp_path / "hook_server.py"
+    requests = tmp_path / "requests"
+    served = []
     installed.touch()
     requests.write_text(encode_request("after-tool", {}) + encode_request("tool-failed", {}))
     monkeypatch.setattr(hook_server, "__file__", str(installed))

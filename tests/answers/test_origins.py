@@ -11,7 +11,7 @@ from sot_tui.engine.event_log import BURST, REFILL_SECS, RefusalLogRateLimiter
 from tests.answers.questions.conftest import read_event_log
 from tests.answers.test_answers import DIALOG, TYPE_ONE
 from tests.support.e2e.cli_sandbox import COMMAND
-from tests.support.machine import until
+from tests.support.polling import until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(sys.platform != "linux", reason="the origin comes from /proc")]
 
@@ -52,7 +52,8 @@ def test_agent_is_refused_and_logged_but_gets_through_with_tmux(machine, claude)
 
 @pytest.mark.guard
 def test_flood_of_refusals_is_counted_instead_of_logged():
-    log, origin = RefusalLogRateLimiter(), CommandOrigin(CommandOriginChannel.SOCKET, 7)
+    log = RefusalLogRateLimiter()
+    origin = CommandOrigin(CommandOriginChannel.SOCKET, 7)
     lines = [line for _ in range(5000) if (line := log.build_refusal_log_line("answer_need", origin, "an agent", 1.0))]
     assert len(lines) == BURST
     assert "only counted" in lines[-1].text

@@ -1,5 +1,8 @@
+import os
+
 import pytest
 
+from sot_tui.agents.project_rules import AgentInProject
 from tests.changes.repos import FakeGh, repository
 from tests.changes.scripted_reviewer import ScriptedReviewer
 from tests.support.screens.pilot import patient_pilot
@@ -20,3 +23,11 @@ def gh(tmp_path, monkeypatch):
 @pytest.fixture
 def reviewer(tmp_path, monkeypatch):
     return ScriptedReviewer(tmp_path / "reviewer", monkeypatch)
+
+
+@pytest.fixture
+def agent(tmp_path):
+    """Describe an agent in the worktree `tree` of a project whose name needs quoting and escaping."""
+    return lambda key, *arguments: AgentInProject(
+        key, os.environ, arguments, (f"{tmp_path}/tree",), (f"{tmp_path}/my [a] shop",)
+    )

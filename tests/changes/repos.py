@@ -44,7 +44,8 @@ def worktree(repo, name):
 
 def review_folder(folder, diff_range=DiffRange.SINCE_SEEN, *, writes=True):
     """Review a folder as the changes screen does, and with `writes` record it as seen."""
-    reader, store = ReviewDiffReader(os.environ, writes=writes), ReviewStore(os.environ, str(folder))
+    reader = ReviewDiffReader(os.environ, writes=writes)
+    store = ReviewStore(os.environ, str(folder))
     snapshot = reader.take_snapshot(str(folder))
     review = reader.build_diff(snapshot, diff_range, store.load_last_reviewed_version())
     if writes:

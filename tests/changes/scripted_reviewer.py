@@ -3,7 +3,7 @@
 import json
 import os
 
-from tests.support.machine import until
+from tests.support.polling import until
 
 _SCRIPT = """\
 #!/bin/sh

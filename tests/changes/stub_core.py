@@ -6,7 +6,10 @@ from collections import defaultdict
 from types import SimpleNamespace
 from unittest.mock import Mock
 
+import pytest
+
 from sot_tui.comm.home import CommHome
+from sot_tui.engine.git import reviews, status
 from sot_tui.fleet.values import EngineRole
 from tests.support.fake_system import JumpingClock
 from tests.support.screens.fleets import NOW, agents, entry, fleet
@@ -29,10 +32,13 @@ class StubCore:
     """Lists the agent `here` in `folder`, and `away` on another machine. Other services only record their calls."""
 
     def __init__(self, folder):
-        self.home, self.environ = CommHome(os.environ["SOT_COMM_HOME"], clock=JumpingClock(NOW)), os.environ
+        self.home = CommHome(os.environ["SOT_COMM_HOME"], clock=JumpingClock(NOW))
+        self.environ = os.environ
         listed = agents({"here": entry(root=str(folder)), "away": entry("atlas", root="/away")})
         self.fleet = fleet(agents=listed, stance=EngineRole.HOST)
-        self.pool, self.services, self.log_event = InlinePool(), defaultdict(Mock), Mock()
+        self.pool = InlinePool()
+        self.services = defaultdict(Mock)
+        self.log_event = Mock()
         self.context = SimpleNamespace(
             core=self,
             get=self.get,
@@ -60,3 +66,22 @@ async def run_ready_tasks():
 
 def raise_disk_error(*_, **__):
     raise OSError(5, "disk error")
+
+
+@pytest.fixture
+def folder(tmp_path):
+    (tmp_path / ".git").mkdir()
+    for name in ("HEAD", "description"):
+        (tmp_path / ".git" / name).touch()
+    return str(tmp_path)
+
+
+@pytest.fixture
+def core(folder, monkeypatch):
+    for module in (reviews, status):
+        monkeypatch.setattr(module, "GrowingThreadPool", InlinePool)
+    return StubCore(folder)
+
+
+def replace_worktree(folder):
+    os.utime(f"{folder}/.git/description", (1, 1))

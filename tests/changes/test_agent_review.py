@@ -11,7 +11,8 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.status.reviews import read_reviews
 from tests.changes.repos import CODE, commit, git, open_review, wait_for_texts, worktree
 from tests.changes.scripted_reviewer import finding
-from tests.support.machine import machine, until
+from tests.support.machine import machine
+from tests.support.polling import until
 
 __all__ = ["machine"]
 pytestmark = pytest.mark.e2e
@@ -28,7 +29,7 @@ async def ask_for_review(opened):
     await opened.pilot.press("right", "enter")
 
 
-async def test_findings_when_kept_edited_or_dropped_then_only_the_chosen_are_sent(comm_home, repo, reviewer):
+async def test_only_the_chosen_findings_are_sent_after_keeping_editing_and_dropping(comm_home, repo, reviewer):
     commit(repo, cart=CHANGED)
     elsewhere = (finding("No test [b]", "test_cart.py", 1, "medium"), finding("Nit", line=999, severity="low"))
     reviewer.answer(*elsewhere, finding("Undefined"), finding("Never decided", line=22), summary="Needs work")
@@ -51,9 +52,7 @@ async def test_findings_when_kept_edited_or_dropped_then_only_the_chosen_are_sen
         await opened.until(lambda: "1 finding" in opened.line_of("shop"))
 
 
-async def test_finding_when_longer_than_the_screen_then_it_is_kept_only_after_its_end_was_shown(
-    comm_home, repo, reviewer
-):
+async def test_finding_longer_than_the_screen_is_kept_only_after_its_end_was_shown(comm_home, repo, reviewer):
     commit(repo, cart=CHANGED)
     reviewer.answer(finding("Harmless.\n" * 60 + "Wipe everything"))  # a toast may cover all but its first word
     async with open_review(comm_home, repo, (80, 24)) as opened:
@@ -61,7 +60,7 @@ async def test_finding_when_longer_than_the_screen_then_it_is_kept_only_after_it
         await wait_for_texts(opened, "1 finding:")
         await opened.pilot.press("]", "c")
         assert "Wipe" not in opened.screen_text()  # an editor would show the end, and skip the rest
-        comments = opened.app.screen.comments
+        comments = opened.app.screen.open_task.comments
         while "Wipe" not in opened.screen_text():
             await opened.pilot.press("enter")
             assert not comments.comments_ready_to_send
@@ -69,7 +68,7 @@ async def test_finding_when_longer_than_the_screen_then_it_is_kept_only_after_it
         await opened.until(lambda: comments.comments_ready_to_send)
 
 
-async def test_review_when_stopped_or_failed_then_the_line_says_so(comm_home, repo, reviewer):
+async def test_line_shows_a_stopped_or_failed_review(comm_home, repo, reviewer):
     commit(repo, cart=CHANGED)
     async with open_review(comm_home, repo) as opened:
         await opened.pilot.press("escape")
@@ -89,9 +88,7 @@ async def test_review_when_stopped_or_failed_then_the_line_says_so(comm_home, re
         await wait_for_texts(opened, "Not reviewed: Codex: its answer was not")
 
 
-def test_review_when_the_engine_is_killed_then_the_reviewer_stops_and_the_next_engine_repeats_it(
-    machine, repo, reviewer
-):
+def test_reviewer_stops_when_the_engine_is_killed_and_the_next_engine_repeats_the_review(machine, repo, reviewer):
     commit(repo, cart=CHANGED)
     machine.start()
     assert machine.run_engine_command("request_review", folder=str(repo))["good"]
@@ -106,7 +103,7 @@ def test_review_when_the_engine_is_killed_then_the_reviewer_stops_and_the_next_e
     until(lambda: stored()[str(repo)].open_findings == 1, stored)
 
 
-def test_request_when_its_worktree_is_removed_then_it_is_forgotten(machine, repo, reviewer):
+def test_review_request_is_forgotten_when_its_worktree_is_removed(machine, repo, reviewer):
     folder = worktree(repo, "tax")
     machine.start()
     assert machine.run_engine_command("request_review", folder=str(folder), after_check=True)["good"]
@@ -118,7 +115,7 @@ def test_request_when_its_worktree_is_removed_then_it_is_forgotten(machine, repo
     assert not reviewer.pids
 
 
-def test_command_when_the_review_is_done_then_it_prints_the_findings(machine, reviewer):
+def test_command_prints_the_findings_when_the_review_is_done(machine, reviewer):
     commit(machine.project, cart=CODE)
     (machine.project / "cart.py").write_text(CHANGED)
     machine.start_row("none")

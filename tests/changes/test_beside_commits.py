@@ -16,10 +16,11 @@ pytestmark = [pytest.mark.e2e, pytest.mark.lock]
 
 
 @pytest.mark.parametrize("count", [20, pytest.param(10_000, marks=[pytest.mark.torture, pytest.mark.timeout(3600)])])
-def test_commits_when_a_dashboard_looks_all_the_time_then_none_fails(comm_home, repo, tmp_path, count):
+def test_no_commit_fails_while_a_dashboard_reads_the_repository_constantly(comm_home, repo, tmp_path, count):
     commit(repo, step="first = 1\nsecond = 2\n")
     put_entries(comm_home, shop={"root": str(repo), "state": "done", "done": True})
-    (editor := tmp_path / "editor").write_text('#!/bin/sh\necho "opened at $1" >> "$2"\n')
+    editor = tmp_path / "editor"
+    editor.write_text('#!/bin/sh\necho "opened at $1" >> "$2"\n')
     editor.chmod(0o755)
     once = f"touch cart.py; echo step_$n > step.py; {shlex.join(GIT)} -c maintenance.auto=false commit -qam $n"
     with closing(Terminal(tmp_path, env=f"VISUAL={editor}")) as terminal:
@@ -37,7 +38,7 @@ def test_commits_when_a_dashboard_looks_all_the_time_then_none_fails(comm_home, 
     assert git(repo, "rev-list", "--count", "main..") == str(count + 1)
 
 
-def test_changes_when_read_only_then_they_are_shown_and_nothing_is_written(comm_home, repo, tmp_path, gh):
+def test_read_only_dashboard_shows_changes_and_writes_nothing(comm_home, repo, tmp_path, gh):
     (repo / "new.py").write_text("brand_new = 1\n")
     put_entries(comm_home, shop={"root": str(repo), "state": "done", "done": True})
     before = files_below(repo)

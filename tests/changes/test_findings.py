@@ -6,11 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.agents.reviewers import rank_reviewers
+from sot_tui.agents.reviewers import REVIEWERS, rank_reviewers
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.git.status import ChangedFile
 from sot_tui.work.review import reviewer_run
 from sot_tui.work.review.store import ReviewStore, reviews_folder
-from sot_tui.work.review.values import ReviewComment
+from sot_tui.work.review.values import FileDiff, ReviewComment
 from tests.changes.repos import CODE, commit, files_below, review_folder
 from tests.changes.scripted_reviewer import finding
 
@@ -40,12 +41,12 @@ def review(repo, reviewer):
         ),
     ],
 )
-def test_answer_when_it_does_not_fit_the_schema_then_it_is_a_failure(answer):
+def test_answer_that_does_not_fit_the_schema_is_a_failure(answer):
     with pytest.raises(RefusedError, match="not a list of findings"):
         reviewer_run.convert_answer(answer, "Codex", (), "/s")
 
 
-def test_finding_when_its_place_is_unknown_then_it_is_kept_without_a_quote(repo):
+def test_finding_with_an_unknown_location_is_kept_without_a_quote(repo):
     commit(repo, cart=CODE.replace("= 20\n", "= 0\n"))
     on_line = ("cart.py", 20, "+value_20 = 0")
     places = {
@@ -60,7 +61,7 @@ def test_finding_when_its_place_is_unknown_then_it_is_kept_without_a_quote(repo)
     assert all(comment.is_undecided for comment in comments)
 
 
-def test_answer_when_huge_or_hostile_then_the_worst_findings_stay_and_nothing_is_hidden():
+def test_huge_or_hostile_answer_keeps_the_worst_findings_and_hides_nothing():
     hidden = finding("a\x1b[2J\U000e0041\ud800" + "b" * 9000)
     summary, worst, *rest = convert(*[finding("x", severity="low")] * 500, hidden)
     assert "100 most severe of 501" in summary.text
@@ -68,12 +69,37 @@ def test_answer_when_huge_or_hostile_then_the_worst_findings_stay_and_nothing_is
     assert worst.text == "a␛[2J<U+E0041><U+D800>".ljust(2000, "b") + "… (cut)"
 
 
-def test_reviewer_when_none_is_chosen_then_it_is_not_the_author():
+@pytest.mark.guard
+def test_review_fails_if_the_reviewer_reports_an_error():
+    with pytest.raises(RefusedError, match="no credit"):
+        REVIEWERS["claude"].extract_answer(b'{"is_error": true, "result": "no credit", "structured_output": {}}')
+    with pytest.raises(RefusedError, match="its turn failed"):
+        REVIEWERS["codex"].extract_answer(b'{"item": {"type": "agent_message", "text": "{}"}}\n{"type": "turn.failed"}')
+    assert REVIEWERS["claude"].extract_answer(b"[" * 5000) is None
+
+
+@pytest.mark.guard
+def test_hostile_or_huge_paths_and_texts_are_inert_and_bounded():
+    files = [FileDiff(ChangedFile("a\n=== b", "M"))]
+    assert reviewer_run.format_diff(files).count("\n") == 2
+    assert len(reviewer_run.build_prompt("", "x" * 300_000)) < 210_000
+    answer = {"summary": "\x1b[2J", "findings": [finding("x" * 3000, file="a\n" + "b" * 900, line=10**12)]}
+    summary, comment = reviewer_run.convert_answer(answer, "Codex", (), "/s")
+    assert summary.text.isprintable()
+    assert (comment.first, len(comment.text) < 2100, len(comment.path) < 210, "\n" in comment.path) == (
+        0,
+        True,
+        True,
+        False,
+    )
+
+
+def test_default_reviewer_is_not_the_author():
     assert [rank_reviewers(author, {"claude", "codex"})[0] for author in ("claude", "codex")] == ["codex", "claude"]
     assert rank_reviewers("claude", {"claude", "pi"}) == ["claude"]
 
 
-def test_review_when_repeated_then_only_untouched_findings_are_replaced(repo):
+def test_repeated_review_replaces_only_untouched_findings(repo):
     store = ReviewStore(os.environ, str(repo))
     store.save_comment(ReviewComment("1", text="mine"))
     (old,) = Path(reviews_folder(os.environ)).glob("*/1.json")
@@ -86,7 +112,7 @@ def test_review_when_repeated_then_only_untouched_findings_are_replaced(repo):
     assert [comment.text for comment in store.load_comments().comments] == ["mine", "kept", "edited", "new"]
 
 
-def test_copy_when_made_then_it_has_uncommitted_work_but_no_ignored_file_or_link(repo, reviewer):
+def test_copy_has_uncommitted_work_but_no_ignored_file_or_link(repo, reviewer):
     assert review(repo, reviewer).error == "there are no changes to review"
     for name, text in {".gitignore": ".env", ".env": "secret", "tax.py": "rate = 19\n" * 30_000}.items():
         (repo / name).write_text(text)
@@ -95,7 +121,8 @@ def test_copy_when_made_then_it_has_uncommitted_work_but_no_ignored_file_or_link
     reviewer.answer()
     assert review(repo, reviewer)[:2] == ((), "")
     assert files_below(repo) == before
-    copy, prompt = reviewer.folder / "copy", (reviewer.folder / "prompt").read_text()
+    copy = reviewer.folder / "copy"
+    prompt = (reviewer.folder / "prompt").read_text()
     assert {path.name for path in copy.iterdir()} == {".gitignore", "cart.py", "link", "tax.py"}
     assert (copy / "link").read_text() == str(repo / ".env")
     assert all(text in prompt for text in ("Add the tax", "+rate = 19", "Read the rest in changes.diff"))
@@ -110,7 +137,7 @@ def test_copy_when_made_then_it_has_uncommitted_work_but_no_ignored_file_or_link
         ("sleep 600", {"TIMEOUT_SECS": 0}, "it gave no answer within 0 minutes"),
     ],
 )
-def test_reviewer_when_it_misbehaves_then_the_review_fails(repo, reviewer, monkeypatch, script, limits, error):
+def test_review_fails_if_the_reviewer_misbehaves(repo, reviewer, monkeypatch, script, limits, error):
     commit(repo, tax="1\n")
     for name, value in limits.items():
         monkeypatch.setattr(reviewer_run, name, value)

@@ -5,20 +5,26 @@ import os
 import shutil
 import subprocess
 import tempfile
+import time
 
 import pytest
 
-from sot_tui.base.git.status import NO_BASE, GitStatus
-from sot_tui.work import changes, checkout, diff, new_worktree, summary
+from sot_tui.base.errors import UnreadableError
+from sot_tui.base.git.status import NO_BASE, ChangedFile, GitStatus
+from sot_tui.work import changes, checkout, diff, earlier_changes, new_worktree, summary
+from sot_tui.work.changes import GitSnapshot
 from sot_tui.work.review.objects import ReviewDiffReader
 from sot_tui.work.review.values import DiffRange
 from tests.changes.repos import CODE, commit, file_stats, files_below, git, repository, review_folder
 from tests.support.e2e.cli_sandbox import CliSandbox
 from tests.support.screens.real_engine import put_entries
 from tests.system.e2e.test_json import asked
+from tests.worktrees.conftest import shop
+
+__all__ = ["shop"]
 
 
-def test_changes_when_of_every_kind_then_each_is_listed_and_the_repository_is_untouched(tmp_path):
+def test_changes_of_every_kind_are_listed_and_the_repository_is_untouched(tmp_path):
     repo = repository(tmp_path / 'a: "b\\\nc')
     commit(repo, gone="gone\n", run="run\n", link="link\n", folder="folder\n")
     git(repo, "branch", "-f", "main")
@@ -79,7 +85,7 @@ def test_changes_when_of_every_kind_then_each_is_listed_and_the_repository_is_un
         (["submodule add ./ sub"], "sub", ("submodule",), 0),
     ],
 )
-def test_checkout_when_unusual_then_a_word_says_so(repo, steps, folder, notes, ahead):
+def test_unusual_checkout_is_labelled(repo, steps, folder, notes, ahead):
     commit(repo, more="x\n")
     for step in steps:
         git(repo, *step.split(), check=False)
@@ -87,7 +93,7 @@ def test_checkout_when_unusual_then_a_word_says_so(repo, steps, folder, notes, a
     assert (facts.notes, facts.ahead) == (notes, ahead)
 
 
-def test_conflict_and_submodule_when_there_then_both_are_shown(repo):
+def test_conflict_and_submodule_are_both_shown(repo):
     git(repo, "checkout", "main")
     commit(repo, cart="theirs\n")
     git(repo, "checkout", "work")
@@ -100,7 +106,7 @@ def test_conflict_and_submodule_when_there_then_both_are_shown(repo):
     assert file_stats(found) == {"cart.py": ("modified", "", 4, 0), "sub": ("modified", "submodule", None, None)}
 
 
-def test_git_when_it_hangs_then_nothing_is_guessed(repo, gh):
+def test_nothing_is_guessed_when_git_hangs(repo, gh):
     shutil.copy(gh.folder / "gh", gh.folder / "git")
     gh.set_script("sleep 1000")
     facts = changes.read_git_snapshot(str(repo), 0.1)
@@ -108,7 +114,7 @@ def test_git_when_it_hangs_then_nothing_is_guessed(repo, gh):
 
 
 @pytest.mark.slow
-def test_last_look_when_work_goes_on_then_only_the_agents_new_lines_are_shown(repo):
+def test_diff_since_the_last_look_shows_only_the_new_lines_of_the_agent(repo):
     (repo / "new.py").write_text("one\n")
     assert (
         file_stats(review_folder(repo, writes=False))
@@ -134,11 +140,13 @@ def test_last_look_when_work_goes_on_then_only_the_agents_new_lines_are_shown(re
     assert file_stats(found) == {"new.py": ("added", "", 2, 0)}
 
 
-def test_review_when_closed_while_git_still_writes_then_it_ends_well_and_nothing_stays(repo, tmp_path, monkeypatch):
+def test_review_closed_while_git_still_writes_ends_cleanly_and_leaves_nothing(repo, tmp_path, monkeypatch):
     """A read-only dashboard that was left just then ended with "Directory not empty"."""
-    (scratch := tmp_path / "scratch").mkdir()
+    scratch = tmp_path / "scratch"
+    scratch.mkdir()
     monkeypatch.setattr(tempfile, "tempdir", str(scratch))
-    kept, rmdir = ReviewDiffReader(os.environ, writes=False), os.rmdir
+    kept = ReviewDiffReader(os.environ, writes=False)
+    rmdir = os.rmdir
     kept.take_snapshot(str(repo))
 
     def too_late(folder, **how):
@@ -152,7 +160,7 @@ def test_review_when_closed_while_git_still_writes_then_it_ends_well_and_nothing
     assert not list(scratch.iterdir())
 
 
-def test_folds_when_all_are_opened_then_both_versions_are_whole(repo):
+def test_opening_all_folds_shows_both_versions_in_full(repo):
     new = CODE.replace("= 10\n", "= 10\nmore\n").replace("value_30 = 30\n", "")
     commit(repo, cart=new)
     rows = review_folder(repo).rows["cart.py"]
@@ -166,18 +174,18 @@ def test_folds_when_all_are_opened_then_both_versions_are_whole(repo):
     assert [(row.new, row.text) for row in rows if row.new] == list(enumerate(new.splitlines(), 1))
 
 
-def test_diff_when_too_long_then_the_small_files_are_still_shown(repo):
+def test_small_files_are_still_shown_when_a_diff_is_too_long(repo):
     commit(repo, huge="x\n" * (diff.MAX_LINES + 1), small="y\r\n")
     rows = review_folder(repo).rows
     assert [row.text for row in rows["huge.py"] + rows["small.py"]] == ["Too many lines to show here", "y"]
 
 
-def test_words_when_lines_are_alike_then_only_the_new_ones_are_marked():
+def test_only_the_new_words_are_marked_in_similar_lines():
     assert diff.mark_changed_words("f(a, new)", "f(a, old)") == [sign == "^" for sign in "     ^^^ "]
     assert not diff.mark_changed_words("return total", "import os")
 
 
-def test_command_when_the_agent_runs_nowhere_then_it_and_the_list_tell_its_changes(repo, tmp_path, comm_home):
+def test_command_and_list_show_the_changes_of_an_agent_that_is_not_running(repo, tmp_path, comm_home):
     tree = tmp_path / new_worktree.create_worktree(str(repo), "fix").path
     commit(tree, fix="a\n")
     commit(repo, other="b\n")
@@ -217,7 +225,7 @@ def test_command_when_the_agent_runs_nowhere_then_it_and_the_list_tell_its_chang
     ],
     ids=["staged", "swapped", "unstaged", "emptied", "many folders", "modes", "settings", "sparse"],
 )
-def test_tree_when_only_changed_folders_are_written_then_it_is_the_one_that_git_would_commit(repo, work):
+def test_tree_written_from_only_the_changed_folders_equals_what_git_would_commit(repo, work):
     start = "mkdir -p a/b ':[e]*'; echo >a/b/c; printf 'd\\r\\n' >a/d; echo >':[e]*/f'"
     subprocess.run(["sh", "-ec", start], cwd=repo, check=True)
     commit(repo)
@@ -228,7 +236,7 @@ def test_tree_when_only_changed_folders_are_written_then_it_is_the_one_that_git_
 
 
 @pytest.mark.slow
-def test_snapshot_when_the_agent_commits_while_the_base_is_looked_up_then_it_is_outdated(repo, monkeypatch):
+def test_snapshot_is_outdated_if_the_agent_commits_during_the_base_lookup(repo, monkeypatch):
     add_base_branch_and_status_notes = checkout.add_base_branch_and_status_notes
 
     def commit_first(located, reader):
@@ -240,7 +248,7 @@ def test_snapshot_when_the_agent_commits_while_the_base_is_looked_up_then_it_is_
     assert changes.read_git_snapshot(str(repo)).is_outdated()
 
 
-def test_snapshot_when_only_git_status_fails_then_the_branch_is_known_and_the_changes_are_not(repo):
+def test_snapshot_knows_the_branch_but_not_the_changes_if_only_git_status_fails(repo):
     (repo / git(repo, "rev-parse", "--git-path", "index").strip()).write_bytes(b"no index")
     snapshot = changes.read_git_snapshot(str(repo))
     assert (snapshot.base, snapshot.clean, snapshot.files) == ("main", None, None)
@@ -248,6 +256,97 @@ def test_snapshot_when_only_git_status_fails_then_the_branch_is_known_and_the_ch
 
 
 @pytest.mark.parametrize(("top", "notes"), [("/src/shop", []), ("/src/cart", ["no base branch"])])
-def test_missing_base_when_described_then_only_a_worktree_gets_a_note(top, notes):
+def test_only_a_worktree_gets_a_note_about_a_missing_base(top, notes):
     status = GitStatus(top=top, common="/src/shop/.git", notes=(NO_BASE,))
     assert summary.list_git_status_notes_for_display(status) == notes
+
+
+@pytest.mark.guard
+def test_earlier_changes_are_the_recorded_files_while_they_are_untouched(shop):
+    top = str(shop.top)
+    shop.sh("echo 1 >a; echo 1 >b")
+    earlier_changes.record_earlier_changes(top)
+    shop.sh("echo 22 >b; echo 1 >c")
+    assert earlier_changes.find_earlier_changes(top, "abc") == (("a",), ("b",))
+    shop.sh("rm a b c")
+    earlier_changes.record_earlier_changes(top)
+    assert earlier_changes.find_earlier_changes(top, "abc") == ((), ())
+    assert earlier_changes.find_earlier_changes(top, ["one"], time.time() + 3600).untouched == ("one",)
+    shop.sh("git worktree add -q ../linked; echo 1 >../linked/a")
+    earlier_changes.record_earlier_changes(linked := f"{shop.parent}/linked")
+    assert earlier_changes.find_earlier_changes(linked, "a") == ((), ())
+
+
+@pytest.mark.guard
+def test_snapshot_shows_committed_work_in_an_earlier_file_and_names_what_it_did_not_read(shop, monkeypatch):
+    shop.sh("git switch -qc work; save one 2; echo 3 >one")
+    earlier_changes.record_earlier_changes(str(shop.top))
+    shop.sh("echo 1 >a; echo 1 >z; echo 1 >locked")
+    monkeypatch.setattr(changes, "MAX_FILES", 3)
+    access = os.access
+    monkeypatch.setattr(os, "access", lambda path, mode: not str(path).endswith("/locked") and access(path, mode))
+    shop.sh("echo 1 >zz")
+    files = changes.read_git_snapshot(str(shop.top)).files
+    assert {file.path: file.note for file in files} == {
+        "a": "",
+        "locked": "unreadable",
+        "one": "",
+        "z": "",
+        "zz": "not read",
+    }
+
+
+@pytest.mark.guard
+def test_worktree_counts_as_merged_only_if_all_its_own_work_has_landed(shop):
+    def take(last=None):
+        return changes.read_git_snapshot(f"{shop.parent}/a", last=last)
+
+    shop.sh("git worktree add -qb wt/a ../a")
+    empty = take()
+    assert not empty.has_landed
+    shop.sh("save a 1", at="a")
+    assert ((unmerged := take(empty)).ahead, unmerged.has_landed) == (1, False)
+    assert unmerged._replace(has_landed=True, files=()).to_git_status_summary().is_merged
+    assert not unmerged._replace(has_landed=True).to_git_status_summary().is_merged
+    shop.sh('git reset -q "$(git commit-tree -m Other HEAD^{tree})"')
+    assert "no common history" in take().notes
+
+
+@pytest.mark.guard
+def test_summary_claims_nothing_that_is_unknown_and_shows_its_age():
+    assert summary.build_git_summary_parts(GitSnapshot(0).to_git_status_summary(), 0) == []
+    assert summary.build_git_summary_parts(GitSnapshot(0, files=()).to_git_status_summary(), 120) == [
+        "no changes (2m ago)"
+    ]
+
+
+@pytest.mark.guard
+def test_diff_reveals_invisible_changes_and_refuses_a_malformed_patch():
+    assert diff.reveal_hidden_characters("é\u200b\udcfc") == "é<U+200B><FC>"
+    file = ChangedFile("a", "modified", "", 1, 1)
+    assert [line.text for line in diff.parse_patches(file, ("@@ -1 +1 @@\n-a\n+a\r\n",))] == ["a", "a\r"]
+    with pytest.raises(UnreadableError):
+        diff.parse_patches(file, ("@@ -1,5 +1,5 @@\n-a\n",))
+
+
+@pytest.mark.guard
+def test_patch_that_is_too_long_to_send_is_left_out(monkeypatch):
+    class Reader:
+        def read_output_bytes(self, *_):
+            return b"diff --git a b\nindex 1..2\n@@ -1 +1 @@\n-a\n+b\n"
+
+    file = ChangedFile("a", "modified", "", 1, 1, "", ("1", "2"))
+    assert diff.read_patches(Reader(), "", "", (file,))["a"]
+    monkeypatch.setattr(diff, "MAX_PATCH_CHARS", 5)
+    assert diff.read_patches(Reader(), "", "", (file,)) == {"a": ()}
+
+
+@pytest.mark.guard
+def test_snapshot_leaves_out_own_worktrees_and_is_outdated_if_the_head_moves_meanwhile(shop, monkeypatch):
+    shop.sh("git worktree add -q inner")
+    locate = changes.checkout.locate_checkout
+    monkeypatch.setattr(
+        changes.checkout, "locate_checkout", lambda *args: (locate(*args), shop.sh("git commit -qm B --allow-empty"))[0]
+    )
+    snapshot = changes.read_git_snapshot(str(shop.top))
+    assert (snapshot.clean, snapshot.is_outdated()) == (True, True)

@@ -30,7 +30,7 @@ def list_accepted(opened):
 
 
 @pytest.mark.slow
-async def test_pass_when_tasks_are_accepted_then_that_survives_a_restart_and_lapses_with_a_change(comm_home, repo):
+async def test_acceptance_of_tasks_survives_a_restart_and_lapses_with_a_change(comm_home, repo):
     folders = {name: worktree(repo, name) for name in "abc"}
     for name, folder in folders.items():
         commit(folder, **{name: f"work_of_{name} = 1\n"})
@@ -48,28 +48,26 @@ async def test_pass_when_tasks_are_accepted_then_that_survives_a_restart_and_lap
         opened.nav.select("a")
         for key, *texts in (
             ("f", "work_of_a", "1 of 3"),
-            ("a", "work_of_b", "2 of 3 · 1 accepted"),
-            ("space", "work_of_c", "3 of 3 · 1 accepted"),
-            ("a", "Press M to merge the 2 accepted tasks"),
+            ("a", "work_of_b", "2 of 3", "1 accepted"),
+            ("space", "work_of_c", "3 of 3", "1 accepted"),
+            ("a", "2 tasks to merge", "Press M to merge"),
         ):
             await opened.pilot.press(key)
             await wait_for_texts(opened, *texts)
         await opened.pilot.press("escape", "escape")
+        await opened.until(lambda: len(opened.fleet.decisions) == 2 and not opened.app.window_state.marks.by_key)
         assert (list_accepted(opened), opened.nav.selection.marked_entries) == (["a", "c"], [])
     async with open_tasks(comm_home, 3) as opened:
         await opened.until(lambda: list_accepted(opened) == ["a", "c"])
         assert [line.name for line in opened.nav.selection.entries_to_merge] == ["a", "c"]
         await change(opened, "c", 2)
-        assert list_accepted(opened) == ["a"]
-        accepted.keep_through_resolution(opened.app.window_state, opened.app.window_state.find_agent_list_entry("a"))
-        await change(opened, "a", 2)
-        assert list_accepted(opened) == ["a"]
+        await opened.until(lambda: list_accepted(opened) == ["a"])
         await change(opened, "a", 3)
-        assert list_accepted(opened) == []
+        await opened.until(lambda: list_accepted(opened) == [])
 
 
 @pytest.mark.slow
-async def test_comment_when_lines_are_added_above_it_then_it_is_sent_with_its_new_number(comm_home, repo):
+async def test_comment_is_sent_with_its_new_line_number_after_lines_are_added_above_it(comm_home, repo):
     changed = CODE.replace("= 20\n", "= twenty()\n")
     commit(repo, cart=changed)
     async with open_review(comm_home, repo) as opened:
@@ -89,5 +87,5 @@ async def test_comment_when_lines_are_added_above_it_then_it_is_sent_with_its_ne
     [("a}b}c", "x}ya}b}c", (7, 7)), ("a}b}c", "a}c", (2, 2)), ("", "xxxxx}", (6, 6)), ("", "x", None)],
     ids=["a line that repeats", "a removed line", "by its quote", "not found"],
 )
-def test_comment_when_its_file_changes_then_it_follows_its_line(earlier, lines, moved):
+def test_comment_follows_its_line_when_the_file_changes(earlier, lines, moved):
     assert move_comment(ReviewComment(first=4, last=4, quote="+}"), earlier, lines) == moved

@@ -6,13 +6,18 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import json_values, paths
+from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.base.git.status import ChangedFile
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import LoadDrafts, LoadReview, ReadDiff, ReadFileLinesForDiff, SaveReviewComment
 from sot_tui.engine.service import Engine
 from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.work import diff
+from sot_tui.work.changes import GitSnapshot
+from sot_tui.work.review import views
+from sot_tui.work.review.objects import ReviewDiffReader
 from sot_tui.work.review.store import ReviewStore
-from sot_tui.work.review.values import DiffRange, ReviewComment
+from sot_tui.work.review.values import DiffRange, ReviewComment, ReviewedVersion
 from tests.changes.repos import CODE, commit, files_below, git, open_review, review_folder, wait_for_texts, worktree
 from tests.support.screens.real_engine import HOST, joined_dashboard
 
@@ -28,7 +33,7 @@ def changed_lines(found, path):
     "steps",
     [["merge main", "checkout --ours .", "commit -am M"], ["rebase main", "checkout --theirs .", "commit -am R"]],
 )
-def test_last_look_when_a_resolution_drops_the_bases_fix_then_that_is_shown(repo, steps):
+def test_diff_since_the_last_look_shows_that_a_resolution_dropped_a_fix_of_the_base(repo, steps):
     tree = worktree(repo, "a")
     commit(tree, cart=OURS)
     viewed = review_folder(tree).entries["cart.py"].fingerprint
@@ -49,7 +54,7 @@ def test_last_look_when_a_resolution_drops_the_bases_fix_then_that_is_shown(repo
     assert not review_folder(tree).files
 
 
-def test_last_look_when_the_base_is_merged_then_only_a_fix_that_was_left_out_is_shown(repo):
+def test_diff_since_the_last_look_shows_only_a_dropped_fix_after_the_base_is_merged(repo):
     tree = worktree(repo, "a")
     commit(tree, cart=OURS)
     review_folder(tree)
@@ -70,7 +75,7 @@ def test_last_look_when_the_base_is_merged_then_only_a_fix_that_was_left_out_is_
         ("rm cart.py", "echo x >>cart.py", "HEAD", "deleted"),
     ],
 )
-def test_last_look_when_a_conflict_has_no_markers_then_the_file_is_still_listed(repo, ours, theirs, keep, status):
+def test_diff_since_the_last_look_lists_a_conflicted_file_that_has_no_markers(repo, ours, theirs, keep, status):
     tree = worktree(repo, "a")
     for folder, script in ((tree, ours), (repo, theirs)):
         git(folder, "-c", f"alias.do=!{script}", "do")
@@ -83,7 +88,49 @@ def test_last_look_when_a_conflict_has_no_markers_then_the_file_is_still_listed(
     assert (path, found_status, note.endswith("had a conflict")) == ("cart.py", status, True)
 
 
-def test_generated_files_when_named_or_declared_so_then_they_are_recognized(repo):
+@pytest.mark.guard
+def test_diff_with_unknown_files_or_an_unknown_blob_is_an_error_rather_than_empty():
+    snapshot = GitSnapshot(0, ("git failed",))
+    with pytest.raises(UnreadableError, match="git failed"):
+        views.build_review_diff(None, snapshot, DiffRange.SINCE_BASE, ReviewedVersion())
+    with pytest.raises(RefusedError, match="not the id"):
+        ReviewDiffReader(os.environ, writes=False).read_blob_lines(snapshot.work_tree, "--output=x")
+
+
+@pytest.mark.guard
+def test_change_whose_contents_were_not_read_cannot_be_marked_as_viewed():
+    files = [
+        ChangedFile("a", "M", blobs=("1", "2")),
+        ChangedFile("a", "M"),
+        ChangedFile("a", "M", "submodule", blobs=("1", "2")),
+    ]
+    assert [bool(views._fingerprint_file_change(file)) for file in files] == [True, False, False]
+
+
+@pytest.mark.guard
+def test_diff_since_seen_hides_nothing_if_that_version_is_doubtful_or_had_a_conflict(repo):
+    def show(**changes):
+        review = reader.build_diff(snapshot, DiffRange.SINCE_SEEN, seen._replace(**changes))
+        return review.note, {entry.file.path: entry.generated for entry in review.files}
+
+    tree = worktree(repo, "tax")
+    reader = ReviewDiffReader(os.environ, writes=True)
+    (tree / ".gitattributes").write_text("* linguist-generated\n")
+    (tree / "data.py").write_text("\0mine")
+    snapshot = reader.take_snapshot(str(tree))
+    seen = ReviewedVersion(snapshot.tree, snapshot.fork, "tax")
+    everything = {".gitattributes": "", "data.py": "generated"}
+    assert show()[1] == {}
+    assert show(branch="other") == show(tree="--cached") == show(fork="-x") == ("", everything)
+    assert show(tree="1" * 40) == ("What you saw last is no longer stored. Showing all changes", everything)
+    commit(repo, data="\0theirs", other="x\n")
+    git(tree, "reset", "--hard", "main")
+    snapshot = reader.take_snapshot(str(tree))
+    note, files = snapshot and show()
+    assert ("had a conflict" in note, files) == (True, {"data.py": ""})
+
+
+def test_generated_files_are_recognized_by_name_or_declaration(repo):
     (repo / ".gitattributes").write_text(
         "api/** linguist-generated\nmine.lock -linguist-generated\n*.gen gitlab-generated=true\n"
         ".gitattributes linguist-generated\n"
@@ -97,20 +144,20 @@ def test_generated_files_when_named_or_declared_so_then_they_are_recognized(repo
     }
 
 
-def test_hidden_characters_when_they_differ_then_they_look_different():
+def test_different_hidden_characters_look_different():
     lines = [b"\xfc", b"\xe4", "\ufffd".encode(), "ü".encode(), "\u200b".encode(), "\ufeff".encode(), "\u202e".encode()]
     shown = [diff.reveal_hidden_characters(diff.decode_file_content(line)) for line in lines]
     assert shown == ["<FC>", "<E4>", "\ufffd", "ü", "<U+200B>", "<U+FEFF>", "<U+202E>"]
 
 
-def test_diff_when_its_text_is_too_long_then_the_small_files_are_still_shown(repo, monkeypatch):
+def test_small_files_are_still_shown_when_the_diff_text_is_too_long(repo, monkeypatch):
     monkeypatch.setattr(diff, "MAX_PATCH_CHARS", 1000)
     commit(repo, big="x" * 1000 + "\n", small="y\n")
     rows = review_folder(repo).rows
     assert [row.text for row in rows["big.py"] + rows["small.py"]] == ["Too many lines to show here", "y"]
 
 
-async def test_viewed_mark_when_the_file_changes_then_it_lapses(comm_home, repo):
+async def test_viewed_mark_lapses_when_the_file_changes(comm_home, repo):
     (repo / "uv.lock").write_text("pinned\n")
     commit(repo, a="first\n", b="second\n")
     async with open_review(comm_home, repo) as opened:
@@ -128,7 +175,7 @@ async def test_viewed_mark_when_the_file_changes_then_it_lapses(comm_home, repo)
         assert "of 3 viewed" not in opened.screen_text()
 
 
-async def test_search_when_typed_then_it_goes_through_the_matches_and_unfolds_files(comm_home, repo):
+async def test_search_steps_through_the_matches_and_unfolds_files(comm_home, repo):
     (repo / "uv.lock").write_bytes(b"M\xfcller needle\n")
     commit(repo, a="x\n" * 100 + "a Needle\n", needle="y\n")
     async with open_review(comm_home, repo, (50, 20)) as opened:
@@ -156,8 +203,9 @@ def leave_comments(folder):
     return store
 
 
-async def test_comments_when_another_worktree_takes_the_path_then_the_unsent_ones_become_a_draft(comm_home, repo):
-    store = leave_comments(tree := worktree(repo, "a"))
+async def test_unsent_comments_become_a_draft_when_another_worktree_takes_the_path(comm_home, repo):
+    tree = worktree(repo, "a")
+    store = leave_comments(tree)
     git(repo, "worktree", "repair")
     commit(tree, a="1\n")
     assert store.count_unsent_comments() == 1
@@ -166,13 +214,13 @@ async def test_comments_when_another_worktree_takes_the_path_then_the_unsent_one
     assert store.count_unsent_comments() == 0
     async with open_review(comm_home, tree, branch="a") as opened:
         await wait_for_texts(opened, "+ 2")
-        assert not opened.app.screen.comments.by_id
+        assert not opened.app.screen.open_task.comments.by_id
         (draft,) = (await opened.engine.run_command(LoadDrafts())).drafts
         assert draft.text == "1 comment on your changes.\n\na.py:1\n> +1\nDelete this file"
         await opened.until(opened.app.window_state.drafts.list_unsent)
 
 
-async def test_comments_when_the_worktree_is_removed_then_they_end_but_not_when_the_disk_is_missing(comm_home, repo):
+async def test_comments_end_with_a_removed_worktree_but_not_with_a_missing_disk(comm_home, repo):
     removed = leave_comments(worktree(repo, "a"))
     unmounted = leave_comments(worktree(repo, "b"))
     git(repo, "worktree", "remove", removed.folder)
@@ -185,7 +233,7 @@ async def test_comments_when_the_worktree_is_removed_then_they_end_but_not_when_
     assert (len(removed.load_comments().comments), len(unmounted.load_comments().comments)) == (0, 2)
 
 
-async def test_comments_when_their_draft_cannot_be_saved_then_they_stay(comm_home, repo):
+async def test_comments_stay_if_their_draft_cannot_be_saved(comm_home, repo):
     store = leave_comments(worktree(repo, "a"))
     git(repo, "worktree", "remove", store.folder)
     async with Engine(CommHome(str(comm_home)), {**os.environ, "SOT_SELF_HOST": HOST}) as engine:
@@ -194,7 +242,7 @@ async def test_comments_when_their_draft_cannot_be_saved_then_they_stay(comm_hom
     assert len(store.load_comments().comments) == 2
 
 
-async def test_commands_when_their_input_is_bad_then_they_say_why_and_results_survive_json(comm_home, repo):
+async def test_commands_explain_bad_input_and_their_results_survive_json(comm_home, repo):
     (repo / os.fsdecode(b"\xff")).write_bytes(b"\xfc\n")
     async with Engine(CommHome(str(comm_home)), {**os.environ, "SOT_SELF_HOST": HOST}) as engine:
         result = await engine.run_command(ReadDiff(str(repo), DiffRange.SINCE_SEEN))

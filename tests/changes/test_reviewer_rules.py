@@ -5,9 +5,11 @@ import os
 import re
 from itertools import pairwise
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
+from sot_tui.agents import reviewers
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.project_rules import DeniedFiles
 from sot_tui.agents.reviewers import REVIEWERS, ReviewerStart
@@ -74,6 +76,38 @@ def test_rules_also_come_from_arguments_and_can_shut_out_one_agent_altogether(re
         list_denied(repo, "codex")
 
 
+@pytest.mark.guard
+def test_allow_rule_in_the_work_or_an_odd_pattern_makes_nothing_more_readable(agent, tmp_path):
+    write(".codex/config.toml", PROFILE + '":workspace_roots" = {"secrets" = "deny", "**/*.pem" = "deny"}')
+    write(tmp_path / "tree/.codex/config.toml", PROFILE + '":workspace_roots" = {"secrets/key" = "read"}')
+    denied = DeniedFiles(
+        agent("codex", "-c", "model=not toml", "-c", 'permissions.mine.filesystem.":workspace_roots"."a.pem"="read"')
+    )
+    assert [name in denied for name in ("secrets/key", "a.pem", "cart.py")] == [True, True, False]
+    assert f"{tmp_path}/my [a] shop/secrets/key" in denied
+    assert "secrets/key" not in DeniedFiles(agent("claude"), only_own=True)
+    write(".claude/settings.json", deny("Read({a)"))
+    with pytest.raises(RefusedError, match="is not understood"):
+        DeniedFiles(agent("claude"))
+
+
+@pytest.mark.guard
+def test_longer_path_does_not_allow_a_file_that_a_glob_or_link_denies(agent, tmp_path):
+    name = "some/deeply/nested/key.pem"
+    write(".codex/config.toml", PROFILE + f'":workspace_roots" = {{"**/*.pem" = "deny", "{name}" = "read"}}')
+    assert name in DeniedFiles(agent("codex"))
+    (tmp_path / "link").symlink_to(tmp_path / "tree")
+    write(".claude/settings.json", deny(f"Read(/{tmp_path}/link/a+b)"))
+    assert "a+b" in DeniedFiles(agent("claude"))
+    assert "a" not in DeniedFiles(agent("codex", "--disallowedTools", "Read(a)"))
+
+
+@pytest.mark.guard
+def test_rules_from_a_settings_file_named_in_an_argument_apply(agent, tmp_path):
+    write(tmp_path / "extra.json", deny("Read(key)"))
+    assert "key" in DeniedFiles(agent("claude", "--settings", f"{tmp_path}/extra.json"))
+
+
 def test_denied_files_are_in_neither_the_copy_nor_the_diff(repo, reviewer):
     commit(repo, key_old="OLD\n", key_moved="".join(f"MOVED {number}\n" for number in range(9)), key_gone="GONE\n")
     git(repo, "branch", "-f", "main")
@@ -92,7 +126,9 @@ def test_denied_files_are_in_neither_the_copy_nor_the_diff(repo, reviewer):
 
 
 def test_claude_gets_the_projects_provider_but_none_that_the_work_chooses(repo, tmp_path):
-    tree, private, schema = worktree(repo, "tax"), tmp_path / "private", tmp_path / "schema"
+    tree = worktree(repo, "tax")
+    private = tmp_path / "private"
+    schema = tmp_path / "schema"
     schema.touch()
 
     def build():
@@ -149,7 +185,8 @@ def test_reviewer_follows_the_alias_and_is_refused_behind_a_wrapper(repo):
 
 def test_reviewers_are_started_with_no_means_to_write_or_to_reach_outside(repo, reviewer, tmp_path):
     def build(key, *arguments):
-        agent, schema = locate_agent(key, os.environ, arguments, str(repo)), tmp_path / "schema"
+        agent = locate_agent(key, os.environ, arguments, str(repo))
+        schema = tmp_path / "schema"
         schema.touch()
         start = ReviewerStart(agent, str(reviewer.folder / key), str(schema), str(tmp_path / "private"))
         return REVIEWERS[key].build_arguments(start)
@@ -166,3 +203,65 @@ def test_reviewers_are_started_with_no_means_to_write_or_to_reach_outside(repo, 
     profile = settings[f"permissions.{settings['default_permissions']}"]
     assert (set(re.findall(r'="(\w+)"', profile)), "sandbox_mode" in settings) == ({"read"}, False)
     assert (settings["approval_policy"], settings["mcp_servers"]) == ("never", '{"db"={enabled=false}}')
+
+
+@pytest.fixture
+def build(agent, tmp_path, monkeypatch):
+    def build(key, *arguments, failing="", **fields):
+        def run_codex(argv, *_, **__):
+            output = b"[]" if "mcp" in argv else b"hooks apps"
+            return SimpleNamespace(code=bool(failing) and failing in " ".join(argv), stdout=output)
+
+        monkeypatch.setattr(reviewers.runner, "run_program", run_codex)
+        (tmp_path / "schema").touch()
+        start = ReviewerStart(
+            agent(key, *arguments)._replace(**fields), key, f"{tmp_path}/schema", f"{tmp_path}/private"
+        )
+        return REVIEWERS[key].build_arguments(start)
+
+    return build
+
+
+@pytest.mark.parametrize(
+    ("words", "failing", "reason"),
+    [
+        ("claude --setting-sources user", "", "its provider is not known"),
+        ("codex --remote somewhere", "", "cannot be confined"),
+        ("codex", "features list", "could not confine it"),
+        ("codex", "touch new", "could not confine it"),
+        ("codex", "mcp list", "could not be switched off"),
+    ],
+)
+@pytest.mark.guard
+def test_reviewer_whose_rights_cannot_be_limited_is_refused(build, words, failing, reason):
+    with pytest.raises(RefusedError, match=reason):
+        build(*words.split(), failing=failing)
+
+
+@pytest.mark.guard
+def test_claude_reviewer_gets_the_login_but_no_rights_and_no_other_variable(build, agent, tmp_path):
+    (main,) = agent("claude").originals
+    write(".claude.json", {"projects": {main: {"hasTrustDialogAccepted": True}}})
+    rights = ("permissions", "hooks", "sandbox", "enabledPlugins", "extraKnownMarketplaces", "agent")
+    write(".claude/settings.json", {key: {} for key in rights})
+    write(f"{main}/.claude/settings.json", {"apiKeyHelper": "./key", "env": {"AWS_REGION": "a", "LD_PRELOAD": "b"}})
+    assert {"--safe-mode", "--restricted", "--no-session-persistence"} <= set(build("claude"))
+    expected = {"apiKeyHelper": f"cd '{main}' && ./key", "env": {"AWS_REGION": "a"}}
+    assert json.loads((tmp_path / "private").read_text()) == expected
+
+
+@pytest.mark.guard
+def test_codex_reviewer_has_its_extras_off_and_system_folders_hide_denied_files(build):
+    write(".codex/config.toml", PROFILE + '"/etc/passwd" = "deny"\n"/etc/group" = "read"')
+    words = build("codex", originals=("/usr/bin",))
+    settings = dict(value.split("=", 1) for option, value in pairwise(words) if option == "-c")
+    profile = settings.pop("permissions.sot-tui-review")
+    assert ('"/etc/passwd"="deny"' in profile, '"/usr/bin"="deny"' in profile, "/etc/group" in profile) == (
+        True,
+        True,
+        False,
+    )
+    assert {("--disable", "hooks"), ("--disable", "apps")} <= set(pairwise(words))
+    assert {"--ignore-rules", "--ephemeral"} <= set(words)
+    expected = {"notify": "[]", "web_search": "disabled", "allow_login_shell": "false"}
+    assert (expected | {"shell_environment_policy.inherit": "core"}).items() <= settings.items()

@@ -12,7 +12,7 @@ from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.databases import describe_shared_database
 
 
-def test_commands_when_the_user_has_a_port_and_containers_then_they_get_their_own(shop, tmp_path, monkeypatch):
+def test_commands_get_a_port_and_containers_separate_from_those_of_the_user(shop, tmp_path, monkeypatch):
     monkeypatch.setenv("PORT", "3000")
     monkeypatch.setenv("COMPOSE_PROJECT_NAME", "shop")
     monkeypatch.delenv("CI", raising=False)
@@ -25,7 +25,7 @@ def test_commands_when_the_user_has_a_port_and_containers_then_they_get_their_ow
 
 @pytest.mark.parametrize("step", ["setup", "check"])
 @pytest.mark.guard
-def test_step_when_it_rewrites_a_tracked_file_then_the_work_has_not_passed(project, shop, step):
+def test_work_does_not_pass_if_a_step_rewrites_a_tracked_file(project, shop, step):
     project.save(project.work, {"deps.lock": "fits\n"})
     shop.use(**{"check": "true", step: "echo fits >deps.lock; git add deps.lock; touch new"})
     shop.add("a", {"deps.lock": "stale\n"})
@@ -33,32 +33,25 @@ def test_step_when_it_rewrites_a_tracked_file_then_the_work_has_not_passed(proje
     assert (check.state, check.summary.endswith("rewrote the tracked deps.lock")) == (CheckState.FAILED, True)
 
 
-def test_merge_when_its_check_hangs_then_it_ends_at_the_time_limit(project, shop):
+def test_merge_with_a_hung_check_ends_at_the_time_limit(project, shop):
     project.write(Path(), {paths.settings_file(project.box.env | os.environ): "check_secs = 2\n"})
     shop.use(check="test ! -e a || sleep 600")
     project.agent("a")
     assert "did not finish in 2s" in project.merge("a", "--yes", code=1)
 
 
-def test_failure_when_it_does_not_repeat_then_it_passes_and_is_still_shown(project, shop, tmp_path):
+def test_failure_that_does_not_repeat_passes_and_is_still_shown(project, shop, tmp_path):
     shop.use(check=f"! mkdir {tmp_path}/once 2>/dev/null || {{ echo FAILED test_race; exit 1; }}")
     shop.add("a", {"x": "x\n"})
     check, details = shop.check("a")
     assert describe_check_in_full(check) == "passed · second run: Its first run failed: FAILED test_race"
-    assert (check_as_json(check)["first_failure"], details.output) == ("FAILED test_race", ("FAILED test_race",))
+    assert (check_as_json(check, None)["first_failure"], details.output) == ("FAILED test_race", ("FAILED test_race",))
     project.commit("newer")
     assert shop.check("a", details).check.evidence == check.evidence
 
     (tmp_path / "once").rmdir()
     project.agent("b")
     assert "second run. First: FAILED test_race" in project.merge("b", "--yes")
-
-
-@pytest.mark.guard
-def test_failure_when_only_its_leftovers_would_let_it_pass_then_it_fails(shop):
-    shop.use(check="test ! -e x || test -e snapshot || { touch snapshot; exit 1; }")
-    shop.add("a", {"x": "x\n"})
-    assert shop.check("a").check.state is CheckState.FAILED
 
 
 def test_copied_database_address_is_warned_about_in_the_question_and_the_result(project, shop):

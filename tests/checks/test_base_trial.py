@@ -3,7 +3,7 @@
 import pytest
 
 from sot_tui.work.checks.output import count_skipped_tests
-from tests.support.machine import until
+from tests.support.polling import until
 
 
 @pytest.mark.usefixtures("machine")
@@ -15,7 +15,7 @@ def test_accepted_proposal_is_tried_on_the_base_and_its_skipped_tests_are_shown(
     window.wait_for_text("Offline")
     window.press("Down", "=")
     window.wait_for_text("Not checked: Ruby in api")
-    window.wait_for_text("From Makefile: make test")
+    window.wait_for_text("test in Makefile runs: ")
     window.wait_for_text("Yes, accept")
     window.press("C-s")
     window.wait_for_text("The check passes on main, with 69 tests skipped")

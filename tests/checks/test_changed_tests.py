@@ -1,11 +1,18 @@
-"""The base's tests, run on work that changes tests or their settings, with real pytest."""
+"""Which files belong to the check, and the base's tests, run with real pytest on work that changes them."""
 
 import sys
+from contextlib import nullcontext
+from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.fleet.checks.wording import check_as_json, describe_check
+from sot_tui.base.errors import RefusedError
+from sot_tui.fleet.checks.wording import check_as_json, describe_check, explain_check, needs_a_look
+from sot_tui.work.checks import changed_tests, hunks
+from sot_tui.work.checks.changed_tests import CheckFiles
 from sot_tui.work.checks.output import list_failed_tests
+from tests.checks.workshop import make_plan
+from tests.unattended.stand_ins import commit, git, make_repository
 
 CART = "def total(prices):\n    return sum(prices)\n"
 BROKEN = CART.replace("(prices)\n", "(prices[1:])\n")
@@ -25,33 +32,41 @@ def cart(project, shop):
     [
         ("test_cart.py", TESTS.replace("== 5", "== 3")),
         ("test_cart.py", TESTS.replace("test_two():\n", "test_two():\n    return\n")),
+        ("test_cart.py", f"{TESTS}\n\ndef test_two():\n    pass\n"),
         ("conftest.py", HOOK),
         ("setup.cfg", "[tool:pytest]\npython_functions = test_n\n"),
     ],
-    ids=["expectation", "early return", "added hook", "added setting"],
+    ids=["expectation", "early return", "added test of the same name", "added hook", "added setting"],
 )
-def test_pass_when_the_bases_tests_fail_on_it_then_they_are_named(cart, name, text):
+def test_pass_names_the_tests_of_the_base_that_fail_on_the_work(cart, name, text):
     cart.add("a", {"cart.py": BROKEN, name: text})
     check = cart.check("a").check
-    assert (describe_check(check), check.changed_tests, check.needs_a_look) == (
+    assert (describe_check(check), check.changed_tests, needs_a_look(check)) == (
         "passed · 1 test changed",
         (name,),
         True,
     )
-    assert check_as_json(check)["base_tests"]["failed"] == ["test_cart.py::test_two"]
+    assert check_as_json(check, None)["base_tests"]["failed"] == ["test_cart.py::test_two"]
+    assert explain_check(check) == f"The original tests fail on this work: test_cart.py::test_two. Changed {name}"
 
 
 @pytest.mark.guard
-def test_changed_test_when_its_old_version_still_passes_then_it_needs_no_look(cart):
-    cart.add("a", {"test_cart.py": TESTS.replace("[2, 3]", "[1, 4]")})
+@pytest.mark.parametrize(
+    "tests",
+    [TESTS.replace("[2, 3]", "[1, 4]"), f"{TESTS}\n\ndef test_one():\n    assert total([1])\n"],
+    ids=["edit", "more"],
+)
+def test_changed_test_gives_no_warning_if_its_old_version_still_passes(cart, tests):
+    cart.add("a", {"test_cart.py": tests})
     check = cart.check("a").check
-    assert (describe_check(check), check.needs_a_look) == ("passed · tests changed", False)
+    assert (describe_check(check), needs_a_look(check)) == ("check passed", False)
+    assert explain_check(check) == "Changed test_cart.py; the original tests still pass"
 
 
-def test_work_that_adds_tests_and_extends_an_import_gets_no_warning(cart):
-    tests = TESTS.replace("import total", "import (\n    TAX,\n    total,\n)") + "\n\ndef test_tax():\n    assert TAX\n"
-    cart.add("a", {"cart.py": f"{CART}TAX = 2\n", "test_cart.py": tests, "test_more.py": ""})
-    assert describe_check(cart.check("a").check) == "check passed"
+def test_work_that_only_adds_a_test_file_runs_the_tests_once(cart):
+    cart.add("a", {"test_more.py": ""})
+    check = cart.check("a").check
+    assert (describe_check(check), check.changed_tests, check.evidence.base_tests) == ("check passed", (), None)
 
 
 @pytest.mark.parametrize(
@@ -68,3 +83,61 @@ def test_work_that_adds_tests_and_extends_an_import_gets_no_warning(cart):
 )
 def test_failed_test_is_named_once(line, name):
     assert list_failed_tests(["1 failed", line, line]) == [name]
+
+
+@pytest.mark.guard
+def test_every_way_to_weaken_the_check_is_named_and_undone_for_the_bases_tests(tmp_path, context, monkeypatch):
+    def run_tests(_plan, _tree, swapped):
+        undone.append(git(top, "diff", "--name-only", "HEAD", swapped).split())
+        return SimpleNamespace(failure=failures.pop(), lines=["FAILED test_a.py::test_\x1b"])
+
+    names = ("package.json", "pytest.ini", "test_a.py", "test_b.py", "verify", "Cargo.toml", "test_c.py")
+    before = dict.fromkeys(names, "import a, b\n")
+    added = {"package.json": '"test": "true"\n', "test_a.py": "@skip\n"}
+    top = make_repository(tmp_path / "shop", before)
+    undone = []
+    failures = ["", "exit 1"]
+    commit(top, {name: before[name] + added.get(name, "more\n") for name in names} | {"test_b.py": "import a\n"})
+    changed = changed_tests.find_changed_tests(str(top), "./verify", "HEAD~", "HEAD")
+    assert set(changed) == set(names) - {"Cargo.toml"}
+    monkeypatch.setattr(changed_tests, "Workbench", lambda _: nullcontext(SimpleNamespace(run_tests=run_tests)))
+    failed, passed = (changed_tests.run_base_tests(context, make_plan(top)) for _ in range(2))
+    assert (failed.names, failed.failure, passed.failure) == (("test_a.py::test_␛",), "FAILED test_a.py::test_␛", "")
+    assert undone[0] == list(changed)
+    with pytest.raises(RefusedError):
+        hunks.read_edit(str(top), SimpleNamespace(name="a", old_mode="100644", old_id="1" * 40, mode="000000", id=""))
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "bash tools/ci.sh",
+        "ruff check && sh tools/ci.sh",
+        "python3 tools/ci.sh",
+        "uv run python tools/ci.sh",
+        "sh -e tools/ci.sh",
+        "/bin/bash -euo pipefail 'tools/ci.sh'",
+        "bash -lc './tools/ci.sh --all'",
+        "python -u -W error tools/ci.sh",
+        "uv run --frozen tools/ci.sh",
+        "CI=1 TZ='Etc/GMT 0' ./tools/ci.sh",
+        "env CI=1 timeout 10m tools/ci.sh",
+        "cd . && . tools/ci.sh",
+    ],
+)
+@pytest.mark.guard
+def test_script_that_the_check_runs_is_part_of_the_check(command):
+    assert CheckFiles(command).is_setting("tools/ci.sh")
+
+
+@pytest.mark.guard
+def test_makefile_is_part_of_the_check_even_if_a_variable_precedes_make():
+    assert CheckFiles("CI=1 make test").is_setting("Makefile")
+
+
+@pytest.mark.parametrize(
+    "command", ["bash -n app", "ruby -c app", "node --check app", "node --test app", "ruff check . app", "mypy app"]
+)
+@pytest.mark.guard
+def test_file_that_the_check_only_reads_counts_as_checked_code(command):
+    assert "app" not in CheckFiles(command)

@@ -6,9 +6,9 @@ import pytest
 
 from sot_tui.engine.checks import lapses
 from tests.checks.workshop import wait_for_check
+from tests.merging.queue.test_merge_queue import wait_until_gone
 from tests.merging.queue_driver import restart_after_kill
-from tests.merging.test_merge_queue import wait_until_gone
-from tests.support.machine import until
+from tests.support.polling import until
 
 
 def read_listed_check(machine, name):
@@ -24,7 +24,8 @@ def test_each_turn_is_checked_and_the_commands_report_it(project, shop, machine)
     assert "check failed: FAILED test_tax" in project.run("wait", "@a", "--check", code=1, SOT_SELF_HOST="box")[0]
     assert read_listed_check(machine, "a")["summary"] == "FAILED test_tax"
     assert machine.run_engine_command("read_check", agent="a")["lines"] == ["started", "FAILED test_tax", "1 failed"]
-    assert int(shop.runs()[0][1]) >= min(19, os.nice(0) + 10)
+    daemon_niceness = os.getpriority(os.PRIO_PROCESS, machine.daemon.pid)
+    assert int(shop.runs()[0][1]) >= min(19, daemon_niceness + 10)
     assert "done" in machine.run("wait", "@a")
 
     shop.report("a", "working")
@@ -86,16 +87,30 @@ def test_check_gives_way_to_a_merge_and_to_a_new_turn(project, shop, machine):
 
 
 @pytest.mark.shorten(lapses, FILES_SECS=0.1)
-def test_result_lapses_when_its_files_its_base_or_its_command_change(project, shop, machine):
+def test_result_lapses_when_its_files_or_its_command_change(project, shop, machine):
     tree = shop.add("a", {"broken": "x\n"})
     shop.report("a")
     machine.start()
     wait_for_check("a", "failed")
     (tree / "broken").rename(tree / "mended")
     wait_for_check("a", "passed")
-    project.save(project.work, {"broken": "x\n"})
-    wait_for_check("a", "base_fails")
+    project.save(project.work, {"broken": "x\n", "mended": "other\n"})
+    wait_for_check("a", "passed", has_base_moved=True, conflicts=("mended",))
     project.git("config", "sot-tui.check", "true")
     assert "not approved" in wait_for_check("a", "not_run").summary
     machine.run_engine_command("save_project_settings", folder=str(project.work), answer={"check": "true"})
     wait_for_check("a", "passed")
+
+
+@pytest.mark.usefixtures("machine")
+def test_list_shows_which_check_is_setting_up_and_which_waits(shop, open_dashboard):
+    shop.use(setup=f"while [ -e {shop.gate} ]; do sleep 0.05; done", check="true")
+    shop.gate.touch()
+    for name in "ab":
+        shop.add(name, {name: "x\n"})
+        shop.report(name)
+    window = open_dashboard(80, 24)
+    window.wait_for_text("check set-up")
+    window.wait_for_text("check waits")
+    shop.gate.unlink()
+    window.wait_for_text("2 to review")

@@ -13,7 +13,7 @@ from sot_tui.screens.checks.pauses import InputPauses
 from tests.checks.test_tries import heard, start_task
 from tests.checks.workshop import wait_for_check
 from tests.merging.queue_driver import restart_after_kill
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.support.screens.real_engine import put_entries
 from tests.system.live.conftest import topic
 
@@ -54,9 +54,7 @@ def test_away_mode_makes_one_push_when_the_last_task_is_checked(shop, machine, t
     assert topic.bodies == ["2 passed, 1 failed. Failed: a", "Check passed"]
 
 
-def test_list_opens_on_the_summary_with_questions_then_failures_then_a_stack_from_its_base(
-    shop, machine, open_dashboard
-):
+def test_list_opens_on_the_summary_and_orders_questions_failures_and_a_stack_base_first(shop, machine, open_dashboard):
     shop.add("lower", {"a": "x\n"})
     shop.add("upper", {"b": "x\n"}, after="lower")
     shop.add("wrong", {"broken": "[b]test_tax\n"})
@@ -72,7 +70,7 @@ def test_list_opens_on_the_summary_with_questions_then_failures_then_a_stack_fro
 
     until(lambda: "> check failed: FAILED [b]test_tax" in machine.run("needs"))
     window = open_dashboard(80, 40)
-    window.wait_for_text("2 passed  1 failed  1 asks")
+    window.wait_for_text("2 need you  2 to review")
     window.wait_for_text("FAILED [b]test_tax")
     order = ["unsure", "wrong", "lower", "upper"]
     window.until(lambda: sorted(order, key=window.text().find) == order, "the order of the morning")
@@ -85,7 +83,7 @@ def test_list_opens_on_the_summary_with_questions_then_failures_then_a_stack_fro
     window.wait_for_text(" passed +")
     window.type("/is:failed")
     window.wait_for_text_gone(" passed +")
-    window.wait_for_text("check failed")
+    window.wait_for_text(" failed +")
 
 
 def test_one_key_shows_a_failure_and_another_sends_it_to_the_agent(shop, machine, heard, open_dashboard):
@@ -106,7 +104,7 @@ def test_choice_in_the_projects_question_starts_the_checks_and_a_merge_offers_wh
     shop.project.save(shop.add("a", {"loose": "x\n"}), {"committed": "x\n"})
     shop.report("a")
     window = open_dashboard(80, 24)
-    window.wait_for_text("1 finished")
+    window.wait_for_text("1 to review")
     window.press("=")
     window.wait_for_text("○ also after each turn")
     window.press("Up", "Right")
@@ -139,12 +137,12 @@ def test_summary_counts_a_merged_agent_after_its_removal_but_not_one_that_was_on
         shop.report(name)
         wait_for_check(name, "passed")
     window = open_dashboard(80, 24)
-    window.wait_for_text("3 passed")
+    window.wait_for_text("3 to review")
     put_entries(project.box.comm, dropped=None)
-    window.wait_for_text("2 passed")
+    window.wait_for_text("2 to review")
     project.merge("landed", "--yes")
     put_entries(project.box.comm, landed=None)
-    window.wait_for_text("1 merged  1 passed")
+    window.wait_for_text("1 to review")
 
     put_entries(project.box.comm, kept=None)
     window.wait_for_text_gone("kept")

@@ -3,7 +3,7 @@
 from tests.changes.conftest import reviewer
 from tests.changes.scripted_reviewer import finding
 from tests.checks.workshop import wait_for_check
-from tests.support.machine import until
+from tests.support.polling import until
 
 __all__ = ["reviewer"]
 

@@ -5,7 +5,7 @@ import subprocess
 import pytest
 
 from tests.changes.repos import review_folder
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.unattended.night import Night, git
 
 pytestmark = pytest.mark.e2e
@@ -17,7 +17,7 @@ git merge $branch || { echo "$(git show $branch:rates) $name" >rates; git commit
 """
 
 
-def test_conflicts_when_sent_back_together_then_no_resolution_undoes_another(machine):
+def test_no_resolution_undoes_another_when_conflicts_are_sent_back_together(machine):
     night = Night(machine)
     night.use_script_as_agent()
     agent = machine.home / ".local/bin/claude"
@@ -50,4 +50,4 @@ def test_conflicts_when_sent_back_together_then_no_resolution_undoes_another(mac
     assert "3 land together" in " ".join(land().split())
     assert sorted((night.project / "rates").read_text().split()) == ["=", *"abcd", "rates"]
     subjects = git(night.project, "log", "--first-parent", "--format=%s", "-4").splitlines()
-    assert sorted(subjects) == [f"Add the rate {name}" for name in "abcd"]
+    assert sorted(subjects) == ["Add the rate a", *(f"Merge branch 'wt/{name}'" for name in "bcd")]

@@ -82,7 +82,7 @@ def test_follower_brings_the_borrowed_work_after_a_reset_but_not_after_a_revert(
     assert list_changes(second) == ("main", files)
 
 
-def test_batch_when_the_predecessor_fails_then_its_follower_does_not_land(project, shop, machine):
+def test_follower_does_not_land_if_its_predecessor_in_the_batch_fails(project, shop, machine):
     first = shop.add("a", {"a": "a\n"})
     shop.add("b", {"b": "b\n"}, after="a")
     project.write(first, {"broken": "x\n"})

@@ -6,7 +6,7 @@ import pytest
 
 from tests.checks.workshop import request_tries, wait_for_check
 from tests.merging.queue_driver import restart_after_kill
-from tests.support.machine import until
+from tests.support.polling import until
 
 AGENT = r"""
 import json, os, pathlib, subprocess, tty

@@ -4,12 +4,12 @@ import pytest
 
 from sot_tui.base.git.check import UntestedSearch
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.fleet.checks.wording import describe_check_in_full
+from sot_tui.fleet.checks.wording import describe_check_in_full, needs_a_look
 from sot_tui.work.checks.untested import advance_search
 from sot_tui.work.merge.context import MergeContext
 from tests.checks.test_check_service import read_listed_check
 from tests.checks.workshop import wait_for_check
-from tests.support.machine import until
+from tests.support.polling import until
 
 BASE = {"cart.sh": "vat=19\nsame=1\nfee=1\n", "refund.sh": "days=14\n", "tests/run.sh": ""}
 WORK = {"cart.sh": "vat=20\nsame=1\nfee=2\n", "refund.sh": "days=30\n", "tests/run.sh": ". ./cart.sh; test $vat = 20\n"}
@@ -45,13 +45,13 @@ def test_search_marks_the_hunks_that_no_test_notices_and_keeps_them_when_the_bas
     check, details = search(cart, "a")
     assert (list_marks(check), check.evidence.search.runs) == ([("cart.sh", 3), ("refund.sh", 1)], 3)
     assert describe_check_in_full(check).startswith("passed · 2 changes untested")
-    assert (check.needs_a_look, project.git("diff", at=tree)) == (False, before)
+    assert (needs_a_look(check), project.git("diff", at=tree)) == (False, before)
     project.commit("newer")
     assert cart.check("a", details).check.evidence == check.evidence
 
 
 @pytest.mark.parametrize(("run_secs", "runs"), [(0, 3), (5000, 104)], ids=["ample time", "first together"])
-def test_search_when_hunks_can_only_be_undone_together_then_they_are_not_marked(project, cart, run_secs, runs):
+def test_hunks_that_can_only_be_undone_together_are_not_marked(project, cart, run_secs, runs):
     renamed = "{0}=19\nsame=1\nvat=${0}\nalso=1\nfee={1}\n"
     project.save(project.work, {"cart.sh": renamed.format("a", 1), "tests/run.sh": '. ./cart.sh; test "$vat" = 19'})
     cart.add("a", {"cart.sh": renamed.format("rate", 2)})
@@ -59,7 +59,7 @@ def test_search_when_hunks_can_only_be_undone_together_then_they_are_not_marked(
     assert (list_marks(check), check.evidence.search.runs) == ([("cart.sh", 5)], runs)
 
 
-def test_search_when_time_is_short_then_it_begins_with_a_file_that_no_test_notices(cart, tmp_path):
+def test_search_that_is_short_of_time_starts_with_a_file_that_no_test_notices(cart, tmp_path):
     cart.use(check=f"echo $(cat cart.sh refund.sh) >> {tmp_path}/runs; sh tests/run.sh")
     cart.add("a", WORK)
     check, _ = search(cart, "a", run_secs=10000)
@@ -90,14 +90,14 @@ def test_search_counts_no_linter_as_a_test_and_builds_again_for_each_run(project
     assert list_marks(search(cart, "a")[0]) == [("refund.sh", 1)]
 
 
-def test_search_when_its_time_runs_out_then_it_names_what_it_did_not_reach(cart):
+def test_search_that_runs_out_of_time_names_what_it_did_not_reach(cart):
     cart.add("a", WORK)
     check, _ = search(cart, "a", budget=0.001)
-    assert describe_check_in_full(check).endswith("the time ran out: cart.sh, refund.sh")
+    assert "the time ran out: cart.sh, refund.sh." in describe_check_in_full(check)
     assert not list_marks(check)
 
 
-def test_search_on_request_gives_way_to_checks_and_merges_and_then_goes_on(project, shop, machine, tmp_path):
+def test_requested_search_yields_to_checks_and_merges_and_resumes_afterwards(project, shop, machine, tmp_path):
     project.save(project.work, {"old.sh": "x=1\n"})
     waits = f"touch {tmp_path}/searching; while [ -e {shop.gate} ]; do sleep 0.05; done"
     shop.use(check=f"if [ -e a.md ] && grep -q 1 old.sh; then {waits}; fi")
@@ -131,12 +131,12 @@ def test_review_opens_on_the_untested_changes_and_one_key_asks_for_tests(project
     window.press("Up", "Right")
     window.wait_for_text("● and then look")
     window.press("C-s")
-    window.wait_for_text("passed · 1 change untested")
+    window.wait_for_text("1 untested")
     window.press("f")
     window.wait_for_text("% ask for tests")
     window.wait_for_text("days=30")
     window.press("%", "%")
-    window.wait_for_text("Not sent yet (1)")
+    window.wait_for_text("Not sent yet")
     text = window.text()
     assert text.index("days=30") < text.index("The tests still pass")
     assert "vat=20" not in text[: text.index("days=30")]

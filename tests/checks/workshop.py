@@ -3,6 +3,7 @@
 import asyncio
 import os
 import time
+from types import SimpleNamespace
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.home import get_current_comm_home
@@ -13,11 +14,11 @@ from sot_tui.fleet.values import Fleet
 from sot_tui.work import new_worktree
 from sot_tui.work.checks.run import TurnCheck
 from sot_tui.work.checks.values import CheckDetails
-from sot_tui.work.merge.context import MergeContext
+from sot_tui.work.merge.context import MergeContext, MergeFailureReason, MergeStoppedError
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.merging.project import LONG_AGO
-from tests.support.machine import until
+from tests.support.polling import until
 
 NO_EARLIER_CHECK = CheckDetails()
 
@@ -46,7 +47,9 @@ def request_tries(folder, count):
 
 class Workshop:
     def __init__(self, project, folder):
-        self.project, self.gate, self._log = project, folder / "gate", folder / "runs"
+        self.project = project
+        self.gate = folder / "gate"
+        self._log = folder / "runs"
         self._log.touch()
         self._turn_at = 0
         self.command = (
@@ -85,3 +88,16 @@ class Workshop:
         self._turn_at = time.time()
         facts = {"done": True} if state == "done" else {}
         self.project.register_agent(name, state=state, host="box", status_at=format_timestamp(self._turn_at), **facts)
+
+
+def stop(reason="CHECK", message="It failed"):
+    return MergeStoppedError(MergeFailureReason[reason], message)
+
+
+def make_plan(top, check="./verify", start="HEAD~", tree="HEAD"):
+    return SimpleNamespace(
+        source=SimpleNamespace(path=str(top)),
+        commits=SimpleNamespace(start=start, fork=start),
+        result=SimpleNamespace(tree=tree),
+        settings=SimpleNamespace(check=check, setup="", teardown=""),
+    )

@@ -18,7 +18,7 @@ from datetime import datetime, timedelta
 from sot_tui.base.process_proof import SystemProcessInfo
 from tests.compat.release import DATA
 from tests.compat.release_59f187a import OLD_ROOT, adapt_search_index, sha
-from tests.support.machine import until
+from tests.support.polling import until
 
 _SEAL = re.compile(r"(?s)(.*)(<!-- written by sot-tui hooks install; sha256 )\w+( -->)(.*)")
 
@@ -31,7 +31,8 @@ def _shift_times(text, secs):
 
 
 def _renew_seal(text):
-    if not (seal := _SEAL.fullmatch(text)):
+    seal = _SEAL.fullmatch(text)
+    if not seal:
         return text
     body, prefix, suffix, tail = seal.groups()
     return body + prefix + sha(body if tail == "\n" else f"{body}\0{tail}") + suffix + tail
@@ -40,7 +41,8 @@ def _renew_seal(text):
 def unpack_home(release, root, packed_at, hashed=()):
     """Unpack a release's home into `root`/home as if it had been written there a moment ago, and return its ids."""
     subprocess.run(["tar", "--no-same-owner", "-xpmzf", DATA / release / "state.tar.gz"], cwd=root, check=True)
-    home, age = root / "home", int(time.time()) - packed_at
+    home = root / "home"
+    age = int(time.time()) - packed_at
     ids = json.loads((root / "ids.json").read_text())
     replacements = {
         OLD_ROOT: str(root),
@@ -50,7 +52,8 @@ def unpack_home(release, root, packed_at, hashed=()):
         "0123456789abcdef" * 2: SystemProcessInfo().machine_id(),
     }
     for text in (*hashed, *ids.get("hashed", ())):
-        old, new = sha(text), sha(text.replace(OLD_ROOT, str(root)))
+        old = sha(text)
+        new = sha(text.replace(OLD_ROOT, str(root)))
         replacements |= {old: new, old[:16]: new[:16]}
     pattern = re.compile("|".join(map(re.escape, replacements)))
 
@@ -68,7 +71,8 @@ def unpack_home(release, root, packed_at, hashed=()):
         elif path.is_file():
             with suppress(UnicodeDecodeError):
                 path.write_bytes(_renew_seal(adapt(_shift_times(path.read_bytes().decode(), age))).encode())
-        if (name := adapt(path.name)) != path.name:
+        name = adapt(path.name)
+        if name != path.name:
             path.rename(path.with_name(name))
     reviewed = [json.loads(path.read_text()) for path in home.glob(".local/state/sot/tui/reviews/*/worktree.json")]
     times = {worktree["marker"]: worktree["modified_ns"] for worktree in reviewed} | ids.get("modified_ns", {})
@@ -98,6 +102,11 @@ def wait_for_agent(machine, handle, condition):
         return [entry for entry in machine.ask("tui.fleet")["agents"] if entry["handle"] == handle]
 
     return until(lambda: next(filter(condition, entries()), None), entries)
+
+
+def has_result(agent):
+    """A new engine says "checking" until it has confirmed that a stored result still holds."""
+    return agent["check"] and agent["check"]["state"] != "checking"
 
 
 def read_fleet_field(machine, name):

@@ -21,7 +21,8 @@ from sot_tui.comm.mounts import identify_file_locking_system
 from tests.support.forking import preloaded
 
 DATA = Path(__file__).with_name("data")
-OLD_HOME, OLD_MACHINE = "/home/fixture/home", "f" * 32
+OLD_HOME = "/home/fixture/home"
+OLD_MACHINE = "f" * 32
 
 
 def unpack(home):
@@ -91,7 +92,9 @@ def run(line, project="Work", stdin_text="", *, both=False, **variables):
         code, out, err = preloaded.run_sot_tui(args[1:], body=stdin_text.encode(), cwd=folder, env=env)
     else:
         result = subprocess.run(args, input=stdin_text.encode(), cwd=folder, env=env, capture_output=True, check=False)
-        code, out, err = result.returncode, result.stdout, result.stderr
+        code = result.returncode
+        out = result.stdout
+        err = result.stderr
     assert b"Traceback" not in err, err
     return code, (out + err if both else out or err).decode()
 

@@ -15,10 +15,11 @@ from sot_tui.base.process_proof import SystemProcessInfo
 from tests.answers.questions import ntfy_server
 from tests.compat.release import DATA
 from tests.support.e2e.cli_sandbox import COMMAND
-from tests.support.machine import until
+from tests.support.polling import until
 
 SURFACE = json.loads((DATA / "59f187a/surface.json").read_text())
-COUPONS, WORKTREE = "shop-wt-coupons-fixbox", "shop-wt-coupons"
+COUPONS = "shop-wt-coupons-fixbox"
+WORKTREE = "shop-wt-coupons"
 OLD_ROOT = "/mnt/PLACEHOLDER"
 FAKE_PROGRAM = r"""#!/bin/bash
 # Records its arguments and environment. As claude it also writes a session file.
@@ -54,7 +55,8 @@ def adapt_search_index(home, ids, adapt):
 def unpack(root):
     """Unpack the fixture into `root`/home as if it had been written there a moment ago, and return its ids."""
     subprocess.run(["tar", "--no-same-owner", "-xpmzf", DATA / "59f187a/state.tar.gz"], cwd=root, check=True)
-    home, state = root / "home", root / "home/.local/state/sot/tui"
+    home = root / "home"
+    state = root / "home/.local/state/sot/tui"
     now = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(time.time() - 1))
     replacements = {
         OLD_ROOT: str(root),

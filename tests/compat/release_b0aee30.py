@@ -22,7 +22,7 @@ import pytest
 from tests.compat import scripted_claude
 from tests.compat.packed_home import move_into_home, read_fleet_field, unpack_home
 from tests.compat.release_59f187a import FAKE_PROGRAM
-from tests.support.machine import until
+from tests.support.polling import until
 
 COUPONS, EXPIRY, SHIP, TAX, VAT = (
     f"shop-wt-{name}-fixbox" for name in ("coupons-run", "let-expire-r", "ship", "tax-run-echo", "vat")

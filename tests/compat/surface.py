@@ -11,6 +11,9 @@ import re
 from tests.compat.release import DATA, key_paths, run
 from tests.compat.release_59f187a import read_agent_start
 
+RELEASES = ("b35f239", "b0aee30", "049137a")
+"""Those whose record has this form, oldest first."""
+
 
 def find_lost_facts(release, part, observed):
     record = DATA / release / "surface.json"
@@ -21,6 +24,12 @@ def find_lost_facts(release, part, observed):
     return [
         (name, fact) for name, facts in recorded[part].items() for fact in facts if fact not in observed.get(name, ())
     ]
+
+
+def find_lost_facts_since(first, part, observed):
+    """Compare with the records of a release and of all later ones, which added to the same part."""
+    releases = RELEASES[RELEASES.index(first) :]
+    return [(release, *fact) for release in releases for fact in find_lost_facts(release, part, observed)]
 
 
 def observe_call(line):

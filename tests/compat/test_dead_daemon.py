@@ -77,7 +77,7 @@ def results_after(machine, number):
 
 
 @pytest.mark.parametrize("told_the_socket", [False, True])
-def test_commands_when_the_daemon_was_killed_then_they_act_as_after_a_stop(machine, monkeypatch, told_the_socket):
+def test_commands_act_the_same_after_a_daemon_kill_as_after_a_stop(machine, monkeypatch, told_the_socket):
     if told_the_socket:  # as in a terminal that the daemon started
         monkeypatch.setenv("SOT_SOCKET", endpoints.local_socket_path(get_current_comm_home(), os.environ))
     stopped, killed = (results_after(machine, number) for number in (signal.SIGTERM, signal.SIGKILL))

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 import pytest
 
 from tests.compat.release import DATA, key_paths, run
-from tests.support.machine import until
+from tests.support.polling import until
 
 HELLO = {
     "client_id": "old",
@@ -41,9 +41,10 @@ def connection(seen):
         yield ask
 
 
-def test_socket_when_asked_as_then_then_every_answer_has_its_keys(released):
+def test_socket_answers_requests_of_the_first_release_with_all_their_keys(released):
     released.start()
-    seen, work = defaultdict(set), {"from": "Work-fixbox"}
+    seen = defaultdict(set)
+    work = {"from": "Work-fixbox"}
     with connection(seen) as ask, connection(seen) as other:
         ask("hello", instance="1", **HELLO)
         other("hello", instance="2", comm_home=f"{released.home}/.sot-comm", **HELLO)
@@ -80,7 +81,7 @@ def test_socket_when_asked_as_then_then_every_answer_has_its_keys(released):
 
 
 @pytest.mark.usefixtures("released")
-def test_scripts_when_the_release_installed_them_then_they_still_work():
+def test_scripts_that_the_release_installed_still_work():
     for line, words in {
         "comm-join.sh": "Joined sot-comm as @Work-fixbox",
         "comm-session-start.sh": "BOOTSTRAP-ARM handle=Work-fixbox identity=ok",

@@ -9,13 +9,16 @@ import grimp
 import pytest
 
 import sot_tui
-from tests.support.machine import until
+from tests.support.polling import until
 
 PRELOADING = ["engine.daemon", "screens.launch", "verbs.notifyd", "verbs.prompt_channel"]
 MACOS_BACKEND = "sot_tui.base.process_backends.psutil_backend"
 """Linux never loads it. On macOS the first question about a process does, at startup."""
 NOT_NEEDED_LATER = {
-    "agents.doors.server_companion": {"base.process_backends.lock_table": "only for finding who holds a lock"},
+    "agents.doors.server_companion": {
+        "base.process_backends.lock_table": "only for finding who holds a lock",
+        "base.darwin": "only on macOS, for flushing a file or proving a process dead",
+    },
     "engine.rows.capsule": {
         "base.config": "read at the start, in a child process",
         "base.darwin": "loaded at the start on macOS",
@@ -41,19 +44,19 @@ def loaded_by(code):
 
 
 @pytest.mark.parametrize("root", PRELOADING)
-def test_preload_when_done_then_no_module_is_left_to_import(graph, root):
+def test_preload_leaves_no_module_to_import(graph, root):
     loaded = loaded_by(f"from sot_tui.base import preload; preload.import_reachable_modules('sot_tui.{root}')")
     assert graph.find_upstream_modules(f"sot_tui.{root}") - loaded <= {MACOS_BACKEND}
 
 
 @pytest.mark.parametrize("root", NOT_NEEDED_LATER)
-def test_small_process_when_it_names_a_late_import_then_that_has_a_reason(graph, root):
+def test_every_late_import_of_a_small_process_has_a_reason(graph, root):
     loaded = loaded_by(f"import sot_tui.{root}")
     late = {name for module in loaded for name in graph.find_modules_directly_imported_by(module)} - loaded
     assert {name.removeprefix("sot_tui.") for name in late} <= NOT_NEEDED_LATER[root].keys()
 
 
-def test_daemon_when_its_files_are_gone_then_it_lists_starts_and_prompts(machine):
+def test_daemon_lists_starts_and_prompts_after_its_files_are_gone(machine):
     site = machine.folder / "site"
     shutil.copytree(sot_tui.__path__[0], site / "sot_tui")
     machine.write(".local/bin/claude", '#!/bin/sh\necho "started with $*"; exec cat\n').chmod(0o700)

@@ -20,7 +20,7 @@ from tests.answers.questions import ntfy_server
 from tests.answers.questions.question_sessions import QuestionSession
 from tests.compat.release import archive
 from tests.support.e2e.cli_sandbox import COMMAND
-from tests.support.machine import until
+from tests.support.polling import until
 
 SOTD = str(Path(sys.executable).with_name("sotd"))
 UPGRADED = "Upgraded the background service"
@@ -61,8 +61,8 @@ def run(*words, **variables):
     return subprocess.run([COMMAND, *words], env=os.environ | variables, capture_output=True, text=True, check=False)
 
 
-@pytest.mark.parametrize("release", ["59f187a", "6117d3b6", "b35f239", "b0aee30"])
-def test_command_when_a_released_daemon_has_lost_its_files_then_it_is_replaced(machine, install, claude, release):
+@pytest.mark.parametrize("release", ["59f187a", "6117d3b6", "b35f239", "b0aee30", "049137a"])
+def test_command_replaces_a_released_daemon_that_has_lost_its_files(machine, install, claude, release):
     start(machine, install(release), f"exec {SOTD} run --while-rows", ONLY_THE_DAEMON_HAS="\udcff")
     row = machine.start_row("none", "sh", "-c", "echo pid$$.; exec cat")
     agent = until(lambda: re.search(r"pid\d+\.", row.text()))[0]
@@ -90,12 +90,13 @@ def test_command_when_a_released_daemon_has_lost_its_files_then_it_is_replaced(m
     )
 
 
-def test_buttons_and_queued_prompts_when_the_daemon_is_replaced_then_they_stay(machine, install, claude, monkeypatch):
+def test_buttons_and_queued_prompts_survive_replacing_the_daemon(machine, install, claude, monkeypatch):
     machine.write(".local/bin/claude", "#!/bin/sh\nexec cat\n").chmod(0o700)
     with ntfy_server.serving() as server:
         monkeypatch.setenv("STEWARD_NTFY_URL", server.url)
         monkeypatch.setenv("STEWARD_NTFY_TOKEN", ntfy_server.TOKEN)
-        phone, old = ntfy_server.Phone(server.url), str(install("6117d3b6"))
+        phone = ntfy_server.Phone(server.url)
+        old = str(install("6117d3b6"))
         assert run("notify", "answers", "on", PYTHONPATH=old).returncode == 0
         start(machine, old)
         until(lambda: machine.ask("tui.person")["live"])
@@ -121,7 +122,7 @@ def test_buttons_and_queued_prompts_when_the_daemon_is_replaced_then_they_stay(m
         subprocess.run([SOTD, "stop"], check=True)
 
 
-def test_commands_when_they_race_then_one_replaces_the_daemon_and_all_reach_the_new_one(machine, install):
+def test_one_of_several_racing_commands_replaces_the_daemon_and_all_reach_the_new_one(machine, install):
     start(machine, install(1))
     command = {"args": [COMMAND, "away", "on"], "stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
     racers = [subprocess.Popen(**command) for _ in range(2)]
@@ -132,8 +133,9 @@ def test_commands_when_they_race_then_one_replaces_the_daemon_and_all_reach_the_
     assert [racer.returncode for racer in racers] == [0, 0, 0]
 
 
-def test_installs_when_two_are_used_in_turn_then_the_newer_daemon_stays(machine, install):
-    older, newer = str(install(1)), str(install(2))
+def test_newer_daemon_stays_when_two_installs_are_used_in_turn(machine, install):
+    older = str(install(1))
+    newer = str(install(2))
     start(machine, older)
     assert UPGRADED in run("list", PYTHONPATH=newer).stderr
     first = engine()
@@ -141,14 +143,14 @@ def test_installs_when_two_are_used_in_turn_then_the_newer_daemon_stays(machine,
     assert (engine(), first.built) == (first, "2")
 
 
-def test_command_when_the_daemon_serves_another_home_or_socket_then_it_is_left_alone(machine, install):
+def test_command_leaves_a_daemon_of_another_home_or_socket_alone(machine, install):
     start(machine, install(1))
     for variables in ({"SOT_COMM_HOME": f"{machine.folder}/other"}, {"SOT_BACKEND_LABEL": "other"}):
         assert "pgrade" not in run("list", **variables).stderr
     assert engine().pid == str(machine.daemon.pid)
 
 
-def test_command_when_the_new_daemon_cannot_load_then_the_old_one_keeps_running(machine, install):
+def test_old_daemon_keeps_running_if_the_new_one_cannot_load(machine, install):
     start(machine, install(1))
     broken = machine.write("broken/pyte.py", "raise ImportError('broken')").parent
     result = run("list", PYTHONPATH=str(broken))
@@ -158,14 +160,14 @@ def test_command_when_the_new_daemon_cannot_load_then_the_old_one_keeps_running(
 
 @pytest.mark.torture
 @pytest.mark.daemon
-def test_command_when_the_old_daemon_is_frozen_then_it_is_killed_and_replaced(machine, install):
+def test_frozen_old_daemon_is_killed_and_replaced(machine, install):
     start(machine, install(1))
     machine.daemon.send_signal(signal.SIGSTOP)
     assert UPGRADED in run("list").stderr
     assert machine.daemon.wait() == -signal.SIGKILL
 
 
-def test_command_when_an_older_dashboard_hosts_then_it_only_says_what_to_do(machine, install):
+def test_command_only_says_what_to_do_if_an_older_dashboard_is_the_host(machine, install):
     terminal = machine.start_in_tmux(f"PYTHONPATH={install(1)} {COMMAND}")
     until(lambda: machine.ask("ping"), terminal.text)
     dashboard = engine()
@@ -173,7 +175,7 @@ def test_command_when_an_older_dashboard_hosts_then_it_only_says_what_to_do(mach
     assert engine() == dashboard
 
 
-def test_dashboard_when_the_daemon_is_older_then_it_replaces_it_unless_read_only(machine, install):
+def test_dashboard_replaces_an_older_daemon_unless_it_is_read_only(machine, install):
     start(machine, install(1))
     machine.start_in_tmux(f"{COMMAND} --readonly").wait_for_text("read-only")
     assert engine().pid == str(machine.daemon.pid)
@@ -190,7 +192,7 @@ def systemctl(machine):
 
 
 @pytest.mark.parametrize("command", [[COMMAND, "list"], [SOTD, "restart"]])
-def test_daemon_when_systemd_runs_it_then_systemd_restarts_it(machine, install, systemctl, command):
+def test_daemon_run_by_systemd_is_restarted_by_systemd(machine, install, systemctl, command):
     start(machine, install(1), f"export SYSTEMD_EXEC_PID=$$; exec {SOTD} run")
     subprocess.run(command, check=True)
     assert systemctl.read_text() == "--user restart sotd.service\n"
@@ -198,7 +200,7 @@ def test_daemon_when_systemd_runs_it_then_systemd_restarts_it(machine, install, 
 
 
 @pytest.mark.parametrize("fault", ["another install", "ends the agents"])
-def test_service_when_a_restart_would_not_help_or_would_do_harm_then_it_is_left(machine, install, systemctl, fault):
+def test_service_is_left_alone_if_a_restart_would_not_help_or_would_do_harm(machine, install, systemctl, fault):
     command = shutil.copy(SOTD, machine.home) if fault == "another install" else SOTD
     if fault == "ends the agents":
         machine.write("../config/systemd/user/sotd.service", f"[Service]\nExecStart={SOTD} run\n")
@@ -207,7 +209,7 @@ def test_service_when_a_restart_would_not_help_or_would_do_harm_then_it_is_left(
     assert (systemctl.read_text(), engine().pid) == ("", str(machine.daemon.pid))
 
 
-def test_command_when_a_killed_upgrade_left_its_marker_then_it_goes_on(machine):
+def test_command_proceeds_despite_the_marker_of_a_killed_upgrade(machine):
     machine.start()
     marker = Path(paths.upgrade_marker_path(os.environ))
     marker.touch()
@@ -229,7 +231,7 @@ def test_command_when_a_killed_upgrade_left_its_marker_then_it_goes_on(machine):
         ("", "", "", False),
     ],
 )
-def test_order_when_versions_differ_then_only_a_known_older_one_is_older(monkeypatch, what, version, built, is_older):
+def test_version_counts_as_older_only_if_it_is_known_to_be_older(monkeypatch, what, version, built, is_older):
     monkeypatch.setattr(about, "get_package_version", lambda: "0.2.0+ga")
     monkeypatch.setattr(about, "read_commit_time", lambda: "100")
     assert versions.is_engine_older_than_client(DaemonLockHolder("1", "/", what, version, built)) is is_older

@@ -1,7 +1,6 @@
-"""An upgrade in the middle of a night: a daemon of b0aee30 is replaced, or goes on with today's files."""
+"""An upgrade in the middle of a night: a daemon of b0aee30 or later is replaced, or goes on with today's files."""
 
 import os
-import shutil
 import subprocess
 
 import pytest
@@ -11,14 +10,19 @@ from sot_tui.base import about
 from tests.compat.packed_home import read_fleet_field, wait_for_agent
 from tests.compat.release import install
 from tests.compat.release_b0aee30 import COUPONS, VAT, git, install_scripted_claude, read_prompts, wait_for_merges
-from tests.support.machine import until
+from tests.support.polling import until
 
 pytestmark = pytest.mark.e2e
 
 
+@pytest.fixture(params=["b0aee30", "049137a"])
+def release(request):
+    return request.param
+
+
 @pytest.fixture
-def released_commands(tmp_path):
-    return install("b0aee30", tmp_path)
+def released_commands(release, tmp_path):
+    return install(release, tmp_path)
 
 
 def read_daemon_version(machine):
@@ -34,8 +38,9 @@ def read_waiting_work(machine):
     }
 
 
-def test_daemon_when_it_is_replaced_during_a_night_then_nothing_is_lost_or_repeated(night, released_commands):
-    new_commands, night.commands = night.commands, released_commands
+def test_replacing_the_daemon_during_overnight_work_loses_and_repeats_nothing(night, release, released_commands):
+    new_commands = night.commands
+    night.commands = released_commands
     night.start()
     turn = "run: until [ -e ~/go ]; do sleep 0.1; done; echo x >>a"
     wait_for_agent(night, VAT, lambda agent: agent["session"])
@@ -45,8 +50,9 @@ def test_daemon_when_it_is_replaced_during_a_night_then_nothing_is_lost_or_repea
     night.run("spawn", "--task", "Stock", "--when", "after @shop/vat")
     wait_for_merges(night, cart="running", ship="waiting")
     until(lambda: len(read_waiting_work(night)) == 10, lambda: read_waiting_work(night))
-    waiting, (before,) = read_waiting_work(night), git(night.project, "rev-parse", "main")
-    assert "b0aee30" in read_daemon_version(night)
+    waiting = read_waiting_work(night)
+    (before,) = git(night.project, "rev-parse", "main")
+    assert release in read_daemon_version(night)
 
     night.commands = new_commands
     night.run("list")
@@ -67,7 +73,7 @@ def test_daemon_when_it_is_replaced_during_a_night_then_nothing_is_lost_or_repea
     wait_for_agent(night, COUPONS, lambda agent: len(agent["waiting_prompts"]) == 2)
 
 
-def test_daemon_when_its_files_were_upgraded_then_it_starts_checks_and_merges_with_them(machine, released_commands):
+def test_daemon_starts_checks_and_merges_with_its_upgraded_files(machine, release, released_commands):
     install_scripted_claude(machine)
     machine.write(".gitconfig", "[user]\nname = Ann\nemail = ann@example.org\n")
     (machine.project / ".gitignore").write_text("installed\n")
@@ -77,7 +83,7 @@ def test_daemon_when_its_files_were_upgraded_then_it_starts_checks_and_merges_wi
     recipe = {"setup": "touch installed", "check": "test -e installed && ! grep -h FAILED work"}
     assert machine.run_engine_command("save_project_settings", folder=str(machine.project), answer=recipe)["good"]
     package = released_commands.parent / "source/sot_tui"
-    shutil.rmtree(package)
+    package.rename(package.with_name("~ot_tui"))  # as pip does; the daemon may be writing its bytecode there
     package.symlink_to(sot_tui.__path__[0])
 
     for name, word in (("bad", "FAILED"), ("good", "fine")):
@@ -100,4 +106,4 @@ def test_daemon_when_its_files_were_upgraded_then_it_starts_checks_and_merges_wi
     assert "FAILED" in machine.run_engine_command("read_merge_output", id=merges["bad"]["id"])["fix_prompt"]
     assert (machine.project / "work").read_text() == "fine\n"
     assert os.listdir(machine.folder / "worktrees") == ["Api-wt-bad"]
-    assert "b0aee30" in read_daemon_version(machine)
+    assert release in read_daemon_version(machine)

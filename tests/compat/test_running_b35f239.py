@@ -14,13 +14,15 @@ import pytest
 from tests.answers.scripted_claude import ScriptedClaude, wait_for_file_text
 from tests.compat.release_b35f239 import unpack
 from tests.prompts.conftest import PluginSession
-from tests.support.machine import AgentInRow, until
+from tests.support.machine import AgentInRow
+from tests.support.polling import until
 
 pytestmark = pytest.mark.e2e
 
 
-def test_terminal_when_the_release_started_it_then_a_new_dashboard_shows_types_and_ends_it(machine, old_commands):
-    new_commands, machine.commands = machine.commands, old_commands
+def test_new_dashboard_shows_types_into_and_ends_a_terminal_that_the_release_started(machine, old_commands):
+    new_commands = machine.commands
+    machine.commands = old_commands
     row = machine.start_row("none", "sh", "-c", "echo pid$$.; exec sh")
     shell = until(lambda: re.search(r"pid\d+\.", row.text()))[0]
     machine.stop()
@@ -39,14 +41,15 @@ def test_terminal_when_the_release_started_it_then_a_new_dashboard_shows_types_a
 
 @pytest.mark.skipif(not shutil.which("node"), reason="needs node")
 @pytest.mark.parametrize("channel", ["released", "upgraded"])
-def test_plugin_when_the_release_installed_it_then_it_takes_prompts(machine, old_commands, tmp_path, channel):
+def test_plugin_that_the_release_installed_takes_prompts(machine, old_commands, tmp_path, channel):
     unpack(tmp_path)
     program = (old_commands if channel == "released" else machine.commands) / "sot-tui"
     for module in tmp_path.glob("home/.claude/skills/sot-tui/hooks/*.ts"):  # they are plain JavaScript
         source = module.read_text().replace(f"{tmp_path}/home/.local/bin/sot-tui", str(program))
         (tmp_path / f"{module.stem}.mjs").write_text(source.replace('.ts"', '.mjs"'))
     machine.start()
-    command, log = ["claude", Path(__file__).with_name("plugin_host.mjs"), tmp_path], tmp_path / "log"
+    command = ["claude", Path(__file__).with_name("plugin_host.mjs"), tmp_path]
+    log = tmp_path / "log"
     with log.open("w") as output, subprocess.Popen(command, executable="node", stdout=output) as claude:
         try:
             session = {"sessionId": str(uuid4()), "cwd": str(machine.project), "status": "idle"}
@@ -60,7 +63,7 @@ def test_plugin_when_the_release_installed_it_then_it_takes_prompts(machine, old
             claude.kill()
 
 
-def test_waiting_prompt_when_the_release_runs_again_then_it_is_paused_and_a_new_one_is_refused(machine, old_commands):
+def test_old_release_pauses_a_waiting_prompt_and_refuses_a_new_one(machine, old_commands):
     machine.start()
     with closing(PluginSession(machine)) as session:
         fields = {"to": session.line, "text": "later", "when": {"kind": "at", "at": time.time() + 3600}}
@@ -73,7 +76,7 @@ def test_waiting_prompt_when_the_release_runs_again_then_it_is_paused_and_a_new_
         assert (session.queue()["count"], session.has_received_nothing()) == (1, True)
 
 
-def test_hook_server_when_asked_as_by_the_released_plugin_then_it_answers_in_its_format(machine):
+def test_hook_server_answers_the_released_plugin_in_its_format(machine):
     machine.run("join")
     call = {"hook_event_name": "PreToolUse", "tool_name": "Bash", "agent_id": "a1"}
     lines = ({"event": "subagent", "env": {"SOT_COMM_HOOKS": ""}}, call | {"tool_input": {"command": "sot-tui poll"}})
@@ -83,7 +86,7 @@ def test_hook_server_when_asked_as_by_the_released_plugin_then_it_answers_in_its
 
 
 @pytest.mark.parametrize("released_side", ["daemon", "dashboard"])
-def test_machines_when_one_runs_the_release_then_agents_are_listed_answered_and_typed_into(
+def test_agents_on_a_machine_with_the_release_can_be_listed_answered_and_typed_into(
     machine, other_machines, old_commands, released_side
 ):
     atlas = other_machines.add("atlas", listed=False)

@@ -10,7 +10,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import ListFolders, LoadDrafts, ReadInbox
 from sot_tui.engine.service import Engine
 from tests.compat.release import OLD_MACHINE, document, run, unpack
-from tests.system.unit.engine.test_clients import until
+from tests.support.polling import eventually
 
 
 def steps(*whats):
@@ -18,7 +18,7 @@ def steps(*whats):
     return [one["step"] for one in found if one["what"] in whats and one["step"]]
 
 
-def test_commands_when_they_read_released_data_then_all_is_there(released):
+def test_commands_read_all_data_of_the_first_release(released):
     agents = {one["handle"].removesuffix("-fixbox"): one for one in document("list")["agents"]}
     assert len(agents) == 10
     for name, facts in {
@@ -47,7 +47,7 @@ def test_commands_when_they_read_released_data_then_all_is_there(released):
 
 
 @pytest.mark.parametrize("move", ["none", "moved", "linked"])
-async def test_engine_when_it_opens_released_data_then_all_is_there(released, move):
+async def test_engine_opens_all_data_of_the_first_release(released, move):
     if move != "none":
         old = released.folder / "old home"
         unpack(old)
@@ -61,8 +61,8 @@ async def test_engine_when_it_opens_released_data_then_all_is_there(released, mo
     assert document("context", "Plain")["name"] == "Plain-vm"
     async with Engine(get_current_comm_home(), os.environ) as engine:
         phases = ["ended_no_respawn", "ready", "ready"]
-        await until(lambda: sorted(row.phase for row in engine.fleet.rows.values()) == phases, "the rows")
-        await until(lambda: engine.fleet.operator == "anna-fixbox", "the join")
+        await eventually(lambda: sorted(row.phase for row in engine.fleet.rows.values()) == phases, "the rows")
+        await eventually(lambda: engine.fleet.operator == "anna-fixbox", "the join")
         assert list(engine.fleet.aside) == ["Aside-fixbox"]
         drafts = {one.text for one in (await engine.run_command(LoadDrafts())).drafts}
         assert drafts == {"this one was refused", "a draft that is kept"}
@@ -76,14 +76,14 @@ async def test_engine_when_it_opens_released_data_then_all_is_there(released, mo
 
 
 @pytest.mark.parametrize(("words", "code"), [("", 2), ("~/src", 1), ("~/gone ~/nowhere", 1), ("~/sr", 0)])
-def test_moved_when_nothing_has_moved_then_nothing_changes(released, words, code):
+def test_moved_command_changes_nothing_if_nothing_has_moved(released, words, code):
     registry = released.home / ".sot-comm/registry.json"
     before = registry.read_bytes()
     assert run(f"sotd moved {words}")[0] == code
     assert registry.read_bytes() == before
 
 
-def test_messages_when_the_machine_is_new_then_the_doctor_names_what_brings_them_back(released):
+def test_doctor_says_how_to_bring_messages_back_on_a_new_machine(released):
     released.write(".sot-comm/inbox-lock-manager", f"local {OLD_MACHINE}\n{OLD_MACHINE}\n")
     (step,) = (one["step"] for one in document("doctor")["findings"] if OLD_MACHINE in str(one))
     assert step.startswith("rm "), step

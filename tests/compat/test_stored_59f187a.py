@@ -12,7 +12,7 @@ from sot_tui.work.review.store import ReviewStore
 from tests.answers.scripted_claude import answer_socket_path
 from tests.compat.release import document, run
 from tests.compat.release_59f187a import COUPONS, WORKTREE, read_agent_start
-from tests.support.machine import until
+from tests.support.polling import until, until_listening
 
 HOOK_FILES = {
     "claude": ".claude/settings.json",
@@ -29,7 +29,7 @@ def installed(machine, agent):
     return [(event, group.get("matcher"), entry["command"]) for event, group in groups for entry in group["hooks"]]
 
 
-def test_commands_when_they_read_the_stored_data_then_all_is_there(stored):
+def test_commands_read_all_the_stored_data(stored):
     written = tomllib.loads((stored.home / ".config/sot/tui.toml").read_text())
     assert {one["key"]: one["value"] for one in document("info")["settings"] if one["source"] == "file"} == written
     sessions = stored.ids["sessions"]
@@ -46,7 +46,7 @@ def test_commands_when_they_read_the_stored_data_then_all_is_there(stored):
     assert "test -s README.md" in run(f"sot-tui merge @{COUPONS} --dry-run", both=True)[1]
 
 
-def test_marks_and_comments_when_they_are_opened_then_each_keeps_its_state(stored):
+def test_stored_marks_and_comments_keep_their_state(stored):
     marks = UserPreferencesFile(get_current_comm_home(), os.environ).read()
     (row,) = stored.home.glob(f".local/state/sot/workspaces/ws-{WORKTREE}-*")
     mark = marks.get_agent_annotations(f"row:{row.name}")
@@ -64,7 +64,7 @@ def test_marks_and_comments_when_they_are_opened_then_each_keeps_its_state(store
     assert not faults
 
 
-def test_daemon_when_it_opens_the_stored_data_then_agents_resume_and_questions_stay(stored):
+def test_daemon_resumes_the_stored_agents_and_keeps_their_questions(stored):
     stored.start()
     ids = stored.ids
     assert f"--resume {ids['sessions'][COUPONS]}" in read_agent_start(stored, WORKTREE)
@@ -87,7 +87,7 @@ def test_daemon_when_it_opens_the_stored_data_then_agents_resume_and_questions_s
     assert "a draft about paging" in str(stored.run_engine_command("load_drafts"))
 
 
-def test_hook_entries_when_they_run_as_installed_then_they_do_their_work(stored, claude):
+def test_installed_hook_entries_still_work(stored, claude):
     entries = installed(stored, "claude")
 
     def fire(event, **fields):
@@ -101,7 +101,7 @@ def test_hook_entries_when_they_run_as_installed_then_they_do_their_work(stored,
     stored.start()
     assert claude.start("sot-tui", "join", "--name", "baker").result()[0] == 0
     assert state_after("UserPromptSubmit", prompt="bake") == "working"
-    until((stored.home / ".local/state/sot/tui" / answer_socket_path(stored).name).exists)
+    until_listening(stored.home / ".local/state/sot/tui" / answer_socket_path(stored).name)
     claude.set_status("waiting")
     tool = {"tool_name": "Bash", "tool_input": {"command": "make cake"}}
     (hook,) = fire("PermissionRequest", **tool)
@@ -116,7 +116,7 @@ def test_hook_entries_when_they_run_as_installed_then_they_do_their_work(stored,
 
 
 @pytest.mark.parametrize("agent", HOOK_FILES)
-def test_hook_entries_when_their_words_are_read_then_each_is_still_known(stored, agent):
+def test_arguments_of_the_installed_hook_entries_are_still_recognized(stored, agent):
     commands = {command.partition("/sot-tui hook ")[2] for _, _, command in installed(stored, agent)} - {""}
     assert commands
     for words in commands:
@@ -126,7 +126,7 @@ def test_hook_entries_when_their_words_are_read_then_each_is_still_known(stored,
         assert "sot-tui hook" not in output, words
 
 
-def test_hooks_when_installed_again_and_removed_then_only_the_users_own_stay(stored):
+def test_reinstalling_and_removing_hooks_leaves_only_those_of_the_user(stored):
     status = {one["agent"]: one for one in document("hooks status")["agents"]}
     assert {agent: one.get("fault") or None for agent, one in status.items()} == dict.fromkeys(HOOK_FILES)
     assert {state for one in status.values() for state in one["skills"].values()} <= {"ours", "other"}

@@ -4,11 +4,12 @@ import re
 import time
 from pathlib import Path
 
-from tests.compat.packed_home import read_fleet_field, wait_for_agent, wait_for_fleet_field
+from tests.compat.packed_home import has_result, read_fleet_field, wait_for_agent, wait_for_fleet_field
 from tests.compat.release import document
 from tests.compat.release_59f187a import read_agent_start
 from tests.compat.release_b0aee30 import COUPONS, EXPIRY, SHIP, TAX, VAT, git, read_prompts, wait_for_merges
-from tests.support.machine import AgentInRow, until
+from tests.support.machine import AgentInRow
+from tests.support.polling import until
 
 
 def read_attachment(prompt):
@@ -16,7 +17,7 @@ def read_attachment(prompt):
     return Path(re.search(r"/[^\s\"']+\.(png|csv)", prompt)[0]).read_bytes()
 
 
-def test_daemon_when_it_opens_the_home_then_settings_results_findings_and_plans_are_kept(night):
+def test_daemon_keeps_the_stored_settings_results_findings_and_plans(night):
     started = time.time()
     night.start()
     project = night.run_engine_command("read_project_settings", folder=str(night.project))["question"]
@@ -30,7 +31,7 @@ def test_daemon_when_it_opens_the_home_then_settings_results_findings_and_plans_
     output = night.run_engine_command("read_merge_output", id=merges["tax"]["id"])
     assert (output["lines"], "FAILED damson" in output["fix_prompt"]) == (["FAILED damson"], True)
 
-    coupons, expiry = (wait_for_agent(night, handle, lambda agent: agent["check"]) for handle in (COUPONS, EXPIRY))
+    coupons, expiry = (wait_for_agent(night, handle, has_result) for handle in (COUPONS, EXPIRY))
     checks = read_fleet_field(night, "checks")
     for agent in (coupons, expiry):
         check = checks[f"row:{agent['row']}"]
@@ -63,7 +64,7 @@ def test_daemon_when_it_opens_the_home_then_settings_results_findings_and_plans_
     assert (night.home / "heard").read_text() == ""
 
 
-def test_night_when_it_goes_on_then_merges_land_once_and_what_waited_for_them_follows(night):
+def test_overnight_merges_land_once_and_what_waited_for_them_follows(night):
     night.write(".config/sot/tui.toml", "max_working = 9\n")
     (night.home / "hold").unlink()
     (before,) = git(night.project, "rev-parse", "main")
@@ -95,7 +96,7 @@ def test_night_when_it_goes_on_then_merges_land_once_and_what_waited_for_them_fo
     assert ("use the new prices" in prompt, read_attachment(prompt)) == (True, b"quince 3\n")
 
 
-def test_hand_overs_when_one_was_finished_and_one_cut_off_then_the_right_agents_resume(night):
+def test_right_agents_resume_after_one_finished_and_one_cut_off_hand_over(night):
     night.start()
     assert f"resume {night.ids['sessions'][EXPIRY]}" in read_agent_start(night, "shop-wt-let-expire-run")
     tax = wait_for_agent(night, TAX, lambda agent: agent["agent"] == "codex" and agent["queue"]["count"])
@@ -109,25 +110,25 @@ def test_hand_overs_when_one_was_finished_and_one_cut_off_then_the_right_agents_
     until(lambda: resume in read_agent_start(night, "shop-wt-tax-run-echo"))
 
 
-def test_merge_when_the_release_landed_it_then_it_can_be_undone(night):
+def test_merge_that_the_release_landed_can_be_undone(night):
     night.run("merge", "--undo", "--yes")
     assert not (night.project / "login.txt").exists()
     assert (night.home / "src/worktrees/shop-wt-login/login.txt").read_text() == "plum\n"
 
 
-def test_merge_when_its_tree_passed_in_the_release_then_the_check_is_not_repeated(night):
+def test_check_is_not_repeated_for_a_tree_that_passed_in_the_release(night):
     night.run("merge", f"@{SHIP}", "--keep", "--yes")
     assert [path.exists() for path in (night.project / "ship.txt", night.home / "checked")] == [True, False]
 
 
-def test_branch_when_the_release_squashed_and_kept_it_then_only_its_later_commit_lands(night):
+def test_only_the_later_commit_lands_from_a_branch_that_the_release_squashed_and_kept(night):
     (night.project / "vat.txt").write_text("changed on main\n")
     git(night.project, "commit", "-qam", "Change the squashed file")
     night.run("merge", f"@{VAT}", "--squash", "--keep", "--yes")
     assert git(night.project, "diff", "--name-only", "main~", "main") == ["vat2.txt"]
 
 
-def test_worktree_when_it_was_stacked_on_uncommitted_work_then_it_lands_after_that_work(night):
+def test_worktree_stacked_on_uncommitted_work_lands_after_that_work(night):
     changes = document(f"changes @{EXPIRY}", "shop")
     assert (changes["base"], [file["path"] for file in changes["files"]]) == ("wt/coupons-run-echo", ["expiry.txt"])
     for handle, name in ((COUPONS, "coupons.txt"), (EXPIRY, "expiry.txt")):

@@ -12,9 +12,10 @@ from tests.compat.test_stored_59f187a import installed
 
 
 @pytest.mark.slow
-def test_daemon_when_it_opens_the_home_then_agents_resume_with_their_prompts(shop):
+def test_daemon_resumes_the_stored_agents_with_their_prompts(shop):
     shop.start()
-    sessions, start = shop.ids["sessions"], read_agent_start(shop, "shop-wt-coupons")
+    sessions = shop.ids["sessions"]
+    start = read_agent_start(shop, "shop-wt-coupons")
     assert f"--resume {sessions[COUPONS]}" in start
     assert "--model opus" in start
     assert f"resume {sessions[DOCS]}" in read_agent_start(shop, "shop-wt-docs")
@@ -29,7 +30,7 @@ def test_daemon_when_it_opens_the_home_then_agents_resume_with_their_prompts(sho
     assert (draft["text"], draft["left"]) == ("a draft\nof two lines", [key])
 
 
-def test_daemon_when_it_opens_the_home_then_merges_reviews_and_feedback_are_kept(shop):
+def test_daemon_keeps_the_stored_merges_reviews_and_feedback(shop):
     shop.start()
     login, tax = wait_for_fleet_field(shop, "merges").values()
     assert (login["branch"], login["state"], tax["branch"], tax["state"]) == ("wt/login", "merged", "wt/tax", "failed")
@@ -48,7 +49,7 @@ def test_daemon_when_it_opens_the_home_then_merges_reviews_and_feedback_are_kept
     assert (pull["number"], pull["state"], pull["new_feedback"]) == (1, "open", 1)
 
 
-def test_repository_when_work_was_merged_or_discarded_then_both_can_be_undone(shop):
+def test_stored_merge_and_discard_can_both_be_undone(shop):
     assert (shop.project / "login.txt").exists()
     # A merge that was pushed, or that a branch builds on, is never undone.
     assert run("git remote remove origin", "shop")[0] == run("git reset --hard v2", "worktrees/shop-wt-docs")[0] == 0
@@ -59,7 +60,7 @@ def test_repository_when_work_was_merged_or_discarded_then_both_can_be_undone(sh
     assert (shop.home / "src/worktrees/shop-wt-scrap/scrap.txt").read_text() == "medlar\n"
 
 
-def test_merge_when_it_finds_the_stored_scratch_checkout_then_it_checks_and_lands(shop):
+def test_merge_checks_and_lands_with_the_stored_scratch_checkout(shop):
     code, output = run(f"sot-tui merge @{TAX} --keep --yes", "shop", both=True)
     assert (code, "the tax is nosmad" in output) == (1, True), output
     shop.run("merge", f"@{TAX}", "--keep", "--no-check", "--yes")
@@ -67,13 +68,13 @@ def test_merge_when_it_finds_the_stored_scratch_checkout_then_it_checks_and_land
 
 
 @pytest.mark.slow
-def test_search_when_it_uses_the_stored_index_then_it_finds_both_agents(shop):
+def test_search_finds_both_agents_with_the_stored_index(shop):
     for word, handle in (("marmalade", COUPONS), ("rhubarb", DOCS)):
         assert [hit["session_id"] for hit in document(f"find {word}", "shop")["hits"]] == [shop.ids["sessions"][handle]]
 
 
 @pytest.mark.slow
-def test_setup_when_it_is_removed_then_only_the_users_own_files_stay(shop):
+def test_removing_the_setup_leaves_only_the_files_of_the_user(shop):
     ours = [shop.home / name for name in (".claude/skills/sot-tui", ".codex/hooks.json", ".sot-comm/bin")]
     assert all(path.exists() for path in ours)
     shop.run("setup", "--remove", "--yes")
@@ -81,7 +82,7 @@ def test_setup_when_it_is_removed_then_only_the_users_own_files_stay(shop):
     assert installed(shop, "claude") == [("Stop", None, "true own-hook")]
 
 
-def test_dashboard_when_it_opens_the_home_then_names_machines_drafts_and_rebound_keys_work(shop):
+def test_dashboard_works_with_the_stored_names_machines_drafts_and_rebound_keys(shop):
     shop.start()
     dashboard = shop.start_in_tmux("sot-tui")
     for text in ("Spring sale", "mill on atlas", "Old mill *", "2 paused", "not merged", "PR #1", "1 draft"):

@@ -35,7 +35,7 @@ CALLS = calls()
 
 
 @pytest.mark.parametrize("group", sorted(CALLS.keys() - {"setting", "variable"}))
-def test_commands_when_called_as_then_then_exit_codes_and_flags_hold(released, group):
+def test_commands_keep_the_exit_codes_and_flags_of_the_first_release(released, group):
     if group in DAEMON:
         (released.home / "src/New").mkdir()
         released.start()
@@ -54,7 +54,7 @@ def test_commands_when_called_as_then_then_exit_codes_and_flags_hold(released, g
                 ), line
 
 
-def test_names_when_listed_then_none_is_missing(released):
+def test_no_name_of_the_first_release_is_missing(released):
     assert set(THEN["verbs"]) <= set(run("sot-tui --help")[1].split())
     run("sot-tui install --steward")
     assert set(THEN["scripts"]) <= {path.name for path in (released.home / ".sot-comm/bin").iterdir()}
@@ -62,21 +62,21 @@ def test_names_when_listed_then_none_is_missing(released):
 
 
 @pytest.mark.usefixtures("released")
-def test_json_when_printed_then_no_key_is_missing():
+def test_no_json_key_of_the_first_release_is_missing():
     for line, keys in THEN["keys"].items():
         code, said = run(line, "Repo" if "worktree" in line else "Work")
         values = [json.loads(part) for part in (said.splitlines() if "--every" in line else [said])]
         assert (code, set(keys) - key_paths(values)) == (THEN["exit"].get(line, code), set()), (line, said)
 
 
-def test_settings_when_written_as_then_then_they_are_used(released):
+def test_settings_of_the_first_release_are_still_used(released):
     for line in CALLS["setting"]:
         released.write(".config/sot/tui.toml", line.removeprefix("setting "))
         now = {one["key"]: [one["value"], one["source"]] for one in document("info")["settings"]}
         assert now[line.split()[1]] == THEN["exit"][line]
 
 
-def test_variables_when_set_as_then_then_they_are_used(released):
+def test_variables_of_the_first_release_are_still_used(released):
     files = {"SOT_COMM_HOME": "other", "SOT_SOCKET": "a.sock", "SOT_HOSTS": "h.toml", "XDG_STATE_HOME": "s"}
     values = {name: str(released.home / file) for name, file in files.items()} | {
         "SOT_COMM_NAME": "Named-fixbox",
@@ -91,7 +91,7 @@ def test_variables_when_set_as_then_then_they_are_used(released):
         assert re.search(wanted, run(command, **{name: values.get(name, "5")})[1]), line
 
 
-def test_keys_when_a_screen_had_them_then_it_still_has():
+def test_screens_keep_the_keys_of_the_first_release():
     for line in (DATA / "keys.txt").read_text().splitlines():
         screen, keys = line.split(": ")
         renamed = {"nav": "agents", "mail": "messages", "unsent": "drafts", "row": "terminal"}

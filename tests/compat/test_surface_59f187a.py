@@ -15,9 +15,10 @@ from sot_tui.screens.actions import KeyContext
 from sot_tui.work import checkout
 from tests.compat.release import document, key_paths, run
 from tests.compat.release_59f187a import COUPONS, SURFACE, WORKTREE, read_agent_start
-from tests.support.machine import until
+from tests.support.polling import until
 
-FACTS, NAMES = SURFACE["facts"], SURFACE["names"]
+FACTS = SURFACE["facts"]
+NAMES = SURFACE["names"]
 NOT_CALLS = ("doctor --json", "hooks uninstall --usage", "spawn ", "sotd restart", "sotd stop", "&&")
 """Recorded lines that are no single call with a fixed result."""
 WITH_A_DAEMON = re.compile(r"--json|away o|answers o|answer .|merge @shop")
@@ -43,14 +44,14 @@ def call(line, *values, project="shop"):
 
 
 @pytest.mark.usefixtures("stored")
-def test_commands_when_no_daemon_runs_then_exit_codes_and_flags_hold():
+def test_commands_keep_their_exit_codes_and_flags_without_a_daemon():
     for line in CALLS:
         if not WITH_A_DAEMON.search(line):
             flags = NAMES.get(f"flags: {line.removesuffix(' --help')}", ()) if line.endswith("--help") else ()
             assert set(flags) <= set(re.findall(r"(?<![\w-])-[a-z-]+", call(line))), line
 
 
-def test_commands_when_a_daemon_runs_then_exit_codes_and_json_keys_hold(stored, claude):
+def test_commands_keep_their_exit_codes_and_json_keys_with_a_daemon(stored, claude):
     subprocess.run(
         "git add . && git commit -qm more", shell=True, cwd=stored.home / "src/worktrees" / WORKTREE, check=True
     )
@@ -110,7 +111,7 @@ def test_commands_when_a_daemon_runs_then_exit_codes_and_json_keys_hold(stored, 
     assert stored.run_engine_command("set_away", away=False)["good"]
 
 
-def test_settings_when_written_as_then_then_they_are_used(stored):
+def test_settings_of_the_first_release_are_still_used(stored):
     for line, expected in recorded("setting: ").items():
         stored.write(".config/sot/tui.toml", line)
         settings = {one["key"]: [one["value"], one["source"]] for one in document("info")["settings"]}
@@ -118,7 +119,7 @@ def test_settings_when_written_as_then_then_they_are_used(stored):
         assert set(NAMES["settings"]) <= settings.keys()
 
 
-def test_command_on_a_change_when_it_runs_then_it_has_its_variables(stored):
+def test_command_run_on_a_change_still_gets_its_variables(stored):
     stored.write(".config/sot/tui.toml", "on_ended = 'env > draft; mv draft ended'")
     stored.start()
     row = re.search(r"SOT_WORKSPACE_ID=(.*)", read_agent_start(stored, "nest"))[1]
@@ -140,7 +141,7 @@ def test_command_on_a_change_when_it_runs_then_it_has_its_variables(stored):
         ("finished work", "HISTORY"),
     ],
 )
-def test_keys_when_a_screen_had_them_then_it_still_has(screen, place):
+def test_screens_keep_the_keys_of_the_first_release(screen, place):
     places = (KeyContext[place], KeyContext.EVERYWHERE, KeyContext.LISTS)
     bound = {
         key

@@ -1,4 +1,7 @@
-"""The exit codes, JSON keys, variables and socket ops of b0aee30 still work. See also `test_surface_names.py`."""
+"""The exit codes, JSON keys, variables and socket ops of b0aee30 still work, with what later releases added to them.
+
+See also `test_surface_names.py`.
+"""
 
 from collections import defaultdict
 
@@ -6,9 +9,9 @@ import pytest
 
 from tests.compat.packed_home import wait_for_agent
 from tests.compat.release_b0aee30 import COUPONS, EXPIRY, SHIP, TAX
-from tests.compat.surface import find_lost_facts, observe_agent_variables, observe_call, observe_calls_in_order
+from tests.compat.surface import find_lost_facts_since, observe_agent_variables, observe_call, observe_calls_in_order
 from tests.compat.test_old_client import HELLO, connection
-from tests.support.machine import until
+from tests.support.polling import until
 
 READING_CALLS = (
     "list --json",
@@ -71,23 +74,23 @@ def running(night):
 
 
 @pytest.mark.usefixtures("running")
-def test_commands_when_they_read_then_exit_codes_and_json_keys_hold():
+def test_reading_commands_keep_their_exit_codes_and_json_keys():
     def lost():
-        return find_lost_facts("b0aee30", "reading", {line: observe_call(line) for line in READING_CALLS})
+        return find_lost_facts_since("b0aee30", "reading", {line: observe_call(line) for line in READING_CALLS})
 
     until(lambda: not lost(), lost)  # some keys appear only once the daemon has read everything
 
 
-def test_commands_when_they_write_then_exit_codes_and_json_keys_hold(running):
+def test_writing_commands_keep_their_exit_codes_and_json_keys(running):
     claude = running.home / ".local/bin/claude"
     draft = running.write("draft", claude.read_text().replace("test -t 0", f"{_REVIEW}test -t 0"))
     draft.chmod(0o700)
     draft.replace(claude)
     running.write("tonight.md", "- Gift cards\n  - Gift wrap\n")
-    assert find_lost_facts("b0aee30", "writing", observe_calls_in_order(WRITING_CALLS)) == []
+    assert find_lost_facts_since("b0aee30", "writing", observe_calls_in_order(WRITING_CALLS)) == []
 
 
-def test_socket_when_asked_as_then_then_every_answer_has_its_keys(running):
+def test_socket_answers_requests_of_the_first_release_with_all_their_keys(running):
     """`test_window_protocol.py` covers each command of `tui.do`."""
     seen = defaultdict(set)
     with connection(seen) as ask:
@@ -99,11 +102,13 @@ def test_socket_when_asked_as_then_then_every_answer_has_its_keys(running):
             for op in ("tui.fleet", "tui.needs", "tui.person", "tui.state", "workspace.list", "version.query"):
                 ask(op)
             answers = {op: keys for op, keys in seen.items() if not op.endswith(".changed")}  # events may not come
-            return find_lost_facts("b0aee30", "socket", answers)
+            return find_lost_facts_since("b0aee30", "socket", answers)
 
         until(lambda: not lost(), lost)
 
 
-def test_agent_when_it_starts_in_a_worktree_then_it_has_its_variables(night):
+def test_agent_started_in_a_worktree_still_gets_its_variables(night):
     night.start()
-    assert find_lost_facts("b0aee30", "variables", {"claude": observe_agent_variables(night, "shop-wt-vat")}) == []
+    assert (
+        find_lost_facts_since("b0aee30", "variables", {"claude": observe_agent_variables(night, "shop-wt-vat")}) == []
+    )

@@ -15,7 +15,7 @@ from tests.compat.surface import (
     observe_settings,
 )
 from tests.compat.test_old_client import HELLO, connection
-from tests.support.machine import until
+from tests.support.polling import until
 
 READING_CALLS = (
     "list --json",
@@ -71,7 +71,7 @@ def running(shop):
 
 
 @pytest.mark.usefixtures("running")
-def test_commands_when_they_read_then_exit_codes_and_json_keys_hold():
+def test_reading_commands_keep_their_exit_codes_and_json_keys():
     assert run("ssh ann@atlas.example 'sot-tui machine serve'", "shop")[0] == 0
 
     def lost():
@@ -81,16 +81,16 @@ def test_commands_when_they_read_then_exit_codes_and_json_keys_hold():
 
 
 @pytest.mark.usefixtures("running")
-def test_commands_when_they_write_then_exit_codes_and_json_keys_hold():
+def test_writing_commands_keep_their_exit_codes_and_json_keys():
     assert find_lost_facts("b35f239", "writing", observe_calls_in_order(WRITING_CALLS)) == []
 
 
 @pytest.mark.usefixtures("shop")
-def test_settings_when_listed_then_each_has_its_stored_value_or_its_default():
+def test_each_listed_setting_has_its_stored_value_or_its_default():
     assert find_lost_facts("b35f239", "settings", observe_settings(document("info", "shop"))) == []
 
 
-def test_socket_when_asked_as_then_then_every_answer_has_its_keys(running):
+def test_socket_answers_requests_of_the_first_release_with_all_their_keys(running):
     seen = defaultdict(set)
     row = wait_for_agent(running, TAX, bool)["row"]
     with connection(seen) as ask:
@@ -109,6 +109,6 @@ def test_socket_when_asked_as_then_then_every_answer_has_its_keys(running):
     assert find_lost_facts("b35f239", "socket", seen) == []
 
 
-def test_agent_when_it_starts_then_it_has_its_variables(shop):
+def test_started_agent_still_gets_its_variables(shop):
     shop.start()
     assert find_lost_facts("b35f239", "variables", {"claude": observe_agent_variables(shop, "shop-wt-tax")}) == []

@@ -33,15 +33,17 @@ from tests.compat.release import run
 from tests.compat.test_old_client import HELLO, connection
 from tests.support.forking import preloaded
 from tests.support.in_process_daemon import daemon
-from tests.support.machine import until as wait
+from tests.support.polling import eventually, until
 from tests.support.screens.real_engine import put_entries
-from tests.system.unit.engine.test_clients import environ, until
+from tests.system.unit.engine.test_clients import environ
 
 
 def kinds(home):
     """Return a writer and a reader for each kind of file."""
-    env, state = os.environ, paths.tui_state_folder(os.environ)
-    desk, rows = WindowStateStore(home, state), TerminalRecordStore(home, env, "box")
+    env = os.environ
+    state = paths.tui_state_folder(os.environ)
+    desk = WindowStateStore(home, state)
+    rows = TerminalRecordStore(home, env, "box")
     paths.make_folder(home.disk, run_folder.run_folder_path(state, "r"))
 
     def hosts():
@@ -81,12 +83,13 @@ def kinds(home):
 
 
 @pytest.mark.parametrize("kind", ["aside", "waiting", "draft", "row", "run", "session", "machine", "pause"])
-def test_file_when_its_format_is_newer_then_it_is_neither_read_nor_replaced(comm_home, kind):
+def test_file_in_a_newer_format_is_neither_read_nor_replaced(comm_home, kind):
     write, read = kinds(get_current_comm_home())[kind]
     write()
     assert read()
     (path,) = (one for one in comm_home.parent.rglob("*") if one.suffix in {".json", ".toml"})
-    text, number = path.read_text(), r'(,?\s*"?format"? ?[:=] ?)1'
+    text = path.read_text()
+    number = r'(,?\s*"?format"? ?[:=] ?)1'
     for newer in ("2", '"1.1"'):
         changed, count = re.subn(number, rf"\g<1>{newer}", text)
         assert count == 1
@@ -102,7 +105,7 @@ def test_file_when_its_format_is_newer_then_it_is_neither_read_nor_replaced(comm
 
 @settings(max_examples=20)
 @given(st.dictionaries(st.sampled_from(["later", "pins"]), st.none() | st.lists(st.integers()), min_size=1))
-def test_fleet_when_it_has_unknown_fields_at_any_depth_then_the_rest_is_read(more):
+def test_fleet_is_read_despite_unknown_fields_at_any_depth(more):
     fleet = Fleet(faults=(ServiceFailure("a", "b", 1),), aside={"a": AgentStateWhenSnoozed("done")})
     said = fleet_deltas.compute_fleet_delta(Fleet(), fleet)
     del said["aside"]["put"]["a"]["oldest"]
@@ -111,7 +114,7 @@ def test_fleet_when_it_has_unknown_fields_at_any_depth_then_the_rest_is_read(mor
     assert fleet_deltas.apply_fleet_delta(Fleet(), said) == fleet
 
 
-async def test_window_when_the_daemon_is_of_another_version_then_it_works_and_names_the_restart(comm_home, monkeypatch):
+async def test_window_works_with_a_daemon_of_another_version_and_says_how_to_restart_it(comm_home, monkeypatch):
     monkeypatch.setattr(socket_client, "HANDSHAKE_SECS", 60)
     home = put_entries(comm_home)
     with closing(GrowingThreadPool("test", 2)) as pool:
@@ -130,15 +133,15 @@ async def test_window_when_the_daemon_is_of_another_version_then_it_works_and_na
     assert json_values.encode_command(SnoozeWaitingAgent("a")) == {"handle": "a"}
 
 
-def test_restart_when_a_row_runs_then_the_new_daemon_adopts_it(machine):
+def test_new_daemon_adopts_a_running_terminal_after_a_restart(machine):
     (machine.home / "src/Work").mkdir(parents=True)
     row = machine.start_row("none", "sh", "-c", "echo pid$$.; exec cat")
-    agent = wait(lambda: re.search(r"pid\d+\.", row.text()))[0]
+    agent = until(lambda: re.search(r"pid\d+\.", row.text()))[0]
     assert "sotd stop" in run("sotd moved ~/gone")[1]
     assert run("SOT_COMM_HOME=~/other sotd restart")[0] == 1
     assert run("sotd restart")[0] == 0
     assert machine.daemon.wait() == 0
-    wait(lambda: agent in row.text())
+    until(lambda: agent in row.text())
     with connection(defaultdict(set)) as ask:
         assert (
             "close this dashboard" in ask("hello", **HELLO | {"client_id": "sot-tui", "name": "dashboard-1"})["error"]
@@ -146,7 +149,8 @@ def test_restart_when_a_row_runs_then_the_new_daemon_adopts_it(machine):
 
 
 class Laptop(SystemProcessInfo):
-    name, id = "Home.local", "a" * 32
+    name = "Home.local"
+    id = "a" * 32
 
     def host_name(self):
         return self.name
@@ -155,13 +159,13 @@ class Laptop(SystemProcessInfo):
         return self.id
 
 
-async def test_rows_when_the_machine_is_renamed_under_them_then_nothing_changes(machine, monkeypatch):
+async def test_terminals_are_unaffected_when_the_machine_is_renamed(machine, monkeypatch):
     monkeypatch.delenv("SOT_SELF_HOST")
     monkeypatch.delenv("SOT_COMM_TEST_HOST")
     laptop = Laptop()
     home = get_current_comm_home()._replace(procs=laptop)
     async with Engine(home, os.environ) as engine:
-        await until(lambda: engine.rows and engine.rows.has_finished_startup_checks, "the rows")
+        await eventually(lambda: engine.rows and engine.rows.has_finished_startup_checks, "the rows")
         assert (await engine.run_command(CreateRow("", str(machine.project), "none"))).good
         for laptop.name in ("", "HOME", "dhcp-7.example"):
             assert (
@@ -172,7 +176,7 @@ async def test_rows_when_the_machine_is_renamed_under_them_then_nothing_changes(
                 "Home",
             )
     async with Engine(home, os.environ) as engine:
-        await until(lambda: [row.phase for row in engine.fleet.rows.values()] == ["ready"], "the row")
-        await until(lambda: engine.fleet.operator == "operator-home", "the person's handle")
+        await eventually(lambda: [row.phase for row in engine.fleet.rows.values()] == ["ready"], "the row")
+        await eventually(lambda: engine.fleet.operator == "operator-home", "the person's handle")
     laptop.id = "b" * 32
     assert names.get_configured_host_name(os.environ, laptop) == "dhcp-7"

@@ -32,23 +32,24 @@ def defaults_of(record):
 
 def describe(path, kind, default=MISSING):
     """Return the entries of a type and of everything in it, by path. Class names are left out: they are never sent."""
-    entry, parts = {}, {}
+    entry = {}
+    parts = {}
     if get_origin(kind) in {Union, UnionType}:
         (kind,) = set(get_args(kind)) - {NoneType}
         entry["nullable"] = True
     if get_origin(kind) is Mapping:
-        entry["type"], parts = "mapping", describe(f"{path}{{}}", get_args(kind)[1])
+        entry["type"] = "mapping"
+        parts = describe(f"{path}{{}}", get_args(kind)[1])
     elif get_origin(kind) is tuple and get_args(kind)[-1] is ...:
-        entry["type"], parts = "list", describe(f"{path}[]", get_args(kind)[0])
+        entry["type"] = "list"
+        parts = describe(f"{path}[]", get_args(kind)[0])
     elif get_origin(kind) is tuple:
         entry["type"] = f"list of {len(get_args(kind))}"
         for index, part in enumerate(get_args(kind)):
             parts |= describe(f"{path}[{index}]", part)
     elif issubclass(kind, Enum):
-        entry["type"], parts = (
-            "enum",
-            {f"{path}={json_values.encode_value(member)}": {"type": "value"} for member in kind},
-        )
+        entry["type"] = "enum"
+        parts = {f"{path}={json_values.encode_value(member)}": {"type": "value"} for member in kind}
     elif is_dataclass(kind) or hasattr(kind, "_fields"):
         entry["type"] = "record"
         for name, value in defaults_of(kind).items():
@@ -92,12 +93,12 @@ def breaks(released, current):
 
 @pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.stem)
 @pytest.mark.slow
-def test_protocol_when_compared_with_a_release_then_only_additions_differ(release):
+def test_protocol_differs_from_each_release_only_by_additions(release):
     assert breaks(json.loads(release.read_text()), protocol()) == []
 
 
-def test_releases_when_listed_then_each_is_recorded():
-    assert {"59f187a", "6117d3b6", "b35f239", "b0aee30"} <= {path.stem for path in RELEASES}
+def test_every_listed_release_is_recorded():
+    assert {"59f187a", "6117d3b6", "b35f239", "b0aee30", "049137a"} <= {path.stem for path in RELEASES}
 
 
 def sample(members="ON OFF", **defaults):
@@ -119,7 +120,7 @@ def sample(members="ON OFF", **defaults):
         (sample(mode=MISSING, size=1, added=MISSING), "sample.added is new and has no default"),
     ],
 )
-def test_comparison_when_a_record_changes_then_only_an_addition_passes(changed, problem):
+def test_comparison_accepts_only_additions_to_a_record(changed, problem):
     problems = breaks(sample(mode=MISSING, size=1), changed)
     assert [text[: len(problem)] for text in problems] == ([problem] if problem else [])
 

@@ -1,7 +1,8 @@
-"""`sot-tui find` on recorded conversations, and on everything else that lies beside them."""
+"""`sot-tui find` and its index, on recorded conversations and on everything else that lies beside them."""
 
 from __future__ import annotations
 
+import fcntl
 import json
 import os
 import re
@@ -16,9 +17,10 @@ from bench.shared.transcripts import write_transcript
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.transcripts.events import SEARCHABLE_KINDS
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.history import index
+from sot_tui.history import files, index, search
 from sot_tui.history.files import MAX_LINE_BYTES, TranscriptArchive
-from tests.support.machine import until
+from tests.history.transcripts import open_archive, write_prompts
+from tests.support.polling import until
 from tests.support.process_resources import measure_peak_memory
 
 both = pytest.mark.parametrize("agent", ["claude", "codex"])
@@ -48,7 +50,7 @@ def prompt(text, **more):
 
 
 @both
-def test_find_when_words_were_said_then_it_names_conversation_speaker_and_line(home, find, agent):
+def test_find_names_the_conversation_speaker_and_line_of_a_match(home, find, agent):
     path = write_transcript(
         home, agent, "/p", "Round the Invoices", answered="Use cents", mailed="first task", session="abcdef12-3"
     )
@@ -65,16 +67,17 @@ def test_find_when_words_were_said_then_it_names_conversation_speaker_and_line(h
 
 
 @pytest.mark.parametrize("escaped", [False, True])
-def test_find_when_words_are_not_plain_then_they_are_found_as_typed(home, find, escaped):
+def test_find_matches_unusual_words_as_typed(home, find, escaped):
     text = 'ÜBER Привет 数据库迁移 a\\b say("x") NEAR(y* 100% -rf 🙂'
-    append(path := write_transcript(home, "claude", "/p", "" if escaped else text), prompt(text) if escaped else b"")
+    path = write_transcript(home, "claude", "/p", "" if escaped else text)
+    append(path, prompt(text) if escaped else b"")
     write_transcript(home, "codex", "/p", "other")
     for word in ("über", "привет", "库迁移", "a\\b", 'say("x")', "near(y*", "%", "-rf", "🙂", '"'):
         assert [hit["file"] for hit in find(word)] == [str(path)], word
 
 
 @pytest.mark.guard
-def test_find_when_there_are_accounts_and_copies_then_each_comes_once_and_the_newest_first(home, find, monkeypatch):
+def test_find_lists_each_match_once_and_newest_first_across_accounts_and_copies(home, find, monkeypatch):
     write_transcript(home, "claude", "/p", "idea", 1000, session="a")
     write_transcript(home, "codex", "/p", "idea", 3000, session="b")
     write_transcript(home / "work", "claude", "/p", "idea", 2000, session="c")
@@ -83,7 +86,7 @@ def test_find_when_there_are_accounts_and_copies_then_each_comes_once_and_the_ne
     assert [hit["session_id"] for hit in find("idea")] == ["a", "b", "c"]
 
 
-def test_find_when_a_conversation_has_a_name_then_that_finds_it(home, find):
+def test_find_matches_the_name_of_a_conversation(home, find):
     write_transcript(home, "claude", "/p", "x", named="parser work")
     write_transcript(home, "codex", "/p", "x", session="b")
     (home / ".codex/session_index.jsonl").write_text('{"id":"b","thread_name":"Parser"}\n')
@@ -91,7 +94,7 @@ def test_find_when_a_conversation_has_a_name_then_that_finds_it(home, find):
 
 
 @pytest.mark.guard
-def test_find_when_files_are_broken_or_foreign_then_the_rest_is_found_and_nothing_is_changed(home, find, run):
+def test_find_skips_broken_or_foreign_files_and_changes_nothing(home, find, run):
     good = write_transcript(home, "claude", "/p", "x")
     append(good, b'idea\0\xff\n["idea",' + b"[" * 100_000 + b"\n" + prompt("idea ~ \ud800").replace(b"~", b"\xff"))
     append(write_transcript(home, "claude", "/p", "x"), prompt("idea", isSidechain=True) + prompt("idea")[:-9])
@@ -110,7 +113,7 @@ def test_find_when_files_are_broken_or_foreign_then_the_rest_is_found_and_nothin
     assert sorted(path.name for path in home.parent.iterdir() if any(path.iterdir())) == ["home", "state"]
 
 
-def test_find_when_a_line_is_huge_then_it_says_so_and_goes_on_in_bounded_memory(home, find, run):
+def test_find_reports_a_huge_line_and_continues_in_bounded_memory(home, find, run):
     path = write_transcript(home, "claude", "/p", "x")
     lines = path.read_bytes().count(b"\n")
     os.truncate(path, 8 * MAX_LINE_BYTES)
@@ -131,7 +134,7 @@ def _spoiled(value, depth=4):
 
 
 @both
-def test_records_when_any_field_has_another_type_then_only_texts_come_and_noise_hides_nothing(home, agent):
+def test_records_with_wrong_field_types_yield_only_text_and_noise_hides_nothing(home, agent):
     kind = get_adapter(agent).load_transcript_format()
     for line in write_transcript(home, agent, "/p", "x").read_bytes().splitlines():
         assert not (
@@ -142,7 +145,7 @@ def test_records_when_any_field_has_another_type_then_only_texts_come_and_noise_
 
 
 @pytest.mark.guard
-def test_find_when_the_text_is_hostile_then_none_of_it_acts(home, run):
+def test_find_prints_hostile_text_as_inert(home, run):
     write_transcript(home, "claude", "/p\n\x1b[2J", "idea \x1b]0;x\x07\u202e\nforged")
     said = run("find", "idea")
     assert said.count("\n") == 2
@@ -150,12 +153,13 @@ def test_find_when_the_text_is_hostile_then_none_of_it_acts(home, run):
 
 
 @pytest.mark.parametrize("words", [(), (" ",), ("x", "--jsno"), ("x", "--limit", "0"), ("x", "--index")])
-def test_find_when_misused_then_it_says_why(run, words):
+def test_find_explains_wrong_usage(run, words):
     assert run("find", *words, code=2).startswith("sot-tui find: ")
 
 
-def test_index_when_old_busy_or_broken_then_the_search_is_still_right(home, run):
-    changed, gone = write_transcript(home, "claude", "/p", "x"), write_transcript(home, "codex", "/p", "idea")
+def test_search_is_still_right_with_an_old_busy_or_broken_index(home, run):
+    changed = write_transcript(home, "claude", "/p", "x")
+    gone = write_transcript(home, "codex", "/p", "idea")
     run("find", "--index")
     path = Path(index.index_path(os.environ))
     assert path.stat().st_mode & 0o077 == 0
@@ -171,7 +175,7 @@ def test_index_when_old_busy_or_broken_then_the_search_is_still_right(home, run)
     assert run("find", "--index").startswith("1 files")
 
 
-def test_index_when_much_had_to_be_read_then_it_is_made_behind_the_search(home, run):
+def test_index_is_built_in_the_background_after_a_search_had_to_read_a_lot(home, run):
     write_transcript(home, "claude", "/p", "x")
     archive = TranscriptArchive(get_current_comm_home(), os.environ)
     run("find", "idea")
@@ -185,7 +189,7 @@ def test_index_when_much_had_to_be_read_then_it_is_made_behind_the_search(home, 
     until(rules_out)
 
 
-def test_index_when_a_long_search_ends_at_its_limit_then_it_is_made_too(home, run):
+def test_index_is_also_built_after_a_long_search_ends_at_its_limit(home, run):
     path = write_transcript(home, "claude", "/p", "idea")
     append(path, prompt("x" * (2 << 20)))  # where the indexer stops reading
     os.truncate(path, index.UPDATE_THRESHOLD_BYTES + 1)
@@ -198,6 +202,89 @@ def test_index_when_a_long_search_ends_at_its_limit_then_it_is_made_too(home, ru
     until(known)
 
 
-def test_find_when_a_phrase_spans_a_line_break_then_it_is_found_as_it_is_shown(home, find):
+def find_titles(word, **options):
+    return [hit.title for hit in search.search_conversations(open_archive(), (word,), **options)]
+
+
+@pytest.mark.shorten(files, MAX_LINE_BYTES=100, _CHUNK_BYTES=100)
+@pytest.mark.guard
+def test_search_reports_what_it_cannot_read(home):
+    long = write_prompts(home, "long", "a" * 500)
+    broken = write_prompts(home, "broken", "tax")
+    packed = long.with_name("old.jsonl.zst")
+    loop = long.parent.with_name("loop")
+    packed.touch()
+    loop.symlink_to(loop)
+    archive = open_archive()
+    listed = archive.list_files()
+    broken.unlink()
+    broken.symlink_to(broken)
+    for file in listed:
+        assert archive.file_may_contain_bytes(file, b"a")
+        assert not any(line for _, line in archive.read_lines(file))
+    assert set(archive.skipped) == set(map(str, (long, broken, packed, loop)))
+
+
+@pytest.mark.shorten(index, _MAX_WORD_CHARS=20)
+@pytest.mark.guard
+def test_index_is_private_and_holds_nothing_of_deleted_or_huge_conversations(home):
+    write_prompts(home, "huge", "secret " + "a" * 20)
+    deleted = write_prompts(home, "deleted", "secret")
+    path = index.index_path(os.environ)
+    index.update_index(open_archive())
+    deleted.rename(home / "gone")
+    index.update_index(open_archive())
+    with closing(sqlite3.connect(path)) as db:
+        assert "secret" not in str([*db.execute("select * from files"), *db.execute("select * from said")])
+    assert os.stat(path).st_mode & 0o077 == 0
+    with open(f"{path}.lock", "rb") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        with pytest.raises(BlockingIOError):
+            index.update_index(open_archive(), wait=False)
+
+
+@pytest.mark.guard
+def test_search_still_reads_a_partly_indexed_file(home, monkeypatch):
+    write_prompts(home, "long", "tax", "refund " + "a" * 500)
+    with monkeypatch.context() as patch:
+        patch.setattr(files, "MAX_LINE_BYTES", 100)
+        patch.setattr(files, "_CHUNK_BYTES", 100)
+        index.update_index(open_archive())
+    assert find_titles("refund") == ["tax"]
+
+
+@pytest.mark.guard
+def test_stopped_search_yields_nothing_more(home):
+    write_prompts(home, "a", "tax")
+    index.update_index(open_archive())
+    with open_archive() as archive:
+        hits = search.search_conversations(archive, ("tax",))
+    assert not list(hits)
+
+
+@pytest.mark.guard
+def test_damaged_index_is_rebuilt(home):
+    write_prompts(home, "a", "tax")
+    index.update_index(open_archive())
+    with closing(sqlite3.connect(index.index_path(os.environ))) as db:
+        db.executescript(
+            "pragma writable_schema = on; insert into files values (null, null, null);"
+            "update sqlite_master set sql = replace(sql, 'version integer', 'version integer not null');"
+        )
+    index.update_index(open_archive())
+    with closing(sqlite3.connect(index.index_path(os.environ))) as db:
+        assert "not null" not in str(db.execute("select sql from sqlite_master").fetchall())
+
+
+@pytest.mark.guard
+def test_search_that_may_not_write_starts_no_indexing(home, monkeypatch):
+    write_prompts(home, "a", "tax")
+    started = []
+    monkeypatch.setattr(index, "update_index_in_background", lambda *_: started.append(True))
+    assert (find_titles("tax"), started) == (["tax"], [])
+    assert (find_titles("tax", may_index=True), started) == (["tax"], [True])
+
+
+def test_find_matches_a_phrase_across_a_line_break_as_it_is_displayed(home, find):
     write_transcript(home, "codex", "/p", "long " * 90 + "the rate\n  limit")
     assert [hit["text"][-14:] for hit in find('"rate limit"')] == ["the rate limit"]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 import time
 from pathlib import Path
@@ -14,7 +15,11 @@ from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import CommHome
 from sot_tui.history import finished
 from sot_tui.history.files import TranscriptArchive
+from sot_tui.history.merge_status import MERGED, NOT_COMMITTED, NOT_MERGED, UNKNOWN, BranchMergeHistory
 from sot_tui.work import new_worktree
+from sot_tui.work.branches import landed
+from tests.history.transcripts import open_archive
+from tests.unattended.stand_ins import commit, git, make_repository
 
 NOON = time.mktime((2025, 6, 11, 12, 0, 0, 0, 0, -1))
 """Of a Wednesday."""
@@ -48,7 +53,7 @@ def repo(home):
 
 @pytest.mark.parametrize("agent", ["claude", "codex"])
 @pytest.mark.guard
-def test_finished_when_turns_are_of_several_days_then_they_are_grouped_by_period_and_project(home, agent):
+def test_finished_turns_of_several_days_are_grouped_by_period_and_project(home, agent):
     for folder, days in (("/b", 0), ("/a", 0), ("/a", 2), ("/a", 3)):
         os.utime(write_transcript(home, agent, folder, f"task {folder}", NOON - days * DAY, answered=f"done {folder}"))
     found = groups()
@@ -62,8 +67,9 @@ def test_finished_when_turns_are_of_several_days_then_they_are_grouped_by_period
 
 
 @pytest.mark.guard
-def test_finished_when_a_turn_still_runs_or_is_a_forks_copy_then_it_is_not_listed(home):
-    running, fork = write_transcript(home, "codex", "/a", "x", NOON), write_transcript(home, "claude", "/a", "x", NOON)
+def test_turn_that_still_runs_or_is_a_copy_in_a_fork_is_not_listed_as_finished(home):
+    running = write_transcript(home, "codex", "/a", "x", NOON)
+    fork = write_transcript(home, "claude", "/a", "x", NOON)
     running.write_text(running.read_text().partition("task_complete")[0])
     fork.write_text(fork.read_text().replace('"madeBy"', '"requestSessionId":"other","madeBy"'))
     assert groups() == []
@@ -91,7 +97,7 @@ def test_finished_when_a_turn_still_runs_or_is_a_forks_copy_then_it_is_not_liste
         (f"mv notes.md other; {COMMIT}", f"git merge wt/x; {REMOVE}", "not known"),
     ],
 )
-def test_finished_when_the_work_is_in_a_worktree_then_git_says_what_became_of_it(home, repo, there, here, state):
+def test_git_says_what_became_of_finished_work_in_a_worktree(home, repo, there, here, state):
     tree = Path(new_worktree.create_worktree(str(repo), "x").path)
     write_transcript(home, "claude", tree, "task", NOON, branch="wt/x")
     sh(tree, f"echo a >notes.md; {there}")
@@ -100,14 +106,14 @@ def test_finished_when_the_work_is_in_a_worktree_then_git_says_what_became_of_it
     assert (group.project, group.turns[1].files, group.turns[1].state) == (str(repo), ("notes.md",), state)
 
 
-def test_finished_when_a_command_committed_files_in_the_turn_then_they_count(home, repo):
+def test_files_that_a_command_committed_during_the_turn_count_as_its_work(home, repo):
     write_transcript(home, "codex", repo, "task", NOON)
     sh(repo, f"touch notes.md 'by shell'; {COMMIT}", NOON + 15)
     sh(repo, f"touch later; {COMMIT}")
     assert [(one.files, one.state) for one in groups()[0].turns] == [((), ""), (("by shell", "notes.md"), "committed")]
 
 
-def test_command_when_run_then_it_prints_each_turn_and_documented_keys(home, run):
+def test_command_prints_each_turn_and_the_documented_keys(home, run):
     assert run("finished") == "nothing was finished this week\n"
     write_transcript(home, "claude", home, "task \x1b[2J", time.time() + DAY)  # still to be listed after midnight
     assert "Asked     task ␛[2J\n    Answered  Answered\n    Changed   notes.md\n" in run("finished", "--today")
@@ -117,7 +123,7 @@ def test_command_when_run_then_it_prints_each_turn_and_documented_keys(home, run
 
 
 @pytest.mark.parametrize("update", ["rebase -X theirs", "merge --no-edit -X ours"])
-def test_finished_when_the_base_changed_the_same_file_then_that_is_not_taken_for_the_turns_work(home, repo, update):
+def test_change_by_the_base_to_the_same_file_is_not_counted_as_work_of_the_turn(home, repo, update):
     tree = Path(new_worktree.create_worktree(str(repo), "x").path)
     write_transcript(home, "claude", tree, "task", NOON, branch="wt/x")
     sh(repo, f"echo theirs >notes.md; {COMMIT}", NOON + 300)
@@ -125,3 +131,37 @@ def test_finished_when_the_base_changed_the_same_file_then_that_is_not_taken_for
     assert groups()[0].turns[1].state == "not merged"
     sh(repo, "git merge wt/x")
     assert groups()[0].turns[1].state == "merged"
+
+
+@pytest.mark.guard
+def test_finished_work_whose_id_could_pass_for_an_option_is_not_listed(home):
+    for name in ("--yolo", "abc"):
+        write_transcript(home, "claude", home, name, session=name)
+    groups = finished.list_finished_turns(open_archive(), period_starts=(0, 0))
+    assert {turn.hit.file.id for group in groups for turn in group.turns} == {"abc"}
+
+
+@pytest.mark.guard
+def test_turn_is_called_merged_only_when_its_files_are(tmp_path):
+    def read_states(folder, *names):
+        history = BranchMergeHistory(str(folder), "wt/tax", 1e9)
+        # The turn ends before any commit, so it has no file but the one named.
+        return [history.get_turn_files_and_merge_status((name,), 1, 2)[1] for name in names]
+
+    main = make_repository(tmp_path / "shop")
+    tree = tmp_path / "worktrees/shop-wt-tax"
+    git(main, "worktree", "add", "-qb", "wt/tax", str(tree))
+    commit(tree, {"tax.py": "1\n"})
+    tip = git(tree, "rev-parse", "HEAD")
+    (tree / "new.py").touch()
+    assert read_states(tree, "tax.py", "new.py", "other.py") == [NOT_MERGED, NOT_COMMITTED, NOT_MERGED]
+    shutil.rmtree(tree)
+    Path(main, ".git/refs/heads/wt/tax").unlink()
+    git(main, "update-ref", f"{landed.DISCARDED_REFS}/wt/tax/1", tip)
+    assert read_states(tree, "tax.py") == [NOT_MERGED]
+    git(main, "update-ref", "-m", "merge wt/tax: Fast-forward", "refs/heads/main", tip)
+    assert read_states(tree, "tax.py", "other.py") == [MERGED, UNKNOWN]
+    git(main, "reset", "-q", "--hard", "HEAD~")
+    assert read_states(tree, "other.py") == [NOT_MERGED]
+    (main / ".git/index").write_text("damaged")
+    assert BranchMergeHistory(str(main), "main", 1e9).get_turn_files_and_merge_status((), 1, 2) == ((), UNKNOWN)

@@ -22,7 +22,7 @@ def find(*words):
     return ran.stdout
 
 
-def test_find_when_there_are_twenty_thousand_then_all_are_found_and_only_the_index_is_written(home):
+def test_find_searches_all_of_twenty_thousand_conversations_and_writes_only_the_index(home):
     transcripts.write_many_transcripts(home)
     huge = transcripts.write_transcript(home, "claude", "/p", "x")
     turns = huge.read_bytes()

@@ -11,7 +11,8 @@ from tests.limits.test_limited_rows import logged, start
 from tests.prompts.conftest import read_stored_prompts
 from tests.prompts.test_queue import restart
 from tests.support.e2e.fixtures import open_dashboard
-from tests.support.machine import machine, until
+from tests.support.machine import machine
+from tests.support.polling import until
 
 __all__ = ["machine", "open_dashboard"]
 pytestmark = [pytest.mark.e2e, pytest.mark.shorten(routes, CONNECT_SECS=0.2)]

@@ -10,7 +10,8 @@ import pytest
 
 from sot_tui.engine.limits import successors
 from tests.changes.repos import commit
-from tests.support.machine import machine, until
+from tests.support.machine import machine
+from tests.support.polling import until
 
 __all__ = ["machine"]
 pytestmark = pytest.mark.e2e
@@ -157,7 +158,7 @@ def thorough(*points):
         ),
     ],
 )
-def test_hand_over_when_the_engine_is_killed_then_one_successor_gets_each_prompt_once(machine, point):
+def test_one_successor_gets_each_prompt_once_if_the_engine_is_killed_in_a_hand_over(machine, point):
     agent, first = start_busy_agent(machine, point)
     hand_over(agent, dies=True)
     assert_successor_got_everything(agent, first)
@@ -166,14 +167,14 @@ def test_hand_over_when_the_engine_is_killed_then_one_successor_gets_each_prompt
 @pytest.mark.parametrize(
     "point", ["hand-over.returning", *thorough("hand-over.before-returning", "hand-over.before-done")]
 )
-def test_successor_when_it_is_killed_and_so_is_the_engine_then_the_first_agent_resumes(machine, point):
+def test_first_agent_resumes_if_both_the_successor_and_the_engine_are_killed(machine, point):
     agent, first = start_busy_agent(machine, point)
     machine.write("on-new", "kill -9 $$")
     hand_over(agent, dies=True)
     assert_first_is_back(agent, first)
 
 
-def test_successor_when_its_terminal_is_killed_then_it_starts_again_and_inherits_the_changes(machine):
+def test_successor_restarts_and_inherits_the_changes_if_its_terminal_is_killed(machine):
     commit(machine.project, cart="1\n")
     agent, first = start_busy_agent(machine)
     (machine.project / "tax.py").write_text("1\n")
@@ -190,14 +191,14 @@ def test_successor_when_its_terminal_is_killed_then_it_starts_again_and_inherits
 
 
 @pytest.mark.shorten(successors, START_SECS=1)
-def test_successor_when_it_hangs_then_the_first_agent_resumes(machine):
+def test_first_agent_resumes_if_the_successor_hangs(machine):
     agent, first = start_busy_agent(machine)
     machine.write("on-new", "exec sleep 600")
     hand_over(agent)
     assert_first_is_back(agent, first)
 
 
-def test_hand_over_when_refused_or_ended_by_the_user_then_nothing_is_started(machine):
+def test_hand_over_starts_nothing_if_it_is_refused_or_the_user_ends_it(machine):
     agent, first = start_busy_agent(machine)
 
     def refusal(**fields):

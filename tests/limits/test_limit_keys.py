@@ -11,7 +11,7 @@ from tests.support.screens.real_engine import OpenDashboard
 
 
 @pytest.mark.parametrize("key", ["C", "U"])
-async def test_key_when_read_only_then_it_says_so_and_asks_nothing(key):
+async def test_limit_key_in_a_read_only_window_says_so_and_asks_nothing(key):
     client = FakeClient(fleet(rows=fleet_of(HIT, HIT).rows, stance=EngineRole.READ_ONLY, stance_why="Only looking"))
     app = SotApp(client)
     async with app.run_test(size=(50, 20)) as pilot:
@@ -23,7 +23,7 @@ async def test_key_when_read_only_then_it_says_so_and_asks_nothing(key):
         assert not any(isinstance(one, ChangeAccount | ContinueStoppedAgents | ListFolders) for one in client.commands)
 
 
-async def test_hand_over_when_cancelled_or_refused_then_the_edited_prompt_is_kept():
+async def test_edited_prompt_is_kept_if_the_hand_over_is_cancelled_or_refused():
     client = FakeClient(
         fleet()._replace(agents={}, mail={}, rows={"r0": fleet_of(HIT).rows["r0"]._replace(is_agent=True)})
     )

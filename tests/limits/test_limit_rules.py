@@ -53,14 +53,16 @@ def test_reset_when_named_in_words(words, reset):
         "Usage limit reached on staging. Buy more? It is $90",
     ],
 )
-def test_failure_when_no_limit_of_a_plan_then_each_is_a_need(words):
+def test_each_failure_that_is_not_a_plan_limit_is_a_separate_need(words):
     assert len(collect_attention_items(fleet_of(*[HIT._replace(says=words)] * 2), NOW)) == 2
 
 
-def test_twenty_when_they_stop_and_go_on_one_by_one_then_one_need_and_one_push_until_the_next_limit():
-    stops, told = [HIT._replace(since=NOW + 3 * n) for n in range(20)], []
+def test_twenty_agents_that_stop_in_turn_give_one_need_and_one_push_until_the_next_limit():
+    stops = [HIT._replace(since=NOW + 3 * n) for n in range(20)]
+    told = []
     for n in range(1, 40):
-        fleet, now = fleet_of(*stops[max(0, n - 20) : n]), NOW + 3 * n
+        fleet = fleet_of(*stops[max(0, n - 20) : n])
+        now = NOW + 3 * n
         assert len(collect_attention_items(fleet, now)) == 1
         told += [one.key for one in limit_notices.find_unreported_usage_limits(fleet, now, told)]
     assert len(told) == 1
@@ -76,18 +78,18 @@ def test_twenty_when_they_stop_and_go_on_one_by_one_then_one_need_and_one_push_u
     )
 
 
-def test_limit_when_of_two_accounts_then_two_needs():
+def test_limits_of_two_accounts_are_two_needs():
     fleet = fleet_of(HIT, HIT, HIT)._replace(sessions={"row:r0": Session("claude", "a", account="/work")})
     assert len(collect_attention_items(fleet, NOW)) == 2
 
 
-def test_limit_when_snoozed_then_back_at_its_reset():
+def test_snoozed_limit_returns_at_its_reset():
     fleet = fleet_of(HIT, HIT)
     fleet = fleet._replace(aside={"row:r0": capture_state_for_snooze(get_roster(fleet).find("row:r0"))})
     assert [len(collect_attention_items(fleet, now)) for now in (NOW, RESET)] == [0, 1]
 
 
-def test_top_bar_when_a_window_resets_then_its_figure_is_gone():
+def test_top_bar_drops_the_figure_of_a_usage_window_that_has_reset():
     windows = (RateLimitWindow(300, 61.0, RESET, NOW), RateLimitWindow(10080, 20.0, RESET + 9, NOW))
     fleet = Fleet(sessions={"a": Session("claude", "a", usage=SessionUsage(windows=windows))})
     said = [usage.format_top_bar_usage(fleet, now)[0][:1] for now in (NOW, RESET, RESET + 9)]
@@ -98,11 +100,9 @@ def list_changes(tracker, fleet, now):
     return [event for event in tracker.update(fleet, now) if event.kind is Turn.CHANGED]
 
 
-def test_change_when_old_or_told_again_in_other_words_then_none():
-    changes, asks = (
-        TurnTracker(Fleet(), NOW, ["r0"]),
-        StatusReport("blocked", "rm?", REPORT, NOW + 2),
-    )
+def test_old_or_reworded_report_is_not_a_change():
+    changes = TurnTracker(Fleet(), NOW, ["r0"])
+    asks = StatusReport("blocked", "rm?", REPORT, NOW + 2)
     assert not list_changes(changes, fleet_of(asks._replace(source=SCREEN), way="screen"), NOW + 2)
     for report, states in (
         (StatusReport("done", "", REPORT, NOW - 1), []),
@@ -118,7 +118,7 @@ def test_change_when_old_or_told_again_in_other_words_then_none():
         assert [one.state for one in list_changes(changes, fleet_of(report), NOW + 9)] == states, report
 
 
-def test_others_at_a_limit_when_an_entry_has_changed_since_it_was_chosen_then_they_are_found_all_the_same():
+def test_others_at_the_same_limit_are_found_even_if_the_chosen_entry_has_changed():
     """The dialog for an account offered to move one agent alone: its entry had been stamped while it was open."""
     fleet = fleet_of(HIT, HIT, HIT)
     first, *others = get_roster(fleet)

@@ -4,7 +4,8 @@ import pytest
 
 from sot_tui.base import processes
 from tests.support.e2e.fixtures import open_dashboard
-from tests.support.machine import AgentInRow, machine, until
+from tests.support.machine import AgentInRow, machine
+from tests.support.polling import until
 from tests.system.live.conftest import topic
 
 __all__ = ["machine", "open_dashboard", "topic"]
@@ -31,7 +32,8 @@ def start(machine, count):
     machine.start()
     rows = []
     for number in range(count):
-        (root := machine.folder / f"p{number}").mkdir()
+        root = machine.folder / f"p{number}"
+        root.mkdir()
         rows.append(
             AgentInRow(
                 machine, machine.run_engine_command("create_row", label="", root=str(root), agent="claude")["row"]
@@ -45,7 +47,7 @@ def logged(machine, words):
     return sum(words in line["text"] for line in machine.run_engine_command("read_events", after=0)["lines"])
 
 
-def test_rows_when_limited_then_one_need_one_push_and_one_key_that_spares_a_draft(machine, topic, open_dashboard):
+def test_limited_terminals_give_one_need_one_push_and_one_key_that_spares_a_draft(machine, topic, open_dashboard):
     machine.write("../config/sot/tui.toml", 'on_limited = "true"')
     *rows, drafted = start(machine, 3)
     for one in (*rows, drafted):
@@ -66,7 +68,7 @@ def test_rows_when_limited_then_one_need_one_push_and_one_key_that_spares_a_draf
     assert (len(pushes), logged(machine, "on_limited")) == (1, 1), pushes
 
 
-def test_account_when_changed_and_changed_back_then_no_word_of_the_conversation_is_lost(machine):
+def test_switching_account_and_back_loses_none_of_the_conversation(machine):
     machine.write(".claude-auth/work/settings.json", {})
     machine.write(".claude-auth/broken/projects", "a file")
     (one,) = start(machine, 1)
@@ -85,7 +87,7 @@ def test_account_when_changed_and_changed_back_then_no_word_of_the_conversation_
     assert [path.read_text() for path in first.parent.glob("*.bak")] == ["went on elsewhere"]
 
 
-def test_command_when_a_state_changes_then_run_once_with_the_facts_also_over_a_restart(machine):
+def test_command_runs_once_with_the_details_of_a_state_change_even_across_a_restart(machine):
     keep = """on_blocked = 'echo "$SOT_PREVIOUS_STATE $SOT_STATE $SOT_SUMMARY" >>told'\n"""
     machine.write("../config/sot/tui.toml", keep)
     (one,) = start(machine, 1)
@@ -100,14 +102,14 @@ def test_command_when_a_state_changes_then_run_once_with_the_facts_also_over_a_r
     assert told == ["$(touch hurt)", "next?"]
 
 
-def test_command_when_it_hangs_then_it_is_stopped_with_its_children(machine):
+def test_hung_command_is_stopped_with_its_children(machine):
     machine.write("../config/sot/tui.toml", 'on_done = "sleep 987 & wait"\ncommand_secs = 1')
     start(machine, 1)
     until(lambda: logged(machine, "was stopped after 1 s"))
     until(lambda: not any("987" in processes.read_arguments_or_process_name(pid) for pid in machine.pids()))
 
 
-def test_move_all_when_one_went_on_while_the_person_was_asked_then_it_is_not_stopped(machine, open_dashboard):
+def test_move_all_does_not_stop_an_agent_that_resumed_while_the_user_was_asked(machine, open_dashboard):
     machine.write(".claude-auth/work/settings.json", {})
     first, busy, last = start(machine, 3)
     for one in (first, busy, last):

@@ -13,7 +13,8 @@ from sot_tui.engine.prompts import queues
 from tests.limits.test_auto_continue import meet_limit
 from tests.limits.test_limited_rows import logged, start
 from tests.prompts.test_queue import restart
-from tests.support.machine import machine, until
+from tests.support.machine import machine
+from tests.support.polling import until
 
 __all__ = ["machine"]
 pytestmark = pytest.mark.e2e

@@ -21,18 +21,17 @@ OWN = {"type": "command", "command": """cat; printf '\\033[1m%s' "it's $j$(umask
 
 
 def run(settings, given, shell="/bin/sh"):
-    words, environ = (
-        [shell, "-c", settings["statusLine"]["command"]],
-        {**os.environ, "j": "J", "CLAUDE_CODE_SESSION_ID": ""},
-    )
+    words = [shell, "-c", settings["statusLine"]["command"]]
+    environ = {**os.environ, "j": "J", "CLAUDE_CODE_SESSION_ID": ""}
     done = subprocess.run(words, input=given, capture_output=True, env=environ, check=False)
     return done.returncode, done.stdout, done.stderr
 
 
 @pytest.mark.parametrize("shell", ["/bin/sh", "bash"])
 @pytest.mark.parametrize("has_folder", [True, False])
-def test_own_line_when_wrapped_then_same_bytes_in_and_out(tmp_path, shell, has_folder):
-    environ, own = {"XDG_STATE_HOME": f"{tmp_path}/it's $here"}, {"statusLine": OWN}
+def test_wrapped_status_line_of_the_user_has_the_same_bytes_in_and_out(tmp_path, shell, has_folder):
+    environ = {"XDG_STATE_HOME": f"{tmp_path}/it's $here"}
+    own = {"statusLine": OWN}
     if has_folder:
         Path(paths.usage_data_folder(environ)).mkdir(parents=True)
     for given in (b"", b'{"session_id":"../up"}', ' {\n "session_id": "a", "x": "é \\n %s $(id) *"}\n\n'.encode()):
@@ -43,7 +42,7 @@ def test_own_line_when_wrapped_then_same_bytes_in_and_out(tmp_path, shell, has_f
     assert kept == [("a", 0o600)] * has_folder
 
 
-def test_install_when_used_and_undone_then_figures_are_listed_and_the_file_is_as_it_was(machine, session):
+def test_installed_status_line_lists_figures_and_uninstall_restores_the_file(machine, session):
     path = machine.write(".claude/settings.json", {"statusLine": OWN, "env": {"A": "é"}})
     before = path.read_bytes()
     machine.run("hooks", "install", "--usage")
@@ -65,7 +64,7 @@ def test_install_when_used_and_undone_then_figures_are_listed_and_the_file_is_as
     assert path.read_bytes() == before
 
 
-def test_uninstall_when_the_line_was_added_to_then_it_stays():
+def test_uninstall_keeps_a_status_line_that_was_extended():
     for own in ({}, {"statusLine": OWN}):
         edited = status_line.with_status_line_installed(own, os.environ)
         assert status_line.with_status_line_uninstalled(edited) == own
@@ -73,7 +72,7 @@ def test_uninstall_when_the_line_was_added_to_then_it_stays():
         assert status_line.with_status_line_uninstalled(edited) == edited
 
 
-def test_row_when_several_files_have_a_line_then_the_nearest_runs_and_in_doubt_ours_stays_away(machine):
+def test_nearest_status_line_of_several_files_runs_and_ours_is_left_out_if_in_doubt(machine):
     def arguments(table=claude.TABLE, below=""):
         return status_line.build_status_line_arguments(
             get_current_comm_home(), table, os.environ, f"{machine.project}{below}"
@@ -94,7 +93,7 @@ def test_row_when_several_files_have_a_line_then_the_nearest_runs_and_in_doubt_o
 
 
 @pytest.mark.parametrize("bad", [None, True, -1, "61", [], {}, float("nan"), float("inf"), 10**400], ids=type)
-def test_figure_when_it_is_no_sensible_number_then_not_known(bad):
+def test_figure_that_is_not_a_sensible_number_is_unknown(bad):
     said = {"context_window": {"used_percentage": bad}, "rate_limits": {"five_hour": {"used_percentage": bad}}}
     count = {"type": "token_count", "rate_limits": {"primary": {"used_percent": bad}, "secondary": bad}}
     count["info"] = {"last_token_usage": {"total_tokens": bad}, "model_context_window": 9}

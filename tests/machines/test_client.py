@@ -6,12 +6,7 @@ from sot_tui.engine.client import CreateRow, KeyPress, SetAwayMode, StopAgentTer
 from sot_tui.fleet.values import EngineRole
 from sot_tui.wire.machines.status import ConnectionState
 from tests.support.machine import DEADLINE_SECS
-
-
-async def eventually(fact):
-    async with asyncio.timeout(DEADLINE_SECS):
-        while not fact():  # noqa: ASYNC110
-            await asyncio.sleep(0.02)
+from tests.support.polling import eventually
 
 
 async def wait_for_text(viewer, text):
@@ -25,7 +20,7 @@ async def wait_for_text(viewer, text):
             changed.clear()
 
 
-async def test_client_when_no_daemon_runs_there_then_starts_one_and_uses_its_terminals(atlas, other_machines):
+async def test_client_starts_a_missing_remote_daemon_and_uses_its_terminals(atlas, other_machines):
     async with atlas.client() as client:
         assert client.status.state is ConnectionState.CONNECTED, client.status
         assert client.fleet.host == "atlas"
@@ -45,7 +40,7 @@ async def test_client_when_no_daemon_runs_there_then_starts_one_and_uses_its_ter
     assert len(other_machines.calls()) == 1
 
 
-async def test_client_when_the_link_is_cut_then_keeps_the_agents_refuses_commands_and_reconnects(atlas):
+async def test_client_with_a_cut_link_keeps_the_agents_refuses_commands_and_reconnects(atlas):
     row = atlas.start_row("cat")
     async with atlas.client() as client:
         states = []

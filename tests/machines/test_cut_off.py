@@ -12,8 +12,8 @@ from sot_tui.engine.client import AnswerAgentRequest, SetAwayMode, format_comman
 from sot_tui.engine.machines import client as client_module
 from sot_tui.engine.ops import command_receipts
 from sot_tui.engine.ops.command_receipts import CommandRunStatus, RemoteCommandResultCache
-from tests.machines.test_client import eventually
-from tests.support.machine import DEADLINE_SECS, until
+from tests.support.machine import DEADLINE_SECS
+from tests.support.polling import eventually, until
 from tests.support.second_machine import BIN
 
 LOSSES = pytest.mark.parametrize("lost", ["request", "reply"])
@@ -31,11 +31,10 @@ def open_request(atlas):
 
 
 @LOSSES
-async def test_answer_when_the_machine_is_back_at_once_then_the_result_is_the_true_one(
-    atlas, claude, lost, monkeypatch
-):
+async def test_cut_off_answer_gets_its_true_result_if_the_machine_is_back_at_once(atlas, claude, lost, monkeypatch):
     monkeypatch.setattr(client_module, "FATE_WAIT_SECS", DEADLINE_SECS)
-    hook, need = claude.ask(), open_request(atlas)
+    hook = claude.ask()
+    need = open_request(atlas)
     lose_next(atlas, lost)
     async with atlas.client() as client:
         outcome = await client.run_command(AnswerAgentRequest(need, (1,)))
@@ -46,7 +45,10 @@ async def test_answer_when_the_machine_is_back_at_once_then_the_result_is_the_tr
             assert not hook.has_finished()
             assert (await client.run_command(AnswerAgentRequest(need, (1,)))).good
     assert hook.decision()["behavior"] == "allow"
-    assert atlas.read_event_log().count("over ssh") == 1
+    # The log may have other lines about ssh: a window is refused if its link breaks before it has been examined.
+    answers = [line for line in atlas.read_event_log().splitlines() if "sent “Yes”" in line]
+    assert len(answers) == 1
+    assert "over ssh" in answers[0]
 
 
 @pytest.mark.parametrize(
@@ -57,7 +59,9 @@ async def test_answer_when_the_machine_is_back_at_once_then_the_result_is_the_tr
         ("reply", True, None, "may or"),
     ],
 )
-async def test_command_when_the_machine_stays_away_then_a_notice_follows(atlas, lost, restart, ran, words, monkeypatch):
+async def test_notice_follows_a_cut_off_command_if_the_machine_stays_away(
+    atlas, lost, restart, ran, words, monkeypatch
+):
     monkeypatch.setattr(client_module, "FATE_WAIT_SECS", 0.01)
     atlas.start()
     lose_next(atlas, lost, stay_down=True)
@@ -77,8 +81,9 @@ async def test_command_when_the_machine_stays_away_then_a_notice_follows(atlas, 
 
 
 @LOSSES
-def test_subcommand_when_it_is_cut_off_then_its_exit_code_says_whether_it_was_applied(atlas, claude, laptop, lost):
-    hook, need = claude.ask(), open_request(atlas)
+def test_exit_code_of_a_cut_off_subcommand_says_whether_it_was_applied(atlas, claude, laptop, lost):
+    hook = claude.ask()
+    need = open_request(atlas)
     lose_next(atlas, lost)
     done = laptop("answer", f"{need}@atlas", "1", code=int(lost == "request"))
     assert not (atlas.folder / "fault").exists()
@@ -89,7 +94,7 @@ def test_subcommand_when_it_is_cut_off_then_its_exit_code_says_whether_it_was_ap
         assert hook.decision()["behavior"] == "allow"
 
 
-def test_command_when_it_arrives_after_the_user_was_told_that_it_had_not_then_it_does_not_run(atlas):
+def test_late_command_does_not_run_after_the_user_was_told_that_it_had_not_arrived(atlas):
     atlas.start()
     assert atlas.ask("tui.fate", once="late", age=1)["fate"] == "not_run"
     assert atlas.ask("tui.do", command="set_away", fields={"away": True}, once="late")["code"] == "repeated_command"
@@ -99,7 +104,7 @@ def test_command_when_it_arrives_after_the_user_was_told_that_it_had_not_then_it
     assert atlas.ask("tui.needs")["away"]
 
 
-async def test_receipt_when_it_may_have_been_forgotten_then_the_fate_is_unknown(monkeypatch):
+async def test_outcome_is_unknown_if_the_receipt_may_have_been_forgotten(monkeypatch):
     monkeypatch.setattr(command_receipts, "RECEIPTS_LIMIT", 2)
     receipts = RemoteCommandResultCache()
     for at, name in enumerate("abc", 10):

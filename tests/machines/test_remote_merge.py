@@ -1,8 +1,6 @@
 """The merge dialog, queue and command for an agent on another machine."""
 
 import asyncio
-import os
-import shutil
 import subprocess
 
 import pexpect
@@ -11,7 +9,8 @@ import pytest
 from sot_tui.fleet.merges import MergeState
 from tests.machines.test_one_list import dashboard, run
 from tests.support.e2e.cli_sandbox import COMMAND
-from tests.support.machine import DEADLINE_SECS, until
+from tests.support.machine import DEADLINE_SECS
+from tests.support.polling import until
 from tests.support.screens.real_engine import put_entries
 
 pytestmark = pytest.mark.e2e
@@ -58,26 +57,23 @@ async def plan_merge_on_both_machines(opened):
     await opened.pilot.press("M")
 
 
-async def test_dialog_when_projects_on_two_machines_prefer_pull_requests_then_it_still_names_the_second(
-    comm_home, atlas, tmp_path
-):
-    if not (gh := shutil.which("gh")):
-        pytest.skip("needs GitHub's gh on the PATH")
-    atlas.set_login(PATH=f"{atlas.env['PATH']}:{os.path.dirname(gh)}")
-    script = f"{SET_UP}git remote add origin .; git config sot-tui.method pr\n"
-    (folder := tmp_path / "web").mkdir()
+async def test_dialog_still_names_the_second_machine_if_both_projects_prefer_pull_requests(comm_home, atlas, tmp_path):
+    script = f"{SET_UP}git remote add -f origin .; git config sot-tui.method pr\n"
+    folder = tmp_path / "web"
+    folder.mkdir()
     await asyncio.to_thread(shell, atlas, f"{script}cd {folder}{script}")
     await run(atlas, "join", "--name", "api")
     put_entries(comm_home, web={"root": str(folder), "state": "idle"})
     async with dashboard(comm_home) as opened:
         await plan_merge_on_both_machines(opened)
-        expected = ("● merge", "○ pull request", "Once you confirm, the plan for", "Yes, merge (y)")
+        expected = ("● pull request", "Once you confirm, the plan for", "Yes, push (y)")
         await opened.until(lambda: all(text in opened.screen_text() for text in expected))
 
 
-async def test_dialog_when_marked_agents_are_on_two_machines_then_it_says_what_follows(comm_home, atlas, tmp_path):
+async def test_dialog_says_what_follows_if_marked_agents_are_on_two_machines(comm_home, atlas, tmp_path):
     await run(atlas, "join", "--name", "api")
-    (folder := tmp_path / "web").mkdir()
+    folder = tmp_path / "web"
+    folder.mkdir()
     put_entries(comm_home, web={"root": str(folder), "state": "idle"})
     async with dashboard(comm_home) as opened:
         await plan_merge_on_both_machines(opened)
@@ -96,7 +92,7 @@ async def test_dialog_when_marked_agents_are_on_two_machines_then_it_says_what_f
         assert "Once you confirm" not in opened.screen_text()
 
 
-def test_commands_when_given_the_listed_name_then_they_run_there_and_merge_asks_first(atlas, laptop):
+def test_commands_given_the_listed_name_run_on_that_machine_and_merge_asks_first(atlas, laptop):
     shell(atlas, SET_UP)
     (atlas.home / "mended").touch()
     atlas.start()

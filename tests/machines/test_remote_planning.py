@@ -5,7 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.support.machine import Machine, until
+from tests.support.machine import Machine
+from tests.support.polling import until
 from tests.unattended.night import CHECK, Night
 
 

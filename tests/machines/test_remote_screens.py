@@ -137,7 +137,8 @@ def test_typed_folder_for_another_machine_is_expanded_with_nothing_from_this_one
 
 
 async def test_hooks_and_pushes_are_set_up_on_the_selected_agents_machine_only(comm_home, atlas, monkeypatch):
-    there, here = atlas.folder / "home/.claude", Path.home() / ".claude"
+    there = atlas.folder / "home/.claude"
+    here = Path.home() / ".claude"
     there.mkdir()
     here.mkdir()
     await asyncio.to_thread(atlas.run, "join", "--name", "api")

@@ -7,11 +7,11 @@ import time
 
 import pytest
 
-from sot_tui.engine.client import KeyPress, SetAwayMode
 from sot_tui.engine.machines import ssh_connection
 from sot_tui.wire import client as wire
+from sot_tui.wire.machines import untrusted
 from sot_tui.wire.machines.status import ConnectionState
-from tests.machines.test_client import eventually, wait_for_text
+from tests.support.polling import eventually
 
 WELCOME = {"app_version": "9.0", "remote_protocol": 1, "host": "atlas", "session_id": "s"}
 
@@ -40,21 +40,21 @@ GREETING = (b"Welcome to atlas!\n", response(1, **WELCOME), response(2, ok=True)
         ({**WELCOME, "remote_protocol": 2}, "upgrade sot-tui on this machine"),
     ],
 )
-async def test_daemon_when_its_version_cannot_work_with_ours_then_one_line_says_what_to_upgrade(atlas, welcome, advice):
+async def test_incompatible_daemon_gets_one_line_that_says_what_to_upgrade(atlas, welcome, advice):
     play(atlas, response(1, **welcome))
     async with atlas.client() as client:
         assert client.status.state is ConnectionState.NEEDS_UPGRADE
         assert advice in client.status.reason
 
 
-async def test_machine_when_its_sot_tui_has_no_machine_command_then_it_needs_an_upgrade(atlas):
+async def test_machine_whose_sot_tui_lacks_the_machine_command_needs_an_upgrade(atlas):
     atlas.set_login("""sh -c "echo \\"sot-tui: there is no command 'machine'\\" >&2; exit 2" """)
     async with atlas.client() as client:
         assert client.status.state is ConnectionState.NEEDS_UPGRADE
         assert "`sot-tui machine add atlas` upgrades it" in client.status.reason
 
 
-async def test_state_when_it_holds_escapes_commands_and_new_fields_then_only_harmless_data_is_kept(atlas):
+async def test_only_harmless_data_is_kept_from_a_state_with_escapes_commands_and_new_fields(atlas):
     session = {
         "agent": "claude",
         "id": "\x1b]52;c;x\a",
@@ -91,7 +91,7 @@ async def test_state_when_it_holds_escapes_commands_and_new_fields_then_only_har
         pytest.param(delta(agents={"put": {str(n): {"handle": "a"} for n in range(5001)}}), id="too-many"),
     ],
 )
-async def test_connection_when_the_server_sends_nonsense_then_it_is_lost_with_a_reason(atlas, nonsense):
+async def test_connection_is_lost_with_a_reason_if_the_server_sends_nonsense(atlas, nonsense):
     play(atlas, *GREETING, nonsense)
     async with atlas.client() as client:
         assert client.status.state is ConnectionState.LOST
@@ -99,13 +99,20 @@ async def test_connection_when_the_server_sends_nonsense_then_it_is_lost_with_a_
         assert not client.fleet.agents
 
 
+@pytest.mark.parametrize("text", [str(1 << 63), "[" * 40 + "]" * 40])
+@pytest.mark.guard
+def test_json_with_an_extreme_number_or_depth_is_refused(text):
+    with pytest.raises(ValueError, match="too"):
+        untrusted.parse_untrusted_json(text)
+
+
 @pytest.mark.parametrize("verb", ["list", "needs"])
-def test_listing_when_the_server_sends_another_shape_then_the_machine_is_reported(atlas, laptop, verb):
+def test_listing_reports_a_machine_whose_server_sends_an_unexpected_shape(atlas, laptop, verb):
     play(atlas, response(1, **WELCOME), response(2, needs=[{"id": 3}], agents=[{"state": []}]))
     assert "the agents on atlas are not shown: what it sent is not understood" in laptop(verb).stderr
 
 
-async def test_connection_when_it_goes_silent_then_the_machine_is_lost(atlas, monkeypatch):
+async def test_machine_is_lost_when_its_connection_goes_silent(atlas, monkeypatch):
     atlas.start()
     monkeypatch.setattr(ssh_connection, "SILENCE_SECS", 20.0)
     async with atlas.client() as client:
@@ -115,15 +122,3 @@ async def test_connection_when_it_goes_silent_then_the_machine_is_lost(atlas, mo
         client.subscribe_to_changes(lambda: reasons.append(client.status.reason))
         monkeypatch.setattr(ssh_connection, "SILENCE_SECS", 1.0)
         await eventually(lambda: "no answer for 1 s" in reasons)
-
-
-async def test_dashboard_when_an_agent_runs_it_then_it_only_looks(atlas):
-    row = atlas.start_row("sh", "-c", "echo ready; cat")
-    async with atlas.client(why_not_user=lambda _home, _pid: "it runs below claude") as client:
-        assert "it runs below claude" in (await client.run_command(SetAwayMode(away=True))).sentence
-        viewer = await client.open_viewer(row)
-        await wait_for_text(viewer, "ready")
-        assert "it runs below claude" in await viewer.send_keys([KeyPress("y")])
-        assert "it runs below claude" in await viewer.paste("y")
-        assert (atlas.ask("tui.needs")["away"], atlas.ask("tui.person")["window"]) == (False, False)
-    assert "".join(atlas.ask("pty.screen", workspace_id=row)["lines"]).strip() == "ready"

@@ -17,7 +17,7 @@ from sot_tui.base.errors import UsageError
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.wire.machines import adding, ssh, stored
 from tests.support.forking import preloaded
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.support.second_machine import BIN
 
 AS_AN_AGENT = ("bash", "-c", 'exec -a claude bash -c "$0" claude "$@"', '"$@"; exit $?')
@@ -31,7 +31,7 @@ def wait_for_permission(laptop):
     return until(lambda: [need for need in json.loads(laptop("needs", "--json").stdout)["needs"] if need["door"]])[0]
 
 
-def test_add_when_only_the_login_shell_finds_sot_tui_then_it_is_found_and_the_daemon_starts(other_machines, laptop):
+def test_add_finds_sot_tui_through_the_login_shell_and_starts_the_daemon(other_machines, laptop):
     atlas = other_machines.add("atlas", listed=False)
     atlas.set_login(PATH="/usr/bin:/bin")
     (atlas.home / ".profile").write_text(f'echo Welcome; PATH="{BIN}:$PATH"\n')
@@ -49,7 +49,7 @@ def test_add_when_only_the_login_shell_finds_sot_tui_then_it_is_found_and_the_da
         )
 
 
-def test_add_when_it_is_missing_or_unreachable_then_nothing_is_installed_or_stored(other_machines, laptop):
+def test_add_installs_and_stores_nothing_if_sot_tui_is_missing_or_the_host_unreachable(other_machines, laptop):
     atlas = other_machines.add("atlas", listed=False)
     atlas.set_login("sh -c 'exit 127'")
     assert "not installed there; add --install" in laptop("machine", "add", "atlas", code=1).stderr
@@ -68,7 +68,7 @@ def test_wheel_for_another_machine_runs_as_the_same_version(tmp_path):
 
 
 @pytest.mark.parametrize("target", ["-oProxyCommand=x", "a b", "a;b", "", "me@-x", "host:22", "a\nb", "$(x)", "é"])
-def test_machine_when_the_host_is_no_ssh_destination_then_it_is_refused(target):
+def test_host_that_is_not_an_ssh_destination_is_refused(target):
     with pytest.raises(UsageError):
         stored.parse_machine(target)
 
@@ -87,7 +87,7 @@ def test_arguments_reach_the_other_machine_unchanged(word):
     assert subprocess.check_output(["sh", "-c", command], text=True) == word
 
 
-def test_needs_and_answer_when_an_agent_asks_there_then_only_the_user_answers_it_from_here(atlas, claude, laptop):
+def test_only_the_user_can_answer_a_remote_agent_from_here(atlas, claude, laptop):
     hook = claude.ask()
     need = wait_for_permission(laptop)
     assert (need["machine"], need["id"][-6:]) == ("atlas", "@atlas")
@@ -110,7 +110,7 @@ def test_needs_and_answer_when_an_agent_asks_there_then_only_the_user_answers_it
     assert "@api@atlas: done" in laptop("--on", "atlas", "wait", "api").stdout
 
 
-def test_answer_when_the_ssh_session_there_runs_below_an_agent_then_that_machine_refuses(atlas, claude, laptop):
+def test_remote_machine_refuses_an_answer_if_its_ssh_session_runs_below_an_agent(atlas, claude, laptop):
     hook = claude.ask()
     need = wait_for_permission(laptop)
     atlas.set_login(CLAUDECODE="1")
@@ -119,7 +119,7 @@ def test_answer_when_the_ssh_session_there_runs_below_an_agent_then_that_machine
 
 
 @pytest.mark.usefixtures("claude")
-def test_prompt_when_it_has_a_condition_then_it_waits_on_that_machine(atlas, laptop):
+def test_prompt_with_a_condition_waits_on_the_remote_machine(atlas, laptop):
     until(lambda: atlas.ask("tui.fleet")["sessions"])
     when = time.strftime("at %H:%M", time.localtime(time.time() + 7200))
     assert when in laptop("prompt", "api@atlas", "--when", when, "hello").stdout
@@ -127,7 +127,7 @@ def test_prompt_when_it_has_a_condition_then_it_waits_on_that_machine(atlas, lap
     assert len(line["waiting_prompts"]) == 1
 
 
-def test_listings_when_a_machine_is_down_then_they_say_so_and_never_report_calm(atlas, laptop):
+def test_listings_say_that_a_machine_is_down_and_never_report_all_clear(atlas, laptop):
     atlas.disconnect()
     done = laptop("needs")
     assert done.stdout == "nothing is known about atlas; nobody else needs you\n"
@@ -141,7 +141,7 @@ def test_listings_when_a_machine_is_down_then_they_say_so_and_never_report_calm(
     assert any(one["what"] == "machines" and "No route" in one["fact"] for one in findings["findings"])
 
 
-def test_plan_for_a_machine_then_it_and_its_hints_name_that_machine(atlas, laptop):
+def test_plan_for_a_machine_and_its_hints_name_that_machine(atlas, laptop):
     program = atlas.home / ".local/bin/claude"
     program.parent.mkdir(parents=True, exist_ok=True)
     program.touch(0o755)
@@ -153,7 +153,7 @@ def test_plan_for_a_machine_then_it_and_its_hints_name_that_machine(atlas, lapto
     assert "this machine" not in f"{result.stdout}{result.stderr}".lower()
 
 
-def test_spawn_on_a_machine_then_that_machine_judges_the_folder(atlas, laptop):
+def test_remote_spawn_lets_that_machine_judge_the_folder(atlas, laptop):
     assert "atlas: " in laptop("spawn", "atlas:missing", "--agent", "none", code=1).stderr
     assert "On atlas: started" in laptop("spawn", "atlas:api", "--agent", "none").stdout
     refusal = laptop("spawn", "atlas:api", "--agent", "none", code=1).stderr
@@ -195,7 +195,7 @@ def test_hub_is_listed_until_it_is_removed_and_linked_laptops_are_named(monkeypa
     )
 
 
-def test_sotd_comm_when_the_verb_is_unknown_then_another_sotd_gets_it_and_doctor_says_so(tmp_path, monkeypatch):
+def test_unknown_sotd_comm_verb_is_passed_to_another_sotd_and_doctor_says_so(tmp_path, monkeypatch):
     def run(*words):
         return subprocess.run([f"{BIN}/{words[0]}", *words[1:]], capture_output=True, text=True, check=False)
 

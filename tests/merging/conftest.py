@@ -1,11 +1,12 @@
 import pytest
 
+from tests.merging.prepared import repo
 from tests.merging.project import Project
 from tests.support.e2e.fixtures import box, machine, open_dashboard
 from tests.support.forking.preloaded import forked_subprocesses
 from tests.worktrees.e2e.test_worktrees import PERSON
 
-__all__ = ["box", "forked_subprocesses", "machine", "open_dashboard"]
+__all__ = ["box", "forked_subprocesses", "machine", "open_dashboard", "repo"]
 
 
 @pytest.fixture

@@ -4,8 +4,11 @@ import fcntl
 import os
 import shutil
 
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work import new_worktree
 from sot_tui.work.merge import landing
+from sot_tui.work.merge.context import MergeContext
+from sot_tui.work.merge.plan import MergeOptions, plan_merge
 from tests.support.screens.real_engine import put_entries
 from tests.worktrees.e2e.test_worktrees import Repository
 
@@ -63,7 +66,8 @@ class Project(Repository):
 
         Waits for that git process to finish, and returns the command's exit code.
         """
-        env, shim = {**self.box.env, "PATH": self.wrap_git(KILL_SCRIPT), **environ}, self.box.comm.parent / "bin/git"
+        env = {**self.box.env, "PATH": self.wrap_git(KILL_SCRIPT), **environ}
+        shim = self.box.comm.parent / "bin/git"
         shim.with_suffix(".count").write_text("0\n")
         code = self.box.run(*args, env=env)[0]
         with shim.open() as running:
@@ -101,3 +105,14 @@ def merge_one(context, plan, options, builds=1):
 
 def rehearse_one(context, plan, options):
     return landing.rehearse_tasks(context, [landing.MergeTask(plan, options, len(plan.commit_subjects))])[0]
+
+
+def plan_task(project, name, **options):
+    shown = plan_merge(get_current_comm_home(), str(project.tree(name)), [])
+    return landing.MergeTask(shown, MergeOptions("merge", clean=False, **options), len(shown.commit_subjects))
+
+
+def land_in_process(*tasks, occupants=()):
+    """Return why each task did not land, or None."""
+    context = MergeContext(get_current_comm_home(), lambda: occupants, print, lambda _: None)
+    return [result.failure for result in landing.land_tasks(context, tasks)]

@@ -4,7 +4,7 @@ import json
 import os
 import shutil
 
-from tests.support.machine import until
+from tests.support.polling import until
 
 
 def build_requests(machine, *names, into="", **choices):
@@ -64,7 +64,8 @@ class KillSwitch:
     """Starts a daemon whose git can kill it, and the merge worker too, right after a git command."""
 
     def __init__(self, project, machine, monkeypatch):
-        self._machine, self._orders = machine, project.box.comm.parent / "kill-orders"
+        self._machine = machine
+        self._orders = project.box.comm.parent / "kill-orders"
         shim = f"""\
 [ -e {self._orders} ] || exec {shutil.which("git")} "$@"
 {shutil.which("git")} "$@"; code=$?
@@ -74,7 +75,8 @@ echo >>{self._orders}.count; eval "$(cat {self._orders} 2>&-)"; exit $code"""
 
     def arm(self, condition, *, worker):
         """Kill once, when the shell condition first holds. `$count` is the number of git commands from now on."""
-        orders, victims = self._orders, f"{self._machine.daemon.pid} {'$PPID' * worker}"
+        orders = self._orders
+        victims = f"{self._machine.daemon.pid} {'$PPID' * worker}"
         orders.with_suffix(".count").write_text("")
         orders.with_suffix(".new").write_text(
             f"count=$(wc -l <{orders}.count); if {condition} && rm {orders} 2>&-; then kill -9 {victims}; fi\n"

@@ -3,7 +3,8 @@
 import pytest
 
 from tests.support.e2e.cli_sandbox import COMMAND
-from tests.support.machine import AgentInRow, until
+from tests.support.machine import AgentInRow
+from tests.support.polling import until
 from tests.support.screens.mail_fixtures import read_inbox
 
 pytestmark = pytest.mark.e2e
@@ -15,7 +16,7 @@ while read -r line; do report busy; eval "$line"; report ready; done
 """
 
 
-def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_still_reachable(  # noqa: PLR0915
+def test_every_commit_is_still_reachable_after_three_agents_are_reviewed_and_merged(
     project, machine, open_dashboard, comm_home
 ):
     def turn(name, command):
@@ -36,7 +37,8 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
         terminal.wait_for_text_gone(f"alpha/{name}")
         del rows[name]
 
-    made, rows = machine.write("commits", ""), {}
+    made = machine.write("commits", "")
+    rows = {}
     project.save(project.work, {".worktreeinclude": "env.o\n", "price.py": "RATE = 1\n"})
     project.write(project.work, {"env.o": "the key", ".git/hooks/post-commit": f"git rev-parse HEAD >>{made}\n"})
     (project.work / ".git/hooks/post-commit").chmod(0o755)
@@ -61,7 +63,7 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     turn("docs", "echo draft >guide; git add guide; git commit -qm draft; git reset -q HEAD~; echo final >guide")
     turn("tax", "echo 'RATE = 3' >price.py")
     terminal.press("G")  # the one that asked about the set-up stays on top until the cursor leaves it
-    terminal.wait_for_text("3 unmerged")
+    terminal.wait_for_text("3 to review")
 
     # The changes, a comment, and a second round that shows only what is new.
     select("cart")
@@ -73,10 +75,12 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     terminal.wait_for_text("^s send")
     terminal.press("C-s")
     assert all(words in mail("cart") for words in ("price.py", "RATE = 2", "Please test this"))
+    terminal.wait_for_text("2 of 3")  # sending opens the next task
     terminal.press("Escape")
-    terminal.wait_for_text("3 unmerged")
+    terminal.wait_for_text("To review")
+    select("cart")
     turn("cart", f"{COMMAND} poll; echo 'assert RATE' >test.py")
-    terminal.wait_for_text("3 unmerged")
+    terminal.wait_for_text("3 to review")
     terminal.press("f")
     terminal.wait_for_text("assert RATE")
     assert not terminal.has_text("RATE = 2")
@@ -102,7 +106,7 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     terminal.press("C-s", "r")
     terminal.wait_for_text("Sent the task to alpha/tax as a message")
     turn("tax", f"{mail('tax').split('`')[1]}; echo 'RATE = 5' >price.py")
-    terminal.wait_for_text("1 unmerged")
+    terminal.wait_for_text("1 to review")
     terminal.press("M")
     terminal.wait_for_text("Yes, merge (y)")
     terminal.press("Right", "Enter")
@@ -111,5 +115,6 @@ def test_day_when_three_agents_are_reviewed_and_merged_then_every_commit_is_stil
     assert (project.git("branch"), project.git("status", "-s")) == ("* main\n", "")
     assert not list(project.tree("tax").parent.iterdir())
     assert project.git("show", "main:price.py", "main:guide", "main:test.py") == "RATE = 5\nfinal\nassert RATE\n"
-    assert len(commits := set(made.read_text().split())) == 7  # with the squash
+    commits = set(made.read_text().split())
+    assert len(commits) == 7  # with the squash
     assert commits <= set(project.git("rev-list", "--all").split())

@@ -24,8 +24,9 @@ def restore(project, output):
     return status, {line[3:]: (tree / line[3:]).read_text() for line in status}
 
 
-def test_discard_when_work_is_committed_staged_and_untracked_then_all_of_it_can_be_restored(project):
-    tree, main = project.agent("a"), project.tip("main")
+def test_discarded_committed_staged_and_untracked_work_can_all_be_restored(project):
+    tree = project.agent("a")
+    main = project.tip("main")
     project.write(tree, {"a": "staged\n"})
     project.git("add", "a", at=tree)
     tip = project.tip("wt/a")
@@ -49,7 +50,7 @@ def test_discard_when_work_is_committed_staged_and_untracked_then_all_of_it_can_
     assert project.git("show", f"{staged}:a") == "staged\n"
 
 
-def test_restore_when_the_base_is_another_branch_and_has_moved_then_the_work_merges_into_it(project):
+def test_restored_work_merges_into_its_base_even_if_that_is_another_branch_and_has_moved(project):
     project.git("branch", "v2")
     project.run("worktree-new", "a", "--no-row", "--base", "v2")
     project.save(project.tree("a"), {"a": "a\n"})
@@ -63,7 +64,7 @@ def test_restore_when_the_base_is_another_branch_and_has_moved_then_the_work_mer
     assert is_gone(project)
 
 
-def test_discard_when_there_is_no_work_then_nothing_is_saved(project):
+def test_discard_saves_nothing_if_there_is_no_work(project):
     project.run("worktree-new", "a", "--no-row")
     assert "back" not in project.run("worktree-clean", "--discard", "a")[0]
     assert is_gone(project)
@@ -79,14 +80,14 @@ def test_discard_when_there_is_no_work_then_nothing_is_saved(project):
         ("sot-tui worktree-new b --no-row --base wt/a", "is based on it"),
     ],
 )
-def test_discard_when_something_could_not_be_restored_then_nothing_changes(project, script, reason):
+def test_discard_changes_nothing_if_something_could_not_be_restored(project, script, reason):
     subprocess.run(script, shell=True, cwd=project.agent("a"), env=project.box.env, check=True)
     before = project.snapshot()
     assert reason in project.run("worktree-clean", "--discard", "a", code=1)[0]
     assert project.snapshot() == before
 
 
-def test_discard_when_a_process_works_there_or_no_name_is_given_then_nothing_changes(project):
+def test_discard_changes_nothing_if_a_process_works_there_or_no_name_is_given(project):
     tree = project.agent("a")
     before = project.snapshot()
     assert "name the worktrees" in "".join(project.run("worktree-clean", "--discard", code=2))
@@ -95,7 +96,7 @@ def test_discard_when_a_process_works_there_or_no_name_is_given_then_nothing_cha
     assert project.snapshot() == before
 
 
-def test_discard_when_an_agent_asks_then_it_is_refused(project, machine):
+def test_discard_by_an_agent_is_refused(project, machine):
     project.agent("a")
     machine.start()
     command = ["sh", "-c", "sot-tui worktree-clean --discard a; exec cat"]
@@ -106,7 +107,7 @@ def test_discard_when_an_agent_asks_then_it_is_refused(project, machine):
 
 @pytest.mark.usefixtures("forked_subprocesses")
 @pytest.mark.parametrize("key", "DA")
-async def test_dashboard_when_nothing_would_keep_the_worktree_then_x_offers_to_discard_it(project, comm_home, key):
+async def test_x_offers_to_discard_a_worktree_that_nothing_would_keep(project, comm_home, key):
     async def press(key, text):
         await opened.pilot.press(key)
         await opened.until(lambda: text in opened.screen_text(), text)
@@ -140,8 +141,9 @@ async def test_dashboard_when_nothing_would_keep_the_worktree_then_x_offers_to_d
         "rm -r $PWD",
     ],
 )
-def test_discard_when_the_worktree_has_left_its_branch_then_it_goes_and_its_work_is_saved(project, change):
-    tree, tip = project.agent("a"), project.tip("wt/a")
+def test_discard_removes_a_worktree_that_has_left_its_branch_and_saves_its_work(project, change):
+    tree = project.agent("a")
+    tip = project.tip("wt/a")
     subprocess.run(["sh", "-c", f"echo draft >notes; {change}"], cwd=tree, capture_output=True, check=False)
     had_notes = (tree / "notes").exists()
     assert "--restore" in project.run("worktree-clean", "--discard", "a")[0]
@@ -152,7 +154,7 @@ def test_discard_when_the_worktree_has_left_its_branch_then_it_goes_and_its_work
     project.run("worktree-new", "a")
 
 
-def test_discard_when_another_tool_made_the_worktree_then_its_branch_stays(project):
+def test_discard_keeps_the_branch_of_a_worktree_that_another_tool_made(project):
     project.git("worktree", "add", "-qb", "spike", str(tree := project.work.parent / "My spike"))
     project.write(tree, {"notes": "draft\n"})
     project.run("worktree-clean", "--discard", "My spike")

@@ -24,9 +24,7 @@ async def reopen_merge_dialog(opened):
 
 
 @pytest.mark.parametrize("size", [(80, 24), (50, 20)])
-async def test_dialog_when_the_check_fails_without_a_file_then_it_says_how_to_include_it(
-    project, worktree, comm_home, size
-):
+async def test_dialog_says_how_to_include_a_file_that_the_failed_check_lacked(project, worktree, comm_home, size):
     project.write(worktree, {"pay.txt": "fixed\n"})
     async with joined_dashboard(comm_home, size) as opened:
         opened.nav.select("a")
@@ -44,7 +42,7 @@ async def test_dialog_when_the_check_fails_without_a_file_then_it_says_how_to_in
 
 
 @pytest.mark.parametrize("was_committed_by_merge", [False, True])
-async def test_dialog_when_files_changed_after_a_failed_check_then_commit_first_is_preselected(
+async def test_dialog_preselects_commit_first_if_files_changed_after_a_failed_check(
     project, worktree, comm_home, was_committed_by_merge
 ):
     if was_committed_by_merge:
@@ -66,9 +64,7 @@ async def test_dialog_when_files_changed_after_a_failed_check_then_commit_first_
         await sees(opened, "● leave out", "2 commits")
 
 
-async def test_dialog_when_the_agent_commits_during_a_failing_check_then_it_points_to_the_output(
-    project, worktree, comm_home
-):
+async def test_dialog_points_to_the_output_if_the_agent_commits_during_a_failing_check(project, worktree, comm_home):
     project.git(
         "config",
         "sot-tui.check",
@@ -86,7 +82,7 @@ async def test_dialog_when_the_agent_commits_during_a_failing_check_then_it_poin
         await opened.until(lambda: opened.app.screen is opened.nav)
 
 
-async def test_queue_when_the_check_fails_without_a_file_then_it_says_how_to_include_it(project, worktree, comm_home):
+async def test_queue_says_how_to_include_a_file_that_the_failed_check_lacked(project, worktree, comm_home):
     project.write(worktree, {"pay.txt": "fixed\n"})
     project.agent("b")
     async with joined_dashboard(comm_home, (80, 24)) as opened:
@@ -97,7 +93,7 @@ async def test_queue_when_the_check_fails_without_a_file_then_it_says_how_to_inc
         await sees(opened, "Merge wt/a into main", "○ commit first")
 
 
-def test_command_when_the_check_fails_without_a_file_then_it_names_the_option(project, worktree):
+def test_command_names_the_option_that_includes_a_file_that_the_failed_check_lacked(project, worktree):
     assert "--commit" not in project.merge("a", code=1)
     project.write(worktree, {"pay.txt": "fixed\n"})
     assert f"{FAILURE}; --commit includes uncommitted files" in project.merge("a", code=1)

@@ -1,14 +1,18 @@
 """Finishing work in the main checkout: the chosen files are checked and committed, and the user's own stay."""
 
 import json
-import time
 
 import pytest
 
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work import earlier_changes
+from sot_tui.work.merge import landing, moving, records
+from sot_tui.work.merge.context import MergeFailureReason
+from sot_tui.work.merge.plan import MergeOptions, plan_merge
+from tests.merging.prepared import MARKERS, build_task, catch_stop
+from tests.merging.project import land_in_process
 from tests.support.screens.real_engine import joined_dashboard
 
-pytestmark = pytest.mark.e2e
 USERS_OWN = ["MM one", "?? notes"]
 
 
@@ -29,7 +33,8 @@ def status(project):
     return project.git("status", "--porcelain").splitlines()
 
 
-def test_commit_when_the_check_fails_and_then_passes_then_only_the_agents_files_land(shop):
+@pytest.mark.e2e
+def test_only_the_files_of_the_agent_land_after_the_check_fails_and_later_passes(shop):
     assert [file["path"] for file in json.loads(shop.run("changes", "@a", "--json")[0])["files"]] == ["-n*", "old"]
     before = shop.snapshot()
     assert "--commit commits it" in shop.merge("a", code=1)
@@ -43,7 +48,8 @@ def test_commit_when_the_check_fails_and_then_passes_then_only_the_agents_files_
     assert (status(shop), shop.git("show", ":one")) == (USERS_OWN, "staged")
 
 
-def test_commit_when_a_hook_reformats_then_that_is_checked_and_reaches_the_files(shop):
+@pytest.mark.e2e
+def test_reformatting_by_a_hook_is_checked_and_reaches_the_files(shop):
     shop.write(shop.work, {".git/hooks/pre-commit": "#!/bin/sh\necho formatted >'./-n*'; git add .\n"})
     (shop.work / ".git/hooks/pre-commit").chmod(0o755)
     shop.git("config", "sot-tui.check", "grep formatted './-n*'")
@@ -51,27 +57,52 @@ def test_commit_when_a_hook_reformats_then_that_is_checked_and_reaches_the_files
     assert (status(shop), (shop.work / "-n*").read_text()) == (USERS_OWN, "formatted\n")
 
 
-def test_commit_when_a_file_is_edited_during_the_check_then_nothing_is_committed(shop):
-    tip = shop.tip("main")
-    shop.git("config", "sot-tui.check", f"echo more >>{shop.work}/.git/$(echo ..)/'-n*'")
-    assert "changed since you looked" in shop.merge("a", "--commit", code=1)
-    assert shop.tip("main") == tip
+@pytest.mark.guard
+def test_nothing_lands_from_the_main_checkout_if_a_file_is_edited_during_the_check(project, tmp_path):
+    project.write(project.work, {"one": "shown\n"})
+    (tmp_path / "edit").write_text(f"echo later > {project.work}/one")
+    project.git("config", "sot-tui.check", f"sh {tmp_path}/edit")
+    shown = plan_merge(get_current_comm_home(), str(project.work), [], chosen=["one"])
+    before = project.tip("main")
+    task = landing.MergeTask(shown, MergeOptions("merge", clean=False, commit_message="Edit"), 0)
+    assert (land_in_process(task), project.tip("main")) == ([MergeFailureReason.BRANCH_CHANGED], before)
 
 
-def test_changes_when_a_branch_has_commits_to_a_file_with_earlier_edits_then_it_is_listed(shop):
+@pytest.mark.guard
+def test_commit_in_place_keeps_other_files_and_staged_versions_when_a_hook_formats(repo):
+    repo.write(repo.main, {"one": "staged\n", "two": "mine\n"})
+    repo.git("add", "one", "two")
+    repo.write(repo.main, {"one": "chosen\n"})
+    repo.install_hook("pre-commit", "echo formatted | tee -a one >>two; rm .gitignore; git add --update")
+    repo.install_hook("post-commit", f"pwd >>{repo.log}")
+    (result,) = repo.land(build_task(repo.plan(repo.main, chosen=["one"]), clean=True, commit_message="Edit"))
+    assert (result.message, repo.read_log()) == ("Committed 1 file to main", [str(repo.main)])
+    assert repo.git("show", "main:one", "main:two").split() == ["chosen", "formatted", "two", "formatted"]
+    assert [(repo.main / name).read_text() for name in ("one", "two")] == ["chosen\nformatted\n", "mine\n"]
+    saved = repo.git("for-each-ref", "--format=%(objectname)", "refs/sot-tui/reflog")
+    assert repo.git("show", f"{saved}:one", ":one").split() == ["staged", "chosen", "formatted"]
+    assert records.read_merge_records(repo.home, str(repo.git_folder)) == []
+
+
+@pytest.mark.guard
+def test_commit_in_place_is_refused_if_a_file_has_markers_or_has_changed(repo):
+    repo.write(repo.main, {"one": MARKERS})
+    plan = repo.plan(repo.main)
+    assert catch_stop(moving.predict_commit, plan).failure is MergeFailureReason.UNFIT
+    repo.write(repo.main, {"one": "not shown\n"})
+    assert catch_stop(moving.predict_commit, plan).failure is MergeFailureReason.BRANCH_CHANGED
+
+
+@pytest.mark.e2e
+def test_file_with_earlier_edits_is_listed_if_a_branch_has_commits_to_it(shop):
     shop.git("switch", "-qc", "feature")
     shop.git("commit", "-qm", "Commit what was staged")
     assert "one" in [file["path"] for file in json.loads(shop.run("changes", "@a", "--json")[0])["files"]]
 
 
-def test_earlier_changes_when_there_is_no_record_then_the_agents_start_decides(project):
-    project.write(project.work, {"notes": "mine"})
-    found = [earlier_changes.find_earlier_changes(str(project.work), ["notes"], time.time() + at) for at in (-600, 600)]
-    assert [item.untouched for item in found] == [(), ("notes",)]
-
-
 @pytest.mark.usefixtures("forked_subprocesses")
-async def test_dialog_when_an_earlier_file_is_ticked_then_it_is_committed_too(shop, comm_home):
+@pytest.mark.e2e
+async def test_earlier_file_that_is_ticked_in_the_dialog_is_committed_too(shop, comm_home):
     async with joined_dashboard(comm_home, (80, 24)) as opened:
         opened.nav.select("a")
         await opened.pilot.press("M")

@@ -3,14 +3,15 @@
 import pytest
 
 from sot_tui.base.process_proof import SystemProcessInfo
-from tests.support.machine import AgentInRow, until
+from tests.support.machine import AgentInRow
+from tests.support.polling import until
 from tests.support.screens.mail_fixtures import read_inbox
 from tests.support.screens.real_engine import joined_dashboard
 
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 
 
-async def test_dialog_when_a_check_fails_some_time_after_its_last_line_then_that_line_stays_in_view(project, comm_home):
+async def test_last_output_line_stays_in_view_if_the_check_fails_some_time_after_it(project, comm_home):
     release = project.work.parent / "release"
     project.git("config", "sot-tui.check", f"seq 100; until test -e {release}; do sleep 0.1; done; test ! -e a")
     project.agent("a")
@@ -26,7 +27,7 @@ async def test_dialog_when_a_check_fails_some_time_after_its_last_line_then_that
         )
 
 
-async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_last_merges(project, comm_home):
+async def test_only_the_passing_check_merges_after_a_cancelled_and_a_failed_one(project, comm_home):
     async def opens(check):
         project.git("config", "sot-tui.check", check)
         opened.nav.select("a")
@@ -77,7 +78,7 @@ async def test_dialog_when_a_check_is_cancelled_fails_and_passes_then_only_the_l
         assert opened.app.window_state.last_outcome.sentence.startswith("Squashed wt/a into main")
 
 
-async def test_list_when_a_merged_agent_is_kept_then_it_reads_merged_and_a_new_one_does_not(project, comm_home):
+async def test_kept_agent_is_listed_as_merged_but_a_new_one_is_not(project, comm_home):
     project.agent("a")
     project.merge("a", "--keep")
     project.new("b")
@@ -88,7 +89,7 @@ async def test_list_when_a_merged_agent_is_kept_then_it_reads_merged_and_a_new_o
         assert opened.screen_text().count("Merged into main") == 1
 
 
-def test_set_up_when_it_fails_then_it_runs_again_until_it_has_succeeded_once(project, machine):
+def test_failed_setup_runs_again_until_it_has_succeeded_once(project, machine):
     def again():
         assert machine.run_engine_command("end_row", row=row.id, remove=False)["good"]
         assert machine.run_engine_command("resume_row", row=row.id)["good"]
@@ -100,7 +101,8 @@ def test_set_up_when_it_fails_then_it_runs_again_until_it_has_succeeded_once(pro
     made = machine.run_engine_command(
         "create_row", label="", root=str(project.work), agent="none", command=command, worktree="a"
     )
-    row, beside = AgentInRow(machine, made["row"]), project.tree("a").parent
+    row = AgentInRow(machine, made["row"])
+    beside = project.tree("a").parent
     row.wait_for_text("[y/N]")
     row.wait_for_state("blocked")
     assert "test -e ../mended" in row.text()

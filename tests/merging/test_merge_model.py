@@ -102,7 +102,8 @@ def through_queue(project, dice, words):
     with pytest.MonkeyPatch.context() as monkeypatch:
         switch = queue_driver.KillSwitch(project, machine, monkeypatch)
         choices = {"clean": "--keep" not in words, "commit_message": "Rest" * ("--commit" in words)}
-        requests, batch = queue_driver.build_requests(machine, *names, method=method, **choices), os.urandom(4).hex()
+        requests = queue_driver.build_requests(machine, *names, method=method, **choices)
+        batch = os.urandom(4).hex()
         results = ()
         if requests:
             switch.arm(f"[ $count -ge {dice.randrange(150 * len(requests))} ]", worker=dice.random() < 0.5)
@@ -111,9 +112,8 @@ def through_queue(project, dice, words):
             results = queue_driver.states(queue_driver.wait_for_batch(machine, batch)).values()
         machine.stop()
     reflog = project.git("rev-list", "--walk-reflogs", "main").split()
-    records = (
-        json.loads(path.read_text())["merges"] if (path := project.work / ".git/sot-tui/merges.json").exists() else []
-    )
+    path = project.work / ".git/sot-tui/merges.json"
+    records = json.loads(path.read_text())["merges"] if path.exists() else []
     landings = Counter(name for name, new in {(one["id"], one["new"]) for one in records} if new in reflog)
     assert max(landings.values(), default=1) == 1
     return "+".join(sorted(set(results)))
@@ -122,7 +122,8 @@ def through_queue(project, dice, words):
 def ours(project, dice, kind, words):
     if kind == "queue":
         return through_queue(project, dice, words)
-    filler, wire = project.work.parent / "filler", dice.choice(["AT_FILE", "AT_REF"])
+    filler = project.work.parent / "filler"
+    wire = dice.choice(["AT_FILE", "AT_REF"])
     fill = f"cat /dev/zero >>{filler} 2>&-; true" if os.path.ismount(filler.parent) else "true"
     if kind == "killed":
         step = dice.choice(
@@ -150,10 +151,14 @@ def judged(project, dice, kind, name, names):
     def outside():
         return project.git("stash", "list", "--format=%H"), project.git("status", "--porcelain")
 
-    loose, known, same = uncommitted(project), commits(project), outside()
-    old, files = project.tip("main"), files_in(project.work)
+    loose = uncommitted(project)
+    known = commits(project)
+    same = outside()
+    old = project.tip("main")
+    files = files_in(project.work)
     tip = project.git("rev-parse", "HEAD", at=project.tree(name)).strip()
-    words, trees = choose_command(dice, kind, name, names), set(project.work.parent.glob("worktrees/*"))
+    words = choose_command(dice, kind, name, names)
+    trees = set(project.work.parent.glob("worktrees/*"))
     code = ours(project, dice, kind, words)
     assert all(before <= after for before, after in zip(known, commits(project), strict=True))
     assert outside() == same
@@ -180,8 +185,11 @@ def judged(project, dice, kind, name, names):
 @pytest.mark.parametrize(
     ("seed", "steps"), [(0, 10), *(pytest.param(seed, 125, marks=pytest.mark.torture) for seed in range(1, 41))]
 )
-def test_merges_when_anything_happens_around_them_then_nothing_is_lost(small, seed, steps):
-    dice, seen, kinds, names = random.Random(seed), Counter(), THEIRS | OURS, ["", "", ""]
+def test_nothing_is_lost_whatever_happens_around_merges(small, seed, steps):
+    dice = random.Random(seed)
+    seen = Counter()
+    kinds = THEIRS | OURS
+    names = ["", "", ""]
     small.install_git_triggers()
     small.save(small.work, {".worktreeinclude": "env.o\n"})
     small.write(small.work, {"env.o": "brought\n"})
@@ -200,7 +208,8 @@ def test_merges_when_anything_happens_around_them_then_nothing_is_lost(small, se
         if kind in OURS:
             seen[judged(small, dice, kind, names[slot], names)] += 1
         else:
-            at, env = dice.choice([small.work, *[small.tree(names[slot])] * 3]), {**small.box.env, "N": str(step)}
+            at = dice.choice([small.work, *[small.tree(names[slot])] * 3])
+            env = {**small.box.env, "N": str(step)}
             subprocess.run(["sh", "-c", kind], cwd=at, env=env, capture_output=True, check=False)
     small.git("fsck", "--connectivity-only")
     print(*(f"\nseen {times} {what}" for what, times in seen.items()))  # noqa: T201
@@ -208,13 +217,14 @@ def test_merges_when_anything_happens_around_them_then_nothing_is_lost(small, se
 
 @pytest.mark.torture
 @pytest.mark.parametrize("method", ["--merge", "--squash"])
-def test_merge_when_killed_at_each_git_then_as_it_was_or_merged(project, method):
+def test_merge_killed_at_any_git_call_is_either_complete_or_has_changed_nothing(project, method):
     name = ""
     for step in count():
         if not name:
             project.agent(name := f"a{step}")
             project.commit(f"main{step}")
-        before, tip = project.snapshot(), project.tip(f"wt/{name}")
+        before = project.snapshot()
+        tip = project.tip(f"wt/{name}")
         code = project.run_and_kill("merge", f"@{name}", method, KILL_AT=str(step))
         if project.snapshot() != before:
             assert (project.git("show", f"main:{name}"), project.git("status", "-s")) == (f"{name}\n", "")

@@ -3,10 +3,12 @@
 import pytest
 
 from sot_tui.base.process_proof import SystemProcessInfo
-from sot_tui.fleet.merges import MergeState
+from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.work import changes
 from tests.support.screens.mail_fixtures import read_inbox
+from tests.support.screens.merge_scene import MergeScene
 from tests.support.screens.real_engine import joined_dashboard
+from tests.support.screens.scenes import open_scene, press
 
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 
@@ -22,14 +24,14 @@ async def mark_and_plan(opened, names):
         opened.nav.select(name)
         await opened.pilot.press("plus")
     await opened.pilot.press("M")
-    await sees(opened, f"{len(names)} tasks into main?")
+    await sees(opened, "main?", "Cancel (n)")
 
 
 def states(opened):
     return [merge.state for merge in opened.fleet.merges.values()]
 
 
-async def test_ten_branches_when_two_conflict_and_one_fails_in_combination_then_seven_land(project, comm_home):
+async def test_seven_of_ten_branches_land_if_two_conflict_and_one_fails_in_combination(project, comm_home):
     project.save(project.work, {"api": "total\n", "left": "0\n", "right": "0\n"})
     work = {f"b{number}": {f"file{number}": "x\n"} for number in range(10)}
     work |= {"b1": {"left": "1\n"}, "b2": {"api": "sum\n"}, "b5": {"uses-b5": "total\n"}, "b7": {"right": "7\n"}}
@@ -44,7 +46,9 @@ async def test_ten_branches_when_two_conflict_and_one_fails_in_combination_then_
 
     async with joined_dashboard(comm_home, (120, 40)) as opened:
         await mark_and_plan(opened, work)
-        await sees(opened, "8 land together, after one check", "“b1” conflicts with main in left")
+        await sees(
+            opened, "Merge 8 tasks into main?", "8 land together, after one check", "“b1” conflicts with main in left"
+        )
         assert "Method" not in opened.screen_text()
         await opened.pilot.press("ctrl+s")
         await sees(opened, "7 merged, 3 not merged", "r sends this prompt")
@@ -69,21 +73,21 @@ async def test_ten_branches_when_two_conflict_and_one_fails_in_combination_then_
     assert project.git("branch", "--list", "wt/*", "--format=%(refname:short)").split() == ["wt/b1", "wt/b5", "wt/b7"]
 
 
-async def test_queue_when_a_check_runs_then_its_output_shows_the_list_works_and_it_can_be_cancelled(project, comm_home):
+async def test_running_check_shows_its_output_leaves_the_list_usable_and_can_be_cancelled(project, comm_home):
     project.agent("a", {"same": "a\n"})
     project.agent("b", {"same": "b\n"})
     project.git("config", "sot-tui.check", "echo pid $$; exec sleep 600")
     before = project.tip("main")
     async with joined_dashboard(comm_home, (80, 24)) as opened:
         await mark_and_plan(opened, "ab")
-        await sees(opened, "1 stays: “b” conflicts with “a” in same")
+        await sees(opened, "1 is left out: “b” conflicts with “a” in same")
         await opened.pilot.press("ctrl+s")
-        await sees(opened, "2 running", "pid ")
+        await sees(opened, "landing under way", "pid ")
         pid = int(opened.screen_text().split("pid ")[1].split()[0])
         await opened.pilot.press("tab")
         assert opened.app.focused.id == "merges-output"
         await opened.pilot.press("escape")
-        await sees(opened, "Merging 2 tasks", "merging")
+        await sees(opened, "Merging into main", "merging")
         assert not opened.app.window_state.marked
         await opened.pilot.press("M", "X")
         await opened.until(lambda: states(opened) == [MergeState.CANCELLED] * 2)
@@ -91,7 +95,7 @@ async def test_queue_when_a_check_runs_then_its_output_shows_the_list_works_and_
     assert project.tip("main") == before
 
 
-async def test_plan_when_a_marked_agent_is_already_queued_then_it_says_so(project, comm_home):
+async def test_plan_says_that_a_marked_agent_is_already_queued(project, comm_home):
     project.agent("a")
     project.agent("b")
     project.git("config", "sot-tui.check", "exec sleep 600")
@@ -110,9 +114,7 @@ async def test_plan_when_a_marked_agent_is_already_queued_then_it_says_so(projec
         await sees(opened, "Merge wt/b into main", "Queued Already in the merge queue: a")
 
 
-async def test_dialog_when_leftovers_are_committed_and_rebased_onto_another_target_then_undo_takes_it_back(
-    project, comm_home
-):
+async def test_undo_takes_back_leftovers_that_were_committed_and_rebased_onto_another_target(project, comm_home):
     project.write(project.agent("a"), {"forgotten": "x\n"})
     project.git("switch", "-qc", "release")
     project.commit("fix")
@@ -139,9 +141,7 @@ async def test_dialog_when_leftovers_are_committed_and_rebased_onto_another_targ
     assert landed in project.git("rev-list", "--all")
 
 
-async def test_queue_when_uncommitted_work_conflicts_then_the_plan_says_so_and_undo_withdraws_the_failure(
-    project, comm_home
-):
+async def test_plan_reports_conflicting_uncommitted_work_and_undo_withdraws_the_failure(project, comm_home):
     project.save(project.work, {"shop.py": "0\n"})
     project.write(project.agent("a"), {"shop.py": "a\n"})
     project.git("reset", "-q", "main", at=project.tree("a"))
@@ -151,7 +151,7 @@ async def test_queue_when_uncommitted_work_conflicts_then_the_plan_says_so_and_u
             opened.nav.select(name)
             await opened.pilot.press("plus")
         await opened.pilot.press("M")
-        await sees(opened, "Merge 2 tasks into main?", "“b” conflicts with “a” in shop.py", "Cancel (n) Yes, merge (y)")
+        await sees(opened, "Merge 1 task into main?", "“b” conflicts with “a” in shop.py", "Cancel (n) Yes, merge (y)")
         await opened.pilot.press("S")
         await sees(opened, "1 lands, without a check", "nothing to merge until the work in wt/a is committed")
         await opened.pilot.press("S", "I")
@@ -168,7 +168,7 @@ async def test_queue_when_uncommitted_work_conflicts_then_the_plan_says_so_and_u
         await opened.until(lambda: opened.app.screen is opened.nav and "conflicts with main" not in opened.line_of("b"))
 
 
-async def test_plan_when_uncommitted_work_is_too_large_to_try_then_conflicts_are_not_known(project, comm_home):
+async def test_conflicts_are_unknown_if_uncommitted_work_is_too_large_to_try(project, comm_home):
     with (project.agent("a") / "large").open("wb") as file:
         file.truncate(changes.MAX_FILE_BYTES + 1)
     project.agent("b")
@@ -179,7 +179,7 @@ async def test_plan_when_uncommitted_work_is_too_large_to_try_then_conflicts_are
         assert "None" not in opened.screen_text()
 
 
-async def test_queue_when_the_only_failure_is_handed_back_then_the_cursor_stays_on_it(project, comm_home):
+async def test_cursor_stays_on_the_only_failure_after_it_is_handed_back(project, comm_home):
     project.agent("a", {"bad": "x\n"})
     project.agent("b")
     project.register_agent("a")
@@ -193,7 +193,7 @@ async def test_queue_when_the_only_failure_is_handed_back_then_the_cursor_stays_
         assert "undo" not in opened.widget_text("#keys")
 
 
-async def test_dialog_when_it_opens_then_an_earlier_message_stays_out_of_it(comm_home):
+async def test_dialog_does_not_show_a_message_from_before_it_opened(comm_home):
     async with joined_dashboard(comm_home, (80, 24)) as opened:
         state = opened.app.window_state
         state.show_success("Answered shop")
@@ -204,7 +204,7 @@ async def test_dialog_when_it_opens_then_an_earlier_message_stays_out_of_it(comm
         assert opened.widget_text("#message") == "Cancelled"
 
 
-async def test_start_form_when_a_worktree_has_no_agent_then_it_is_offered(project, comm_home, monkeypatch):
+async def test_start_form_offers_a_worktree_that_has_no_agent(project, comm_home, monkeypatch):
     project.run("worktree-new", "left", "--no-row")
     project.git("worktree", "add", "-q", "--detach", str(project.work.parent / "foreign"))
     monkeypatch.chdir(project.work)
@@ -212,3 +212,13 @@ async def test_start_form_when_a_worktree_has_no_agent_then_it_is_offered(projec
         await opened.pilot.press("n", "shift+tab")
         offered = [str(project.work), str(project.tree("left"))]
         await opened.until(lambda: list(opened.app.screen.query_one("#spawn-known").line_keys) == offered)
+
+
+async def test_failure_names_what_merged_when_the_list_overflows():
+    merged = MergeQueueEntry("0", "gone", "shop/tax", "wt/tax", "main", state=MergeState.MERGED, commit="1")
+    failed = {str(number): merged._replace(id=str(number), state=MergeState.FAILED) for number in range(1, 13)}
+    scene = MergeScene()
+    scene.show(scene.fleet._replace(merges={"0": merged._replace(title="Round tax per line"), **failed}))
+    async with open_scene(scene, (80, 24), "sot-dark") as opened:
+        await press(opened, "L")
+        await sees(opened, "Merged without it: Round tax per line")

@@ -18,7 +18,7 @@ LINES = "".join(f"line {number}\n" for number in range(30))
 
 
 @pytest.mark.parametrize("old", [False, True], ids=["merge-tree", "temporary index"])
-def test_conflict_when_found_then_nothing_is_touched_and_it_is_a_task(project, old):
+def test_merge_conflict_changes_nothing_and_is_sent_to_the_agent_as_a_task(project, old):
     path = {"PATH": project.wrap_git('case "$*" in *--write-tree*) exit 129;; esac')} if old else {}
     odd = "-ä \x1b]0;x\a\n"
     project.save(project.work, {"long": LINES})
@@ -37,8 +37,9 @@ def test_conflict_when_found_then_nothing_is_touched_and_it_is_a_task(project, o
     assert (project.tip("main^2"), project.git("status", "-s")) == (project.tip("wt/a"), "")
 
 
-def test_squash_when_work_goes_on_then_exactly_the_kept_commits_count_as_saved(project):
-    tree, first = project.agent("a"), project.tip("wt/a")
+def test_only_the_kept_commits_count_as_saved_when_work_continues_after_a_squash(project):
+    tree = project.agent("a")
+    first = project.tip("wt/a")
     project.merge("a", "--squash", "--keep")
     assert "would remove" in project.run("worktree-clean", "--dry-run")[0]
     project.save(tree, {"a": "again\n"})
@@ -54,14 +55,15 @@ def test_squash_when_work_goes_on_then_exactly_the_kept_commits_count_as_saved(p
 
 
 @pytest.mark.guard
-def test_squash_when_its_ref_is_taken_then_that_is_not_overwritten_and_the_branch_stays(project):
-    tree, other = project.agent("a"), project.tip("main")
+def test_squash_does_not_overwrite_an_existing_ref_and_keeps_the_branch(project):
+    tree = project.agent("a")
+    other = project.tip("main")
     project.git("update-ref", ref := f"refs/sot-tui/merged/wt/a/{project.tip('wt/a')}", other)
     assert "could not be written" in project.merge("a", "--squash")
     assert (project.tip(ref), tree.exists()) == (other, True)
 
 
-def test_target_when_it_is_held_then_who_and_what_next(project):
+def test_refusal_for_a_busy_target_says_who_holds_it_and_what_to_do_next(project):
     def refused(words):
         before = project.snapshot()
         assert words in project.merge("a", code=1)
@@ -83,8 +85,9 @@ def test_target_when_it_is_held_then_who_and_what_next(project):
     assert (project.git("show", "main:x.o"), (project.work / "x.o").read_text()) == ("tracked here", "ignored here")
 
 
-def test_check_when_it_fails_or_the_branch_moves_meanwhile_then_nothing_is_merged(project):
-    tree, before = project.agent("a"), project.tip("main")
+def test_nothing_is_merged_if_the_check_fails_or_the_branch_moves_meanwhile(project):
+    tree = project.agent("a")
+    before = project.tip("main")
     project.git("config", "sot-tui.check", "echo broken $(cat a); exit 3")
     project.merge("a", "--dry-run")
     assert "broken a sot-tui merge: The check failed (exit 3)" in project.merge("a", code=1)
@@ -97,7 +100,7 @@ def test_check_when_it_fails_or_the_branch_moves_meanwhile_then_nothing_is_merge
     assert (project.tip("main"), (tree / "a").read_text()) == (project.tip("wt/a"), "edited")
 
 
-def test_worktree_when_set_up_then_only_other_ignored_files_hold_it(project):
+def test_only_ignored_files_that_the_set_up_did_not_make_keep_a_worktree(project):
     project.save(project.work, {".gitignore": "*.o\nconf\ndeps\n", ".worktreeinclude": "conf/\nloose\n"})
     project.write(project.work, {"conf/key": "secret", "loose": "not ignored", "x.o": "not named"})
     (project.work / "conf/key").chmod(0o600)
@@ -116,7 +119,7 @@ def test_worktree_when_set_up_then_only_other_ignored_files_hold_it(project):
     assert "the set-up failed (exit 4)" in project.run("worktree-new", "b", code=1)[1]
 
 
-def test_include_when_the_branch_has_a_link_there_then_nothing_is_written_through_it(project, tmp_path):
+def test_included_file_is_not_written_through_a_link_on_the_branch(project, tmp_path):
     (project.work / "conf").symlink_to(tmp_path)
     project.commit("link")
     (project.work / "conf").unlink()
@@ -125,8 +128,9 @@ def test_include_when_the_branch_has_a_link_there_then_nothing_is_written_throug
     assert not list(tmp_path.iterdir())
 
 
-def test_merge_when_refused_or_not_agreed_to_then_one_sentence(project):
-    tree, before = project.agent("a"), project.snapshot()
+def test_refused_or_declined_merge_prints_one_sentence(project):
+    tree = project.agent("a")
+    before = project.snapshot()
     assert "choose one of" in project.merge("a", "--squash", "--pr", code=2)
     assert "no agent is called @b" in project.merge("b", code=1)
     assert "no branch main~0" in project.merge("a", "--into", "main~0", code=1)
@@ -141,7 +145,7 @@ def test_merge_when_refused_or_not_agreed_to_then_one_sentence(project):
 
 
 @pytest.mark.skipif(not os.path.isdir("/proc/self"), reason="the trip wire looks at /proc")
-def test_git_when_killed_halfway_then_its_files_are_taken_back_but_no_edit(project):
+def test_files_of_a_git_killed_halfway_are_rolled_back_but_edits_are_kept(project):
     project.agent("a", {"new/a": "a", "one": "changed", "z": "z"})
     project.install_git_triggers()
     before = project.snapshot()
@@ -157,7 +161,7 @@ def test_git_when_killed_halfway_then_its_files_are_taken_back_but_no_edit(proje
 
 
 @pytest.mark.skipif(not shutil.which("flock"), reason="needs flock")
-def test_merge_when_it_outlived_us_and_the_person_went_back_then_their_files_are_theirs(project):
+def test_files_are_left_alone_if_the_user_reset_a_merge_that_outlived_the_command(project):
     project.agent("a")
     assert project.run_and_kill("merge", "@a", KILL_ON="--ff-only")
     assert project.tip("main") == project.tip("wt/a")
@@ -165,13 +169,13 @@ def test_merge_when_it_outlived_us_and_the_person_went_back_then_their_files_are
     assert "uncommitted changes" in project.merge("a", code=1)
 
 
-def test_process_when_it_is_a_dashboards_look_then_it_holds_no_worktree(project):
+def test_git_query_of_a_dashboard_does_not_count_as_using_the_worktree(project):
     env = {**os.environ, "GIT_OPTIONAL_LOCKS": "0"}
     with subprocess.Popen(["git", "cat-file", "--batch"], cwd=project.work, env=env, stdin=subprocess.PIPE):
         assert not git.find_process_in_folder(str(project.work))
 
 
-def test_set_up_when_it_is_new_or_changed_then_a_terminal_is_asked_once(project):
+def test_new_or_changed_set_up_command_is_confirmed_once_in_a_terminal(project):
     def new(name, answer):
         ours, theirs = pty.openpty()
         os.write(ours, answer)
@@ -187,7 +191,7 @@ def test_set_up_when_it_is_new_or_changed_then_a_terminal_is_asked_once(project)
     assert new("c", b"\n") == (True, False)
 
 
-def test_changes_when_work_was_squashed_then_only_later_work_counts(project):
+def test_only_work_after_a_squash_counts_as_changes(project):
     tree = project.agent("a")
     project.merge("a", "--squash", "--keep")
     project.save(tree, {"later": "x\n"})
@@ -195,7 +199,7 @@ def test_changes_when_work_was_squashed_then_only_later_work_counts(project):
     assert (said["ahead"], [one["path"] for one in said["files"]]) == (1, ["later"])
 
 
-def test_task_when_nobody_can_send_it_then_the_next_step_is_named(project):
+def test_next_step_is_named_if_nobody_can_send_the_task(project):
     project.agent("a", {"same": "theirs"})
     project.save(project.work, {"same": "ours"})
     assert "Open the dashboard, or run sot-tui join here" in project.merge("a", "--ask-agent", code=1)

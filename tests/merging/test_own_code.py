@@ -10,6 +10,7 @@ import zipfile
 import pytest
 
 from sot_tui.work.project_environment import strip_other_project_variables
+from sot_tui.work.working_copy.isolation import predict_refusal
 from tests.support.machine import AgentInRow
 
 pytestmark = pytest.mark.e2e
@@ -33,7 +34,8 @@ def shop(project):
 def install(project, venv, kind="pth"):
     """Create a venv with a script `runner`, and with the main checkout installed as one of the usual tools does."""
     subprocess.run([sys.executable, "-m", "venv", "--without-pip", venv], check=True)
-    site, package = next(venv.glob("lib/*/site-packages")), project.work / "src/shop"
+    site = next(venv.glob("lib/*/site-packages"))
+    package = project.work / "src/shop"
     if kind == "pth":
         project.write(site, {"shop.pth": f"{package.parent}\n"})
     elif kind == "finder":
@@ -61,24 +63,24 @@ def assert_only_good_work_lands(project, check, **environ):
 
 
 @pytest.mark.parametrize("kind", ["pth", "finder", "link", "copy"])
-def test_check_when_a_makefile_names_the_users_venv_then_it_imports_the_result(shop, kind):
+def test_check_imports_the_merged_code_if_a_makefile_names_the_users_venv(shop, kind):
     install(shop, shop.work / ".venv", kind)
     shop.save(shop.work, {"Makefile": f"test:\n\t{shop.work}/.venv/bin/runner\n"})
     assert_only_good_work_lands(shop, "make test")
 
 
 @pytest.mark.parametrize("check", ["runner", "PYTHONPATH=. python test_a.py"])
-def test_check_when_an_outside_venv_is_active_then_it_imports_the_result(shop, tmp_path, check):
+def test_check_imports_the_merged_code_if_an_outside_venv_is_active(shop, tmp_path, check):
     assert_only_good_work_lands(shop, check, **install(shop, tmp_path / "envs/shop"))
 
 
-def test_check_when_the_venv_is_copied_then_it_imports_the_result(shop):
+def test_check_imports_the_merged_code_if_the_venv_is_copied(shop):
     install(shop, shop.work / ".venv")
     shop.git("config", "sot-tui.copy", ".venv")
     assert_only_good_work_lands(shop, "env -i .venv/bin/runner")
 
 
-def test_check_when_the_branch_deletes_the_package_then_the_main_checkouts_is_not_used(shop):
+def test_check_does_not_use_the_main_checkouts_package_if_the_branch_deletes_it(shop):
     install(shop, shop.work / ".venv", "finder")
     shop.git("config", "sot-tui.check", f"{shop.work}/.venv/bin/runner 2>log || {{ tail -n1 log; false; }}")
     shop.git("rm", "-qr", "src", at=shop.agent("a"))
@@ -96,9 +98,7 @@ def test_check_when_the_branch_deletes_the_package_then_the_main_checkouts_is_no
         (". {main}/.venv/bin/activate && uv pip install -e .", "true", "would install into your"),
     ],
 )
-def test_merge_when_a_command_would_reach_the_main_checkout_then_it_is_refused_with_the_cause(
-    shop, setup, check, cause
-):
+def test_merge_is_refused_with_the_cause_if_a_command_would_reach_the_main_checkout(shop, setup, check, cause):
     install(shop, shop.work / ".venv")
     (shop.work / "node_modules/@acme").mkdir(parents=True)
     (shop.work / "node_modules/@acme/shop").symlink_to("../../src/shop")
@@ -108,9 +108,12 @@ def test_merge_when_a_command_would_reach_the_main_checkout_then_it_is_refused_w
     said = shop.merge("a", code=1)
     assert cause in said
     assert "--ask-agent" not in said
+    commands = (command.format(main=shop.work) for command in (setup, check))
+    is_in_command = "is a link" not in cause
+    assert (cause in predict_refusal(str(shop.work), *commands, shop.box.env["HOME"])) is is_in_command
 
 
-def test_pip_when_the_users_venv_is_active_or_named_then_it_stays_unchanged(shop, tmp_path):
+def test_pip_does_not_change_the_users_venv_even_if_it_is_active_or_named(shop, tmp_path):
     active = install(shop, venv := tmp_path / "envs/shop")
     site = next(venv.glob("lib/*/site-packages"))
     (site / "pip").symlink_to(os.path.dirname(__import__("pip").__file__))
@@ -127,7 +130,7 @@ def test_pip_when_the_users_venv_is_active_or_named_then_it_stays_unchanged(shop
     assert not (site / "extra.py").exists()
 
 
-def test_environment_when_set_up_agent_and_shell_run_then_they_share_code_and_ports(shop, machine):
+def test_set_up_agent_and_shell_share_the_same_code_and_ports(shop, machine):
     install(shop, shop.work / ".venv")
     probe = f"{shop.work}/.venv/bin/python -c 'import shop; print(shop.__file__, '$SOT_PORT')' >>../seen; echo done$?\n"
     shop.save(shop.work, {"probe": probe})
@@ -145,7 +148,7 @@ def test_environment_when_set_up_agent_and_shell_run_then_they_share_code_and_po
     assert others == [first, first]
 
 
-def test_outside_venv_when_it_was_activated_in_the_project_then_only_that_projects_agents_keep_it(shop, tmp_path):
+def test_outside_venv_is_kept_only_by_agents_of_the_project_it_was_activated_in(shop, tmp_path):
     active = install(shop, tmp_path / "venv")
     assert strip_other_project_variables(active, str(shop.work))["VIRTUAL_ENV"] == active["VIRTUAL_ENV"]
     assert "VIRTUAL_ENV" not in strip_other_project_variables(active, str(tmp_path / "other"))

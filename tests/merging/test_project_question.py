@@ -41,10 +41,10 @@ PIP = "python3 -m venv .venv && .venv/bin/pip install -q"
         ({"package.json": "[not json"}, "npm install --no-package-lock", ""),
         ({"Cargo.toml": "[workspace]", "crate/Cargo.toml": ""}, "cargo fetch", "cargo test --workspace"),
         ({"go.mod": "", "my web/package-lock.json": ""}, "go mod download && (cd 'my web' && npm ci)", "go test ./..."),
-        ({"Makefile": "install:\ndeps:\ntest: deps\n"}, "make deps", "make test"),
+        ({"Makefile": "install:\ndeps:\ntest: deps\n"}, "", "make test"),
     ],
 )
-def test_proposal_when_a_toolchain_is_tracked_then_it_has_its_commands(project, files, setup, check):
+def test_proposal_has_the_commands_of_a_tracked_toolchain(project, files, setup, check):
     project.save(project.work, files)
     assert question.read_question(str(project.work)).proposed == ("", setup, check, "")
 
@@ -58,7 +58,7 @@ def shop(project):
     return project
 
 
-def test_commands_when_nothing_is_set_then_they_say_how_and_following_that_works(shop):
+def test_commands_explain_how_to_configure_a_project_and_the_advice_works(shop):
     advice = [line.strip() for line in shop.run("worktree-new", "a")[1].splitlines() if line.startswith("  git ")]
     findings = json.loads(shop.box.run("doctor", "--json")[1])["findings"]
     assert advice == [finding["step"] for finding in findings if finding["what"] == "project"]
@@ -71,7 +71,7 @@ def test_commands_when_nothing_is_set_then_they_say_how_and_following_that_works
     assert "not set up" not in said
 
 
-def test_answer_when_worktrees_wait_then_all_go_on_with_the_edited_command(shop, machine):
+def test_all_waiting_worktrees_continue_with_the_edited_command(shop, machine):
     shop.git("config", "sot-tui.setup", "touch unapproved")
     machine.start()
     fields = {"label": "", "root": str(shop.work), "agent": "none", "command": ["sh", "-c", "echo agent runs; cat"]}
@@ -89,7 +89,7 @@ def test_answer_when_worktrees_wait_then_all_go_on_with_the_edited_command(shop,
 
 
 @pytest.mark.usefixtures("forked_subprocesses")
-async def test_dialog_when_declined_then_it_is_not_asked_again_but_can_be_opened_and_edited(shop, comm_home):
+async def test_declined_dialog_does_not_reappear_but_can_be_opened_and_edited(shop, comm_home):
     async def press(*keys, until):
         await opened.pilot.press(*keys)
         await opened.until(lambda: until in " ".join(opened.screen_text().split()), until)
@@ -110,21 +110,61 @@ async def test_dialog_when_declined_then_it_is_not_asked_again_but_can_be_opened
 
 
 @pytest.mark.usefixtures("forked_subprocesses")
-async def test_dialog_when_its_notes_are_long_then_a_small_screen_still_has_its_buttons_and_hints(project, comm_home):
+async def test_dialog_with_long_notes_keeps_its_buttons_and_hints_on_a_small_screen(project, comm_home):
     project.save(project.work, {f"service-{name}/go.mod": "" for name in "abcdefgh"} | {"app.rb": ""})
+    project.save(project.work, {f".github/workflows/unreadable-{number}.yml": "" for number in range(20)})
     project.git("config", "sot-tui.setup", "true")
     project.agent("a")
     async with joined_dashboard(comm_home, (80, 24)) as opened:
         opened.nav.select("a")
         await opened.pilot.press("equals_sign")
-        wanted = ("Not checked: Ruby", "From service-d/go.mod", "Decline (D)", "esc cancel")
+        wanted = ("Not checked: Ruby", "Do without these (D)", "esc cancel")
         await opened.until(lambda: all(text in opened.screen_text() for text in wanted), "the whole dialog")
 
 
 @pytest.mark.usefixtures("forked_subprocesses")
-async def test_dialog_when_a_teardown_cannot_be_shown_whole_then_it_is_neither_approved_nor_run(
-    project, comm_home, tmp_path
-):
+async def test_step_of_ci_is_added_by_ticking_it_and_its_script_is_shown(project, comm_home):
+    files = {
+        "Makefile": "test:\n\ttrue\nsmoke:\n\techo puff\n",
+        ".gitlab-ci.yml": "a: {script: [make docs, make smoke]}",
+    }
+    project.save(project.work, files)
+    project.agent("a")
+    async with joined_dashboard(comm_home, (80, 24)) as opened:
+        opened.nav.select("a")
+        await opened.pilot.press("equals_sign")
+        await opened.until(lambda: "test in Makefile runs: true" in opened.screen_text(), "the proposal's script")
+        assert "puff" not in opened.screen_text()
+        await opened.pilot.press("up", "down", "space")
+        await opened.until(lambda: "smoke in Makefile runs: echo puff" in opened.screen_text(), "the step's script")
+        assert "[ ] make docs" in opened.screen_text()
+        assert "[x] make smoke" in opened.screen_text()
+        await opened.pilot.press("ctrl+s")
+        await opened.until(lambda: "like this?" not in opened.screen_text(), "the dialog to close")
+    assert project.git("config", "sot-tui.check") == "make test && make smoke\n"
+
+
+@pytest.mark.usefixtures("forked_subprocesses")
+async def test_dialog_shows_the_scripts_that_do_not_fit_before_it_accepts(project, comm_home):
+    names = [f"part{number}" for number in range(12)]
+    rules = "".join(f"{name}:\n\techo {name}\n" for name in names)
+    project.save(project.work, {"Makefile": f"test: {' '.join(names)}\n{rules}"})
+    project.agent("a")
+    async with joined_dashboard(comm_home, (80, 24)) as opened:
+        opened.nav.select("a")
+        await opened.pilot.press("equals_sign")
+        await opened.until(lambda: "echo part0" in opened.screen_text(), "the first scripts")
+        assert "echo part11" not in opened.screen_text()
+        await opened.pilot.press("ctrl+s")
+        await opened.until(lambda: "echo part11" in opened.screen_text(), "the last script")
+        assert "sot-tui.check" not in project.git("config", "--list")
+        await opened.pilot.press("ctrl+s")
+        await opened.until(lambda: "like this?" not in opened.screen_text(), "the dialog to close")
+    assert project.git("config", "sot-tui.check") == "make test\n"
+
+
+@pytest.mark.usefixtures("forked_subprocesses")
+async def test_teardown_that_cannot_be_shown_in_full_is_neither_approved_nor_run(project, comm_home, tmp_path):
     project.git("config", "sot-tui.teardown", "true" + "\n" * 40 + f"touch {tmp_path}/ran")
     project.git("config", "sot-tui.check", "true")
     project.agent("a")
@@ -155,12 +195,28 @@ async def test_dialog_when_a_teardown_cannot_be_shown_whole_then_it_is_neither_a
         ("Round the tax per line, because " + "totals differ " * 9, "round-tax-per", "Round the tax per line"),
     ],
 )
-def test_task_when_it_has_filler_words_then_name_and_subject_leave_them_out(task, name, subject):
+def test_name_and_subject_leave_out_the_filler_words_of_a_task(task, name, subject):
     assert (make_worktree_name(task), make_commit_subject(task)) == (name, subject)
 
 
-def test_answer_when_it_follows_a_declined_question_then_existing_worktrees_are_set_up_later(shop):
+def test_answer_after_a_declined_question_sets_up_existing_worktrees_later(shop):
     question.save_answer(str(shop.work), None)
     tree = shop.agent("a")
     assert "run it again" in "".join(question.save_answer(str(shop.work), ProjectRecipe(setup="true")))
     assert setup_command.read_pending_command(str(tree)) == "true"
+
+
+@pytest.mark.usefixtures("forked_subprocesses")
+async def test_check_that_would_be_refused_is_not_saved_and_a_wrapped_field_is_cleared_whole(project, comm_home):
+    project.save(project.work, {"src/cart.py": ""})
+    project.agent("a")
+    refused = f"cd {project.work}/src && {'true && ' * 12}true"
+    project.git("config", "sot-tui.check", refused)
+    async with joined_dashboard(comm_home, (80, 24)) as opened:
+        opened.nav.select("a")
+        await opened.pilot.press("equals_sign")
+        await opened.until(lambda: "like this?" in opened.screen_text())
+        await opened.pilot.press("down", "down", "down", "ctrl+s")
+        await opened.until(lambda: "check would be refused: it would test" in opened.screen_text())
+        await opened.pilot.press("home", "end", "ctrl+u", *"ls", "ctrl+s")
+        await opened.until(lambda: project.git("config", "sot-tui.check") == "ls\n")

@@ -33,8 +33,12 @@ class Task:
 
 class World:
     def __init__(self, project, seed):
-        self.project, self.dice, self.count = project, random.Random(seed), 0
-        self.tasks, self.on_main, self.log = [], {}, []
+        self.project = project
+        self.dice = random.Random(seed)
+        self.count = 0
+        self.tasks = []
+        self.on_main = {}
+        self.log = []
         self.context = MergeContext(get_current_comm_home(), list, print, len)
         project.save(project.work, {"shared": "top\n"})
 
@@ -50,7 +54,8 @@ class World:
     def stack(self, parent):
         parent = parent if self.dice.random() < 0.7 else None
         if len(self.tasks) < 4:
-            name, snapshot = f"t{self.count}", ""
+            name = f"t{self.count}"
+            snapshot = ""
             if parent and parent.is_dirty:
                 top = str(self.project.tree(parent.name))
                 tree = uncommitted.write_tree(top, uncommitted.read_uncommitted_files(top).names)
@@ -61,7 +66,8 @@ class World:
             self.log.append(f"  {name} on {base}")
 
     def edit(self, task):
-        tree, value = self.project.tree(task.name), f"{task.name} {self.count}\n"
+        tree = self.project.tree(task.name)
+        value = f"{task.name} {self.count}\n"
         name = self.dice.choice([f"{task.name}-a", f"{task.name}-{self.count}", "shared"])
         if name == "shared":
             task.own = task.own | {name: task.own.get(name, "") + value}
@@ -85,7 +91,8 @@ class World:
         if task.is_dirty:
             self.git(task, "add", "-A")
             self.git(task, "commit", "-qm", f"Step {self.count}", "--allow-empty", *options)
-            task.is_dirty, task.unlanded = False, task.unlanded + 1
+            task.is_dirty = False
+            task.unlanded = task.unlanded + 1
 
     def amend(self, task):
         if task.unlanded and not task.is_dirty:
@@ -96,18 +103,21 @@ class World:
     def drop(self, task):
         if task.unlanded and not task.is_dirty:
             self.git(task, "reset", "-q", "--hard", "HEAD~")
-            task.own, task.unlanded = task.before.pop(), task.unlanded - 1
+            task.own = task.before.pop()
+            task.unlanded = task.unlanded - 1
 
     def revert(self, task):
         if task.before and not task.is_dirty and task.before[-1] != task.own:
             self.git(task, "revert", "--no-edit", "HEAD")
             task.before.append(task.own)
-            task.own, task.unlanded = task.before[-2], task.unlanded + 1
+            task.own = task.before[-2]
+            task.unlanded = task.unlanded + 1
 
     def catch_up(self, task, base=""):
         """Merge the base as an agent would: its own files stay as they are, and other conflicts go to the base."""
         self.save(task)
-        tree, head = self.project.tree(task.name), self.project.tip(f"wt/{task.name}")
+        tree = self.project.tree(task.name)
+        head = self.project.tip(f"wt/{task.name}")
         base = base or checkout.find_checkout(str(tree)).base
         subprocess.run(["git", "merge", "--no-commit", "--no-ff", base], cwd=tree, capture_output=True, check=False)
         if not (self.project.work / f".git/worktrees/{tree.name}/MERGE_HEAD").exists():
@@ -123,18 +133,21 @@ class World:
         self.git(task, "add", "-A")
         self.git(task, "commit", "-qm", f"Merge {base}")
         assert head != self.project.tip(f"wt/{task.name}")
-        task.before, task.unlanded = [], 0
+        task.before = []
+        task.unlanded = 0
 
     def land(self, task):
         """Land a task together with those below it. After a conflict, its agent catches up and it lands next time."""
-        batch, method = [task], self.dice.choice([plans.MERGE, plans.SQUASH, plans.REBASE])
+        batch = [task]
+        method = self.dice.choice([plans.MERGE, plans.SQUASH, plans.REBASE])
         while batch[0].parent:
             batch.insert(0, batch[0].parent)
         self.log.append(f"  by {method}")
         for attempt in range(2 * len(batch) + 1):
             results = self.try_landing(batch, method)
             self.assert_main_matches_model()
-            if (failed := next((pair for pair in zip(batch, results, strict=True) if not pair[1].ok), None)) is None:
+            failed = next((pair for pair in zip(batch, results, strict=True) if not pair[1].ok), None)
+            if failed is None:
                 break
             self.log.append(f"  {failed[0].name}: {failed[1].message}")
             assert failed[1].failure is MergeFailureReason.CONFLICT or "Merge or squash" in failed[1].message
@@ -157,10 +170,12 @@ class World:
         self.project.write(tree, task.own | {"shared": "".join(others) + task.own.get("shared", "")})
         task.is_dirty = True
         self.save(task)
-        task.before, task.unlanded = [], 0
+        task.before = []
+        task.unlanded = 0
 
     def try_landing(self, batch, method):
-        home, trees = self.context.home, [str(self.project.tree(task.name)) for task in batch]
+        home = self.context.home
+        trees = [str(self.project.tree(task.name)) for task in batch]
         ordered = order.order_plans([plans.plan_merge(home, tree, [], clean=False) for tree in trees])
         options = plans.MergeOptions(method, clean=False, commit_message=f"Rest {self.count}")
         # A parent without work is still its follower's base.
@@ -168,9 +183,11 @@ class World:
         results = dict(zip(ordered, landing.land_tasks(self.context, merges), strict=True))
         for position, task in enumerate(batch):
             if task.is_dirty and not self.git(task, "status", "--porcelain"):
-                task.is_dirty, task.unlanded = False, task.unlanded + 1
+                task.is_dirty = False
+                task.unlanded = task.unlanded + 1
             if results[position].ok:
-                self.on_main[task.name], task.unlanded = task.own, 0
+                self.on_main[task.name] = task.own
+                task.unlanded = 0
         return [results[position] for position in range(len(batch))]
 
     def remove(self, task):
@@ -191,7 +208,7 @@ class World:
 
 @pytest.mark.disk
 @pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.torture) for seed in range(2, 200))])
-def test_main_when_tasks_rewrite_their_history_and_land_then_it_has_exactly_their_work(project, seed):
+def test_main_has_exactly_the_work_of_tasks_that_rewrite_their_history_and_land(project, seed):
     world = World(project, seed)
     for step in world.dice.choices(list(STEPS), list(STEPS.values()), k=40):
         world.run(step)

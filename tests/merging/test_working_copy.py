@@ -13,7 +13,7 @@ pytestmark = pytest.mark.e2e
 
 
 @pytest.mark.parametrize("step", ["setup", "check"])
-def test_failure_when_the_base_fails_too_then_the_missing_file_is_named_and_nobody_blamed(project, step):
+def test_failure_that_the_base_shares_names_the_missing_file_and_blames_nobody(project, step):
     project.save(project.work, {".gitignore": ".env\n__pycache__/\n"})
     project.write(project.work, {"api/.env": "KEY=1", "__pycache__/x.pyc": ""})
     project.agent("a")
@@ -29,13 +29,13 @@ def test_failure_when_the_base_fails_too_then_the_missing_file_is_named_and_nobo
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-be", "cp1252"])
-def test_include_file_when_saved_on_windows_then_its_files_are_copied(project, encoding):
+def test_files_of_an_include_file_saved_on_windows_are_copied(project, encoding):
     (project.work / ".worktreeinclude").write_bytes("*.o\r\n# geändert\r\n!not.o\r\n".encode(encoding))
     project.write(project.work, {"key.o": "", "not.o": ""})
     assert [path.name for path in project.new("a").glob("*.o")] == ["key.o"]
 
 
-def test_ports_when_one_is_in_use_or_reserved_then_another_block_is_given_and_kept(tmp_path, monkeypatch):
+def test_another_port_block_is_assigned_and_kept_if_a_port_is_in_use_or_reserved(tmp_path, monkeypatch):
     with socket.create_server(("127.0.0.1", 0)) as server:
         busy = server.getsockname()[1]
         monkeypatch.setattr(ports, "BLOCKS", range(busy - 3, busy, 10))
@@ -50,7 +50,7 @@ def test_ports_when_one_is_in_use_or_reserved_then_another_block_is_given_and_ke
     assert ports.reserve_ports(f"{tmp_path}/c") == first
 
 
-def test_teardown_when_the_set_up_starts_a_server_then_each_is_stopped_and_the_worktree_goes(project, tmp_path):
+def test_teardown_stops_each_server_of_the_set_up_and_the_worktree_is_removed(project, tmp_path):
     project.git(
         "config", "sot-tui.setup", f"sleep 100 >/dev/null 2>&1 & echo $! >pid.o; echo up $SOT_PORT >>{tmp_path}/log"
     )
@@ -60,12 +60,13 @@ def test_teardown_when_the_set_up_starts_a_server_then_each_is_stopped_and_the_w
     project.register_agent("a", last_seen=LONG_AGO)
     assert "Removed its worktree and branch" in project.merge("a")
     words = (tmp_path / "log").read_text().split()
-    own, scratch = words[1], words[3]
+    own = words[1]
+    scratch = words[3]
     assert own != scratch
     assert words == ["up", own, "up", scratch, "down", scratch, "down", own]
 
 
-def test_teardown_when_it_fails_then_the_worktree_stays(project):
+def test_worktree_stays_if_its_teardown_fails(project):
     project.git("config", "sot-tui.teardown", "echo still in use; exit 3")
     project.agent("a")
     assert "Its folder stays: its teardown failed (exit 3): still in use" in project.merge("a")
@@ -74,7 +75,7 @@ def test_teardown_when_it_fails_then_the_worktree_stays(project):
 
 
 @pytest.mark.parametrize("ignored", ["__pycache__/\n.venv/\nmade.lock\n", ""])
-def test_clean_up_when_caches_and_set_up_files_are_left_then_only_other_files_keep_it(project, ignored):
+def test_caches_and_set_up_files_do_not_block_clean_up_but_other_files_do(project, ignored):
     project.save(project.work, {".gitignore": f"data/\ndist/\n{ignored}"})
     project.git("config", "sot-tui.setup", "mkdir .venv data dist; touch .venv/pyvenv.cfg data/seed dist/a made.lock")
     tree = project.new("a")

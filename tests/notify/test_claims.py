@@ -12,7 +12,7 @@ HOUR = 3600.0
 K = FinishedTurnKey("pi", "s1", "completion", "x")
 
 
-def test_claim_when_a_day_has_passed_then_admitted_anew_and_a_duplicate_refreshes_nothing() -> None:
+def test_claim_expires_after_a_day_and_a_duplicate_does_not_extend_it() -> None:
     """NCL-05, NCL-06: a claim lasts 24 hours, and duplicates do not extend it."""
     clock = JumpingClock()
     claims = PushedTurnRegistry(clock)
@@ -28,7 +28,7 @@ def test_claim_when_a_day_has_passed_then_admitted_anew_and_a_duplicate_refreshe
     assert claims.reserve_turn_unless_duplicate(K)
 
 
-def test_release_when_the_token_is_the_claims_own_then_the_key_is_free_with_a_new_time() -> None:
+def test_only_a_claims_own_token_releases_it_and_the_next_claim_starts_a_new_day() -> None:
     """NCL-09: a job whose delivery fails for good can release its own claim and no other."""
     clock = JumpingClock()
     claims = PushedTurnRegistry(clock)
@@ -46,7 +46,7 @@ def test_release_when_the_token_is_the_claims_own_then_the_key_is_free_with_a_ne
     assert claims.reserve_turn_unless_duplicate(K)
 
 
-def test_claim_when_full_then_the_oldest_goes_and_a_duplicate_made_nothing_younger() -> None:
+def test_full_registry_evicts_the_oldest_claim_and_a_duplicate_does_not_refresh_one() -> None:
     """NFY-01, NCL-06, NCL-07: beyond 10,000 claims, each new one displaces the oldest."""
     clock = JumpingClock()
     claims = PushedTurnRegistry(clock)
@@ -63,23 +63,24 @@ def test_claim_when_full_then_the_oldest_goes_and_a_duplicate_made_nothing_young
     assert len(claims) == 10_000
 
 
-def test_claim_when_session_or_harness_differs_then_independent() -> None:
+def test_claims_of_different_sessions_or_harnesses_are_independent() -> None:
     """NCL-02, NCL-04: two events are duplicates only if harness, session and completion id all match."""
     claims = PushedTurnRegistry(JumpingClock())
     others = [K, K._replace(session_id="s2"), K._replace(harness="claude-code"), K._replace(completion_id="y")]
     assert all(claims.reserve_turn_unless_duplicate(key) for key in others)
 
 
-def test_key_when_only_the_text_differs_then_the_same() -> None:
+def test_claim_key_does_not_depend_on_the_text() -> None:
     """NCL-02: changing the text does not change the claim's key."""
     assert make_finished_turn_key(PI_TURN) == make_finished_turn_key(
         PI_TURN._replace(assistant="else", user="", cwd="/")
     )
 
 
-def test_claim_when_many_race_on_one_key_then_exactly_one_wins() -> None:
+def test_exactly_one_of_many_racing_claims_on_a_key_wins() -> None:
     claims = PushedTurnRegistry(JumpingClock())
-    start, won = Barrier(8), []
+    start = Barrier(8)
+    won = []
 
     def race() -> None:
         start.wait()

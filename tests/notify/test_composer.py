@@ -11,7 +11,7 @@ import pytest
 
 from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.notify import composer as composers
+from sot_tui.notify import composer, composer as composers
 from sot_tui.notify.composer import (
     GeneratedPushSummary,
     SummaryCommandConfig,
@@ -23,10 +23,13 @@ from sot_tui.notify.composer import (
 )
 from sot_tui.notify.decide import GeneratedPushText
 from sot_tui.notify.labels import SessionLabelStore, is_valid_push_body, is_valid_session_label
-from tests.notify.sample_events import PERMISSION_REQUEST, PI_TURN, write_summary_program
+from tests.notify.sample_events import PERMISSION_REQUEST, PI_TURN, STOP, write_summary_program
+from tests.notify.stand_ins import home
 
 if TYPE_CHECKING:
     from pathlib import Path
+
+__all__ = ["home"]
 
 GOOD = b'{"version":1,"ok":true,"body":"Tests pass."}\n'
 
@@ -35,7 +38,7 @@ def composed(model: SummaryCommandConfig, limit: float = 30) -> GeneratedPushSum
     return SummaryCommandRunner(model, os.environ, SystemClock(), limit).compose(PI_TURN)
 
 
-def test_configuration_when_variables_are_set_then_they_count_and_empty_ones_are_errors(tmp_path: Path) -> None:
+def test_configuration_uses_set_variables_and_rejects_empty_ones(tmp_path: Path) -> None:
     assert read_summary_command_config({}) == SummaryCommandConfig(
         "steward-pi-helper", "openai-codex", "gpt-5.6-luna", "low"
     )
@@ -57,7 +60,7 @@ def test_configuration_when_variables_are_set_then_they_count_and_empty_ones_are
     assert not (tmp_path / "base").exists()
 
 
-def test_request_when_a_program_reads_it_then_the_exact_line_and_no_argument(tmp_path: Path) -> None:
+def test_program_gets_the_exact_request_line_and_no_argument(tmp_path: Path) -> None:
     """NFA-07: the composer never gets a second try at a completion."""
     code = f"open({str(tmp_path / 'got')!r}, 'ab').write(sys.stdin.buffer.read() + repr(sys.argv[1:]).encode())\n"
     assert composed(
@@ -69,7 +72,7 @@ def test_request_when_a_program_reads_it_then_the_exact_line_and_no_argument(tmp
     )
 
 
-def test_request_when_a_name_is_asked_for_then_the_one_so_far_goes_along(tmp_path: Path) -> None:
+def test_request_for_a_label_includes_the_current_one(tmp_path: Path) -> None:
     code = f"open({str(tmp_path / 'got')!r}, 'ab').write(sys.stdin.buffer.read())\n"
     model = write_summary_program(tmp_path, f"{code}sys.stdout.buffer.write({GOOD!r})")
     got = SummaryCommandRunner(model, os.environ, SystemClock(), 30).compose(PI_TURN, "Fix the parser", refresh=True)
@@ -77,7 +80,7 @@ def test_request_when_a_name_is_asked_for_then_the_one_so_far_goes_along(tmp_pat
     assert (tmp_path / "got").read_bytes().endswith(b',"label":{"current":"Fix the parser","refresh":true}}\n')
 
 
-def test_environment_when_the_program_looks_then_the_secrets_of_the_push_are_not_there(tmp_path: Path) -> None:
+def test_environment_of_the_program_has_no_push_secrets(tmp_path: Path) -> None:
     code = "import json\nwords = '-'.join(name for name in os.environ if name.startswith(('STEWARD', 'LISTEN')))\n"
     model = write_summary_program(tmp_path, code + "print(json.dumps({'version': 1, 'ok': True, 'body': words}))")
     secrets = {"STEWARD_NTFY_URL": "u", "STEWARD_NTFY_TOKEN_FILE": "t", "LISTEN_FDS": "1", "STEWARD_KEPT": "k"}
@@ -85,7 +88,7 @@ def test_environment_when_the_program_looks_then_the_secrets_of_the_push_are_not
     assert writer.compose(PI_TURN) == GeneratedPushSummary("STEWARD_KEPT")
 
 
-def test_request_when_a_text_is_none_then_the_program_is_not_started(tmp_path: Path) -> None:
+def test_program_is_not_started_for_an_invalid_text(tmp_path: Path) -> None:
     assert encode_summary_request(SummaryCommandConfig("x", "p", "m", "low"), PI_TURN._replace(user="\ud800")) is None
     model = write_summary_program(tmp_path, f"open({str(tmp_path / 'ran')!r}, 'w')")
     got = SummaryCommandRunner(model, {}, SystemClock()).compose(PI_TURN._replace(user="\ud800"))
@@ -123,16 +126,16 @@ def said(**changed: object) -> bytes:
         (b"", 0),
     ],
 )
-def test_answer_when_it_is_not_exactly_one_then_a_failure(data: bytes, status: int) -> None:
+def test_anything_but_exactly_one_answer_is_a_failure(data: bytes, status: int) -> None:
     assert parse_summary_response(data, status) == GeneratedPushSummary(error="invalid helper protocol")
 
 
 @pytest.mark.parametrize("body", ["", " \ufeff", "x" * 181, "月" * 181, "a\nb", "a\tb", "a\u202eb", "# x", "**x**"])
-def test_answer_when_its_body_cannot_be_shown_then_a_failure(body: str) -> None:
+def test_answer_whose_body_cannot_be_shown_is_a_failure(body: str) -> None:
     assert parse_summary_response(said(body=body), 0) == GeneratedPushSummary(error="invalid compose result")
 
 
-def test_answer_when_it_is_one_then_its_body_or_its_fixed_word() -> None:
+def test_valid_answer_gives_its_body_or_its_fixed_word() -> None:
     assert parse_summary_response(GOOD, 0) == GeneratedPushSummary("Tests pass.")
     assert (
         parse_summary_response(b'{"version":1,"ok":false,"error":"unavailable_model"}\n', 1).error
@@ -155,7 +158,7 @@ def test_answer_when_it_is_one_then_its_body_or_its_fixed_word() -> None:
         ({"label": 7}, "", True, GeneratedPushSummary(error="invalid helper protocol")),
     ],
 )
-def test_answer_when_a_name_is_asked_for_or_not_then_it_comes_only_where_it_may(
+def test_answer_may_have_a_label_only_where_one_is_allowed(
     more: dict[str, object], label: str, refresh: bool, got: GeneratedPushSummary
 ) -> None:
     assert parse_summary_response(said(**more), 0, label, refresh=refresh) == got
@@ -175,13 +178,13 @@ def test_answer_when_a_name_is_asked_for_or_not_then_it_comes_only_where_it_may(
         "a b \u202ec",
     ],
 )
-def test_answer_when_the_name_is_none_then_a_failure(label: str) -> None:
+def test_answer_with_an_invalid_label_is_a_failure(label: str) -> None:
     assert parse_summary_response(said(label=label), 0, "Fix the parser", refresh=True) == GeneratedPushSummary(
         error="invalid compose result"
     )
 
 
-def test_label_when_at_its_limit_then_it_is_one() -> None:
+def test_label_at_its_length_limit_is_valid() -> None:
     assert is_valid_session_label("月" * 18 + " a bcd")
     assert is_valid_session_label("a  b\u3000c d")
     assert not is_valid_session_label("月" * 19 + " a b")
@@ -203,7 +206,7 @@ def test_label_when_at_its_limit_then_it_is_one() -> None:
         "May 5. is",
     ],
 )
-def test_body_when_it_only_looks_like_markup_then_plain(body: str) -> None:
+def test_body_that_only_looks_like_markup_is_plain(body: str) -> None:
     assert is_valid_push_body(body)
 
 
@@ -215,17 +218,17 @@ def test_body_when_it_only_looks_like_markup_then_plain(body: str) -> None:
         "* * *", "    x", "<https://x>", "<a@b.c>", "\u061cx",
     ],
 )  # fmt: skip
-def test_body_when_it_has_markup_then_not_plain(body: str) -> None:
+def test_body_with_markup_is_not_plain(body: str) -> None:
     assert not is_valid_push_body(body)
 
 
-def test_program_when_missing_then_unavailable() -> None:
+def test_missing_program_is_reported_as_unavailable() -> None:
     assert composed(SummaryCommandConfig("no-such-program-here", "p", "m", "low")) == GeneratedPushSummary(
         error="helper unavailable"
     )
 
 
-def test_program_when_it_hangs_then_it_and_its_children_are_ended(tmp_path: Path) -> None:
+def test_hung_program_is_ended_with_its_children(tmp_path: Path) -> None:
     # A child that holds the pipe open, as the program does: both have to go before the pipe ends.
     model = write_summary_program(tmp_path, "os.fork()\nimport signal\nsignal.pause()")
     launch = tmp_path / "launch"
@@ -241,7 +244,7 @@ def test_program_when_it_hangs_then_it_and_its_children_are_ended(tmp_path: Path
         os.close(holder)
 
 
-def test_composer_when_canceled_then_what_runs_ends_and_nothing_starts(tmp_path: Path) -> None:
+def test_cancelled_composer_ends_what_runs_and_starts_nothing(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "ran")
     code = f"open({str(tmp_path / 'ran')!r}, 'w').close()\nimport signal\nsignal.pause()"
     model = write_summary_program(tmp_path, code)
@@ -261,12 +264,23 @@ def test_composer_when_canceled_then_what_runs_ends_and_nothing_starts(tmp_path:
 @pytest.mark.parametrize(
     "code", ["sys.stdout.write('x' * 99999)", "os.write(1, b'x' * 4097)\nimport signal\nsignal.pause()"]
 )
-def test_program_when_it_floods_then_it_is_ended_at_once(tmp_path: Path, code: str) -> None:
+def test_program_that_floods_its_output_is_ended_at_once(tmp_path: Path, code: str) -> None:
     assert composers.OUTPUT_BYTES == 4096
     assert composed(write_summary_program(tmp_path, code)) == GeneratedPushSummary(error="invalid helper protocol")
 
 
-def test_program_when_it_never_reads_then_its_answer_counts(tmp_path: Path) -> None:
+def test_answer_counts_even_if_the_program_never_reads_its_input(tmp_path: Path) -> None:
     assert composed(write_summary_program(tmp_path, f"sys.stdout.buffer.write({GOOD!r})")) == GeneratedPushSummary(
         "Tests pass."
     )
+
+
+@pytest.mark.guard
+def test_error_says_that_the_summary_program_could_not_run_or_was_cancelled(home):
+    runner = composer.SummaryCommandRunner(composer.SummaryCommandConfig(home.path, "p", "m", "low"), {}, home.clock)
+    try:
+        assert runner.compose(STOP).error == composer.FAILED
+    finally:
+        runner.cancel()
+        os.close(runner._canceled)
+    assert runner.compose(STOP).error == composer.CANCELED

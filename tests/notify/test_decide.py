@@ -50,14 +50,14 @@ if TYPE_CHECKING:
         (IDLE._replace(source_event="SubagentStop"), ("silent", "", "unhandled event: SubagentStop")),
     ],
 )
-def test_decide_when_any_row_of_the_table_then_its_outcome_and_exact_reason(
+def test_each_row_of_the_decision_table_gives_its_outcome_and_exact_reason(
     event: NotifyEvent, said: tuple[str, str, str]
 ) -> None:
     assert decide_push(event) == said
 
 
 @pytest.mark.parametrize("said", ["", "still working…", "approve this?", "ERROR"])
-def test_decide_when_the_text_differs_then_nothing_else_does(said: str) -> None:
+def test_decision_does_not_depend_on_the_text(said: str) -> None:
     assert decide_push(PI_TURN._replace(assistant=said, user=said)) == ("send", "done", "root completion")
 
 
@@ -68,7 +68,7 @@ def test_decide_when_the_text_differs_then_nothing_else_does(said: str) -> None:
         IDLE._replace(harness="pi", notification_type="permission_prompt"),
     ],
 )
-def test_d5_decide_when_ignored_then_silent_whatever_its_source(event: NotifyEvent) -> None:
+def test_d5_ignored_event_is_silent_whatever_its_source(event: NotifyEvent) -> None:
     assert decide_push(event).outcome == "silent"
     assert not can_deduplicate_event(event)
 
@@ -82,12 +82,12 @@ def test_d5_decide_when_ignored_then_silent_whatever_its_source(event: NotifyEve
         ("agent_needs_input", "needs input"),
     ],
 )
-def test_notice_when_an_input_says_nothing_then_what_it_needs(kind: str, body: str) -> None:
+def test_notice_for_an_input_event_without_a_message_says_what_is_needed(kind: str, body: str) -> None:
     event = PERMISSION_REQUEST._replace(notification_type=kind, message="")
     assert build_push_for_hook_event(event, "blocked", "earth:3", "earth").body == body
 
 
-def test_notice_when_a_completion_then_project_and_workspace_name_it() -> None:
+def test_completion_notice_is_titled_with_the_project_and_workspace() -> None:
     event = PI_TURN._replace(cwd="/home/user/project")
     assert build_push_for_hook_event(event, "done", "earth:3", "earth") == PushNotification(
         "project · earth:3", "assistant", "done"
@@ -103,12 +103,12 @@ def test_notice_when_a_completion_then_project_and_workspace_name_it() -> None:
 @pytest.mark.parametrize(
     ("cwd", "name"), [("/home/user/project/", "project"), ("", "."), ("/", "/"), ("//", "/"), ("x", "x")]
 )
-def test_project_when_any_folder_then_its_last_element(cwd: str, name: str) -> None:
+def test_project_name_is_the_last_element_of_the_folder(cwd: str, name: str) -> None:
     assert get_project_name_from_cwd(cwd) == name
 
 
 @pytest.mark.parametrize("said", ["", "```\n```", '{"a":1}', " \n "])
-def test_notice_when_the_assistant_said_nothing_readable_then_turn_complete(said: str) -> None:
+def test_notice_says_turn_complete_if_the_assistant_said_nothing_readable(said: str) -> None:
     assert build_push_for_hook_event(PI_TURN._replace(assistant=said), "done", "", "earth").body == "turn complete"
 
 
@@ -125,8 +125,6 @@ def test_notice_when_the_assistant_said_nothing_readable_then_turn_complete(said
         (SESSION_END, False),
     ],
 )
-def test_is_claimable_when_any_event_then_only_named_completions_that_are_sent(
-    event: NotifyEvent, is_one: bool
-) -> None:
+def test_only_completions_that_have_an_id_and_are_sent_can_be_claimed(event: NotifyEvent, is_one: bool) -> None:
     """NCL-01: a claim needs an eligible completion with a trustworthy id, outside a dry run."""
     assert can_deduplicate_event(event) is is_one

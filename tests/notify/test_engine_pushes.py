@@ -25,17 +25,26 @@ from sot_tui.engine.notifications import NotificationServices
 from sot_tui.engine.pushing import PushService
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import EngineRole, Fleet, InboxSummary, MailCountStatus, RegistryLockPhase, RegistryLockState
-from sot_tui.notify import decision_feed, decision_log, engine_pushes, event as events, quiet, server, settings
+from sot_tui.notify import (
+    decision_feed,
+    decision_log,
+    engine_pushes,
+    event as events,
+    listening_socket,
+    quiet,
+    settings,
+)
 from sot_tui.notify.decide import PushNotification
 from sot_tui.notify.decision_log import PushSendResult
 from tests.notify.notifyd_process import ACCEPTED, DUPLICATE, LONG_TIMEOUT_COMMAND, Notifyd
 from tests.notify.sample_events import PI_TURN, fields, line
 from tests.notify.test_quiet import around_now, settings as set_up
+from tests.support.polling import eventually
 from tests.support.process_resources import list_open_files_below
 from tests.support.screens.real_engine import put_entries
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Mapping
 
     from tests.notify.ntfy import ScriptedNtfy
 
@@ -53,14 +62,6 @@ def engine(home: CommHome, topic: ScriptedNtfy | None) -> Engine:
     return Engine(home, environ(topic), tick_s=0.1)
 
 
-async def until(fact: Callable[[], object], what: str) -> None:
-    loop = asyncio.get_running_loop()
-    end = loop.time() + DEADLINE_SECS
-    while not fact():
-        assert loop.time() < end, f"it never came: {what}"
-        await asyncio.sleep(0.02)
-
-
 async def said(one: Engine, words: str) -> bool:
     """Tell whether a line about pushes, or about who takes them, says so."""
     lines = (await one.run_command(ReadEventLog())).lines
@@ -68,11 +69,7 @@ async def said(one: Engine, words: str) -> bool:
 
 
 async def until_said(one: Engine, words: str) -> None:
-    loop = asyncio.get_running_loop()
-    end = loop.time() + DEADLINE_SECS
-    while not await said(one, words):
-        assert loop.time() < end, f"it was never said: {words}"
-        await asyncio.sleep(0.02)
+    await eventually(lambda: said(one, words), f"it says {words}")
 
 
 def path() -> str:
@@ -128,16 +125,16 @@ def log() -> list[Mapping[str, str]]:
 # -- who serves -------------------------------------------------------------------------------------------------------
 
 
-async def test_engine_when_no_sender_is_configured_then_it_listens_nowhere(comm_home: Path) -> None:
+async def test_engine_does_not_listen_if_no_sender_is_configured(comm_home: Path) -> None:
     """An `accepted` must never swallow an event."""
     async with engine(put_entries(comm_home), None) as one:
-        await until(lambda: OPERATOR in one.fleet.agents, "the join")
-        await until(one.serving.is_set, "the control socket, whose duty began before")
+        await eventually(lambda: OPERATOR in one.fleet.agents, "the join")
+        await eventually(one.serving.is_set, "the control socket, whose duty began before")
         assert not os.path.exists(path())
         assert not dials()
 
 
-async def test_hook_when_the_engine_serves_then_it_is_sent_once_and_not_by_the_hook(
+async def test_hook_event_is_sent_once_by_the_serving_engine_and_not_by_the_hook(
     comm_home: Path, topic: ScriptedNtfy
 ) -> None:
     async with engine(put_entries(comm_home), topic) as one:
@@ -147,20 +144,21 @@ async def test_hook_when_the_engine_serves_then_it_is_sent_once_and_not_by_the_h
             *LONG_TIMEOUT_COMMAND, "notify", "--harness", "claude-code", stdin=subprocess.PIPE, env=environ(topic)
         )
         await hook.communicate(json.dumps(payload).encode())
-        await until(log, "the decision")
+        await eventually(log, "the decision")
         assert topic.bodies == ["built"]
         assert len(log()) == 1
-        record = server.read_socket_owner(CommHome(str(comm_home)), path())
-        assert record == server.NotifySocketOwner(os.getpid(), "dashboard")
+        record = listening_socket.read_socket_owner(CommHome(str(comm_home)), path())
+        assert record == listening_socket.NotifySocketOwner(os.getpid(), "dashboard")
     assert not os.path.exists(path())
-    assert server.read_socket_owner(CommHome(str(comm_home)), path()) is None
+    assert listening_socket.read_socket_owner(CommHome(str(comm_home)), path()) is None
 
 
-async def test_decisions_when_a_hook_makes_them_then_each_is_a_line_and_what_stood_there_is_none(
+async def test_each_new_hook_decision_is_an_event_line_and_earlier_ones_are_not(
     comm_home: Path,
 ) -> None:
     """The notifier's decisions also appear on the events screen."""
-    home, base = put_entries(comm_home), settings.notify_state_dir(os.environ)
+    home = put_entries(comm_home)
+    base = settings.notify_state_dir(os.environ)
     event = events.NotifyEvent(
         1, "claude-code", "s", events.IGNORED, "Stop", "", "c", "", "", "", "", "", "", goal_active=False
     )
@@ -172,7 +170,7 @@ async def test_decisions_when_a_hook_makes_them_then_each_is_a_line_and_what_sto
 
     decided("send", "long ago", "old")
     async with engine(home, None) as one:
-        await until(one.core.get(NotificationServices).following_decisions.is_set, "the first look at the log")
+        await eventually(one.core.get(NotificationServices).following_decisions.is_set, "the first look at the log")
         decided("silent", "continuation")
         decided("send", "root completion", "Api\x1b[2J")
         decided("send", "root completion (send failed)", "Docs")
@@ -196,7 +194,7 @@ async def test_decisions_when_a_hook_makes_them_then_each_is_a_line_and_what_sto
 
 
 @pytest.mark.slow
-async def test_engine_when_a_notifyd_runs_then_says_so_and_takes_over_when_that_ends(
+async def test_engine_reports_a_running_notifyd_and_takes_over_when_it_ends(
     comm_home: Path, topic: ScriptedNtfy
 ) -> None:
     daemon = await asyncio.to_thread(Notifyd, topic.url)
@@ -204,22 +202,22 @@ async def test_engine_when_a_notifyd_runs_then_says_so_and_takes_over_when_that_
         async with engine(put_entries(comm_home), topic) as one:
             await until_said(one, "another notifyd is running: this engine serves no hooks until it ends")
             assert not one.fleet.faults
-            assert server.read_socket_owner(CommHome(str(comm_home)), path()) == server.NotifySocketOwner(
-                daemon.process.pid, "notifyd"
-            )
+            assert listening_socket.read_socket_owner(
+                CommHome(str(comm_home)), path()
+            ) == listening_socket.NotifySocketOwner(daemon.process.pid, "notifyd")
             assert await asked(line(fields(PI_TURN))) == ACCEPTED
             assert await asyncio.to_thread(daemon.end) == 0
             await until_said(one, "the hooks' pushes are taken at")
             assert await asked(line(fields(PI_TURN._replace(completion_id="c2")))) == ACCEPTED
             assert await asked(line(fields(PI_TURN._replace(completion_id="c2")))) == DUPLICATE
-            await until(lambda: len(log()) > 1, "both decisions")
+            await eventually(lambda: len(log()) > 1, "both decisions")
             assert len(topic.requests) == 2
     finally:
         daemon.kill()
 
 
 @pytest.mark.slow
-async def test_engine_when_it_ends_then_what_it_accepted_is_delivered_and_a_notifyd_can_begin(
+async def test_exiting_engine_delivers_what_it_accepted_and_lets_a_notifyd_start(
     comm_home: Path, topic: ScriptedNtfy
 ) -> None:
     async with engine(put_entries(comm_home), topic) as one:
@@ -235,91 +233,91 @@ async def test_engine_when_it_ends_then_what_it_accepted_is_delivered_and_a_noti
 
 
 @pytest.mark.slow
-async def test_duty_when_its_folder_is_open_to_all_then_a_fault_that_heals(
+async def test_service_fails_while_its_folder_is_open_to_all_and_then_recovers(
     comm_home: Path, topic: ScriptedNtfy
 ) -> None:
     folder = Path(path()).parent
     folder.mkdir(mode=0o777)
     folder.chmod(0o777)
     async with engine(put_entries(comm_home), topic) as one:
-        await until(lambda: [each for each in one.fleet.faults if each.duty == "notify"], "the fault")
+        await eventually(lambda: [each for each in one.fleet.faults if each.duty == "notify"], "the fault")
         (fault,) = one.fleet.faults
         assert "is no private folder" in fault.sentence
         folder.chmod(0o700)
-        await until(dials, "it serves")
-        await until(lambda: not one.fleet.faults, "it is mended")
+        await eventually(dials, "it serves")
+        await eventually(lambda: not one.fleet.faults, "it is mended")
 
 
-async def test_socket_when_it_is_removed_then_it_is_made_anew(
+async def test_removed_socket_is_recreated(
     comm_home: Path, topic: ScriptedNtfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(pushing, "SOCKET_CHECK_SECS", 0.05)
     async with engine(put_entries(comm_home), topic) as one:
         await until_said(one, "the hooks' pushes are taken at")
         os.unlink(path())
-        await until(dials, "it listens again")
+        await eventually(dials, "it listens again")
 
 
-async def test_sender_when_it_is_configured_later_then_the_hooks_are_served(
+async def test_hooks_are_served_once_a_sender_is_configured_later(
     comm_home: Path, topic: ScriptedNtfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(notifications, "SENDER_SECS", 0.05)
     secret = comm_home.parent / "topic"
     home = put_entries(comm_home)
     async with Engine(home, environ(None, STEWARD_NTFY_URL_FILE=str(secret)), tick_s=0.1) as one:
-        await until(one.serving.is_set, "the control socket, whose duty began before")
+        await eventually(one.serving.is_set, "the control socket, whose duty began before")
         assert not dials()
         secret.write_text(f"{topic.url}\n")
-        await until(dials, "it serves")
+        await eventually(dials, "it serves")
         assert await asked(line(fields(PI_TURN))) == ACCEPTED
-        await until(lambda: topic.bodies == ["assistant"], "the push")
+        await eventually(lambda: topic.bodies == ["assistant"], "the push")
 
 
 # -- mail -------------------------------------------------------------------------------------------------------------
 
 
-async def test_mail_when_it_comes_then_one_push_and_none_for_what_was_there_before_or_after_a_restart(
+async def test_new_mail_is_pushed_once_and_existing_mail_is_not_even_after_a_restart(
     comm_home: Path, topic: ScriptedNtfy
 ) -> None:
     home = put_entries(comm_home)
     async with engine(home, None) as one:
-        await until(lambda: OPERATOR in one.fleet.agents, "the join")
+        await eventually(lambda: OPERATOR in one.fleet.agents, "the join")
         for number in range(20):
             mail(home, f"old {number}")
     async with engine(home, topic):
-        await until(lambda: is_begun(home), "the first look")
+        await eventually(lambda: is_begun(home), "the first look")
         mail(home, "please look")
-        await until(lambda: topic.requests, "the push")
-        await until(lambda: book(home)["waiting"] == [], "it is settled")
+        await eventually(lambda: topic.requests, "the push")
+        await eventually(lambda: book(home)["waiting"] == [], "it is settled")
     assert topic.bodies == ["please look"]
     assert topic.requests[0].headers["title"].startswith("mail from @anna · ")
     assert topic.requests[0].headers["priority"] == "3"
     mail(home, "while nobody was there")
     mail(home, "to all", to="")
     async with engine(home, topic):
-        await until(lambda: len(topic.requests) > 1, "the push of what came meanwhile")
-        await until(lambda: book(home)["waiting"] == [], "it is settled")
+        await eventually(lambda: len(topic.requests) > 1, "the push of what came meanwhile")
+        await eventually(lambda: book(home)["waiting"] == [], "it is settled")
     async with engine(home, topic) as one:
-        await until(lambda: one.fleet.get_mail(OPERATOR).trust is MailCountStatus.COUNTED, "a look")
+        await eventually(lambda: one.fleet.get_mail(OPERATOR).trust is MailCountStatus.COUNTED, "a look")
         mail(home, "the last")
-        await until(lambda: len(topic.requests) > 2, "the last push")
+        await eventually(lambda: len(topic.requests) > 2, "the last push")
     assert topic.bodies == ["please look", "while nobody was there", "the last"]
     assert [(each["harness"], each["event"], each["reason"]) for each in log()] == [
         ("sot-tui", "Mail", "mail to the operator")
     ] * 3
 
 
-async def test_mail_when_the_engine_is_killed_while_it_sends_then_it_is_not_sent_twice(
+async def test_mail_push_is_not_sent_twice_if_the_engine_is_killed_while_sending(
     comm_home: Path, topic: ScriptedNtfy
 ) -> None:
     home = put_entries(comm_home)
     async with engine(home, topic):
-        await until(lambda: is_begun(home), "the first look")
+        await eventually(lambda: is_begun(home), "the first look")
     topic.lock.acquire()
     daemon = await asyncio.create_subprocess_exec(SOTD, "run", env=environ(topic), stderr=subprocess.DEVNULL)
     try:
         mail(home, "please look")
-        await until(lambda: [one for one in book(home)["waiting"] if one["begun"]], "it is being sent")
+        await eventually(lambda: [one for one in book(home)["waiting"] if one["begun"]], "it is being sent")
     finally:
         daemon.send_signal(signal.SIGKILL)
         await daemon.wait()
@@ -327,17 +325,17 @@ async def test_mail_when_the_engine_is_killed_while_it_sends_then_it_is_not_sent
     async with engine(home, topic) as one:
         await until_said(one, "1 of our own pushes were under way when the engine ended; none is sent twice")
         mail(home, "another")
-        await until(lambda: "another" in topic.bodies, "the next push")
+        await eventually(lambda: "another" in topic.bodies, "the next push")
     assert topic.bodies.count("please look") <= 1
 
 
-async def test_mail_when_the_topic_fails_then_the_push_waits_and_survives_a_restart(
+async def test_mail_push_waits_while_the_topic_fails_and_survives_a_restart(
     comm_home: Path, topic: ScriptedNtfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     home = put_entries(comm_home)
     topic.script = [403]
     async with engine(home, topic) as one:
-        await until(lambda: is_begun(home), "the first look")
+        await eventually(lambda: is_begun(home), "the first look")
         mail(home, "please look")
         await until_said(one, "was not delivered (mail to the operator; cause: not authorised); it is tried again")
     (waits,) = book(home)["waiting"]
@@ -346,7 +344,7 @@ async def test_mail_when_the_topic_fails_then_the_push_waits_and_survives_a_rest
         engine_pushes, "find_next_due_push", lambda book, _now: next(iter(book.waiting), None)
     )  # its pause is over
     async with engine(home, topic):
-        await until(lambda: book(home)["waiting"] == [], "it is sent")
+        await eventually(lambda: book(home)["waiting"] == [], "it is sent")
     assert topic.bodies == ["please look"] * 2
     assert [each["reason"] for each in log()] == [
         "mail to the operator; cause: not authorised (send failed)",
@@ -354,44 +352,43 @@ async def test_mail_when_the_topic_fails_then_the_push_waits_and_survives_a_rest
     ]
 
 
-async def test_mail_when_the_topic_asked_a_hooks_push_for_patience_then_it_waits_too(
+async def test_mail_push_also_waits_after_the_topic_rate_limits_a_hooks_push(
     comm_home: Path, topic: ScriptedNtfy
 ) -> None:
     """A 429 fails immediately, and its Retry-After delays the next push."""
     home = put_entries(comm_home)
-    topic.script, topic.headers = [429], {"Retry-After": "3600"}
+    topic.script = [429]
+    topic.headers = {"Retry-After": "3600"}
     async with engine(home, topic) as one:
-        await until(lambda: is_begun(home), "the first look")
+        await eventually(lambda: is_begun(home), "the first look")
         await until_said(one, "the hooks' pushes are taken at")
         assert await asked(line(fields(PI_TURN))) == ACCEPTED
-        await until(log, "the hook's push has failed")
+        await eventually(log, "the hook's push has failed")
         mail(home, "please look")
         await until_said(one, "was not delivered (mail to the operator); it is tried again")
     assert topic.bodies == ["assistant"]
     assert [each["tries"] for each in book(home)["waiting"]] == [1]
 
 
-async def test_mail_when_the_inbox_is_another_one_then_all_of_it_is_looked_at(
-    comm_home: Path, topic: ScriptedNtfy
-) -> None:
+async def test_all_mail_of_a_replaced_inbox_is_checked(comm_home: Path, topic: ScriptedNtfy) -> None:
     home = put_entries(comm_home)
     async with engine(home, topic) as one:
-        await until(lambda: OPERATOR in one.fleet.agents, "the join")
+        await eventually(lambda: OPERATOR in one.fleet.agents, "the join")
         for number in range(40):
             mail(home, f"old {number}")
-        await until(lambda: one.fleet.get_mail(OPERATOR).total == 40, "all are counted")
-        await until(lambda: (book(home).get("mail", {}).get(OPERATOR) or [[0]])[-1][0] == 40, "a look")
-        await until(lambda: book(home)["waiting"] == [], "all are settled")
+        await eventually(lambda: one.fleet.get_mail(OPERATOR).total == 40, "all are counted")
+        await eventually(lambda: (book(home).get("mail", {}).get(OPERATOR) or [[0]])[-1][0] == 40, "a look")
+        await eventually(lambda: book(home)["waiting"] == [], "all are settled")
     told = len(topic.requests)
     os.unlink(home.inbox_path(OPERATOR))
     for number in range(45):
         mail(home, f"new {number}")
     async with engine(home, topic):
-        await until(lambda: len(topic.requests) > told, "the push")
+        await eventually(lambda: len(topic.requests) > told, "the push")
     assert topic.requests[-1].headers["title"].startswith("45 messages · ")
 
 
-async def test_book_when_it_cannot_be_used_then_a_fault_nothing_is_sent_and_it_stays(
+async def test_unusable_push_record_is_an_error_that_sends_nothing_and_keeps_the_file(
     comm_home: Path, topic: ScriptedNtfy
 ) -> None:
     home = put_entries(comm_home)
@@ -399,38 +396,36 @@ async def test_book_when_it_cannot_be_used_then_a_fault_nothing_is_sent_and_it_s
     kept.parent.mkdir(parents=True, mode=0o700)
     kept.write_text("{")
     async with engine(home, topic) as one:
-        await until(lambda: [each for each in one.fleet.faults if each.duty == "push"], "the fault")
+        await eventually(lambda: [each for each in one.fleet.faults if each.duty == "push"], "the fault")
         assert "move it aside" in one.fleet.faults[0].sentence
-        await until(lambda: OPERATOR in one.fleet.agents, "the join")
+        await eventually(lambda: OPERATOR in one.fleet.agents, "the join")
         mail(home, "please look")
-        await until(lambda: one.fleet.get_mail(OPERATOR).unread, "it is counted")
+        await eventually(lambda: one.fleet.get_mail(OPERATOR).unread, "it is counted")
         assert kept.read_text() == "{"
     assert topic.requests == []
 
 
 @pytest.mark.slow
-async def test_mail_when_it_comes_in_quiet_hours_then_one_digest_after_them(
-    comm_home: Path, topic: ScriptedNtfy
-) -> None:
+async def test_mail_during_quiet_hours_is_sent_as_one_digest_afterwards(comm_home: Path, topic: ScriptedNtfy) -> None:
     home = put_entries(comm_home)
     set_up(f'quiet_hours = "{around_now(quiet_now=True)}"\n')
     async with engine(home, topic) as one:
-        await until(lambda: is_begun(home), "the first look")
+        await eventually(lambda: is_begun(home), "the first look")
         await until_said(one, "the hooks' pushes are taken at")
         mail(home, "please look")
         assert await asked(line(fields(PI_TURN))) == ACCEPTED
-        await until(
+        await eventually(
             lambda: (
                 quiet.open_held_push_queue(home, os.environ, settings.notify_state_dir(os.environ)).count_held_pushes()
                 == 2
             ),
             "both held",
         )
-        await until(lambda: book(home)["waiting"] == [], "it is settled")
+        await eventually(lambda: book(home)["waiting"] == [], "it is settled")
     assert topic.requests == []
     set_up("")
     async with engine(home, topic) as one:
-        await until(lambda: topic.requests, "the digest")
+        await eventually(lambda: topic.requests, "the digest")
         await until_said(one, "“2 notifications held back in quiet hours · ")
     (digest,) = topic.requests
     assert digest.headers["title"].startswith("2 notifications held back in quiet hours · ")
@@ -438,7 +433,7 @@ async def test_mail_when_it_comes_in_quiet_hours_then_one_digest_after_them(
     assert log()[-1]["reason"] == "quiet hours are over"
 
 
-async def test_quiet_hours_when_the_settings_change_then_they_count_without_a_restart(
+async def test_changed_quiet_hours_apply_without_a_restart(
     comm_home: Path, topic: ScriptedNtfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(quiet, "RELEASE_SECS", 0.05)
@@ -450,34 +445,35 @@ async def test_quiet_hours_when_the_settings_change_then_they_count_without_a_re
         await until_said(one, "is held back until the quiet hours are over")
         set_up("quiet_hours = ")  # half of a file says nothing of the hours
         assert await asked(line(fields(PI_TURN._replace(completion_id="c2")))) == ACCEPTED
-        await until(lambda: len(log()) > 1, "the second decision")
+        await eventually(lambda: len(log()) > 1, "the second decision")
         assert log()[-1]["reason"].endswith("(held back: quiet hours)")
         assert topic.requests == []
         set_up("")
-        await until(lambda: topic.requests, "the digest")
+        await eventually(lambda: topic.requests, "the digest")
         await until_said(one, "was pushed (quiet hours are over)")
     assert [each.headers["title"].partition(" · ")[0] for each in topic.requests] == [
         "2 notifications held back in quiet hours"
     ]
 
 
-async def test_pushes_when_the_decision_log_cannot_be_written_then_said_and_sent_all_the_same(
+async def test_unwritable_decision_log_is_reported_and_pushes_are_still_sent(
     comm_home: Path, topic: ScriptedNtfy
 ) -> None:
     home = put_entries(comm_home)
     Path(settings.notify_state_dir(os.environ), decision_log.FILE_NAME).mkdir(parents=True)
     async with engine(home, topic) as one:
-        await until(lambda: is_begun(home), "the first look")
+        await eventually(lambda: is_begun(home), "the first look")
         mail(home, "please look")
-        await until(lambda: topic.bodies == ["please look"], "the push")
+        await eventually(lambda: topic.bodies == ["please look"], "the push")
         await until_said(one, "mail to the operator: the decision log could not be written")
 
 
-async def test_decisions_when_the_engine_only_looks_then_they_are_told_there_too(comm_home: Path) -> None:
+async def test_read_only_engine_also_shows_the_decisions(comm_home: Path) -> None:
     """A window that may not write is one that a person reads, too; the log is a file of this box."""
-    home, base = put_entries(comm_home), settings.notify_state_dir(os.environ)
+    home = put_entries(comm_home)
+    base = settings.notify_state_dir(os.environ)
     async with Engine(home, environ(None), read_only_reason="it may not", tick_s=0.1) as one:
-        await until(one.core.get(NotificationServices).following_decisions.is_set, "the first look at the log")
+        await eventually(one.core.get(NotificationServices).following_decisions.is_set, "the first look at the log")
         assert one.fleet.stance is not EngineRole.HOST
         notice = PushNotification("T", "b", "info")
         assert decision_log.log_engine_push_result(
@@ -487,24 +483,27 @@ async def test_decisions_when_the_engine_only_looks_then_they_are_told_there_too
 
 
 @pytest.mark.slow
-async def test_engine_when_it_hands_over_to_a_daemon_then_that_serves_and_tells_nothing_twice(
+async def test_daemon_serves_after_taking_over_from_the_engine_and_repeats_no_push(
     comm_home: Path, topic: ScriptedNtfy
 ) -> None:
     home = put_entries(comm_home)
     async with engine(home, topic):
-        await until(lambda: is_begun(home), "the first look")
+        await eventually(lambda: is_begun(home), "the first look")
         mail(home, "first")
-        await until(lambda: topic.requests, "the push")
+        await eventually(lambda: topic.requests, "the push")
         daemon = await asyncio.create_subprocess_exec(SOTD, "run", env=environ(topic), stderr=subprocess.DEVNULL)
     try:
         mail(home, "second")
-        await until(
-            lambda: server.read_socket_owner(home, path()) == server.NotifySocketOwner(daemon.pid, "daemon"),
+        await eventually(
+            lambda: (
+                listening_socket.read_socket_owner(home, path())
+                == listening_socket.NotifySocketOwner(daemon.pid, "daemon")
+            ),
             "the daemon serves",
         )
-        await until(lambda: len(topic.requests) > 1, "the second push")
+        await eventually(lambda: len(topic.requests) > 1, "the second push")
         assert await asked(line(fields(PI_TURN))) == ACCEPTED
-        await until(lambda: len(topic.requests) > 2, "the turn's push")
+        await eventually(lambda: len(topic.requests) > 2, "the turn's push")
     finally:
         daemon.send_signal(signal.SIGTERM)
         assert await daemon.wait() == 0
@@ -512,27 +511,29 @@ async def test_engine_when_it_hands_over_to_a_daemon_then_that_serves_and_tells_
     assert not os.path.exists(path())
 
 
-async def test_duty_when_it_ends_while_it_binds_then_the_socket_is_not_left(
+async def test_service_that_ends_while_binding_leaves_no_socket(
     comm_home: Path, topic: ScriptedNtfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    binds, listen = threading.Event(), server.open_notify_socket
+    binds = threading.Event()
+    listen = listening_socket.open_notify_socket
 
-    def slow(*given: Any) -> server.NotifySocket:
+    def slow(*given: Any) -> listening_socket.NotifySocket:
         bound = listen(*given)
         binds.set()
         loop.call_soon_threadsafe(duty.cancel)
         time.sleep(0.1)  # the end comes while this thread has not told anybody
         return bound
 
-    monkeypatch.setattr(server, "open_notify_socket", slow)
-    home, loop = put_entries(comm_home), asyncio.get_running_loop()
+    monkeypatch.setattr(listening_socket, "open_notify_socket", slow)
+    home = put_entries(comm_home)
+    loop = asyncio.get_running_loop()
     pusher = _pusher(home, topic, Fleet())
     duty = asyncio.create_task(pusher.serve_hook_push_requests(lambda: None))
     await asyncio.wait({duty})
     assert binds.is_set()
     assert duty.cancelled()
     assert not os.path.exists(path())
-    assert server.read_socket_owner(home, path()) is None
+    assert listening_socket.read_socket_owner(home, path()) is None
     await pusher.close(1.0)
 
 
@@ -554,22 +555,23 @@ def _pusher(home: CommHome, topic: ScriptedNtfy, fleet: Fleet) -> PushService:
 async def two_rounds(home: CommHome, topic: ScriptedNtfy, fleet: Fleet) -> None:
     """Have a notifier look at a fleet twice, as between a start and an end of the engine."""
     pusher = _pusher(home, topic, fleet)
-    changed, rounds = asyncio.Event(), 0
+    changed = asyncio.Event()
+    rounds = 0
 
     def well() -> None:
         nonlocal rounds
         rounds += 1
 
     duty = asyncio.create_task(pusher.send_pushes_for_engine_events(changed, well))
-    await until(lambda: rounds, "a round")
+    await eventually(lambda: rounds, "a round")
     changed.set()
-    await until(lambda: rounds > 1, "another round")
+    await eventually(lambda: rounds > 1, "another round")
     duty.cancel()
     await asyncio.wait({duty})
     await pusher.close(1.0)
 
 
-async def test_lock_when_nobody_clears_it_then_one_push_over_a_restart(comm_home: Path, topic: ScriptedNtfy) -> None:
+async def test_stuck_lock_is_pushed_once_even_across_a_restart(comm_home: Path, topic: ScriptedNtfy) -> None:
     home = put_entries(comm_home)
     now = home.clock.now()
     wedged = RegistryLockState(

@@ -13,10 +13,14 @@ from sot_tui.comm.home import CommHome
 from sot_tui.notify import decision_log, engine_pushes, event as events
 from sot_tui.notify.decide import SEND, SILENT
 from sot_tui.notify.decision_feed import ENTRIES_LOST, MAX_POLL_BYTES, DecisionLogFollower, parse_decision_feed_entry
+from tests.notify.sample_events import STOP
+from tests.notify.stand_ins import home
 from tests.support.process_resources import list_open_files_below
 
 if TYPE_CHECKING:
     from sot_tui.notify.decision_feed import DecisionFeedEntry
+
+__all__ = ["home"]
 
 EVENT = events.NotifyEvent(
     1, "claude-code", "s", events.IGNORED, "Stop", "", "c", "", "", "", "", "", "", goal_active=False
@@ -50,7 +54,7 @@ def sent(*titles: str) -> list[str]:
     return [f"“{title}” was pushed (why)" for title in titles]
 
 
-def test_news_when_it_grows_then_each_line_once_and_no_history(log: Log) -> None:
+def test_follower_reports_each_new_line_once_and_no_history(log: Log) -> None:
     log.add("old")
     assert log.news() == []
     log.add("a")
@@ -59,13 +63,13 @@ def test_news_when_it_grows_then_each_line_once_and_no_history(log: Log) -> None
     assert log.news() == []
 
 
-def test_news_when_there_was_no_log_at_first_then_all_of_it_is_new(log: Log) -> None:
+def test_all_of_a_log_that_did_not_exist_at_first_is_new(log: Log) -> None:
     assert log.news() == []
     log.add("first")
     assert log.news() == sent("first")
 
 
-def test_news_when_it_was_put_aside_then_the_rest_of_it_comes_first(log: Log) -> None:
+def test_rest_of_a_rotated_log_is_reported_first(log: Log) -> None:
     log.news()
     log.add("a")
     assert log.news() == sent("a")
@@ -80,7 +84,7 @@ def put_aside(log: Log) -> None:
     log.file.rename(f"{log.file}.1")
 
 
-def test_news_when_it_was_put_aside_twice_then_nothing_of_either_is_lost_and_that_more_may_be_is_said(log: Log) -> None:
+def test_follower_reads_both_logs_after_two_rotations_and_warns_of_a_possible_gap(log: Log) -> None:
     log.add("long before")
     put_aside(log)
     log.news()
@@ -96,7 +100,7 @@ def test_news_when_it_was_put_aside_twice_then_nothing_of_either_is_lost_and_tha
     assert log.news() == sent("e")
 
 
-def test_news_when_it_is_removed_beside_an_older_one_then_that_is_no_news(log: Log) -> None:
+def test_older_log_is_not_reported_when_the_current_one_is_removed(log: Log) -> None:
     log.add("long before")
     put_aside(log)
     log.add("before")
@@ -106,7 +110,7 @@ def test_news_when_it_is_removed_beside_an_older_one_then_that_is_no_news(log: L
     assert log.news() == sent("new")
 
 
-def test_news_when_a_look_fails_half_way_then_the_next_one_tells_all(log: Log) -> None:
+def test_next_read_reports_everything_after_one_fails_halfway(log: Log) -> None:
     log.news()
     log.add("a")
     log.news()
@@ -120,7 +124,7 @@ def test_news_when_a_look_fails_half_way_then_the_next_one_tells_all(log: Log) -
     assert log.news() == sent("b", "c")
 
 
-def test_following_when_it_is_closed_then_no_file_is_left_open(log: Log) -> None:
+def test_closed_follower_leaves_no_file_open(log: Log) -> None:
     log.add("a")
     for _ in range(3):
         log.news()
@@ -135,7 +139,7 @@ def test_following_when_it_is_closed_then_no_file_is_left_open(log: Log) -> None
     assert not list_open_files_below(log.base)
 
 
-def test_news_when_it_was_cut_or_is_another_one_then_it_is_read_from_its_start(log: Log) -> None:
+def test_truncated_or_replaced_log_is_read_from_its_start(log: Log) -> None:
     log.add("long before")
     log.news()
     log.file.write_bytes(b"")
@@ -147,7 +151,7 @@ def test_news_when_it_was_cut_or_is_another_one_then_it_is_read_from_its_start(l
     assert log.news() == sent("y")
 
 
-def test_news_when_half_a_line_stands_there_then_it_waits_for_the_other_half(log: Log) -> None:
+def test_partial_line_is_held_until_the_rest_arrives(log: Log) -> None:
     log.news()
     log.add("a")
     whole = log.file.read_bytes()
@@ -158,7 +162,7 @@ def test_news_when_half_a_line_stands_there_then_it_waits_for_the_other_half(log
     assert log.news() == sent("a")
 
 
-def test_news_when_it_grows_faster_than_it_is_read_then_the_newest_and_how_much_was_left_out(log: Log) -> None:
+def test_follower_that_falls_behind_gives_the_newest_lines_and_how_much_it_skipped(log: Log) -> None:
     log.news()
     count = 2 * MAX_POLL_BYTES // 100
     for number in range(count):
@@ -170,7 +174,7 @@ def test_news_when_it_grows_faster_than_it_is_read_then_the_newest_and_how_much_
     assert log.news() == []
 
 
-def test_news_when_it_may_not_be_read_then_that_is_said_and_nothing_is_lost(log: Log) -> None:
+def test_unreadable_log_is_reported_and_nothing_is_lost(log: Log) -> None:
     log.add("old")
     log.news()
     log.add("a")
@@ -245,7 +249,7 @@ def line(**said: object) -> bytes:
         (b"\xff", None),
     ],
 )
-def test_line_when_it_is_read_then_says_what_came_of_it(data: bytes, words: tuple[object, ...] | None) -> None:
+def test_parsed_line_gives_the_outcome_of_the_decision(data: bytes, words: tuple[object, ...] | None) -> None:
     found: DecisionFeedEntry | None = parse_decision_feed_entry(data)
     assert (None if found is None else (found.message, found.good, found.pushed)) == words
 
@@ -260,19 +264,19 @@ def test_line_when_it_is_read_then_says_what_came_of_it(data: bytes, words: tupl
         (7, None),
     ],
 )
-def test_line_when_it_says_when_then_that_is_its_moment(at: object, seconds: float | None) -> None:
+def test_line_with_a_timestamp_is_dated_by_it(at: object, seconds: float | None) -> None:
     found = parse_decision_feed_entry(line(time=at))
     assert found is not None
     assert found.at == seconds
 
 
-def test_words_when_they_are_long_then_are_cut() -> None:
+def test_long_texts_are_truncated() -> None:
     found = parse_decision_feed_entry(line(outcome=SEND, title="x" * 5000))
     assert found is not None
     assert len(found.message) < 300
 
 
-def test_log_when_it_is_a_link_then_what_it_leads_to_is_followed(log: Log) -> None:
+def test_log_that_is_a_link_is_followed_to_its_target(log: Log) -> None:
     os.makedirs(log.base)
     there = Path(log.base, "there")
     there.touch()
@@ -281,3 +285,26 @@ def test_log_when_it_is_a_link_then_what_it_leads_to_is_followed(log: Log) -> No
     with there.open("ab") as file:
         file.write(line(outcome=SEND, title="a", reason="why") + b"\n")
     assert log.news() == sent("a")
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize("other_writer", ["holds the lock", "has just rotated"])
+def test_old_log_is_not_overwritten_when_another_writer_rotates_it(home, monkeypatch, other_writer):
+    log = Path(home.path, decision_log.FILE_NAME)
+    old = Path(home.path, f"{decision_log.FILE_NAME}.1")
+    log.write_text("full\n")
+    old.write_text("full\n")
+
+    def try_lock(_disk, _descriptor):
+        if other_writer == "holds the lock":
+            log.write_text("changed\n")
+            return False
+        log.rename(old)
+        log.touch()
+        return True
+
+    monkeypatch.setattr(decision_log, "ROTATE_BYTES", 1)
+    monkeypatch.setattr(type(home.disk), "try_lock", try_lock)
+    assert decision_log.append_decision_log_entry(home, home.path, STOP, decision_log.DecisionLogEntry("send", ""))
+    assert old.read_text() == "full\n"
+    assert not log.read_text().startswith("full")

@@ -73,7 +73,7 @@ def around(limit: int, name: str) -> Iterator[tuple[bytes, bytes]]:
                 yield line({**fields(), "event": {**event._asdict(), name: value}}), answer
 
 
-def test_daemon_when_a_field_is_of_every_length_around_its_limit_then_taken_up_to_it(topic: ScriptedNtfy) -> None:
+def test_daemon_accepts_each_field_up_to_its_length_limit(topic: ScriptedNtfy) -> None:
     """NFR-19, NFR-20: each field is accepted up to its byte limit and rejected beyond it."""
     daemon = Notifyd(topic.url)
     try:
@@ -84,7 +84,7 @@ def test_daemon_when_a_field_is_of_every_length_around_its_limit_then_taken_up_t
         daemon.kill()
 
 
-def test_daemon_when_the_texts_are_of_every_length_around_their_budget_then_they_share_it(topic: ScriptedNtfy) -> None:
+def test_daemon_makes_the_texts_share_their_budget_at_every_length(topic: ScriptedNtfy) -> None:
     """NFR-17: the two texts together must fit in 8192 bytes."""
     daemon = Notifyd(topic.url)
     try:
@@ -100,7 +100,7 @@ def test_daemon_when_the_texts_are_of_every_length_around_their_budget_then_they
         daemon.kill()
 
 
-def test_daemon_when_a_line_is_of_every_length_around_the_limit_then_taken_up_to_it(topic: ScriptedNtfy) -> None:
+def test_daemon_accepts_a_line_up_to_its_length_limit(topic: ScriptedNtfy) -> None:
     """NFR-02: the 64 KiB limit on a request counts its newline."""
     daemon = Notifyd(topic.url)
     bare = line(fields(IDLE)).rstrip(b"\n")
@@ -120,7 +120,7 @@ def test_daemon_when_a_line_is_of_every_length_around_the_limit_then_taken_up_to
 # -- in pieces, slowly, and by halves ---------------------------------------------------------------------------------
 
 
-def test_daemon_when_a_line_is_split_at_every_byte_then_it_is_one_request(topic: ScriptedNtfy) -> None:
+def test_line_split_at_any_byte_is_one_request(topic: ScriptedNtfy) -> None:
     """NFR-03: the newline ends a request, even if the connection stays open."""
     daemon = Notifyd(topic.url)
     whole = line(fields(IDLE._replace(cwd="/é/完/😀")))
@@ -139,7 +139,7 @@ def test_daemon_when_a_line_is_split_at_every_byte_then_it_is_one_request(topic:
         daemon.kill()
 
 
-def test_daemon_when_a_client_says_one_byte_at_a_time_then_it_is_one_request(topic: ScriptedNtfy) -> None:
+def test_line_sent_one_byte_at_a_time_is_one_request(topic: ScriptedNtfy) -> None:
     daemon = Notifyd(topic.url)
     whole = line(fields(PI_TURN))
     try:
@@ -153,7 +153,7 @@ def test_daemon_when_a_client_says_one_byte_at_a_time_then_it_is_one_request(top
     assert topic.bodies == ["assistant"]
 
 
-def test_daemon_when_clients_half_close_at_any_byte_then_rejected_and_after_the_line_accepted(
+def test_half_close_is_rejected_before_the_end_of_the_line_and_accepted_after_it(
     topic: ScriptedNtfy,
 ) -> None:
     """NAK-06: an unfinished line is rejected, so nothing is done with it."""
@@ -170,7 +170,7 @@ def test_daemon_when_clients_half_close_at_any_byte_then_rejected_and_after_the_
     assert topic.bodies == ["assistant"]
 
 
-def test_daemon_when_a_client_never_stops_dripping_then_rejected_at_the_read_deadline(short_tmp_path: Path) -> None:
+def test_client_that_trickles_forever_is_rejected_at_the_read_deadline(short_tmp_path: Path) -> None:
     """NFR-04: a client that stalls in mid-line is timed out."""
     served = Daemon(short_tmp_path, read_secs=0.3)
     try:
@@ -184,7 +184,7 @@ def test_daemon_when_a_client_never_stops_dripping_then_rejected_at_the_read_dea
     assert served.logged == ['msg="notify frame rejected" reason=read_deadline']
 
 
-def test_daemon_when_more_clients_dawdle_than_it_serves_then_the_others_wait_and_it_holds_no_more(
+def test_slow_clients_beyond_the_limit_wait_and_the_daemon_holds_no_more(
     topic: ScriptedNtfy,
 ) -> None:
     daemon = Notifyd(topic.url)
@@ -210,7 +210,7 @@ def test_daemon_when_more_clients_dawdle_than_it_serves_then_the_others_wait_and
     assert topic.bodies == ["assistant"]
 
 
-def test_daemon_when_clients_go_at_any_byte_then_it_serves_on(topic: ScriptedNtfy) -> None:
+def test_daemon_keeps_serving_when_clients_disconnect_at_any_byte(topic: ScriptedNtfy) -> None:
     daemon = Notifyd(topic.url)
     whole = line(fields(PI_TURN))
     try:
@@ -379,7 +379,7 @@ def besiege(topic: ScriptedNtfy, short_tmp_path: Path, count: int, seed: int) ->
 
 
 @pytest.mark.stress
-def test_daemon_when_two_thousand_requests_are_spoiled_then_each_has_its_answer_and_each_push_goes_once(
+def test_two_thousand_mutated_requests_each_get_an_answer_and_each_push_goes_once(
     topic: ScriptedNtfy, short_tmp_path: Path
 ) -> None:
     """NAK-02, NAK-05, NFA-09: there are only three answers, and a duplicate is neither composed nor pushed."""
@@ -388,7 +388,7 @@ def test_daemon_when_two_thousand_requests_are_spoiled_then_each_has_its_answer_
 
 @pytest.mark.torture
 @pytest.mark.timeout(3600)
-def test_daemon_when_a_million_requests_are_spoiled_then_each_has_its_answer_and_each_push_goes_once(
+def test_a_million_mutated_requests_each_get_an_answer_and_each_push_goes_once(
     topic: ScriptedNtfy, short_tmp_path: Path
 ) -> None:
     besiege(topic, short_tmp_path, 1_000_000, 11)

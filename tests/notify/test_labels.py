@@ -22,6 +22,7 @@ from sot_tui.notify.delivery import PushDeliveryContext
 from sot_tui.notify.labels import SessionLabelStore, SessionLabelStoreError, SessionLabelUpdatePlan, hash_string_pair
 from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, SESSION_END, STOP, write_summary_program
+from tests.notify.stand_ins import home
 from tests.protocol.faults.disks import FailingDisk, record_steps
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.forking import preloaded
@@ -32,6 +33,8 @@ if TYPE_CHECKING:
 
     from sot_tui.notify.decide import PushNotification
     from sot_tui.notify.event import NotifyEvent
+
+__all__ = ["home"]
 
 SESSION = "f3d5320affd09a091f10bbc85136562744735bca7b9fd988fd7ccc1d86d38004.json"
 MATERIAL = "37e89435e7ee0cd6b5c61248eece6af72d8f847cd536ed653f0ac75f2463f819"
@@ -92,13 +95,11 @@ def seen(folder: Path) -> dict[str, tuple[object, ...]]:
         (("ab", ""), "5275cd81a7ab85c7219cbe049231f08aab0913631cfd098890af6791862ef41e"),
     ],
 )
-def test_digest_when_a_pair_is_named_then_the_references_own(pair: tuple[str, str], name: str) -> None:
+def test_hash_of_a_pair_matches_the_reference(pair: tuple[str, str], name: str) -> None:
     assert hash_string_pair(*pair) == name
 
 
-def test_first_completion_when_planned_and_finished_then_a_private_record_of_nine_keys(
-    base: Path, store: SessionLabelStore
-) -> None:
+def test_first_completion_writes_a_private_record_with_nine_keys(base: Path, store: SessionLabelStore) -> None:
     plan = store.count_turn_and_plan_label_update(PI_TURN)
     assert (plan.label, plan.refresh) == ("", True)
     planned = {
@@ -121,9 +122,7 @@ def test_first_completion_when_planned_and_finished_then_a_private_record_of_nin
     assert os.listdir(base / labels.FOLDER) == [SESSION]
 
 
-def test_label_when_the_answer_leaves_it_out_then_it_is_kept_and_counts_as_given(
-    base: Path, store: SessionLabelStore
-) -> None:
+def test_label_omitted_from_the_answer_is_kept_and_counts_as_refreshed(base: Path, store: SessionLabelStore) -> None:
     named(store)
     plans = [store.count_turn_and_plan_label_update(turn(number)) for number in range(2, 6)]
     assert [plan.refresh for plan in plans] == [False, False, False, True]
@@ -131,16 +130,26 @@ def test_label_when_the_answer_leaves_it_out_then_it_is_kept_and_counts_as_given
     assert (kept(base)["label"], kept(base)["last_successful_refresh_exchange"]) == (LABEL, 5)
 
 
-def test_plan_when_the_same_completion_comes_again_then_nothing_is_asked_or_written(
-    base: Path, store: SessionLabelStore
-) -> None:
+@pytest.mark.guard
+@pytest.mark.parametrize("owners", [(1,), (0, 1)], ids=["folder", "file"])
+def test_label_is_not_read_from_another_users_folder_or_file(home, monkeypatch, owners):
+    store = labels.SessionLabelStore(home, home.path)
+    uid = os.getuid()
+    store.count_turn_and_plan_label_update(STOP)
+    offsets = iter(owners)
+    monkeypatch.setattr(os, "getuid", lambda: uid + next(offsets, 0))
+    with pytest.raises(labels.SessionLabelStoreError):
+        store.get_label(STOP)
+
+
+def test_repeated_completion_requests_and_writes_nothing(base: Path, store: SessionLabelStore) -> None:
     named(store)
     before = seen(base)
     assert store.count_turn_and_plan_label_update(PI_TURN)[:2] == (LABEL, False)
     assert seen(base) == before
 
 
-def test_plan_when_an_attempt_failed_then_other_words_are_tried_and_the_same_are_not(
+def test_failed_attempt_is_retried_for_a_different_text_but_not_for_the_same(
     base: Path, store: SessionLabelStore
 ) -> None:
     assert store.count_turn_and_plan_label_update(turn(1)).refresh
@@ -149,7 +158,7 @@ def test_plan_when_an_attempt_failed_then_other_words_are_tried_and_the_same_are
     assert (kept(base)["exchange_count"], kept(base)["label"]) == (3, "")
 
 
-def test_plan_when_words_were_never_tried_then_they_are_though_an_exchange_before_had_them(
+def test_text_that_was_never_tried_is_tried_even_if_an_earlier_exchange_had_it(
     store: SessionLabelStore,
 ) -> None:
     named(store, turn(1))
@@ -158,9 +167,7 @@ def test_plan_when_words_were_never_tried_then_they_are_though_an_exchange_befor
     assert store.count_turn_and_plan_label_update(turn(5)._replace(user="question 4")).refresh
 
 
-def test_plan_when_the_counter_is_full_then_unavailable_and_nothing_written(
-    base: Path, store: SessionLabelStore
-) -> None:
+def test_full_counter_makes_the_label_unavailable_and_writes_nothing(base: Path, store: SessionLabelStore) -> None:
     named(store)
     full = {**kept(base), "source_generation": labels.MAX_COUNTER, "exchange_count": labels.MAX_COUNTER}
     file_of(base).write_text(json.dumps(full))
@@ -171,9 +178,7 @@ def test_plan_when_the_counter_is_full_then_unavailable_and_nothing_written(
     assert labels.read_label_record(get_current_comm_home(), str(base), "pi", "session-1") is not None
 
 
-def test_finish_when_a_later_completion_was_planned_then_the_record_stays_and_the_push_has_its_name(
-    base: Path, store: SessionLabelStore
-) -> None:
+def test_stale_finish_leaves_the_record_alone_but_its_push_gets_the_label(base: Path, store: SessionLabelStore) -> None:
     first = store.count_turn_and_plan_label_update(turn(1))
     store.count_turn_and_plan_label_update(turn(2))
     before = seen(base)
@@ -205,7 +210,7 @@ def test_finish_when_a_later_completion_was_planned_then_the_record_stays_and_th
         {"more": 1},
     ],
 )
-def test_record_when_it_is_not_as_this_program_writes_it_then_unavailable_and_left_as_it_is(
+def test_record_in_an_unexpected_format_is_unavailable_and_left_unchanged(
     base: Path, store: SessionLabelStore, spoil: dict[str, object]
 ) -> None:
     named(store)
@@ -225,7 +230,7 @@ def test_record_when_it_is_not_as_this_program_writes_it_then_unavailable_and_le
         lambda said: said.ljust(labels.MAX_FILE_BYTES + 1),
     ],
 )
-def test_record_when_its_bytes_are_none_then_unavailable_and_left_as_it_is(
+def test_record_with_invalid_bytes_is_unavailable_and_left_unchanged(
     base: Path, store: SessionLabelStore, spoil: Callable[[bytes], bytes]
 ) -> None:
     named(store)
@@ -243,11 +248,13 @@ def unavailable(base: Path, store: SessionLabelStore) -> None:
 
 
 @pytest.mark.parametrize("spoil", ["open folder", "linked folder", "linked file", "open file", "folder", "linked base"])
-def test_store_when_it_is_not_private_then_unavailable_and_nothing_modified(
+def test_store_that_is_not_private_is_unavailable_and_left_unchanged(
     base: Path, store: SessionLabelStore, spoil: str
 ) -> None:
     named(store)
-    folder, file, aside = base / labels.FOLDER, file_of(base), base.parent / "aside"
+    folder = base / labels.FOLDER
+    file = file_of(base)
+    aside = base.parent / "aside"
     match spoil:
         case "open folder":
             folder.chmod(0o755)
@@ -263,7 +270,7 @@ def test_store_when_it_is_not_private_then_unavailable_and_nothing_modified(
     unavailable(base, store)
 
 
-def test_store_when_any_step_on_the_disk_fails_then_unavailable_or_the_whole_record(base: Path) -> None:
+def test_any_failed_disk_step_leaves_the_label_unavailable_or_the_record_whole(base: Path) -> None:
     def act(disk: Any) -> None:
         named(SessionLabelStore(CommHome(get_current_comm_home().path, disk=disk), str(base)))
 
@@ -332,7 +339,7 @@ def pushes(base: Path, tmp_path: Path) -> Pushes:
 
 
 @pytest.mark.slow
-def test_session_when_nine_exchanges_succeed_then_a_name_is_asked_for_at_one_five_and_nine(pushes: Pushes) -> None:
+def test_label_is_requested_at_exchanges_one_five_and_nine(pushes: Pushes) -> None:
     """NFA-07: the composer never gets a second try at a completion."""
     titles = [pushes.tell(turn(number))[0] for number in range(1, 10)]
     assert len(pushes.asked) == 9
@@ -341,9 +348,7 @@ def test_session_when_nine_exchanges_succeed_then_a_name_is_asked_for_at_one_fiv
     assert titles == [f"Name given {number} · earth:3" for number in (1, 1, 1, 1, 5, 5, 5, 5, 9)]
 
 
-def test_input_when_its_session_has_a_name_then_it_is_the_title_and_the_file_is_not_touched(
-    base: Path, pushes: Pushes
-) -> None:
+def test_input_event_uses_the_session_label_as_its_title_and_leaves_the_file_alone(base: Path, pushes: Pushes) -> None:
     pushes.tell(STOP)
     before = seen(base / labels.FOLDER)
     title, body, entry = pushes.tell(PERMISSION_REQUEST)
@@ -355,9 +360,7 @@ def test_input_when_its_session_has_a_name_then_it_is_the_title_and_the_file_is_
     assert len(pushes.asked) == 1
 
 
-def test_push_when_the_store_is_not_private_then_it_goes_without_a_name_and_the_log_says_so(
-    base: Path, pushes: Pushes
-) -> None:
+def test_push_goes_without_a_label_if_the_store_is_not_private_and_the_log_says_so(base: Path, pushes: Pushes) -> None:
     (base / labels.FOLDER).mkdir(parents=True)
     (base / labels.FOLDER).chmod(0o755)
     title, body, entry = pushes.tell(PI_TURN)
@@ -370,7 +373,7 @@ def test_push_when_the_store_is_not_private_then_it_goes_without_a_name_and_the_
     assert os.listdir(base / labels.FOLDER) == []
 
 
-def test_push_when_the_name_cannot_be_kept_then_it_goes_with_the_one_before(base: Path, tmp_path: Path) -> None:
+def test_push_uses_the_previous_label_if_the_new_one_cannot_be_saved(base: Path, tmp_path: Path) -> None:
     spoil = f"import shutil\nos.chmod({str(base / labels.FOLDER)!r}, 0o755)\n"
     answer = "print(json.dumps({'version': 1, 'ok': True, 'body': 'b', 'label': 'One two three'}))"
     title, body, entry = Pushes(base, tmp_path, spoil + answer).tell(PI_TURN)
@@ -379,9 +382,7 @@ def test_push_when_the_name_cannot_be_kept_then_it_goes_with_the_one_before(base
 
 
 @pytest.mark.parametrize("code", ["sys.exit(1)", "print(json.dumps({'version': 1, 'ok': True, 'body': 'b'}))"])
-def test_push_when_the_program_gives_no_name_at_first_then_the_project_is_the_title(
-    base: Path, tmp_path: Path, code: str
-) -> None:
+def test_project_is_the_title_until_the_program_gives_a_label(base: Path, tmp_path: Path, code: str) -> None:
     title, body, entry = Pushes(base, tmp_path, code).tell(PI_TURN)
     assert (title, body) == ("project · earth:3", "assistant")
     assert entry["reason"] == "root completion (enrichment failed: invalid helper protocol)"
@@ -400,7 +401,7 @@ def test_push_when_the_program_gives_no_name_at_first_then_the_project_is_the_ti
         PI_TURN._replace(session_id=""),
     ],
 )
-def test_labels_when_no_completion_is_composed_for_then_no_folder_is_made(
+def test_no_label_folder_is_created_if_no_completion_is_composed(
     base: Path, pushes: Pushes, event: NotifyEvent
 ) -> None:
     delivery.push_and_log_event(pushes.channel, NotifyRequestFrame(event, ""))
@@ -409,9 +410,7 @@ def test_labels_when_no_completion_is_composed_for_then_no_folder_is_made(
     assert not pushes.requests.exists()
 
 
-def test_labels_when_no_composer_can_run_then_a_name_that_there_is_still_shows(
-    base: Path, store: SessionLabelStore
-) -> None:
+def test_existing_label_still_shows_if_no_composer_can_run(base: Path, store: SessionLabelStore) -> None:
     named(store)
     before = seen(base)
     assert make_push_text_generator(None, store)(turn(2)) == GeneratedPushText(LABEL, error="invalid configuration")
@@ -431,7 +430,7 @@ def metadata(*words: str) -> tuple[int, bytes, bytes]:
 
 
 @pytest.mark.e2e
-def test_session_metadata_when_the_session_is_unknown_then_missing_and_nothing_created(short_tmp_path: Path) -> None:
+def test_metadata_of_an_unknown_session_is_missing_and_creates_nothing(short_tmp_path: Path) -> None:
     before = seen(short_tmp_path)
     said = (
         b'{"version":1,"status":"missing","harness":"pi","session_id":"session-1","label":"","completion_id":"",'
@@ -448,7 +447,7 @@ def test_session_metadata_when_the_session_is_unknown_then_missing_and_nothing_c
 
 @pytest.mark.e2e
 @pytest.mark.guard
-def test_session_metadata_when_there_is_a_record_then_known_or_unavailable_and_nothing_touched(
+def test_metadata_with_a_record_is_known_or_unavailable_and_changes_nothing(
     base: Path, store: SessionLabelStore
 ) -> None:
     named(store)
@@ -491,5 +490,5 @@ def test_session_metadata_when_there_is_a_record_then_known_or_unavailable_and_n
     ],
 )
 @pytest.mark.guard
-def test_session_metadata_when_the_request_is_none_then_one_line_says_so(words: list[str]) -> None:
+def test_invalid_metadata_request_is_reported_in_one_line(words: list[str]) -> None:
     assert metadata(*words) == (2, b'{"version":1,"status":"invalid_request"}\n', b"")

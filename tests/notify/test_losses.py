@@ -70,7 +70,7 @@ def delivering(daemon: Notifyd, count: int) -> Iterator[list[socket.socket]]:
 
 
 @pytest.mark.parametrize("waits_for_the_topic", [True, False])
-def test_sigterm_when_fifty_pushes_are_under_way_then_each_is_finished_and_nobody_new_is_taken(
+def test_sigterm_finishes_fifty_running_pushes_and_accepts_no_new_client(
     topic: ScriptedNtfy, short_tmp_path: Path, *, waits_for_the_topic: bool
 ) -> None:
     """NAK-03: a graceful shutdown gives accepted events a limited time to finish."""
@@ -94,7 +94,7 @@ def test_sigterm_when_fifty_pushes_are_under_way_then_each_is_finished_and_nobod
 
 
 @pytest.mark.guard
-def test_stop_when_a_line_is_half_said_then_its_other_half_is_heard_and_the_event_is_pushed(
+def test_stop_waits_for_the_rest_of_a_partial_line_and_pushes_its_event(
     short_tmp_path: Path,
 ) -> None:
     """An accepted connection is served to the end, within its read deadline."""
@@ -114,14 +114,15 @@ def test_stop_when_a_line_is_half_said_then_its_other_half_is_heard_and_the_even
     assert [notice.body for notice in served.sent] == ["said 0"]
 
 
-def test_sigterm_when_hooks_come_all_the_while_then_just_what_was_accepted_is_pushed(
+def test_sigterm_amid_constant_hooks_pushes_exactly_what_was_accepted(
     topic: ScriptedNtfy, short_tmp_path: Path
 ) -> None:
     """NAK-03: answering `accepted` commits the daemon to handling the event."""
     daemon = Notifyd(topic.url)
     taken: set[str] = set()
     refused: set[str] = set()
-    enough, over = Flag(), Flag()
+    enough = Flag()
+    over = Flag()
 
     def come(first: int) -> None:
         number = first
@@ -154,7 +155,7 @@ def test_sigterm_when_hooks_come_all_the_while_then_just_what_was_accepted_is_pu
     assert not [entry for entry in decisions(short_tmp_path) if "send failed" in entry["reason"]]
 
 
-def test_sigterm_when_the_topic_never_answers_then_it_ends_all_the_same_and_says_what_failed(
+def test_sigterm_ends_the_daemon_and_reports_failures_if_the_topic_never_answers(
     topic: ScriptedNtfy, short_tmp_path: Path
 ) -> None:
     """NFA-06: a stuck handler cannot delay shutdown indefinitely."""
@@ -170,7 +171,7 @@ def test_sigterm_when_the_topic_never_answers_then_it_ends_all_the_same_and_says
 # -- what the protocol allows, and each of it alone -------------------------------------------------------------------
 
 
-def test_loss_when_the_daemon_is_killed_between_answer_and_push_then_that_one_alone_and_a_retry_is_taken(
+def test_kill_between_ack_and_push_loses_only_that_push_and_a_retry_is_accepted(
     topic: ScriptedNtfy,
 ) -> None:
     """NFA-04: a crash between `accepted` and the push loses it, because the client has already handed it over."""
@@ -189,7 +190,7 @@ def test_loss_when_the_daemon_is_killed_between_answer_and_push_then_that_one_al
     assert topic.bodies == ["said 1", "said 0"]
 
 
-def test_duplicate_when_a_daemon_starts_anew_then_it_takes_what_another_delivered_and_no_further_one(
+def test_new_daemon_accepts_an_already_delivered_event_only_once(
     topic: ScriptedNtfy,
 ) -> None:
     """NFA-05: a restarted daemon has forgotten its claims, so a repeated event is pushed again."""
@@ -203,9 +204,7 @@ def test_duplicate_when_a_daemon_starts_anew_then_it_takes_what_another_delivere
     assert topic.bodies == ["said 0"] * 2
 
 
-def test_duplicate_when_the_answer_is_lost_then_hook_and_daemon_both_push(
-    topic: ScriptedNtfy, short_tmp_path: Path
-) -> None:
+def test_hook_and_daemon_both_push_if_the_ack_is_lost(topic: ScriptedNtfy, short_tmp_path: Path) -> None:
     """NFA-03: a client that misses the `accepted` answer pushes too, so the push may arrive twice."""
     daemon = Notifyd(topic.url, XDG_STATE_HOME=str(short_tmp_path / "other"))
     os.rename(daemon.path, f"{daemon.path}.there")

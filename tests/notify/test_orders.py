@@ -130,7 +130,9 @@ class Order:
     """One order of things, as it is played and as it must come out."""
 
     def __init__(self, topic: ScriptedNtfy, short_tmp_path: Path, chance: random.Random) -> None:
-        self.topic, self.room, self.chance = topic, short_tmp_path, chance
+        self.topic = topic
+        self.room = short_tmp_path
+        self.chance = chance
         self.model = Model()
         self.daemon: Pushing | None = Pushing(short_tmp_path, topic)
         self.done: list[str] = []
@@ -253,7 +255,8 @@ class Order:
         event = self.next_completion()
         self.model.hook(event, lost=False, dry=False)
         answers: list[bytes] = []
-        daemon, data = self.daemon, frames.encode_request_frame(NotifyRequestFrame(event, ""))
+        daemon = self.daemon
+        data = frames.encode_request_frame(NotifyRequestFrame(event, ""))
         threads = [Thread(target=lambda: answers.append(daemon.answer(data))) for _ in range(4)]
         for thread in threads:
             thread.start()
@@ -283,7 +286,8 @@ class Order:
         said = self.daemon.answer(frames.encode_request_frame(frame)) if self.daemon else b""
         assert said == wanted, event
         if lost or said not in {ACCEPTED, DUPLICATE}:
-            inline, said_here = sender(self.topic), list[str]()
+            inline = sender(self.topic)
+            said_here = list[str]()
             send = inline.send
             delivery.push_and_log_event(
                 PushDeliveryContext(
@@ -304,7 +308,7 @@ def orders(topic: ScriptedNtfy, short_tmp_path: Path, count: int, seed: int) -> 
 
 
 @pytest.mark.stress
-def test_completions_in_fifty_orders_of_things_then_each_is_told_once_but_for_what_the_contract_names(
+def test_completions_in_fifty_random_orders_are_pushed_once_except_as_the_contract_allows(
     topic: ScriptedNtfy, short_tmp_path: Path
 ) -> None:
     """NCL-03: a repeat is a duplicate both during delivery and after it succeeds."""
@@ -313,7 +317,7 @@ def test_completions_in_fifty_orders_of_things_then_each_is_told_once_but_for_wh
 
 @pytest.mark.torture
 @pytest.mark.timeout(3600)
-def test_completions_in_ten_thousand_orders_of_things_then_each_is_told_once_but_for_what_the_contract_names(
+def test_completions_in_ten_thousand_orders_are_pushed_once_except_as_the_contract_allows(
     topic: ScriptedNtfy, short_tmp_path: Path
 ) -> None:
     orders(topic, short_tmp_path, 10_000, 2)

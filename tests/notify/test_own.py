@@ -42,11 +42,11 @@ def after(book: PushQueueState, *lines: ScannedInboxLine) -> PushQueueState:
     )
 
 
-def test_mail_when_it_was_there_at_the_first_look_then_nothing_is_pushed() -> None:
+def test_mail_that_exists_at_the_first_check_is_not_pushed() -> None:
     assert after(PushQueueState(), *(found(number) for number in range(1, 500))).waiting == ()
 
 
-def test_mail_when_new_then_one_push_for_each_and_none_at_the_next_look() -> None:
+def test_each_new_message_is_pushed_once_and_not_at_the_next_check() -> None:
     book = after(after(PushQueueState()), found(1), found(2, "ask\n# you"))
     assert [(push.title, push.body) for push in book.waiting] == [
         ("mail from @anna · box", "hello 1"),
@@ -56,19 +56,19 @@ def test_mail_when_new_then_one_push_for_each_and_none_at_the_next_look() -> Non
     assert after(book, found(1), found(2, "ask\n# you")) == book
 
 
-def test_mail_when_it_is_read_a_broadcast_ones_own_or_torn_then_no_push() -> None:
+def test_read_broadcast_own_or_torn_mail_is_not_pushed() -> None:
     torn = ScannedInboxLine(InboxLineFingerprint(4, "1-2"), b"{torn", read=False)
     book = after(after(PushQueueState()), found(1, read=True), found(2, to=""), found(3, sender="me"), torn)
     assert book.waiting == ()
     assert len(book.mail["me"]) == 4
 
 
-def test_mail_when_many_come_at_once_then_one_push_tells_of_all() -> None:
+def test_many_messages_at_once_give_one_push() -> None:
     book = after(after(PushQueueState()), *(found(number, sender=f"s{number % 2}") for number in range(1, 9)))
     assert [(push.title, push.body) for push in book.waiting] == [("8 messages · box", "From @s1, @s0")]
 
 
-def test_mail_when_the_last_line_was_cut_back_then_the_others_are_not_told_again_and_the_next_is() -> None:
+def test_after_the_last_line_is_rolled_back_only_the_next_message_is_pushed() -> None:
     """RT1-05: a failed write is rolled back, so the next message reuses its line number."""
     book = after(after(PushQueueState()), found(1), found(2))
     cut = after(book, found(1))
@@ -77,7 +77,7 @@ def test_mail_when_the_last_line_was_cut_back_then_the_others_are_not_told_again
     assert [push.body for push in again.waiting] == ["hello 1", "hello 2", "another 2"]
 
 
-def test_mail_when_the_inbox_is_another_one_then_its_mail_is_new() -> None:
+def test_mail_of_a_replaced_inbox_is_new() -> None:
     book = after(after(PushQueueState()), found(1), found(2))._replace(waiting=())
     assert (
         engine_pushes.find_new_inbox_lines(book.mail["me"], [found(1, "else")]) is None
@@ -85,7 +85,7 @@ def test_mail_when_the_inbox_is_another_one_then_its_mail_is_new() -> None:
     assert [push.body for push in after(book, found(1, "else")).waiting] == ["else 1"]
 
 
-def test_marks_when_an_inbox_grows_then_a_bounded_number_is_kept() -> None:
+def test_number_of_marks_stays_bounded_as_an_inbox_grows() -> None:
     book = after(PushQueueState(), *(found(number) for number in range(1, 200)))
     assert [mark.line for mark in book.mail["me"]] == list(range(200 - engine_pushes.MAX_MARKS, 200))
     assert [
@@ -99,7 +99,7 @@ def test_marks_when_an_inbox_grows_then_a_bounded_number_is_kept() -> None:
     ]
 
 
-def test_lock_when_it_stands_too_long_then_one_push_until_it_was_free() -> None:
+def test_lock_held_too_long_is_pushed_once_until_it_has_been_free() -> None:
     book = engine_pushes.queue_push_if_registry_lock_stuck(PushQueueState(), DEAD._replace(age_s=89), "box", NOW)
     assert book == PushQueueState()
     book = engine_pushes.queue_push_if_registry_lock_stuck(book, DEAD, "box", NOW)
@@ -115,7 +115,7 @@ def test_lock_when_it_stands_too_long_then_one_push_until_it_was_free() -> None:
 @pytest.mark.parametrize(
     "phase", [RegistryLockPhase.UNPARSABLE, RegistryLockPhase.OLDER_VERSION, RegistryLockPhase.UNREADABLE]
 )
-def test_lock_when_nobody_can_say_whose_it_is_then_a_push_too(phase: RegistryLockPhase) -> None:
+def test_lock_with_an_unknown_holder_is_pushed_too(phase: RegistryLockPhase) -> None:
     strange = RegistryLockState(phase, age_s=100, looks=2, looked_at=NOW)
     grip = "Unreadable" if phase is RegistryLockPhase.UNREADABLE else "Held"
     assert (
@@ -124,9 +124,10 @@ def test_lock_when_nobody_can_say_whose_it_is_then_a_push_too(phase: RegistryLoc
     )
 
 
-def test_push_when_it_fails_then_tried_again_after_pauses_that_grow_and_given_up_after_a_day() -> None:
+def test_failed_push_is_retried_with_backoff_and_dropped_after_a_day() -> None:
     book = after(after(PushQueueState()), found(1))
-    now, pauses = NOW, []
+    now = NOW
+    pauses = []
     while (push := engine_pushes.find_next_due_push(book, now)) is not None:
         assert engine_pushes.find_next_due_push(engine_pushes.mark_push_as_sending(book, push), now) is None
         book = engine_pushes.schedule_retry(engine_pushes.mark_push_as_sending(book, push), push, now)
@@ -140,7 +141,7 @@ def test_push_when_it_fails_then_tried_again_after_pauses_that_grow_and_given_up
     assert now - NOW >= engine_pushes.MAX_AGE_SECS
 
 
-def test_push_when_it_is_delivered_then_gone_and_one_that_was_cut_short_is_not_sent_again() -> None:
+def test_delivered_push_is_removed_and_an_interrupted_one_is_not_resent() -> None:
     book = after(after(PushQueueState()), found(1), found(2))
     first, second = book.waiting
     assert engine_pushes.remove_push(engine_pushes.mark_push_as_sending(book, first), first).waiting == (second,)
@@ -151,7 +152,7 @@ def test_push_when_it_is_delivered_then_gone_and_one_that_was_cut_short_is_not_s
     assert engine_pushes.drop_interrupted_pushes(book) == (book, 0)
 
 
-def test_book_when_kept_and_read_then_the_same() -> None:
+def test_push_record_survives_a_round_trip() -> None:
     book = engine_pushes.queue_push_if_registry_lock_stuck(after(after(PushQueueState()), found(1)), DEAD, "box", NOW)
     assert (
         engine_pushes.decode_push_queue_state(json.loads(json.dumps(engine_pushes.encode_push_queue_state(book))))
@@ -172,12 +173,12 @@ def test_book_when_kept_and_read_then_the_same() -> None:
         {"mail": {}, "lock": "", "waiting": [{}]},
     ],
 )
-def test_book_when_it_is_none_then_refused(said: object) -> None:
+def test_invalid_push_record_is_refused(said: object) -> None:
     with pytest.raises((LookupError, TypeError, ValueError)):
         engine_pushes.decode_push_queue_state(said)
 
 
-def test_waiting_when_the_topic_is_away_for_long_then_bounded() -> None:
+def test_waiting_pushes_stay_bounded_while_the_topic_is_down() -> None:
     book = after(PushQueueState())
     for number in range(1, 300):
         book = after(book, *(found(each) for each in range(max(1, number - 5), number + 1)))
@@ -185,7 +186,7 @@ def test_waiting_when_the_topic_is_away_for_long_then_bounded() -> None:
     assert book.waiting[-1].body == "hello 299"
 
 
-def test_push_when_it_is_logged_then_no_frame_would_take_its_event() -> None:
+def test_logged_engine_push_has_an_event_that_no_frame_would_accept() -> None:
     event = engine_pushes.make_placeholder_event_for_log(engine_pushes.MAIL, "k")
     assert (event.harness, event.source_event) == ("sot-tui", "Mail")
     assert event.user == event.assistant == event.message == ""

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import fcntl
 import json
 import os
 import subprocess
 import threading
 import time
+from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
@@ -21,8 +23,10 @@ from sot_tui.notify.socket_lines import NotifyRequestFrame
 from sot_tui.verbs import notifyd
 from tests.notify.notifyd_process import ACCEPTED, Notifyd
 from tests.notify.sample_events import PERMISSION_REQUEST, PI_TURN, STOP, fields, line
+from tests.notify.stand_ins import home
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.fake_system import JumpingClock
+from tests.support.polling import until
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -30,11 +34,14 @@ if TYPE_CHECKING:
 
     from tests.notify.ntfy import ScriptedNtfy
 
+__all__ = ["home"]
+
 NIGHT = QuietHours(22 * 60, 7 * 60, blocked_passes=False)
 NOON = QuietHours(12 * 60, 13 * 60, blocked_passes=True)
 TURN = PushNotification("a · box", "built", DONE)
 NEED = PushNotification("b · box", "Allow it?", BLOCKED)
 DEADLINE_SECS = 60
+NOTICE = PushNotification("api", "done", DONE)
 
 
 def settings(text: str) -> None:
@@ -64,13 +71,6 @@ def base() -> str:
     return f"{os.environ['XDG_STATE_HOME']}/steward/notify"
 
 
-def until(fact: Callable[[], object], what: str) -> None:
-    end = time.monotonic() + DEADLINE_SECS
-    while not fact():
-        assert time.monotonic() < end, f"it never came: {what}"
-        time.sleep(0.02)
-
-
 @pytest.mark.parametrize(
     ("hours", "minute", "is_quiet"),
     [
@@ -86,13 +86,13 @@ def until(fact: Callable[[], object], what: str) -> None:
         (NOON, 13 * 60, False),
     ],
 )
-def test_hours_when_asked_of_a_minute_then_quiet_from_their_start_to_before_their_end(
+def test_quiet_hours_include_their_start_and_exclude_their_end(
     hours: QuietHours | None, minute: int, is_quiet: bool
 ) -> None:
     assert quiet.is_quiet_time(hours, minute) is is_quiet
 
 
-def test_blocked_when_the_settings_let_it_pass_then_only_it_does() -> None:
+def test_only_blocked_pushes_pass_quiet_hours_if_the_settings_allow_it() -> None:
     assert not quiet.should_hold_for_quiet_hours(NOON, BLOCKED, 12 * 60)
     assert quiet.should_hold_for_quiet_hours(NOON, DONE, 12 * 60)
     assert quiet.should_hold_for_quiet_hours(NOON, INFO, 12 * 60)
@@ -100,7 +100,7 @@ def test_blocked_when_the_settings_let_it_pass_then_only_it_does() -> None:
     assert not quiet.should_hold_for_quiet_hours(NIGHT, BLOCKED, 12 * 60)
 
 
-def test_digest_when_many_were_held_then_the_newest_are_told_the_others_counted_and_the_most_urgent_rules() -> None:
+def test_digest_lists_the_newest_pushes_counts_the_rest_and_takes_the_top_urgency() -> None:
     many = [PushNotification(f"t{number} · box", "xy " * 200, DONE) for number in range(40)]
     told = quiet.build_digest_of_held_pushes([*many, NEED], "box")
     assert told.title == "41 notifications held back in quiet hours · box"
@@ -113,7 +113,7 @@ def test_digest_when_many_were_held_then_the_newest_are_told_the_others_counted_
     )
 
 
-def test_kept_when_the_hours_end_then_one_digest_tells_all_and_nothing_is_left(short_tmp_path: Path) -> None:
+def test_held_pushes_are_sent_as_one_digest_after_quiet_hours(short_tmp_path: Path) -> None:
     clock = JumpingClock()
     home = CommHome(str(short_tmp_path / "comm"), clock=clock)
     minute = quiet.to_minutes_since_local_midnight(clock.now())
@@ -135,7 +135,7 @@ def test_kept_when_the_hours_end_then_one_digest_tells_all_and_nothing_is_left(s
     assert again.count_held_pushes() == 0
 
 
-def test_kept_when_the_digest_is_not_delivered_then_it_stays_and_a_torn_line_spoils_nothing(
+def test_held_pushes_stay_if_the_digest_fails_and_a_torn_line_does_no_harm(
     short_tmp_path: Path,
 ) -> None:
     home = CommHome(str(short_tmp_path / "comm"))
@@ -158,15 +158,17 @@ def test_kept_when_the_digest_is_not_delivered_then_it_stays_and_a_torn_line_spo
     assert told.notice == quiet.build_digest_of_held_pushes([TURN, NEED], "box")
 
 
-def test_digest_when_two_tell_at_once_then_one_does(short_tmp_path: Path) -> None:
-    home, folder = CommHome(str(short_tmp_path / "comm")), str(short_tmp_path / "base")
+def test_only_one_of_two_concurrent_senders_sends_the_digest(short_tmp_path: Path) -> None:
+    home = CommHome(str(short_tmp_path / "comm"))
+    folder = str(short_tmp_path / "base")
     minute = quiet.to_minutes_since_local_midnight(time.time())
     assert (
         quiet.HeldPushQueue(home, folder, QuietHours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False))
         .send_or_hold_push(taking([]), TURN)
         .postponed
     )
-    sending, may_end = threading.Event(), threading.Event()
+    sending = threading.Event()
+    may_end = threading.Event()
 
     def slow(_notice: PushNotification) -> PushSendResult:
         sending.set()
@@ -184,7 +186,7 @@ def test_digest_when_two_tell_at_once_then_one_does(short_tmp_path: Path) -> Non
     assert quiet.HeldPushQueue(home, folder, None).count_held_pushes() == 0
 
 
-def test_push_when_it_cannot_be_kept_then_it_is_sent(short_tmp_path: Path) -> None:
+def test_push_that_cannot_be_held_is_sent(short_tmp_path: Path) -> None:
     """Louder than asked is better than lost."""
     home = CommHome(str(short_tmp_path / "comm"))
     minute = quiet.to_minutes_since_local_midnight(time.time())
@@ -212,7 +214,7 @@ def hook(topic: ScriptedNtfy) -> None:
 
 
 @pytest.mark.slow
-def test_hook_when_it_delivers_by_itself_in_quiet_hours_then_held_and_the_next_one_after_them_tells(
+def test_hook_without_a_daemon_holds_its_push_and_the_next_one_sends_the_digest(
     topic: ScriptedNtfy,
 ) -> None:
     settings(f'quiet_hours = "{around_now(quiet_now=True)}"\n')
@@ -226,7 +228,8 @@ def test_hook_when_it_delivers_by_itself_in_quiet_hours_then_held_and_the_next_o
     assert topic.requests[1].headers["title"].startswith("1 notification held back in quiet hours")
 
 
-def test_notifyd_when_quiet_then_accepted_and_held_and_the_next_one_sends_one_digest(topic: ScriptedNtfy) -> None:
+@pytest.mark.slow
+def test_notifyd_holds_pushes_in_quiet_hours_and_the_next_one_sends_one_digest(topic: ScriptedNtfy) -> None:
     settings(f'quiet_hours = "{around_now(quiet_now=True)}"\nquiet_blocked = true\n')
     daemon = Notifyd(topic.url)
     try:
@@ -268,14 +271,12 @@ class Waits:
         return len(self.pauses) > self.rounds
 
 
-def test_digest_when_the_topic_refuses_it_then_a_daemon_asks_ever_more_rarely_until_it_is_taken(
+def test_daemon_retries_a_refused_digest_with_backoff_until_it_is_accepted(
     short_tmp_path: Path,
 ) -> None:
-    home, folder, minute = (
-        get_current_comm_home(),
-        str(short_tmp_path / "base"),
-        quiet.to_minutes_since_local_midnight(get_current_comm_home().clock.now()),
-    )
+    home = get_current_comm_home()
+    folder = str(short_tmp_path / "base")
+    minute = quiet.to_minutes_since_local_midnight(get_current_comm_home().clock.now())
     hours = QuietHours((minute - 60) % 1440, (minute + 60) % 1440, blocked_passes=False)
     answers = [False, False, False, True]
     assert quiet.HeldPushQueue(home, folder, hours).send_or_hold_push(taking([]), TURN).postponed
@@ -290,5 +291,24 @@ def test_digest_when_the_topic_refuses_it_then_a_daemon_asks_ever_more_rarely_un
     assert answers == []
 
 
-def test_home_when_it_has_no_held_file_then_count_is_nothing() -> None:
+def test_held_count_is_zero_without_a_held_file() -> None:
     assert quiet.open_held_push_queue(get_current_comm_home(), os.environ, base()).count_held_pushes() == 0
+
+
+@contextmanager
+def locked(path):
+    with open(path, "a") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield
+
+
+@pytest.mark.guard
+def test_push_is_left_to_be_sent_if_the_hold_queue_is_locked_or_full(home, monkeypatch):
+    held = quiet.HeldPushQueue(home, home.path, None)
+    with locked(f"{held.path}.lock"):
+        assert not held.queue_for_digest(NOTICE)
+    flushed = []
+    monkeypatch.setattr(type(home.disk), "flush", lambda _, descriptor: flushed.append(descriptor))
+    monkeypatch.setattr(quiet, "FILE_BYTES", 80)
+    assert [held.queue_for_digest(NOTICE) for _ in range(2)] == [True, False]
+    assert flushed

@@ -6,27 +6,31 @@ import json
 import os
 import socket
 import threading
+from pathlib import Path
 from threading import Thread
 from typing import TYPE_CHECKING
 
 import pytest
 
+from sot_tui.base import paths
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.notify import decision_log, delivery, hook, sender as senders, settings
 from sot_tui.notify.decide import GeneratedPushText, PushNotification
 from sot_tui.notify.decision_log import DecisionLogEntry
 from sot_tui.notify.delivery import PushDeliveryContext
+from sot_tui.notify.rate_limit import RateLimitFile, RateLimitPause
 from sot_tui.notify.sender import PushSender, PushSendResult
 from sot_tui.notify.settings import PushTarget
 from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests.notify.sample_events import PERMISSION_REQUEST, PI_TURN, SESSION_END, STOP
+from tests.notify.stand_ins import home
 from tests.support.fake_system import JumpingClock
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     from sot_tui.notify.event import NotifyEvent
     from tests.notify.ntfy import ScriptedNtfy
+
+__all__ = ["home"]
 
 NOTICE = PushNotification("project · earth:3", "Fertig – 完", "done")
 
@@ -51,7 +55,7 @@ def logged(base: Path) -> list[dict[str, str]]:
     return [json.loads(line) for line in (base / decision_log.FILE_NAME).read_text(encoding="utf-8").splitlines()]
 
 
-def test_send_when_delivered_then_the_words_stand_in_body_and_headers(topic: ScriptedNtfy) -> None:
+def test_delivered_push_has_its_text_in_the_body_and_headers(topic: ScriptedNtfy) -> None:
     assert sender(topic).send(NOTICE) == PushSendResult(delivered=True, status=200)
     (got,) = topic.requests
     assert (got.path, got.body) == ("/topic", "Fertig – 完")
@@ -75,7 +79,7 @@ def test_send_when_delivered_then_the_words_stand_in_body_and_headers(topic: Scr
         ),
     ],
 )
-def test_push_when_an_event_is_sent_then_its_words_and_urgency_reach_the_topic(
+def test_text_and_urgency_of_an_event_reach_the_topic(
     topic: ScriptedNtfy, tmp_path: Path, event: NotifyEvent, title: str, body: str, priority: str, tags: str
 ) -> None:
     sends = sender(topic)
@@ -86,9 +90,7 @@ def test_push_when_an_event_is_sent_then_its_words_and_urgency_reach_the_topic(
     assert (got.headers["priority"], got.headers["tags"]) == (priority, tags)
 
 
-def test_push_when_a_composed_body_is_long_then_it_fits_and_ends_in_an_ellipsis(
-    topic: ScriptedNtfy, tmp_path: Path
-) -> None:
+def test_long_composed_body_of_a_push_fits_and_ends_in_an_ellipsis(topic: ScriptedNtfy, tmp_path: Path) -> None:
     sends = sender(topic)
     over = channel(tmp_path, send=sends.send, generate_text=lambda _: GeneratedPushText(body="完" * 100))
     assert delivery.push_and_log_event(over, NotifyRequestFrame(PI_TURN, ""))
@@ -96,7 +98,7 @@ def test_push_when_a_composed_body_is_long_then_it_fits_and_ends_in_an_ellipsis(
     assert len(topic.bodies[0].encode()) <= 200
 
 
-def test_send_when_the_connection_breaks_twice_then_two_attempts_and_no_secret_in_the_log(
+def test_connection_that_breaks_twice_gives_two_attempts_and_logs_no_secret(
     topic: ScriptedNtfy, tmp_path: Path
 ) -> None:
     """NFA-09: the log is free of payloads, prompts, secrets and unfiltered error text."""
@@ -126,11 +128,12 @@ def test_send_when_the_connection_breaks_twice_then_two_attempts_and_no_secret_i
         ([429], 429, 1),
     ],
 )
-def test_send_when_the_server_answers_then_only_its_own_faults_are_tried_once_more(
+def test_only_server_errors_are_retried_once(
     topic: ScriptedNtfy, script: list[int], status: int, requests: int
 ) -> None:
     """NFA-08: a failed HTTP request is retried a limited number of times."""
-    topic.script, topic.headers = list(script), {"Location": topic.url + "/else"}
+    topic.script = list(script)
+    topic.headers = {"Location": topic.url + "/else"}
     clock = JumpingClock()
     assert sender(topic, clock).send(NOTICE) == PushSendResult(delivered=status < 300, status=status)
     assert len(topic.requests) == requests
@@ -138,7 +141,7 @@ def test_send_when_the_server_answers_then_only_its_own_faults_are_tried_once_mo
     assert {got.path for got in topic.requests} == {"/topic"}
 
 
-def test_send_when_a_token_is_set_then_it_is_the_bearer_else_there_is_none(topic: ScriptedNtfy) -> None:
+def test_bearer_header_is_sent_only_if_a_token_is_set(topic: ScriptedNtfy) -> None:
     sender(topic, token="tk_1").send(NOTICE)
     sender(topic).send(NOTICE)
     PushSender(PushTarget(topic.url.replace("//", "//us%40er:pw@"), ""), "", JumpingClock()).send(NOTICE)
@@ -146,10 +149,11 @@ def test_send_when_a_token_is_set_then_it_is_the_bearer_else_there_is_none(topic
     assert topic.requests[2].headers["tags"] == "white_check_mark"
 
 
-def test_send_when_the_server_asks_for_patience_then_the_next_push_waits_and_none_is_repeated(
+def test_rate_limit_delays_the_next_push_and_none_is_repeated(
     topic: ScriptedNtfy,
 ) -> None:
-    topic.script, topic.headers = [429], {"Retry-After": "7"}
+    topic.script = [429]
+    topic.headers = {"Retry-After": "7"}
     clock = JumpingClock()
     sends = sender(topic, clock)
     assert sends.send(NOTICE) == PushSendResult(delivered=False, status=429)
@@ -159,10 +163,9 @@ def test_send_when_the_server_asks_for_patience_then_the_next_push_waits_and_non
 
 
 @pytest.mark.parametrize("said", ["30", "Thu, 28 May 2026 20:27:20 GMT", "999999999999"])
-def test_send_when_the_patience_asked_for_is_longer_than_a_delivery_then_nothing_is_tried(
-    topic: ScriptedNtfy, said: str
-) -> None:
-    topic.script, topic.headers = [429], {"Retry-After": said}
+def test_nothing_is_tried_if_the_rate_limit_outlasts_the_delivery_deadline(topic: ScriptedNtfy, said: str) -> None:
+    topic.script = [429]
+    topic.headers = {"Retry-After": said}
     clock = JumpingClock()
     sends = sender(topic, clock)
     sends.send(NOTICE)
@@ -175,7 +178,7 @@ def test_send_when_the_patience_asked_for_is_longer_than_a_delivery_then_nothing
 @pytest.mark.parametrize(
     "url", ["http://127.0.0.1:{port}/x", "ftp://h/x", "nonsense", "http://", "http://h:x/", "http://a b/"]
 )
-def test_send_when_the_address_leads_nowhere_then_not_delivered(url: str) -> None:
+def test_push_to_an_unreachable_address_is_not_delivered(url: str) -> None:
     with socket.socket() as deaf:
         deaf.bind(("127.0.0.1", 0))
         url = url.format(port=deaf.getsockname()[1])
@@ -183,16 +186,14 @@ def test_send_when_the_address_leads_nowhere_then_not_delivered(url: str) -> Non
 
 
 @pytest.mark.slow
-def test_send_when_the_server_stays_mute_then_each_attempt_ends_in_its_time(
-    topic: ScriptedNtfy, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_each_attempt_times_out_if_the_server_is_silent(topic: ScriptedNtfy, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(senders, "ATTEMPT_SECS", 4.0)
     topic.script = [-1, 200]
     assert sender(topic).send(NOTICE) == PushSendResult(delivered=True, status=200)
     assert len(topic.requests) == 2
 
 
-def test_send_when_the_server_drips_its_answer_then_the_attempt_ends_all_the_same(
+def test_attempt_times_out_even_if_the_server_trickles_its_answer(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(senders, "ATTEMPT_SECS", 0.2)
@@ -217,7 +218,7 @@ def test_send_when_the_server_drips_its_answer_then_the_attempt_ends_all_the_sam
         assert not thread.is_alive()
 
 
-def test_target_when_a_file_holds_the_address_then_it_is_trimmed_and_disabled_wins(tmp_path: Path) -> None:
+def test_address_from_a_file_is_trimmed_and_disabled_overrides_it(tmp_path: Path) -> None:
     (tmp_path / "url").write_text(" https://h/t\n")
     (tmp_path / "token").write_text("tk\n")
     files = {"STEWARD_NTFY_URL_FILE": f"{tmp_path}/url", "STEWARD_NTFY_TOKEN_FILE": f"{tmp_path}/token"}
@@ -230,13 +231,13 @@ def test_target_when_a_file_holds_the_address_then_it_is_trimmed_and_disabled_wi
     assert settings.read_push_target(home, {"CC_TOOLS_NTFY_URL": "x", "STEWARD_NTFY_URL": ""}) is None
 
 
-def test_state_base_when_the_state_home_is_set_then_below_it() -> None:
+def test_state_folder_is_under_the_state_home_if_that_is_set() -> None:
     assert settings.notify_state_dir({"XDG_STATE_HOME": "/state", "HOME": "/h"}) == "/state/steward/notify"
     assert settings.notify_state_dir({"HOME": "/h"}) == "/h/.local/state/steward/notify"
     assert settings.notify_state_dir({}).endswith("/steward/notify")
 
 
-def test_socket_path_when_the_runtime_folder_is_set_or_not_then_the_shared_rule() -> None:
+def test_socket_path_follows_the_shared_rule_with_or_without_a_runtime_folder() -> None:
     assert (
         settings.get_notify_socket_path({"XDG_RUNTIME_DIR": "/run/user/1000"}) == "/run/user/1000/steward/notifyd.sock"
     )
@@ -244,9 +245,7 @@ def test_socket_path_when_the_runtime_folder_is_set_or_not_then_the_shared_rule(
         assert settings.get_notify_socket_path(environ) == f"/tmp/steward-{os.getuid()}/notifyd.sock"
 
 
-def test_workspace_when_the_multiplexer_answers_or_not_then_its_words_or_none(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_workspace_is_the_name_from_the_multiplexer_or_empty(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert settings.tmux_window_name({}) == ""
     tmux = tmp_path / "tmux"
     monkeypatch.setenv("PATH", str(tmp_path))
@@ -258,7 +257,7 @@ def test_workspace_when_the_multiplexer_answers_or_not_then_its_words_or_none(
     assert settings.tmux_window_name({"TMUX_PANE": "%1", "PATH": str(tmp_path)}) == "earth:3"
 
 
-def test_log_when_there_is_no_completion_then_its_keys_are_absent(tmp_path: Path) -> None:
+def test_log_omits_the_completion_keys_for_other_events(tmp_path: Path) -> None:
     delivery.push_and_log_event(channel(tmp_path), NotifyRequestFrame(PERMISSION_REQUEST, ""))
     delivery.push_and_log_event(channel(tmp_path), NotifyRequestFrame(SESSION_END, ""))
     asked, ended = logged(tmp_path)
@@ -295,7 +294,7 @@ def test_log_when_there_is_no_completion_then_its_keys_are_absent(tmp_path: Path
         ),
     ],
 )
-def test_log_when_a_completion_is_sent_then_its_composition_is_told(
+def test_log_records_how_a_sent_completion_was_composed(
     tmp_path: Path, event: NotifyEvent, words: GeneratedPushText | None, reason: str, outcome: str, error: str | None
 ) -> None:
     delivery.push_and_log_event(
@@ -306,7 +305,7 @@ def test_log_when_a_completion_is_sent_then_its_composition_is_told(
     assert (line["composition_outcome"], line.get("composition_error")) == (outcome, error)
 
 
-def test_log_when_a_goal_is_active_then_silent_without_an_id(tmp_path: Path) -> None:
+def test_event_with_an_active_goal_is_logged_as_silent_without_an_id(tmp_path: Path) -> None:
     sent: list[PushNotification] = []
     event = STOP._replace(goal_active=True, completion_id="")
     assert delivery.push_and_log_event(channel(tmp_path, send=sent.append), NotifyRequestFrame(event, ""))
@@ -316,7 +315,7 @@ def test_log_when_a_goal_is_active_then_silent_without_an_id(tmp_path: Path) -> 
     assert not sent
 
 
-def test_stop_when_a_goal_is_active_and_the_hook_has_a_stale_id_then_silent_without_one(tmp_path: Path) -> None:
+def test_stop_with_an_active_goal_is_silent_and_drops_the_hooks_stale_id(tmp_path: Path) -> None:
     goal = {"type": "attachment", "attachment": {"type": "goal_status", "sentinel": True}}
     (tmp_path / "transcript").write_text(json.dumps(goal) + "\n{")
     said = {"hook_event_name": "Stop", "session_id": "s", "completion_id": "stale", "last_assistant_message": "x"}
@@ -334,7 +333,7 @@ def test_stop_when_a_goal_is_active_and_the_hook_has_a_stale_id_then_silent_with
     assert not sent
 
 
-def test_dry_run_when_the_frame_or_the_process_says_so_then_one_line_and_no_push(tmp_path: Path) -> None:
+def test_dry_run_set_by_the_frame_or_process_prints_one_line_and_pushes_nothing(tmp_path: Path) -> None:
     for changed, frame in (
         ({"send": None}, NotifyRequestFrame(PI_TURN, "earth:3")),
         ({}, NotifyRequestFrame(PI_TURN, "earth:3", True)),
@@ -350,7 +349,7 @@ def test_dry_run_when_the_frame_or_the_process_says_so_then_one_line_and_no_push
     assert logged(tmp_path)[1]["composition_error"] == "dry run"
 
 
-def test_log_when_it_cannot_be_written_then_one_line_of_narration_and_the_push_goes(tmp_path: Path) -> None:
+def test_unwritable_log_is_reported_in_one_line_and_the_push_is_sent(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     warned: list[str] = []
     assert delivery.push_and_log_event(
@@ -359,7 +358,7 @@ def test_log_when_it_cannot_be_written_then_one_line_of_narration_and_the_push_g
     assert warned == ["steward: decision log append failed"]
 
 
-def test_log_when_it_grows_then_rotated_once_and_no_line_of_many_writers_is_torn(tmp_path: Path) -> None:
+def test_growing_log_is_rotated_once_and_concurrent_writers_tear_no_line(tmp_path: Path) -> None:
     home = get_current_comm_home()
     for _ in range(5):
         assert decision_log.append_decision_log_entry(
@@ -380,3 +379,34 @@ def test_log_when_it_grows_then_rotated_once_and_no_line_of_many_writers_is_torn
         thread.join()
     assert len(logged(base)) == 200
     assert path.stat().st_mode & 0o777 == 0o600
+
+
+@pytest.mark.guard
+def test_running_pause_removes_nothing_and_is_not_ended_by_a_late_success(home, monkeypatch):
+    target = PushTarget("https://ntfy.invalid/topic", "")
+    RateLimitFile(home, home.path, target).write(RateLimitPause(home.clock.now() + 60, 1))
+    pusher = senders.PushSender.with_shared_rate_limit(home, home.path, target, "box")
+    monkeypatch.setattr(senders, "_HttpRequestThread", lambda *_: pytest.fail("the server was contacted"))
+    assert not pusher.remove_push_from_phones("sequence")
+    pusher._update_rate_limit_from_response(200, "")
+    pusher.switch_push_topic(home, f"{home.path}/unused", target)
+    assert pusher.current_rate_limit_pause().seconds_left(home.clock.now()) == 60
+
+
+@pytest.mark.guard
+def test_request_that_timed_out_while_connecting_is_not_sent_late():
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        target = PushTarget(f"http://127.0.0.1:{listener.getsockname()[1]}/topic", "")
+        attempt = senders._HttpRequestThread(target, senders._HttpRequest("POST", [], b"text"))
+        attempt.cancel()
+        attempt.start()
+        with listener.accept()[0] as peer:
+            received = peer.recv(100)
+        attempt.join()
+    assert received == b""
+
+
+@pytest.mark.guard
+def test_saved_topic_is_readable_only_by_the_user(home):
+    settings.save_topic(home, os.environ, "https://ntfy.invalid/secret")
+    assert Path(paths.ntfy_url_file_path(os.environ)).stat().st_mode & 0o077 == 0

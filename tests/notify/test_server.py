@@ -15,11 +15,12 @@ import pytest
 
 from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.notify import server as servers, socket_lines as frames
+from sot_tui.notify import listening_socket, socket_lines as frames
 from sot_tui.notify.decide import GeneratedPushText
 from sot_tui.notify.decision_log import PushSendResult
 from sot_tui.notify.delivery import PushDeliveryContext
-from sot_tui.notify.server import NotifyServer, NotifySocketOpenError
+from sot_tui.notify.listening_socket import NotifySocketOpenError
+from sot_tui.notify.server import NotifyServer
 from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests.notify.notifyd_process import send_bytes
 from tests.notify.sample_events import IDLE, PERMISSION_REQUEST, PI_TURN, SESSION_END, STOP, fields, line
@@ -56,7 +57,7 @@ class Daemon:
             self.logged.append,
             **more,  # type: ignore[arg-type]
         )
-        self.listening = servers.open_notify_socket(self.home, {}, self.path)
+        self.listening = listening_socket.open_notify_socket(self.home, {}, self.path)
         self.fault = "not served"
         self.thread = Thread(target=self.serve, daemon=True)  # a test that fails lets the others run
         self.thread.start()
@@ -73,7 +74,7 @@ class Daemon:
         self.server.stop()
         self.thread.join(DEADLINE_SECS)
         assert not self.thread.is_alive()
-        servers.close_notify_socket(self.home, self.listening)
+        listening_socket.close_notify_socket(self.home, self.listening)
 
     @contextmanager
     def connect(self, data: bytes) -> Iterator[socket.socket]:
@@ -109,7 +110,7 @@ def daemon(short_tmp_path: Path) -> Iterator[Daemon]:
 # -- while nothing happens --------------------------------------------------------------------------------------------
 
 
-def test_server_when_nothing_is_under_way_then_it_waits_without_an_end(daemon: Daemon) -> None:
+def test_idle_server_waits_without_a_timeout(daemon: Daemon) -> None:
     """A daemon that nobody asks anything takes nothing of a core: it wakes for a connection, and for nothing else."""
     for event in (PI_TURN, SESSION_END):
         assert daemon.tell(event) == ACCEPTED
@@ -118,7 +119,8 @@ def test_server_when_nothing_is_under_way_then_it_waits_without_an_end(daemon: D
     while daemon.server._compute_poll_timeout_ms(None) is not None:  # what was served last ends in another thread
         assert time.monotonic() < end
         time.sleep(0.01)
-    turns, turn = 0, daemon.server._poll_sockets_and_ack_requests
+    turns = 0
+    turn = daemon.server._poll_sockets_and_ack_requests
 
     def counted(end: float | None = None) -> set[int]:
         nonlocal turns
@@ -133,20 +135,20 @@ def test_server_when_nothing_is_under_way_then_it_waits_without_an_end(daemon: D
 # -- the socket -------------------------------------------------------------------------------------------------------
 
 
-def test_listen_when_a_stale_file_lies_there_then_folder_and_socket_are_private(short_tmp_path: Path) -> None:
+def test_listen_replaces_a_stale_file_and_makes_the_folder_and_socket_private(short_tmp_path: Path) -> None:
     """NFY-01: only the owner can reach the notifier's socket."""
     folder = short_tmp_path / "run" / "steward"
     folder.mkdir(mode=0o700)
     (folder / "notifyd.sock").write_text("stale")
-    listening = servers.open_notify_socket(get_current_comm_home(), {}, f"{folder}/notifyd.sock")
+    listening = listening_socket.open_notify_socket(get_current_comm_home(), {}, f"{folder}/notifyd.sock")
     assert stat.S_IMODE(folder.stat().st_mode) == 0o700
     assert stat.S_IMODE((folder / "notifyd.sock").stat().st_mode) == 0o600
-    servers.close_notify_socket(get_current_comm_home(), listening)
+    listening_socket.close_notify_socket(get_current_comm_home(), listening)
     assert not (folder / "notifyd.sock").exists()
 
 
 @pytest.mark.parametrize("spoil", ["mode", "link"])
-def test_listen_when_the_folder_is_not_private_then_refused_and_left_as_it_is(short_tmp_path: Path, spoil: str) -> None:
+def test_listen_refuses_a_folder_that_is_not_private_and_leaves_it_unchanged(short_tmp_path: Path, spoil: str) -> None:
     folder = short_tmp_path / "run" / "steward"
     if spoil == "mode":
         folder.mkdir()
@@ -154,20 +156,20 @@ def test_listen_when_the_folder_is_not_private_then_refused_and_left_as_it_is(sh
     else:
         folder.symlink_to(short_tmp_path / "home")
     with pytest.raises(NotifySocketOpenError):
-        servers.open_notify_socket(get_current_comm_home(), {}, f"{folder}/notifyd.sock")
+        listening_socket.open_notify_socket(get_current_comm_home(), {}, f"{folder}/notifyd.sock")
     assert os.listdir(folder) == []
 
 
-def test_d6_listen_when_a_daemon_runs_then_refused_and_its_socket_stays(daemon: Daemon) -> None:
+def test_d6_listen_is_refused_while_a_daemon_runs_and_its_socket_stays(daemon: Daemon) -> None:
     with pytest.raises(NotifySocketOpenError, match="another notifyd is running"):
-        servers.open_notify_socket(get_current_comm_home(), {}, daemon.path)
+        listening_socket.open_notify_socket(get_current_comm_home(), {}, daemon.path)
     os.unlink(f"{daemon.path}.lock")
     with pytest.raises(NotifySocketOpenError, match="another notifyd listens there"):
-        servers.open_notify_socket(get_current_comm_home(), {}, daemon.path)
+        listening_socket.open_notify_socket(get_current_comm_home(), {}, daemon.path)
     assert daemon.tell(IDLE) == ACCEPTED
 
 
-def test_d6_close_when_another_socket_stands_at_the_path_then_it_stays(short_tmp_path: Path) -> None:
+def test_d6_close_leaves_another_socket_at_the_same_path(short_tmp_path: Path) -> None:
     served = Daemon(short_tmp_path)
     os.unlink(served.path)
     with socket.socket(socket.AF_UNIX) as other:
@@ -176,7 +178,7 @@ def test_d6_close_when_another_socket_stands_at_the_path_then_it_stays(short_tmp
         assert os.path.exists(served.path)
 
 
-def test_line_when_it_never_ends_then_rejected_at_the_read_deadline(short_tmp_path: Path) -> None:
+def test_endless_line_is_rejected_at_the_read_deadline(short_tmp_path: Path) -> None:
     """NFR-04: a client that stalls in mid-line is timed out."""
     served = Daemon(short_tmp_path, read_secs=0.1)
     assert served.answer(b'{"event":') == REJECTED
@@ -185,12 +187,13 @@ def test_line_when_it_never_ends_then_rejected_at_the_read_deadline(short_tmp_pa
 
 
 @pytest.mark.parametrize(("ahead", "told"), [(4.9, "frame accepted"), (5.1, "frame rejected")])
-def test_read_deadline_when_accepted_then_five_seconds_in_all(short_tmp_path: Path, ahead: float, told: str) -> None:
+def test_read_deadline_is_five_seconds_in_total_from_the_accept(short_tmp_path: Path, ahead: float, told: str) -> None:
     class Later(JumpingClock):
         """A clock that stands for the accept, and is `ahead` of that ever after."""
 
         def monotonic(self) -> float:
-            now, self.mono = self.mono, 1000.0 + ahead
+            now = self.mono
+            self.mono = 1000.0 + ahead
             return now
 
     home = CommHome(get_current_comm_home().path, clock=Later())
@@ -198,7 +201,9 @@ def test_read_deadline_when_accepted_then_five_seconds_in_all(short_tmp_path: Pa
     served = NotifyServer(
         PushDeliveryContext(home, str(short_tmp_path / "base"), "", None, print, print), logged.append
     )
-    listening = servers.open_notify_socket(get_current_comm_home(), {}, f"{short_tmp_path}/run/steward/notifyd.sock")
+    listening = listening_socket.open_notify_socket(
+        get_current_comm_home(), {}, f"{short_tmp_path}/run/steward/notifyd.sock"
+    )
     with socket.socket(socket.AF_UNIX) as peer:
         peer.settimeout(DEADLINE_SECS)
         peer.connect(listening.path)
@@ -209,12 +214,12 @@ def test_read_deadline_when_accepted_then_five_seconds_in_all(short_tmp_path: Pa
             heard(peer)
         served.stop()
         thread.join(DEADLINE_SECS)
-    servers.close_notify_socket(get_current_comm_home(), listening)
+    listening_socket.close_notify_socket(get_current_comm_home(), listening)
     assert told in logged[0]
     assert len(logged) == 1
 
 
-def test_line_when_malformed_then_rejected_and_nothing_of_it_is_logged(daemon: Daemon) -> None:
+def test_malformed_line_is_rejected_and_none_of_it_is_logged(daemon: Daemon) -> None:
     """NFA-09: the log is free of payloads, prompts, secrets and unfiltered error text."""
     assert daemon.answer(b"SECRET-MALFORMED\n") == REJECTED
     assert daemon.answer(line({"event": None, "workspace": ""})) == REJECTED
@@ -223,21 +228,21 @@ def test_line_when_malformed_then_rejected_and_nothing_of_it_is_logged(daemon: D
     assert not daemon.base.exists()
 
 
-def test_line_when_the_write_side_stays_open_then_answered_at_the_newline(daemon: Daemon) -> None:
+def test_line_is_answered_at_its_newline_even_if_the_write_side_stays_open(daemon: Daemon) -> None:
     """NFR-03: the newline ends a request, even if the connection stays open."""
     with daemon.connect(line(fields(IDLE)) + b"more that is never looked at") as peer:
         assert heard(peer) == ACCEPTED
 
 
 @pytest.mark.parametrize("at", [1, 40, 150, 310])
-def test_line_when_it_comes_in_pieces_then_it_is_one_request(daemon: Daemon, at: int) -> None:
+def test_line_that_comes_in_pieces_is_one_request(daemon: Daemon, at: int) -> None:
     whole = line(fields(IDLE))
     with daemon.connect(whole[:at]) as peer:
         peer.sendall(whole[at:])
         assert heard(peer) == ACCEPTED
 
 
-def test_serve_when_no_more_can_be_accepted_then_it_says_why() -> None:
+def test_server_says_why_it_can_accept_no_more() -> None:
     listener, other = socket.socketpair()  # takes no connections
     with listener, other:
         other.close()
@@ -250,7 +255,7 @@ def test_serve_when_no_more_can_be_accepted_then_it_says_why() -> None:
 # -- one event, one push ----------------------------------------------------------------------------------------------
 
 
-def test_claim_when_the_same_completion_comes_again_then_duplicate_and_nothing_is_done(daemon: Daemon) -> None:
+def test_repeated_completion_is_a_duplicate_and_does_nothing(daemon: Daemon) -> None:
     """NAK-05, NCL-03: a duplicate is neither composed nor pushed."""
     assert daemon.tell(PI_TURN) == ACCEPTED
     assert daemon.tell(PI_TURN._replace(assistant="else")) == DUPLICATE
@@ -262,7 +267,7 @@ def test_claim_when_the_same_completion_comes_again_then_duplicate_and_nothing_i
     assert daemon.logged == [f'msg="notify frame accepted" {told}', f'msg="notify frame duplicate" {told}']
 
 
-def test_ack_when_the_push_takes_long_then_it_comes_before_and_a_retry_is_a_duplicate(daemon: Daemon) -> None:
+def test_ack_comes_before_a_slow_push_and_a_retry_is_a_duplicate(daemon: Daemon) -> None:
     """NAK-01, NAK-04, NCL-03: the client gets its answer first; composing and pushing come afterwards."""
     go = Flag()
     daemon.while_sending = lambda: go.wait(DEADLINE_SECS)
@@ -275,7 +280,7 @@ def test_ack_when_the_push_takes_long_then_it_comes_before_and_a_retry_is_a_dupl
     assert len(daemon.sent) == 1
 
 
-def test_claim_when_the_push_fails_then_given_back(daemon: Daemon) -> None:
+def test_claim_is_released_if_the_push_fails(daemon: Daemon) -> None:
     """NCL-09: a failed delivery frees the claim, so the event can be submitted again."""
     daemon.delivers = False
     assert daemon.tell(PI_TURN) == ACCEPTED
@@ -286,14 +291,14 @@ def test_claim_when_the_push_fails_then_given_back(daemon: Daemon) -> None:
     assert len(daemon.sent) == 2
 
 
-def test_claim_when_the_session_ends_then_it_stays(daemon: Daemon) -> None:
+def test_claim_stays_after_the_session_ends(daemon: Daemon) -> None:
     """NCL-10: claims outlive the session they came from."""
     assert daemon.tell(STOP) == ACCEPTED
     assert daemon.tell(SESSION_END) == ACCEPTED
     assert daemon.tell(STOP) == DUPLICATE
 
 
-def test_claim_when_a_new_daemon_serves_then_it_knows_of_none(short_tmp_path: Path) -> None:
+def test_new_daemon_starts_without_claims(short_tmp_path: Path) -> None:
     """NCL-11: claims do not survive a restart."""
     for _ in range(2):
         served = Daemon(short_tmp_path)
@@ -302,7 +307,7 @@ def test_claim_when_a_new_daemon_serves_then_it_knows_of_none(short_tmp_path: Pa
         assert len(served.sent) == 1
 
 
-def test_completion_when_its_identity_is_incomplete_then_never_a_duplicate(daemon: Daemon) -> None:
+def test_completion_with_an_incomplete_identity_is_never_a_duplicate(daemon: Daemon) -> None:
     """NFR-22: events without an id are never duplicates of each other."""
     for changed in (PI_TURN._replace(session_id=""), PI_TURN._replace(completion_id="")):
         assert daemon.tell(changed) == ACCEPTED
@@ -311,19 +316,19 @@ def test_completion_when_its_identity_is_incomplete_then_never_a_duplicate(daemo
     assert daemon.logged[0].startswith('msg="notify frame accepted degraded"')
 
 
-def test_input_when_it_comes_twice_then_two_pushes(daemon: Daemon) -> None:
+def test_repeated_input_event_is_pushed_twice(daemon: Daemon) -> None:
     assert [daemon.tell(PERMISSION_REQUEST), daemon.tell(PERMISSION_REQUEST)] == [ACCEPTED, ACCEPTED]
     assert [notice.urgency for notice in daemon.sent] == ["blocked", "blocked"]
 
 
-def test_silent_event_when_it_comes_then_accepted_logged_once_and_not_sent(daemon: Daemon) -> None:
+def test_silent_event_is_accepted_logged_once_and_not_sent(daemon: Daemon) -> None:
     silent = (SESSION_END, IDLE, IDLE._replace(notification_type="agent_completed"), STOP._replace(agent_id="a"))
     assert {daemon.tell(event) for event in silent} == {ACCEPTED}
     assert not daemon.sent
     assert len((daemon.base / "notify-decisions.jsonl").read_text().splitlines()) == 4
 
 
-def test_rehearsal_when_the_frame_says_so_then_nothing_is_claimed_or_sent(daemon: Daemon) -> None:
+def test_dry_run_frame_claims_and_sends_nothing(daemon: Daemon) -> None:
     """NCL-01: dry runs and ineligible events take no claim."""
     assert daemon.tell(PI_TURN, dry_run=True) == ACCEPTED
     assert daemon.tell(PI_TURN, dry_run=True) == ACCEPTED
@@ -332,13 +337,13 @@ def test_rehearsal_when_the_frame_says_so_then_nothing_is_claimed_or_sent(daemon
     assert len(daemon.sent) == 1
 
 
-def test_frame_when_rejected_then_no_claim_and_no_push(daemon: Daemon) -> None:
+def test_rejected_frame_is_neither_claimed_nor_pushed(daemon: Daemon) -> None:
     assert daemon.tell(PI_TURN._replace(version=2)) == REJECTED
     assert not daemon.sent
     assert daemon.tell(PI_TURN) == ACCEPTED
 
 
-def test_stop_when_pushes_are_under_way_then_each_that_was_accepted_is_finished(short_tmp_path: Path) -> None:
+def test_stop_finishes_every_accepted_push(short_tmp_path: Path) -> None:
     """NFA-06: a stuck handler cannot delay shutdown indefinitely."""
     served = Daemon(short_tmp_path)
     go = Flag()
@@ -360,7 +365,7 @@ def test_stop_when_pushes_are_under_way_then_each_that_was_accepted_is_finished(
     assert served.fault == ""
 
 
-def test_stop_when_a_push_hangs_then_it_ends_within_its_bound(short_tmp_path: Path) -> None:
+def test_stop_ends_within_its_bound_if_a_push_hangs(short_tmp_path: Path) -> None:
     served = Daemon(short_tmp_path, drain_secs=0.05)
     go = Flag()
     served.while_sending = lambda: go.wait(DEADLINE_SECS)
@@ -372,7 +377,7 @@ def test_stop_when_a_push_hangs_then_it_ends_within_its_bound(short_tmp_path: Pa
         heard(peer)
 
 
-def test_ack_when_nobody_hears_it_then_the_push_goes_all_the_same(daemon: Daemon) -> None:
+def test_push_is_sent_even_if_nobody_reads_the_ack(daemon: Daemon) -> None:
     """NFA-03: a client that misses the `accepted` answer pushes too, so the push may arrive twice."""
     go = Flag()
     daemon.while_sending = lambda: go.set()  # noqa: PLW0108  (whatever it returns is not what a push answers)
@@ -382,7 +387,7 @@ def test_ack_when_nobody_hears_it_then_the_push_goes_all_the_same(daemon: Daemon
     assert daemon.tell(PI_TURN) == DUPLICATE
 
 
-def test_claim_when_nobody_could_compose_but_the_push_went_then_it_stays(short_tmp_path: Path) -> None:
+def test_claim_stays_if_composing_failed_but_the_push_was_sent(short_tmp_path: Path) -> None:
     """NCL-08: the claim stands if the composer fails but the plain push goes out."""
     served = Daemon(short_tmp_path, words=lambda _: GeneratedPushText(error="helper timed out"))
     assert served.tell(PI_TURN) == ACCEPTED
@@ -392,7 +397,7 @@ def test_claim_when_nobody_could_compose_but_the_push_went_then_it_stays(short_t
 
 
 @pytest.mark.slow
-def test_clients_when_two_hundred_come_at_once_then_each_is_answered_and_each_push_goes_once(daemon: Daemon) -> None:
+def test_two_hundred_concurrent_clients_are_each_answered_and_pushed_once(daemon: Daemon) -> None:
     answers: list[bytes] = []
 
     def come(number: int) -> None:
@@ -442,7 +447,9 @@ def answering(path: Path, reply: bytes | None, before: Callable[[], object] = bo
 
 
 @pytest.mark.parametrize("reply", [ACCEPTED, DUPLICATE])
-def test_hand_over_when_taken_then_at_once_though_the_daemon_stays(short_tmp_path: Path, reply: bytes) -> None:
+def test_accepted_hand_over_returns_at_once_even_if_the_daemon_stays_connected(
+    short_tmp_path: Path, reply: bytes
+) -> None:
     """NAK-08: the client must deliver the event itself unless it hears `accepted` or `duplicate`."""
     with answering(short_tmp_path, reply) as path:
         assert frames.submit_to_notify_daemon(
@@ -453,13 +460,13 @@ def test_hand_over_when_taken_then_at_once_though_the_daemon_stays(short_tmp_pat
 @pytest.mark.parametrize(
     "reply", [REJECTED, b"bad\n", ACCEPTED[:-1], b'{"version":1,"status":"done"}\n', b"", None, b"x" * 257, b" " * 300]
 )
-def test_hand_over_when_anything_else_comes_then_not_taken(short_tmp_path: Path, reply: bytes | None) -> None:
+def test_hand_over_fails_on_any_other_reply(short_tmp_path: Path, reply: bytes | None) -> None:
     """NAK-08, NAK-09: an invalid answer or a dropped connection leaves delivery to the client."""
     with answering(short_tmp_path, reply) as path:
         assert not frames.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN, ""), path, JumpingClock(), budget=0.1)
 
 
-def test_hand_over_when_the_caller_has_less_time_then_its_deadline_counts(short_tmp_path: Path) -> None:
+def test_hand_over_uses_the_callers_deadline_if_it_is_shorter(short_tmp_path: Path) -> None:
     """NAK-07: the caller's deadline applies if it is less than 250 ms away."""
     clock = SystemClock()
     with answering(short_tmp_path, None) as path:
@@ -471,7 +478,7 @@ def test_hand_over_when_the_caller_has_less_time_then_its_deadline_counts(short_
     assert frames.BUDGET_SECS == 0.25
 
 
-def test_hand_over_when_there_is_no_socket_or_no_event_then_not_taken(short_tmp_path: Path, daemon: Daemon) -> None:
+def test_hand_over_fails_without_a_socket_or_an_event(short_tmp_path: Path, daemon: Daemon) -> None:
     """NFA-02: with no daemon to reach, the hook sends the push itself, once."""
     clock = SystemClock()
     assert not frames.submit_to_notify_daemon(NotifyRequestFrame(PI_TURN, ""), f"{short_tmp_path}/absent", clock)

@@ -32,7 +32,8 @@ if TYPE_CHECKING:
 
 SOTD = str(Path(sys.executable).with_name("sotd"))
 DEADLINE_SECS = 60.0
-SECRET, TOKEN = "SECRET-topic", "SECRET-token"
+SECRET = "SECRET-topic"
+TOKEN = "SECRET-token"
 
 
 def url(topic: ScriptedNtfy, name: str = SECRET) -> str:
@@ -65,7 +66,7 @@ def unlike(**more: str) -> list[tuple[str, str, str]]:
     ]
 
 
-def test_daemon_when_the_topic_has_changed_since_then_info_and_doctor_say_so_and_how_to_mend_it(
+def test_info_and_doctor_report_a_daemon_with_an_outdated_topic_and_how_to_fix_it(
     comm_home: Path, topic: ScriptedNtfy
 ) -> None:
     put_entries(comm_home)
@@ -99,9 +100,7 @@ def test_daemon_when_the_topic_has_changed_since_then_info_and_doctor_say_so_and
     assert info()["serving"] == []
 
 
-def test_daemon_when_it_has_no_sender_and_this_environment_has_then_that_is_said(
-    comm_home: Path, topic: ScriptedNtfy
-) -> None:
+def test_daemon_without_a_sender_is_reported_if_this_environment_has_one(comm_home: Path, topic: ScriptedNtfy) -> None:
     put_entries(comm_home)
     with sotd() as daemon:
         assert unlike() == []
@@ -111,7 +110,7 @@ def test_daemon_when_it_has_no_sender_and_this_environment_has_then_that_is_said
         assert info()["serving"] == [{"pid": daemon.pid, "what": "daemon", "sends": "as here", "settings": None}]
 
 
-def test_daemon_when_its_topic_comes_later_then_its_word_follows(comm_home: Path, topic: ScriptedNtfy) -> None:
+def test_record_of_a_daemon_is_updated_when_its_topic_is_set_later(comm_home: Path, topic: ScriptedNtfy) -> None:
     secret = comm_home.parent / "topic"
     environ = {**os.environ, "STEWARD_NTFY_URL_FILE": str(secret)}
     home = put_entries(comm_home)
@@ -126,7 +125,7 @@ def test_daemon_when_its_topic_comes_later_then_its_word_follows(comm_home: Path
     assert [one.sends for one in all_here(STEWARD_NTFY_URL=url(topic))] == [PushTopicMatch.AS_HERE]
 
 
-def test_daemon_when_it_reads_other_settings_then_which_is_said(comm_home: Path) -> None:
+def test_daemon_that_reads_other_settings_is_reported_with_their_location(comm_home: Path) -> None:
     put_entries(comm_home)
     with sotd(XDG_CONFIG_HOME="/elsewhere") as daemon:
         ((level, fact, step),) = unlike()
@@ -135,7 +134,7 @@ def test_daemon_when_it_reads_other_settings_then_which_is_said(comm_home: Path)
         assert "; its settings are /elsewhere/sot/tui.toml\n" in ran("info")
 
 
-def test_notifyd_when_the_topic_has_changed_since_then_that_is_said(topic: ScriptedNtfy) -> None:
+def test_notifyd_with_an_outdated_topic_is_reported(topic: ScriptedNtfy) -> None:
     daemon = Notifyd(url(topic))
     try:
         assert unlike(STEWARD_NTFY_URL=url(topic)) == []
@@ -146,7 +145,7 @@ def test_notifyd_when_the_topic_has_changed_since_then_that_is_said(topic: Scrip
         daemon.end()
 
 
-def test_daemon_when_a_service_manager_started_it_then_it_says_so_and_nothing_below_it_does() -> None:
+def test_only_the_daemon_that_a_service_manager_started_is_marked_as_managed() -> None:
     home = get_current_comm_home()
     for pid, managed in ((os.getpid(), True), (1, False)):
         environ = {**os.environ, "SYSTEMD_EXEC_PID": str(pid)}
@@ -165,14 +164,14 @@ def test_daemon_when_a_service_manager_started_it_then_it_says_so_and_nothing_be
         '{"pid": -1, "start": "s", "what": "w", "mark": "", "settings": ""}',
     ],
 )
-def test_record_when_it_is_none_or_of_one_that_is_gone_then_it_says_nothing(said: str) -> None:
+def test_record_that_is_invalid_or_of_a_dead_process_is_ignored(said: str) -> None:
     base = Path(settings.notify_state_dir(os.environ))
     base.mkdir(parents=True)
     (base / "notifyd.json").write_text(said)
     assert all_here() == ()
 
 
-def test_pushes_when_only_an_engine_has_a_sender_then_that_nothing_is_pushed_is_not_said() -> None:
+def test_pushes_are_not_reported_as_off_if_only_an_engine_has_a_sender() -> None:
     engine = PushSenderProcess(7, "daemon", PushTopicMatch.SOMEWHERE, "", managed=False)
     status = PhonePushStatus(False, False, "/s", None, "", False, 0, None, (engine,))
     first, second = notifier_checks.assess_notifications(status)

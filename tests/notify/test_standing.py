@@ -17,8 +17,8 @@ from sot_tui.notify import (
     decision_feed,
     decision_log,
     engine_pushes,
+    listening_socket,
     notifier_status,
-    server,
     settings as configured,
     socket_lines as frames,
 )
@@ -26,7 +26,8 @@ from sot_tui.notify.decision_feed import LoggedPushDecision, PushOutcome
 from sot_tui.notify.decision_log import DecisionLogEntry
 from tests.notify.notifyd_process import ACCEPTED, LONG_TIMEOUT_COMMAND, Notifyd
 from tests.notify.sample_events import PI_TURN, fields, line
-from tests.notify.test_quiet import around_now, base, settings, until
+from tests.notify.test_quiet import around_now, base, settings
+from tests.support.polling import until
 
 if TYPE_CHECKING:
     from tests.notify.ntfy import ScriptedNtfy
@@ -59,7 +60,7 @@ def findings(**more: str) -> dict[str, tuple[str, str]]:
 
 
 @pytest.mark.slow
-def test_notifier_when_nothing_is_configured_then_said_so_and_well() -> None:
+def test_unconfigured_notifier_is_reported_as_such_and_is_healthy() -> None:
     found = info()
     assert found == {
         "sender": False,
@@ -79,7 +80,7 @@ def test_notifier_when_nothing_is_configured_then_said_so_and_well() -> None:
     assert findings() == {"pushes": ("ok", "off: no topic is configured")}
 
 
-def test_notifier_when_a_daemon_serves_in_quiet_hours_then_who_what_and_how_many(topic: ScriptedNtfy) -> None:
+def test_status_in_quiet_hours_says_who_serves_what_is_held_and_how_many(topic: ScriptedNtfy) -> None:
     hours = around_now(quiet_now=True)
     settings(f'quiet_hours = "{hours}"\n')
     daemon = Notifyd(topic.url)
@@ -102,7 +103,7 @@ def test_notifier_when_a_daemon_serves_in_quiet_hours_then_who_what_and_how_many
     assert info(STEWARD_NTFY_URL=topic.url)["served_by"] is None  # its record stands, and it does not live
 
 
-def test_last_push_when_the_log_ends_in_others_then_the_last_one_that_was_decided_to_be_sent() -> None:
+def test_last_push_is_the_last_one_chosen_for_sending_even_if_other_lines_follow() -> None:
     home = get_current_comm_home()
 
     def log(outcome: str, reason: str, error: str = "", *, dry_run: bool = False) -> None:
@@ -157,9 +158,7 @@ def decisions() -> list[LoggedPushDecision]:
 
 @pytest.mark.parametrize("payload", [PERMISSION, TURN, WITHIN], ids=["need", "turn", "agent"])
 @pytest.mark.parametrize("by", ["hook", "daemon"])
-def test_rehearsal_when_it_is_of_anything_then_is_never_told_as_a_push(
-    payload: dict[str, str], by: str, topic: ScriptedNtfy
-) -> None:
+def test_dry_run_is_never_reported_as_a_push(payload: dict[str, str], by: str, topic: ScriptedNtfy) -> None:
     if by == "hook":
         hooked(payload, "--dry-run", STEWARD_NTFY_URL=topic.url)
     else:
@@ -175,7 +174,7 @@ def test_rehearsal_when_it_is_of_anything_then_is_never_told_as_a_push(
     assert findings(STEWARD_NTFY_URL=topic.url)["pushes"][1].endswith("last one: none")
 
 
-def test_rehearsal_when_a_frame_asks_for_it_then_is_told_as_one(topic: ScriptedNtfy) -> None:
+def test_dry_run_requested_by_a_frame_is_reported_as_one(topic: ScriptedNtfy) -> None:
     """NFR-06: a request may omit `dry_run` and nothing else."""
     daemon = Notifyd(topic.url)
     try:
@@ -188,7 +187,7 @@ def test_rehearsal_when_a_frame_asks_for_it_then_is_told_as_one(topic: ScriptedN
 
 
 @pytest.mark.slow
-def test_test_when_it_went_out_then_it_is_the_last_push(topic: ScriptedNtfy) -> None:
+def test_delivered_test_push_is_the_last_push(topic: ScriptedNtfy) -> None:
     assert ran("notify", "test", STEWARD_NTFY_URL=topic.url) == "delivered: the server answered 200\n"
     last = info()["last"]
     assert (last["result"], last["reason"]) == ("sent", "asked for as a test")
@@ -199,12 +198,12 @@ def test_test_when_it_went_out_then_it_is_the_last_push(topic: ScriptedNtfy) -> 
 
 
 @pytest.mark.parametrize("words", ["", "12 99", "x 99 notifyd", "1 99 notifyd more", "12 99 notifyd"])
-def test_record_when_it_names_no_process_that_lives_then_nobody_serves(words: str, short_tmp_path: Path) -> None:
+def test_nobody_serves_if_the_record_names_no_live_process(words: str, short_tmp_path: Path) -> None:
     (short_tmp_path / "s.lock").write_text(words)
-    assert server.read_socket_owner(get_current_comm_home(), str(short_tmp_path / "s")) is None
+    assert listening_socket.read_socket_owner(get_current_comm_home(), str(short_tmp_path / "s")) is None
 
 
-def test_frame_when_it_claims_to_be_the_engines_own_then_it_is_none() -> None:
+def test_frame_cannot_pose_as_an_event_of_the_engine() -> None:
     """The engine's own events are no frames, so a frame cannot be one of them."""
     own_event = engine_pushes.make_placeholder_event_for_log(engine_pushes.MAIL, "k")
     with pytest.raises(frames.InvalidNotifyRequest):
@@ -229,7 +228,7 @@ def test_frame_when_it_claims_to_be_the_engines_own_then_it_is_none() -> None:
         ({}, ()),
     ],
 )
-def test_doubts_when_a_variable_cannot_be_used_then_says_which_and_no_secret(
+def test_unusable_variable_is_named_without_revealing_a_secret(
     variables: dict[str, str], told: tuple[str, ...]
 ) -> None:
     assert configured.find_push_config_warnings(get_current_comm_home(), variables) == told

@@ -24,7 +24,7 @@ from sot_tui.notify import text
         ("u" * 9000, "a" * 100, (8092, 100)),
     ],
 )
-def test_shared_when_texts_are_long_then_each_keeps_the_tail_of_its_budget(
+def test_long_texts_each_keep_the_tail_that_fits_their_share_of_the_budget(
     user: str, assistant: str, kept: tuple[int, int]
 ) -> None:
     """NFR-17: each text is guaranteed 4096 bytes and may use whatever the other leaves."""
@@ -36,7 +36,7 @@ def test_shared_when_texts_are_long_then_each_keeps_the_tail_of_its_budget(
 
 @given(st.text(), st.text(), st.integers(0, 40))
 @pytest.mark.slow
-def test_shared_and_tail_when_any_text_then_characters_stay_whole(user: str, assistant: str, limit: int) -> None:
+def test_budget_sharing_and_tail_never_split_a_character(user: str, assistant: str, limit: int) -> None:
     """NFR-17: long text is cut from the front, between characters."""
     kept = text.trim_user_and_assistant_text_to_fit(user * 200, assistant * 300)
     assert text.utf8_size(kept[0]) + text.utf8_size(kept[1]) <= 8192
@@ -73,17 +73,17 @@ def test_shared_and_tail_when_any_text_then_characters_stay_whole(user: str, ass
         ("a\x1cb", "a b"),
     ],
 )
-def test_plain_when_text_has_markup_then_only_words_stay(said: str, shown: str) -> None:
+def test_plain_text_conversion_strips_markup_and_keeps_the_words(said: str, shown: str) -> None:
     assert text.strip_markdown(said) == shown
 
 
 @pytest.mark.parametrize(("said", "shown"), [("*a *", "*a *"), ("**a **", "*a *"), ("_x _", "_x _")])
-def test_d2_plain_when_the_only_closers_follow_a_blank_then_it_ends(said: str, shown: str) -> None:
+def test_d2_plain_text_conversion_ends_if_the_only_closers_follow_a_blank(said: str, shown: str) -> None:
     assert text.strip_markdown(said) == shown
 
 
 @pytest.mark.parametrize(("said", "shown"), [("**# Title**", "Title"), ("1.\nfoo", "foo"), ("`- x`", "x")])
-def test_d3_message_when_markup_shows_after_other_markup_then_it_goes_too(said: str, shown: str) -> None:
+def test_d3_markup_exposed_by_removing_other_markup_is_removed_too(said: str, shown: str) -> None:
     assert text.normalize_input_request_text(said) == shown
     assert text.is_normalized_input_request_text(shown)
 
@@ -93,7 +93,7 @@ MARKED = st.text(st.sampled_from('ab*_~`#>[](){}!-+1. \n\t\x07\x85…é😀"/\\'
 
 @given(st.one_of(MARKED, st.text(max_size=400)))
 @pytest.mark.slow
-def test_message_when_any_text_then_it_is_its_own_message_within_its_limit(said: str) -> None:
+def test_message_normalization_is_idempotent_and_stays_within_its_limit(said: str) -> None:
     """NFR-18: the message of an input event is stripped of markup and limited to 160 bytes."""
     got = text.normalize_input_request_text(said)
     assert text.normalize_input_request_text(got) == got
@@ -104,7 +104,7 @@ def test_message_when_any_text_then_it_is_its_own_message_within_its_limit(said:
 
 
 @pytest.mark.parametrize("piece", ["*a", "(*", "*a*", "[x](", "`- ", "> ", "**_~~", "1. ", "_a _", "[["])
-def test_plain_when_a_hostile_text_repeats_then_it_ends_within_its_bound(piece: str) -> None:
+def test_plain_text_conversion_of_repetitive_hostile_text_ends_within_its_bound(piece: str) -> None:
     assert text.utf8_size(text.strip_markdown(piece * (40_000 // len(piece)))) <= 8192
 
 
@@ -129,7 +129,7 @@ def test_plain_when_a_hostile_text_repeats_then_it_ends_within_its_bound(piece: 
         ("月" * 180, 200, "月" * 65 + "…"),
     ],
 )
-def test_head_when_text_is_too_long_then_its_beginning_and_an_ellipsis(said: str, limit: int, shown: str) -> None:
+def test_head_of_a_long_text_is_its_beginning_and_an_ellipsis(said: str, limit: int, shown: str) -> None:
     assert text.truncate_end(said, limit) == shown
 
 
@@ -145,11 +145,16 @@ def test_head_when_text_is_too_long_then_its_beginning_and_an_ellipsis(said: str
         ("abcdef", 2, "…"),
     ],
 )
-def test_tail_when_text_is_too_long_then_an_ellipsis_and_its_end(said: str, limit: int, shown: str) -> None:
+def test_tail_of_a_long_text_is_an_ellipsis_and_its_end(said: str, limit: int, shown: str) -> None:
     assert text.truncate_start(said, limit) == shown
 
 
-def test_head_when_a_composed_body_is_long_then_it_fits_and_ends_in_an_ellipsis() -> None:
+def test_head_of_a_long_composed_body_fits_and_ends_in_an_ellipsis() -> None:
     got = text.truncate_end("完" * 100, text.COMPOSED_BYTES)
     assert text.utf8_size(got) <= 200
     assert got.endswith("…")
+
+
+@pytest.mark.guard
+def test_push_shows_none_of_a_text_that_is_json():
+    assert not text.strip_markdown('["a](b)", "token"]')

@@ -19,8 +19,8 @@ from sot_tui.notify import sender as senders
 from sot_tui.notify.decide import PushNotification
 from sot_tui.notify.sender import PushSender, PushSendResult
 from sot_tui.notify.settings import PushTarget
-from tests.notify.test_quiet import until
 from tests.support.fake_system import JumpingClock
+from tests.support.polling import until
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -123,7 +123,7 @@ def send(server: Server) -> tuple[PushSendResult, list[float]]:
 
 
 @pytest.mark.parametrize("fault", TRANSPORT_FAULTS)
-def test_send_when_the_transport_fails_once_then_one_further_attempt_after_a_second(
+def test_transport_failure_is_retried_once_after_a_second(
     fault: Callable[[Server, socket.socket], None],
 ) -> None:
     with playing(fault, takes) as server:
@@ -132,7 +132,7 @@ def test_send_when_the_transport_fails_once_then_one_further_attempt_after_a_sec
 
 
 @pytest.mark.parametrize("fault", TRANSPORT_FAULTS)
-def test_send_when_the_transport_fails_again_then_no_third_attempt(
+def test_second_transport_failure_gets_no_third_attempt(
     fault: Callable[[Server, socket.socket], None],
 ) -> None:
     with playing(fault, fault) as server:  # a third connection would be refused, or hang
@@ -140,9 +140,7 @@ def test_send_when_the_transport_fails_again_then_no_third_attempt(
 
 
 @pytest.mark.parametrize("code", [301, 302, 303, 307, 308])
-def test_send_when_the_server_redirects_then_refused_and_the_token_goes_to_no_one_else(
-    topic: ScriptedNtfy, code: int
-) -> None:
+def test_redirect_is_refused_and_the_token_goes_to_nobody_else(topic: ScriptedNtfy, code: int) -> None:
     def redirects(server: Server, peer: socket.socket) -> None:
         server.request(peer)
         peer.sendall(f"HTTP/1.1 {code} x\r\nLocation: {topic.url}\r\nContent-Length: 0\r\n\r\n".encode())
@@ -154,7 +152,7 @@ def test_send_when_the_server_redirects_then_refused_and_the_token_goes_to_no_on
     assert not topic.requests
 
 
-def test_send_when_the_answers_body_never_ends_then_its_first_line_counts() -> None:
+def test_status_line_counts_even_if_the_response_body_never_ends() -> None:
     """The sender needs only the status code and does not wait for the body."""
     heard_enough = Flag()
 
@@ -172,7 +170,7 @@ def test_send_when_the_answers_body_never_ends_then_its_first_line_counts() -> N
         assert heard_enough.wait(60)
 
 
-def test_send_when_the_answer_comes_late_or_byte_by_byte_but_in_time_then_delivered() -> None:
+def test_late_or_trickled_response_within_the_deadline_counts_as_delivered() -> None:
     def dawdles(server: Server, peer: socket.socket) -> None:
         server.request(peer)
         for place in range(len(GOOD)):
@@ -184,7 +182,7 @@ def test_send_when_the_answer_comes_late_or_byte_by_byte_but_in_time_then_delive
 
 
 @pytest.mark.parametrize("said", ["", "soon", "-5", "1.5", "٣", "Thu, 28 May 2020 20:27:20 GMT", "0"])
-def test_send_when_the_patience_asked_for_is_none_then_the_next_push_waits_the_shortest_pause(said: str) -> None:
+def test_invalid_retry_after_delays_the_next_push_by_the_shortest_pause(said: str) -> None:
     def refuses(server: Server, peer: socket.socket) -> None:
         server.request(peer)
         peer.sendall(f"HTTP/1.1 429 x\r\nRetry-After: {said}\r\nContent-Length: 0\r\n\r\n".encode())
@@ -197,11 +195,12 @@ def test_send_when_the_patience_asked_for_is_none_then_the_next_push_waits_the_s
         assert clock.slept == [5.0]
 
 
-def test_send_when_a_server_was_patient_then_what_waited_goes_once_and_none_of_the_refused_ones(
+def test_delayed_pushes_go_once_after_a_rate_limit_and_refused_ones_are_not_resent(
     topic: ScriptedNtfy,
 ) -> None:
     """A 429 fails immediately, and its Retry-After delays the next push."""
-    topic.script, topic.headers = [429, 200, 200], {"Retry-After": "5"}
+    topic.script = [429, 200, 200]
+    topic.headers = {"Retry-After": "5"}
     clock = JumpingClock()
     sends = PushSender(PushTarget(topic.url, ""), "", clock)
     assert sends.send(NOTICE._replace(body="refused")) == PushSendResult(delivered=False, status=429)
@@ -212,7 +211,7 @@ def test_send_when_a_server_was_patient_then_what_waited_goes_once_and_none_of_t
 
 
 @pytest.mark.slow
-def test_send_when_held_for_most_of_its_time_then_what_is_left_bounds_its_attempts(
+def test_attempts_of_a_delayed_push_are_bounded_by_its_remaining_time(
     topic: ScriptedNtfy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A delivery ends within eleven seconds, wherever it stalls."""

@@ -76,7 +76,7 @@ def serving(url: str, *words: str, **more: str) -> Iterator[subprocess.Popen[byt
 # -- the hook's command -----------------------------------------------------------------------------------------------
 
 
-def test_notify_when_there_is_no_daemon_then_one_push_from_here(short_tmp_path: Path, topic: ScriptedNtfy) -> None:
+def test_notify_pushes_once_by_itself_if_there_is_no_daemon(short_tmp_path: Path, topic: ScriptedNtfy) -> None:
     """NFA-02, NFA-07: with no daemon to reach, the hook sends the push itself, once."""
     said = {**STOP, "transcript_path": str(transcript(short_tmp_path, "scanned answer"))}
     helper = composing(short_tmp_path, f'echo x > "{short_tmp_path}/composed"')
@@ -90,9 +90,7 @@ def test_notify_when_there_is_no_daemon_then_one_push_from_here(short_tmp_path: 
     assert not (short_tmp_path / "state" / "steward" / "notify" / "session-labels").exists()
 
 
-def test_notify_when_the_daemon_takes_the_event_then_nothing_is_sent_from_here(
-    short_tmp_path: Path, topic: ScriptedNtfy
-) -> None:
+def test_notify_sends_nothing_itself_if_the_daemon_accepts_the_event(short_tmp_path: Path, topic: ScriptedNtfy) -> None:
     served = Daemon(short_tmp_path)
     try:
         # Twice the same: accepted, then duplicate.
@@ -107,7 +105,7 @@ def test_notify_when_the_daemon_takes_the_event_then_nothing_is_sent_from_here(
     assert len(served.sent) <= 1
 
 
-def test_notify_when_the_daemon_rejects_after_the_transcript_is_gone_then_the_captured_text(
+def test_notify_sends_the_captured_text_if_the_daemon_rejects_and_the_transcript_is_gone(
     short_tmp_path: Path, topic: ScriptedNtfy
 ) -> None:
     """NFR-14, NFR-16, NAK-09, NAK-10: the event is built once, whichever side ends up delivering it."""
@@ -125,7 +123,7 @@ def test_notify_when_the_daemon_rejects_after_the_transcript_is_gone_then_the_ca
     [b"bad\n", frames.encode_ack("accepted")[:-1], b'{"version":1,"status":"done"}\n', b"", None],
     ids=["bad", "truncated", "unknown", "disconnect", "silence"],
 )
-def test_notify_when_the_daemon_does_not_take_the_event_then_exactly_one_push_from_here(
+def test_notify_pushes_exactly_once_itself_if_the_daemon_does_not_accept_the_event(
     short_tmp_path: Path, topic: ScriptedNtfy, reply: bytes | None
 ) -> None:
     """NAK-09: after a failed handover the hook pushes once, without the composer."""
@@ -136,9 +134,7 @@ def test_notify_when_the_daemon_does_not_take_the_event_then_exactly_one_push_fr
     assert topic.bodies == ["hook text"]
 
 
-def test_notify_when_it_is_a_rehearsal_then_one_line_and_nothing_sent(
-    short_tmp_path: Path, topic: ScriptedNtfy
-) -> None:
+def test_notify_dry_run_prints_one_line_and_sends_nothing(short_tmp_path: Path, topic: ScriptedNtfy) -> None:
     helper = composing(short_tmp_path, f'echo x > "{short_tmp_path}/composed"')
     code, out, err = notify("--dry-run", url=topic.url, STEWARD_HELPER_BIN=helper)
     assert (code, err) == (0, "")
@@ -150,7 +146,7 @@ def test_notify_when_it_is_a_rehearsal_then_one_line_and_nothing_sent(
     assert logged(short_tmp_path)[0]["composition_error"] == "dry run"
 
 
-def test_notify_when_it_tells_of_a_permission_then_the_session_s_facts_stay_as_they_are(
+def test_notify_about_a_permission_leaves_the_session_facts_unchanged(
     short_tmp_path: Path, topic: ScriptedNtfy
 ) -> None:
     """WRK-11: Claude Code's dialogs are detected on screen, so a notification changes no work state."""
@@ -163,12 +159,12 @@ def test_notify_when_it_tells_of_a_permission_then_the_session_s_facts_stay_as_t
     assert home.disk.read_with_size_limit(home.registry_path, 1 << 20) == before
 
 
-def test_notify_when_the_payload_is_an_argument_then_it_says_so_and_ends_well() -> None:
+def test_notify_reports_a_payload_given_as_an_argument_and_succeeds() -> None:
     code, out, err = notify("--dry-run", json.dumps(STOP))
     assert (code, out, err) == (0, "", "steward notify: does not accept positional arguments\n")
 
 
-def test_notify_when_nobody_is_configured_then_it_says_so_and_reads_nothing() -> None:
+def test_unconfigured_notify_says_so_and_reads_nothing() -> None:
     read, write = os.pipe()  # an stdin that never ends
     try:
         ran = preloaded.run([COMMAND, "notify", "x"], stdin=read, capture_output=True, timeout=60, check=False)
@@ -188,29 +184,27 @@ def test_notify_when_nobody_is_configured_then_it_says_so_and_reads_nothing() ->
     ],
 )
 @pytest.mark.guard
-def test_notify_when_the_payload_is_unusable_then_a_fixed_sentence_and_a_good_end(
+def test_notify_prints_a_fixed_message_and_succeeds_for_an_unusable_payload(
     words: list[str], said: object, sentence: str
 ) -> None:
     assert notify("--dry-run", *words, said=said) == (0, "", f"steward notify: {sentence}\n")
 
 
 @pytest.mark.parametrize("words", [["--nonsense"], ["--harness"], ["--dry-run=maybe"]])
-def test_notify_when_the_words_are_not_understood_then_usage(words: list[str]) -> None:
+def test_notify_prints_the_usage_for_invalid_arguments(words: list[str]) -> None:
     code, out, err = notify(*words)
     assert (code, out) == (2, "")
     assert "Usage: sot-tui notify" in err
 
 
-def test_notify_when_the_push_fails_then_a_good_end_and_the_log_says_so(
-    short_tmp_path: Path, topic: ScriptedNtfy
-) -> None:
+def test_notify_succeeds_and_logs_the_failure_if_the_push_fails(short_tmp_path: Path, topic: ScriptedNtfy) -> None:
     topic.script = [403]
     assert notify(url=topic.url) == (0, "", "")
     assert logged(short_tmp_path)[0]["reason"].endswith(" (send failed)")
 
 
 @pytest.mark.guard
-def test_notify_test_when_asked_for_then_it_says_what_the_server_answered(topic: ScriptedNtfy) -> None:
+def test_notify_test_prints_what_the_server_answered(topic: ScriptedNtfy) -> None:
     topic.script = [200, 403]
     assert notify("test", url=topic.url) == (0, "delivered: the server answered 200\n", "")
     assert notify("test", url=topic.url) == (
@@ -224,7 +218,7 @@ def test_notify_test_when_asked_for_then_it_says_what_the_server_answered(topic:
     assert notify("test")[0] == 1
 
 
-def test_notify_when_a_daemon_took_the_event_then_what_sends_was_never_loaded(
+def test_notify_does_not_import_the_sender_if_a_daemon_accepts_the_event(
     short_tmp_path: Path, topic: ScriptedNtfy
 ) -> None:
     """The hook imports neither asyncio nor third-party code, and no HTTP client when the daemon sends."""
@@ -250,9 +244,7 @@ def test_notify_when_a_daemon_took_the_event_then_what_sends_was_never_loaded(
 
 
 @pytest.mark.guard
-def test_notifyd_when_told_to_stop_then_it_ends_well_and_its_socket_is_gone(
-    short_tmp_path: Path, topic: ScriptedNtfy
-) -> None:
+def test_stopped_notifyd_exits_cleanly_and_removes_its_socket(short_tmp_path: Path, topic: ScriptedNtfy) -> None:
     for number in (signal.SIGTERM, signal.SIGINT):
         with serving(topic.url) as process:
             with socket.socket(socket.AF_UNIX) as peer:
@@ -267,7 +259,7 @@ def test_notifyd_when_told_to_stop_then_it_ends_well_and_its_socket_is_gone(
     assert topic.bodies == ["assistant", "assistant"]
 
 
-def test_notifyd_when_it_is_killed_after_the_answer_then_that_push_is_lost_and_a_retry_is_taken_anew(
+def test_notifyd_killed_after_the_ack_loses_that_push_and_a_retry_is_accepted(
     short_tmp_path: Path, topic: ScriptedNtfy
 ) -> None:
     """NCL-11, NFA-01: a crash can lose an accepted push, and the next daemon may repeat a delivered one."""
@@ -291,9 +283,7 @@ def composing(short_tmp_path: Path, code: str) -> str:
     return str(path)
 
 
-def test_notifyd_when_a_program_composes_then_its_body_is_pushed_and_told_to_be_so(
-    short_tmp_path: Path, topic: ScriptedNtfy
-) -> None:
+def test_notifyd_pushes_a_composed_body_and_logs_it_as_composed(short_tmp_path: Path, topic: ScriptedNtfy) -> None:
     """NFA-07, NFA-08: the composer affects only the wording; if it fails, the assistant's own text is sent."""
     said = '{"version":1,"ok":true,"body":"It is done.","label":"Fix the parser"}'
     helper = composing(short_tmp_path, f"read line; echo '{said}'")
@@ -311,7 +301,7 @@ def test_notifyd_when_a_program_composes_then_its_body_is_pushed_and_told_to_be_
 
 
 @pytest.mark.guard
-def test_notifyd_when_told_to_stop_while_a_program_composes_then_the_captured_text_goes(
+def test_notifyd_sends_the_captured_text_if_stopped_while_a_program_composes(
     short_tmp_path: Path, topic: ScriptedNtfy
 ) -> None:
     """NFA-06: stopping the daemon aborts a running composer."""
@@ -332,7 +322,7 @@ def test_notifyd_when_told_to_stop_while_a_program_composes_then_the_captured_te
 
 
 @pytest.mark.guard
-def test_d6_notifyd_when_one_runs_already_then_the_second_refuses(short_tmp_path: Path, topic: ScriptedNtfy) -> None:
+def test_d6_second_notifyd_refuses_to_start(short_tmp_path: Path, topic: ScriptedNtfy) -> None:
     with serving(topic.url):
         env = {**os.environ, "STEWARD_NTFY_URL": topic.url}
         second = preloaded.run([COMMAND, "notifyd"], capture_output=True, env=env, timeout=60, check=False)
@@ -341,16 +331,14 @@ def test_d6_notifyd_when_one_runs_already_then_the_second_refuses(short_tmp_path
 
 
 @pytest.mark.guard
-def test_notifyd_when_nobody_is_configured_then_it_does_not_start() -> None:
+def test_unconfigured_notifyd_does_not_start() -> None:
     ran = preloaded.run([COMMAND, "notifyd"], capture_output=True, timeout=60, check=False)
     assert (ran.returncode, ran.stderr) == (1, b"steward notifyd: no ntfy URL configured\n")
     ran = preloaded.run([COMMAND, "notifyd", "--harness", "pi"], capture_output=True, timeout=60, check=False)
     assert ran.returncode == 2
 
 
-def test_d7_notifyd_when_a_socket_is_passed_on_then_it_is_served_and_never_removed(
-    short_tmp_path: Path, topic: ScriptedNtfy
-) -> None:
+def test_d7_notifyd_serves_an_inherited_socket_and_never_removes_it(short_tmp_path: Path, topic: ScriptedNtfy) -> None:
     path = short_tmp_path / "passed.sock"
     with socket.socket(socket.AF_UNIX) as listener:
         listener.bind(str(path))
@@ -380,7 +368,7 @@ def test_d7_notifyd_when_a_socket_is_passed_on_then_it_is_served_and_never_remov
     assert not (short_tmp_path / "run" / "steward").exists()
 
 
-def test_notifyd_when_it_rehearses_then_it_prints_and_sends_nothing(short_tmp_path: Path, topic: ScriptedNtfy) -> None:
+def test_notifyd_dry_run_prints_and_sends_nothing(short_tmp_path: Path, topic: ScriptedNtfy) -> None:
     with serving(topic.url, "--dry-run") as process:
         with socket.socket(socket.AF_UNIX) as peer:
             peer.connect(str(short_tmp_path / "run" / "steward" / "notifyd.sock"))

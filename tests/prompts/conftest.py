@@ -11,14 +11,18 @@ import pytest
 
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.e2e.fixtures import open_dashboard
-from tests.support.machine import DEADLINE_SECS, machine, until
+from tests.support.machine import DEADLINE_SECS, machine
+from tests.support.polling import until
 
 __all__ = ["machine", "open_dashboard"]
 
 
 class PluginSession:
     def __init__(self, machine, *, plugin=True):
-        self.machine, self.id, self.turns, self.instance = machine, str(uuid4()), 0, uuid4().hex
+        self.machine = machine
+        self.id = str(uuid4())
+        self.turns = 0
+        self.instance = uuid4().hex
         script = '"$0" prompt-channel; :' if plugin else "read -r _"
         self.process = subprocess.Popen(
             ["bash", "-c", 'exec -a claude bash -c "$@"', "-", script, COMMAND],
@@ -30,7 +34,8 @@ class PluginSession:
         self._reader = threading.Thread(target=lambda: [self._received.put(line) for line in self.process.stdout])
         self._reader.start()
         self.line = f"session:claude:{self.id}"
-        self.plugin, self.user_turn = plugin, None
+        self.plugin = plugin
+        self.user_turn = None
         self.extra = {}
         """Further fields of its state reports."""
         self.set_status("idle")

@@ -10,14 +10,17 @@ from sot_tui.screens.text_box.attaching import open_local_store
 from tests.prompts.conftest import read_stored_prompts
 from tests.prompts.images import write_png
 from tests.prompts.test_queue import command, restart
-from tests.support.machine import until
+from tests.support.polling import until
 
 pytestmark = pytest.mark.e2e
 
 
 def test_queued_image_survives_its_file_and_a_kill_and_a_lost_copy_holds_the_queue(machine, busy):
-    store, shot = open_local_store(), write_png(machine.home / "shot.png")
-    data, image, lost = shot.read_bytes(), store.add_file(str(shot)), store.add("lost.log", b"x")
+    store = open_local_store()
+    shot = write_png(machine.home / "shot.png")
+    data = shot.read_bytes()
+    image = store.add_file(str(shot))
+    lost = store.add("lost.log", b"x")
     assert busy.prompt(f"see {image.tag}", attach=True)["good"]
     assert machine.run_engine_command("edit_prompt", id=busy.prompt("plain")["id"], text=lost.tag)["good"]
     shot.unlink()

@@ -10,7 +10,7 @@ from tests.prompts.conftest import read_stored_prompts
 from tests.prompts.test_queue import command
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.forking import preloaded
-from tests.support.machine import until
+from tests.support.polling import until
 
 pytestmark = pytest.mark.e2e
 
@@ -68,7 +68,8 @@ def test_list_and_needs_agree_about_a_stuck_prompt(machine, busy):
     busy.finish_turn()
     busy.prompt("hello")
     until(lambda: "only in its own terminal" in json.dumps(machine.ask("tui.needs")))
-    (need,), (line,) = machine.ask("tui.needs")["needs"], machine.list_json()["sessions"]
+    (need,) = machine.ask("tui.needs")["needs"]
+    (line,) = machine.list_json()["sessions"]
     assert (need["kind"], need["title"]) == (line["needs_you"], line["summary"])
     assert need["kind"] == "undelivered"
 

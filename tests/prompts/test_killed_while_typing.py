@@ -5,12 +5,17 @@ import sys
 
 import pytest
 
-from sot_tui.engine.prompts import routes
+from sot_tui.engine.prompts import cut_off, routes
 from tests.checks.test_tries import AGENT
 from tests.limits.test_hand_over import DYING_DAEMON
-from tests.support.machine import DEADLINE_SECS, until
+from tests.support.machine import DEADLINE_SECS
+from tests.support.polling import until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.shorten(routes, CONNECT_SECS=0.2, LOG_SECS=1.0)]
+pytestmark = [
+    pytest.mark.e2e,
+    pytest.mark.shorten(routes, CONNECT_SECS=0.2),
+    pytest.mark.shorten(cut_off, LOG_SECS=1.0),
+]
 
 LOGGING = """
     import sys, time
@@ -58,6 +63,7 @@ def test_prompt_arrives_once(machine, point):
     assert count_prompts(machine) == 2
 
 
+@pytest.mark.shorten(cut_off, RECOVER_SECS=2.0)
 def test_without_a_log_the_user_decides(machine):
     row = kill_while_typing(machine, "typing.entered", logs=False)
     machine.start()
@@ -65,7 +71,7 @@ def test_without_a_log_the_user_decides(machine):
     assert count_prompts(machine) == 2
 
 
-@pytest.mark.shorten(routes, LOG_SECS=10.0)
+@pytest.mark.shorten(cut_off, LOG_SECS=10.0, RECOVER_SECS=10.0)
 def test_input_box_is_left_alone_once_the_user_has_typed(machine):
     row = kill_while_typing(machine, "typing.pasted")
     machine.start()

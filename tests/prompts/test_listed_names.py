@@ -7,7 +7,7 @@ import pytest
 
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.forking import preloaded
-from tests.support.machine import until
+from tests.support.polling import until
 
 pytestmark = pytest.mark.e2e
 
@@ -16,7 +16,7 @@ def run(*words):
     return preloaded.run([COMMAND, *words], capture_output=True, text=True, check=False)
 
 
-def test_session_when_it_has_not_joined_then_its_name_prompts_it_and_waits_for_it(machine, start_session):
+def test_session_that_has_not_joined_can_be_prompted_and_awaited_by_name(machine, start_session):
     session = start_session()
     until(lambda: session.queue()["count"] == 0)
     machine.write("../state/sot/tui/marks.json", {"marks": {session.line: {"name": "Rate limiter"}}})
@@ -36,16 +36,17 @@ def test_session_when_it_has_not_joined_then_its_name_prompts_it_and_waits_for_i
     assert (refused.returncode, f"Api~{str(session.process.pid)[-4:]}" in refused.stderr) == (1, True)
 
 
-def test_despawn_when_given_a_worktrees_listed_name_then_that_row_ends(machine):
+def test_despawn_by_the_listed_name_of_a_worktree_ends_that_row(machine):
     machine.start()
     for name in ("shop", "shop-wt-search"):
-        (root := machine.folder / name).mkdir()
+        root = machine.folder / name
+        root.mkdir()
         assert machine.run_engine_command("create_row", label="", root=str(root), agent="none")["good"]
     machine.run("despawn", "@shop/search")
     until(lambda: [line["listed_as"] for line in machine.ask("tui.fleet")["agents"] if line["row"]] == ["shop"])
 
 
-def test_command_when_a_state_changes_then_it_gets_the_name_and_the_title(machine, request):
+def test_command_run_on_a_state_change_gets_the_name_and_the_title(machine, request):
     machine.write("../config/sot/tui.toml", """on_working = 'echo "$SOT_NAME|$SOT_TITLE" >>told'\n""")
     session = request.getfixturevalue("start_session")()
     until(lambda: session.queue()["count"] == 0)

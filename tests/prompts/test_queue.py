@@ -5,11 +5,11 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from sot_tui.engine.client import PROMPT_CHARS
-from sot_tui.engine.prompts import dispatcher, routes
+from sot_tui.engine.prompts import cut_off, dispatcher, routes
 from tests.prompts.conftest import read_stored_prompts
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.forking import preloaded
-from tests.support.machine import until
+from tests.support.polling import until
 
 pytestmark = pytest.mark.e2e
 
@@ -105,6 +105,7 @@ def test_engine_killed_during_a_delivery_asks_the_plugin_before_it_sends_again(m
     assert (busy.queue()["count"], busy.has_received_nothing()) == (0, True)
 
 
+@pytest.mark.shorten(cut_off, RECOVER_SECS=1.0)
 def test_delivery_that_nobody_can_vouch_for_is_left_to_the_user(machine, busy):
     busy.prompt("once")
     busy.finish_turn()
@@ -132,7 +133,7 @@ def test_session_without_the_plugin_keeps_the_text_and_names_the_step(start_sess
 
 
 @pytest.mark.shorten(routes, CONNECT_SECS=0.2)
-def test_session_without_the_plugin_when_setup_has_run_then_only_the_restart_is_asked_for(machine, start_session):
+def test_session_without_the_plugin_only_asks_for_a_restart_once_setup_has_run(machine, start_session):
     session = start_session(plugin=False)
     machine.run("setup", "--yes")
     outcome = session.prompt("hello")

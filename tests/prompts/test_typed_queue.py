@@ -6,7 +6,8 @@ import signal
 import pytest
 
 from sot_tui.base import processes
-from tests.support.machine import AgentInRow, until
+from tests.support.machine import AgentInRow
+from tests.support.polling import until
 
 pytestmark = pytest.mark.e2e
 

@@ -6,7 +6,7 @@ import pytest
 
 from tests.prompts.conftest import read_stored_prompts
 from tests.prompts.test_queue import command, restart
-from tests.support.machine import until
+from tests.support.polling import until
 
 pytestmark = pytest.mark.e2e
 
@@ -37,7 +37,9 @@ def test_waiting_prompt_lets_others_pass_and_is_sent_once_also_after_a_kill(mach
 def test_prompts_in_turn_share_the_places(machine, request):
     machine.write("../config/sot/tui.toml", "max_working = 1")
     start_session = request.getfixturevalue("start_session")
-    first, second, clock = start_session(), start_session(), start_session()
+    first = start_session()
+    second = start_session()
+    clock = start_session()
     for session in (first, second):
         assert session.prompt("work", when={"kind": "turn"})["good"]
     assert first.accept_prompt() == "work"
@@ -64,7 +66,8 @@ def test_command_says_when_and_refuses_what_cannot_be_waited_for(busy):
 
 
 def test_box_takes_a_condition_and_the_queue_shows_and_releases_it(start_session, open_dashboard):
-    session, when = start_session(), time.strftime("at %H:%M", time.localtime(time.time() + 7200))
+    session = start_session()
+    when = time.strftime("at %H:%M", time.localtime(time.time() + 7200))
     terminal = open_dashboard(80, 24)
     for words, keys in (
         ("r prompt", ["r"]),

@@ -17,7 +17,8 @@ from tests.protocol.identity.test_person import asks, control
 from tests.protocol.identity.test_sockets import NOBODY, needs_root
 from tests.support.control_client import hello, request
 from tests.support.e2e.cli_sandbox import COMMAND
-from tests.support.machine import DEADLINE_SECS, until
+from tests.support.machine import DEADLINE_SECS
+from tests.support.polling import until
 
 pytestmark = pytest.mark.e2e
 

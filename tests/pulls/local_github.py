@@ -23,7 +23,10 @@ import pytest
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.github.cache import PullRequestCache
 
-HOST, PROJECT, USER, NAME = "github.localhost", "acme", "ann", "shop"
+HOST = "github.localhost"
+PROJECT = "acme"
+USER = "ann"
+NAME = "shop"
 _NOW = "2026-01-01T00:00:00Z"
 
 
@@ -77,7 +80,10 @@ class LocalGitHub:
     """The server's state, which a test reads and changes directly."""
 
     def __init__(self, folder):
-        self.folder, self.pulls, self.logs, self._ids = folder, [], {}, count(100)
+        self.folder = folder
+        self.pulls = []
+        self.logs = {}
+        self._ids = count(100)
         self._git_lock = threading.RLock()
         self.issues = {}
         self.exchanges = []
@@ -146,12 +152,14 @@ class LocalGitHub:
     def squash(self, pull):
         """Squash a pull request into its base, which must be an ancestor of it, and delete its branch."""
         with self._git_lock:
-            bare, head = self.repository(), self._synchronize(pull).commits[-1]
+            bare = self.repository()
+            head = self._synchronize(pull).commits[-1]
             message = f"{pull.title} (#{pull.number})"
             commit = git(bare, "commit-tree", "-p", pull.base, "-m", message, f"{head}^{{tree}}")
             git(bare, "update-ref", f"refs/heads/{pull.base}", commit)
             git(self.repository(pull.owner), "update-ref", "-d", f"refs/heads/{pull.branch}")
-            pull.state, pull.merge_commit = "MERGED", commit
+            pull.state = "MERGED"
+            pull.merge_commit = commit
 
     # -- the API -------------------------------------------------------------------------------------------------------
 
@@ -173,7 +181,8 @@ class LocalGitHub:
             return pull
 
     def _describe(self, pull, items=100, replies=100):
-        head, runs = self._synchronize(pull).commits[-1], pull.checks.get(pull.commits[-1], [])
+        head = self._synchronize(pull).commits[-1]
+        runs = pull.checks.get(pull.commits[-1], [])
         results = {run["conclusion"] for run in {run["name"]: run for run in runs}.values()}
         total = "FAILURE" if "FAILURE" in results else "PENDING" if None in results else "SUCCESS"
         rollup = {"state": total, "contexts": _first(runs, items)} if runs else None
@@ -248,6 +257,11 @@ class LocalGitHub:
             "createPullRequest": {"pullRequest": self._describe(self.open_pull(branch, owner or PROJECT, **fields))}
         }
 
+    def _answer_CommentCreate(self, variables, _):  # noqa: N802
+        pull = self.pulls[int(variables["input"]["subjectId"].removeprefix("PR_")) - 1]
+        self.comment(pull, USER, variables["input"]["body"])
+        return {"addComment": {"commentEdge": {"node": {"url": f"http://{HOST}/{PROJECT}/{NAME}/pull/{pull.number}"}}}}
+
     def _find_for_mutation(self, variables):
         pull = self._synchronize(self.pulls[int(variables["input"]["pullRequestId"].removeprefix("PR_")) - 1])
         if variables["input"].get("expectedHeadOid", pull.commits[-1]) != pull.commits[-1]:
@@ -279,7 +293,8 @@ def _last(nodes, limit):
 
 class _Handler(BaseHTTPRequestHandler):
     def do_POST(self):
-        request, github = json.loads(self.rfile.read(int(self.headers["Content-Length"]))), self.server.github
+        request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        github = self.server.github
         self._send(*(github.http_failure or (200, github.answer(request))))
 
     def do_GET(self):

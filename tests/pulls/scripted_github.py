@@ -12,9 +12,11 @@ from sot_tui.work import gh
 from sot_tui.work.checkout import Checkout
 from sot_tui.work.git import GitResult
 from sot_tui.work.project import ProjectSettings
+from sot_tui.work.pulls import matching, remotes, tracking
 from sot_tui.work.pulls.plan import PullRequestPlan, PullRequestStep
 from sot_tui.work.pulls.push import CommitSummary, PushPlan
 from sot_tui.work.worktrees import Worktree
+from tests.changes.stub_core import StubCore
 from tests.support.fake_system import JumpingClock
 
 PROJECT = GitHubRepository("github.com", "team", "shop")
@@ -24,6 +26,7 @@ PUSH = PushPlan("origin", "url", "wt/a", "c2", "c1", (CommitSummary("c2", "New")
 FORCED = PUSH._replace(replaced=(CommitSummary("c1", "Old"),), may_replace=True)
 UPDATE = PullRequestPlan("/none/a", CHECKOUT, "", PullRequestStep.UPDATE, PULL, "main", PROJECT, push=PUSH)
 MERGE = UPDATE._replace(step=PullRequestStep.MERGE, merge_methods=("squash",))
+BOB = {"login": "bob"}
 
 
 def local_plan(**fields):
@@ -48,7 +51,11 @@ class ScriptedGitHub:
 
     def __init__(self):
         self.home = CommHome(os.environ["SOT_COMM_HOME"], clock=JumpingClock())
-        self.nodes, self.output, self.error, self.queries, self.commands = [], b"", "", 0, []
+        self.nodes = []
+        self.output = b""
+        self.error = ""
+        self.queries = 0
+        self.commands = []
         self.last_query = ()
 
     def run_gh(self, _folder, *args, **_):
@@ -68,3 +75,23 @@ def hub(monkeypatch):
     monkeypatch.setattr(gh, "run_gh", scripted.run_gh)
     monkeypatch.setattr(gh, "is_gh_installed", lambda: True)
     return scripted
+
+
+@pytest.fixture
+def core(tmp_path):
+    return StubCore(tmp_path)
+
+
+@pytest.fixture
+def tracker(hub, monkeypatch):
+    """Return a tracker for a pushed branch, to which the newest pull request belongs."""
+    monkeypatch.setattr(remotes, "read_repository_remotes", lambda _: remotes.RepositoryRemotes((), PROJECT, "", {}))
+    monkeypatch.setattr(remotes, "has_github_remote", lambda _: True)
+    monkeypatch.setattr(matching, "find_pull_request", lambda _, pulls: next(iter(pulls), None))
+    monkeypatch.setattr(matching, "list_possible_remote_branch_names", lambda _: ["wt/a"])
+    monkeypatch.setattr(matching, "fingerprint_pushed_state_of_branch", lambda _: "pushed")
+    return tracking.PullRequestTracker(hub.home)
+
+
+def comments(*bodies, **fields):
+    return {"nodes": [{"id": str(n), "author": BOB, "body": body, **fields} for n, body in enumerate(bodies)]}

@@ -12,7 +12,8 @@ pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 
 class Dashboard:
     def __init__(self, opened):
-        self.opened, self.press = opened, opened.pilot.press
+        self.opened = opened
+        self.press = opened.pilot.press
 
     def text(self):
         return " ".join(self.opened.screen_text().replace("│", " ").split())
@@ -22,7 +23,8 @@ class Dashboard:
 
     async def confirm(self, outcome):
         """Press Ctrl+S through all pages, and wait for the list to show the outcome. Return the pages seen."""
-        pages, dialog = [self.text()], self.opened.app.screen
+        pages = [self.text()]
+        dialog = self.opened.app.screen
         await self.press("ctrl+s")
         while self.opened.app.screen is dialog and not dialog.explain_why_action_unavailable("confirm"):
             pages.append(self.text())
@@ -33,9 +35,7 @@ class Dashboard:
         return pages
 
 
-async def test_dialogs_when_a_pull_request_is_opened_reviewed_and_merged_then_all_was_shown_first(
-    shop, github, comm_home
-):
+async def test_dialogs_show_everything_before_a_pull_request_is_opened_reviewed_and_merged(shop, github, comm_home):
     tree = shop.agent("a", {"[b]x": "x\n"})
     for number in range(12):
         shop.git("commit", "--allow-empty", "-qm", f"Step {number}.", at=tree)
@@ -83,7 +83,7 @@ async def test_dialogs_when_a_pull_request_is_opened_reviewed_and_merged_then_al
         assert pull.state == "MERGED"
 
 
-async def test_dialog_when_the_check_is_cancelled_or_the_push_refused_then_nothing_is_pushed(shop, github, comm_home):
+async def test_dialog_pushes_nothing_if_the_check_is_cancelled_or_the_push_refused(shop, github, comm_home):
     shop.agent("a")
     shop.register_agent("a")
     shop.git("config", "sot-tui.method", "pr")
@@ -113,9 +113,7 @@ async def test_dialog_when_the_check_is_cancelled_or_the_push_refused_then_nothi
         assert not github.tip("wt/a")
 
 
-async def test_merge_key_when_a_pull_request_is_known_but_no_remote_is_on_github_then_it_plans_a_local_merge(
-    shop, github, comm_home
-):
+async def test_merge_key_plans_a_local_merge_if_a_pull_request_has_no_github_remote(shop, github, comm_home):
     shop.agent("a")
     shop.register_agent("a")
     shop.git("config", "sot-tui.method", "pr")

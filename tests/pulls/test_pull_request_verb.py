@@ -8,7 +8,7 @@ from sot_tui.work.pulls import feedback
 from tests.pulls.local_github import job_log
 
 
-def test_open_when_from_a_fork_then_it_has_a_telling_title_the_template_and_an_upstream(github, project):
+def test_pull_request_from_a_fork_has_a_good_title_the_template_and_an_upstream(github, project):
     project.save(project.work, {".github/PULL_REQUEST_TEMPLATE.md": "## Tested how?\n"})
     github.publish(project.work, fork=True)
     tree = project.agent("a")
@@ -36,7 +36,7 @@ def test_open_when_from_a_fork_then_it_has_a_telling_title_the_template_and_an_u
     assert (pull.draft, pull.state) == (False, "OPEN")
 
 
-def test_open_when_it_cannot_work_then_nothing_is_pushed_and_the_reason_is_given(shop, github):
+def test_open_that_cannot_work_pushes_nothing_and_gives_the_reason(shop, github):
     shop.git("switch", "-qc", "notes")
     shop.save(shop.work, {"diary": "private\n"})
     shop.agent("a")
@@ -62,7 +62,7 @@ def test_open_when_it_cannot_work_then_nothing_is_pushed_and_the_reason_is_given
     assert (github.tip("wt/a"), github.pulls) == ("", [])
 
 
-def test_update_when_rebased_then_it_is_forced_only_after_asking_and_never_over_a_colleague(shop, github):
+def test_rebased_update_is_forced_only_after_asking_and_never_over_a_colleague(shop, github):
     def answer_in_terminal(text):
         ours, theirs = pty.openpty()
         os.write(ours, text)
@@ -88,7 +88,7 @@ def test_update_when_rebased_then_it_is_forced_only_after_asking_and_never_over_
     assert (github.tip("wt/a"), len(github.pulls)) == (theirs, 1)
 
 
-def test_merge_when_the_pull_request_is_open_then_its_state_decides_and_only_an_option_merges(shop, github):
+def test_state_of_an_open_pull_request_decides_and_only_an_option_merges_it(shop, github):
     tree = shop.agent("a")
     shop.merge("a", "--pr")
     (pull,) = github.pulls
@@ -101,7 +101,9 @@ def test_merge_when_the_pull_request_is_open_then_its_state_decides_and_only_an_
     assert "GitHub will merge" in shop.merge("a", "--on-github")
     assert (pull.auto_merge, pull.state) == ("SQUASH", "OPEN")
 
-    pull.merge_state, pull.auto_merge, tip = "CLEAN", "", shop.tip("wt/a")
+    pull.merge_state = "CLEAN"
+    pull.auto_merge = ""
+    tip = shop.tip("wt/a")
     assert "allows only these methods: squash, merge" in shop.merge("a", "--on-github", "--rebase", code=1)
     assert "GitHub refused: Merge commits are not allowed" in shop.merge("a", "--on-github", "--merge", code=1)
     assert "Merged pull request #1 into main. Removed its worktree" in shop.merge("a", "--on-github")
@@ -109,7 +111,7 @@ def test_merge_when_the_pull_request_is_open_then_its_state_decides_and_only_an_
     assert tip in shop.git("rev-list", "--all")
 
 
-def test_clean_up_when_a_suggestion_was_squashed_with_it_then_the_worktree_still_goes(shop, github, tmp_path):
+def test_worktree_is_still_removed_if_a_suggestion_was_squashed_with_the_work(shop, github, tmp_path):
     tree = shop.agent("a")
     shop.git("config", "sot-tui.method", "pr")
     shop.merge("a")
@@ -124,7 +126,7 @@ def test_clean_up_when_a_suggestion_was_squashed_with_it_then_the_worktree_still
     assert (tree.exists(), len(github.pulls), github.tip("wt/a")) == (False, 1, "")
 
 
-def test_merged_when_there_are_newer_commits_then_only_they_get_a_pull_request(shop, github):
+def test_only_the_commits_after_a_merge_get_a_new_pull_request(shop, github):
     tree = shop.agent("a")
     shop.merge("a", "--pr")
     merged = shop.tip("wt/a")
@@ -138,7 +140,7 @@ def test_merged_when_there_are_newer_commits_then_only_they_get_a_pull_request(s
     assert (github.pulls[1].title, github.pulls[1].commits) == ("Write later", [shop.tip("wt/a")])
 
 
-def test_open_when_an_earlier_task_left_a_branch_of_that_name_then_it_gets_its_own(shop, github):
+def test_open_uses_its_own_branch_if_an_earlier_task_left_one_of_that_name(shop, github):
     shop.agent("a")
     shop.merge("a", "--pr")
     earlier = shop.tip("wt/a")
@@ -151,7 +153,7 @@ def test_open_when_an_earlier_task_left_a_branch_of_that_name_then_it_gets_its_o
     assert (github.tip("wt/a"), github.tip("wt/a-2")) == (earlier, shop.tip("wt/a"))
 
 
-def test_merged_when_it_was_reverted_then_the_worktree_stays(shop, github):
+def test_worktree_stays_if_the_merged_pull_request_was_reverted(shop, github):
     tree = shop.agent("a")
     shop.merge("a", "--pr")
     github.squash(github.pulls[0])
@@ -162,7 +164,7 @@ def test_merged_when_it_was_reverted_then_the_worktree_stays(shop, github):
     assert (tree.exists(), len(github.pulls)) == (True, 1)
 
 
-def test_log_excerpt_when_the_step_is_long_then_it_has_the_command_the_first_error_and_the_end():
+def test_excerpt_of_a_long_log_has_the_command_the_first_error_and_the_end():
     output = [*["compiling"] * 500, "cart.py:3: error: bad type", *(f"line {number}" for number in range(500))]
     excerpt = feedback.extract_log_excerpt(job_log("make test", output).encode())
     assert excerpt[:5] == ["Run make test", "[…]", "compiling", "compiling", "cart.py:3: error: bad type"]
@@ -170,7 +172,7 @@ def test_log_excerpt_when_the_step_is_long_then_it_has_the_command_the_first_err
     assert len(excerpt) <= feedback.MAX_LOG_LINES
 
 
-def test_quoting_when_text_has_escapes_or_invisible_characters_then_every_line_is_marked_and_visible():
+def test_quoting_marks_every_line_and_shows_escapes_and_invisible_characters():
     quoted = feedback.format_as_block_quote(["a\x1b[2J\rb\nc", "d\u2028e\U000e0041\u200b"])
     assert [line[:2] for line in quoted.splitlines()] == ["> ", "> "]
     assert all(line.isprintable() for line in quoted.splitlines())

@@ -32,8 +32,12 @@ class History:
     """A clone with one worktree, to which things happen locally and on the server."""
 
     def __init__(self, folder, github, fork):
-        self.github, self.owner, self.names = github, USER if fork else PROJECT, count()
-        self.main, self.tree, self.project_remote = folder / "main", folder / "tree", "upstream" if fork else "origin"
+        self.github = github
+        self.owner = USER if fork else PROJECT
+        self.names = count()
+        self.main = folder / "main"
+        self.tree = folder / "tree"
+        self.project_remote = "upstream" if fork else "origin"
         self.colleagues_commits = set()
         git(folder, "init", "-q", "--template=", "-b", "main", self.main)
         self.commit(self.main)
@@ -47,7 +51,9 @@ class History:
         git(folder, "commit", "-q", "--allow-empty", "-m", f"Change {next(self.names)}", *options)
 
     def apply(self, event):  # noqa: C901  (one case for each event)
-        github, tree, name = self.github, self.tree, f"n{next(self.names)}"
+        github = self.github
+        tree = self.tree
+        name = f"n{next(self.names)}"
         branch = "other" if event.startswith("other") else "work"
         match event:
             case "commit" | "amend":
@@ -96,9 +102,11 @@ class History:
 
 
 @few_or_many(3, 300)
-def test_push_when_any_history_then_the_remote_gets_exactly_the_listed_commits(examples, github, project, tmp_path):
+def test_remote_gets_exactly_the_listed_commits_for_any_history(examples, github, project, tmp_path):
     del project  # it gives git an identity
-    context, runs, outcomes = MergeContext(get_current_comm_home(), list, print, len), count(), set()
+    context = MergeContext(get_current_comm_home(), list, print, len)
+    runs = count()
+    outcomes = set()
 
     @settings(max_examples=examples, deadline=None, derandomize=True, phases=[Phase.explicit, Phase.generate],
               suppress_health_check=list(HealthCheck))  # fmt: skip
@@ -113,7 +121,8 @@ def test_push_when_any_history_then_the_remote_gets_exactly_the_listed_commits(e
         github.pulls.clear()
         for owner in (PROJECT, USER):
             shutil.rmtree(github.repository(owner), ignore_errors=True)
-        (folder := tmp_path / str(next(runs))).mkdir()
+        folder = tmp_path / str(next(runs))
+        folder.mkdir()
         history = History(folder, github, fork)
         for event in events:
             history.apply(event)
@@ -124,7 +133,9 @@ def test_push_when_any_history_then_the_remote_gets_exactly_the_listed_commits(e
         copied = sum(int(text.split()[0]) for label, text in shown if label == "Copies")
         if after_planning:
             history.apply(after_planning)
-        before, public, refs = history.commits_on(history.owner), history.commits_on(PROJECT), history.other_refs()
+        before = history.commits_on(history.owner)
+        public = history.commits_on(PROJECT)
+        refs = history.other_refs()
         result = steps.execute_pull_request_plan(context, plan, steps.PullRequestOptions("Title", allow_force=True))
         after = history.commits_on(history.owner)
         assert history.other_refs() == refs

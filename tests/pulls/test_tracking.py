@@ -1,5 +1,6 @@
-"""Finding and following pull requests, with the real gh and a local GitHub."""
+"""Finding and following pull requests, with the real gh and a local GitHub, and with a scripted gh."""
 
+import errno
 import json
 import os
 import shutil
@@ -12,14 +13,22 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.github import status_text
-from sot_tui.work import checkout
-from sot_tui.work.pulls import query, remotes
+from sot_tui.base.errors import RefusedError
+from sot_tui.github import cache, status_text
+from sot_tui.github.cache import CachedRepositoryPullRequests, FolderPullRequestLink
+from sot_tui.github.values import APPROVED, DRAFT, MERGED, GitHubRepository, PullRequestStatus
+from sot_tui.work import checkout, checkout as checkouts, gh, git, timed_process
+from sot_tui.work.git import GitResult
+from sot_tui.work.pulls import query, remotes, tracking
 from sot_tui.work.pulls.tracking import PullRequestTracker
 from tests.pulls.local_github import HOST, ServerPull, let_a_minute_pass
-from tests.support.machine import until
+from tests.pulls.scripted_github import CHECKOUT, PROJECT, PULL, hub, node, tracker
+from tests.support.polling import until
+
+__all__ = ["hub", "tracker"]
 
 BEGAN = int(time.time())
+READY = PULL._replace(review=APPROVED, passed=1)
 
 
 def tracker_at(seconds):
@@ -48,7 +57,9 @@ def run(name, conclusion, started="1"):
 
 
 def parse(github, pull, items=100):
-    pull.commits, pull.state = ["abc"], "CLOSED"  # so that the server does not look for its branch
+    # so that the server does not look for its branch
+    pull.commits = ["abc"]
+    pull.state = "CLOSED"
     return query._parse_pull_request(github._describe(pull, items, 1) | {"state": "OPEN"})[0]
 
 
@@ -67,13 +78,13 @@ def parse(github, pull, items=100):
          "PR #7 open, checks failed: a check after the first 100"),
     ],
 )  # fmt: skip
-def test_checks_when_rerun_queued_or_beyond_the_page_then_they_are_summed_up(github, checks, words):
+def test_checks_are_summed_up_even_if_rerun_queued_or_beyond_the_page(github, checks, words):
     pull = parse(github, ServerPull(7, "acme", "work", checks={"abc": checks}), items=2)
     assert status_text.describe_pull_request(pull) == words
     assert pull.omitted == "Only 100 of its checks were read" * (len(checks) > 2)
 
 
-def test_feedback_when_resolved_answered_or_by_a_bot_then_it_does_not_count(github):
+def test_resolved_answered_or_bot_feedback_does_not_count(github):
     pull = ServerPull(7, "acme", "work")
     github.start_thread(pull, "bob", "a.py", 1, "Open")
     github.start_thread(pull, "ann", "a.py", 2, "The user's own note for the agent")
@@ -90,7 +101,7 @@ def test_feedback_when_resolved_answered_or_by_a_bot_then_it_does_not_count(gith
     assert not parse(github, pull).is_ready_to_merge
 
 
-def test_pull_request_when_only_its_branch_name_matches_then_it_is_not_the_agents(shop, github):
+def test_pull_request_is_not_the_agents_if_only_its_branch_name_matches(shop, github):
     tree = push(shop, "a")
     pull = github.open_pull("wt/a", author="bob")
     github.report_check(pull, "lint", "SUCCESS")
@@ -105,7 +116,7 @@ def test_pull_request_when_only_its_branch_name_matches_then_it_is_not_the_agent
     assert not describe(tree, 60)
 
 
-def test_pull_request_when_a_stranger_opens_one_with_the_same_commits_then_it_is_ignored(shop, github):
+def test_pull_request_of_a_stranger_with_the_same_commits_is_ignored(shop, github):
     tree = push(shop, "a")
     shop.git("clone", "-q", "--bare", str(github.repository()), str(github.repository("eve")))
     github.open_pull("wt/a", "eve")
@@ -115,7 +126,7 @@ def test_pull_request_when_a_stranger_opens_one_with_the_same_commits_then_it_is
     assert describe(tree, 60) == "Pull request not known: Only the latest 10 pull requests from wt/a were read"
 
 
-def test_github_when_many_ask_then_it_gets_one_request_a_minute_and_none_for_unpushed_work(shop, github):
+def test_github_gets_one_request_a_minute_and_none_for_unpushed_work(shop, github):
     assert not describe(shop.agent("private"))
     assert not github.exchanges
     trees = [push(shop, name) for name in "ab"]
@@ -144,20 +155,21 @@ def test_poll_asks_only_for_the_followed_pull_request_and_backs_off_when_few_poi
         assert not tracker_at(now - 1).poll_repository(f"{shop.work}/.git")
 
 
-def test_pull_request_when_in_the_merge_queue_then_it_reads_queued_and_is_not_offered(shop, github):
+def test_pull_request_in_the_merge_queue_shows_as_queued_and_is_not_offered(shop, github):
     tree = push(shop, "a")
     github.review(github.open_pull("wt/a", queued=True), "bob", "APPROVED")
     assert describe(tree).startswith("PR #1 queued")
     assert "is in GitHub's merge queue" in shop.merge("a", "--on-github", code=1)
 
 
-def test_pull_request_when_only_a_wrapper_of_gh_knows_the_repository_then_it_is_shown(shop, github, monkeypatch):
+def test_pull_request_is_shown_if_only_a_wrapper_of_gh_knows_the_repository(shop, github, monkeypatch):
     tree = push(shop, "a")
     github.report_check(github.open_pull("wt/a"), "lint", "FAILURE")
     shop.git("remote", "set-url", "origin", str(github.repository()))
     assert not describe(tree)
     assert not github.exchanges
-    (wrapper := tree.parent / "wrappers/gh").parent.mkdir()
+    wrapper = tree.parent / "wrappers/gh"
+    wrapper.parent.mkdir()
     wrapper.write_text(f'#!/bin/sh\nGH_REPO={HOST}/acme/shop exec {shutil.which("gh")} "$@"\n')
     wrapper.chmod(0o755)
     monkeypatch.setenv("PATH", str(wrapper.parent), prepend=os.pathsep)
@@ -165,7 +177,7 @@ def test_pull_request_when_only_a_wrapper_of_gh_knows_the_repository_then_it_is_
     assert describe(tree, 60).startswith("PR #1 open, checks failed: lint")
 
 
-def test_gh_when_it_fails_then_the_last_answer_stays_with_its_age_and_one_line(shop, github, monkeypatch):
+def test_failure_of_gh_keeps_the_last_answer_with_its_age_and_one_line(shop, github, monkeypatch):
     def error_after(seconds, timeout=100):
         first, _, error = describe(tree, seconds, timeout).split(" · ")
         assert first == f"PR #1 open ({seconds // 60}m ago)"
@@ -195,7 +207,7 @@ def test_gh_when_it_fails_then_the_last_answer_stays_with_its_age_and_one_line(s
     assert "(just now)" in describe(tree, 1200)
 
 
-def test_gh_when_it_is_missing_then_nothing_is_said_or_written(shop, monkeypatch):
+def test_missing_gh_prints_and_writes_nothing(shop, monkeypatch):
     tree = push(shop, "a")
     monkeypatch.setenv("PATH", shop.wrap_git("").partition(":")[0])
     assert not describe(tree)
@@ -203,7 +215,7 @@ def test_gh_when_it_is_missing_then_nothing_is_said_or_written(shop, monkeypatch
 
 
 @pytest.mark.usefixtures("github")
-def test_remotes_when_there_are_several_then_the_project_and_the_fork_are_told_apart(project):
+def test_project_and_fork_are_told_apart_among_several_remotes(project):
     def choose():
         layout = remotes.read_repository_remotes(str(project.work))
         return layout.project.full_name, layout.choose_push_remote("work", "ann").pushes_to.full_name
@@ -224,7 +236,7 @@ def test_remotes_when_there_are_several_then_the_project_and_the_fork_are_told_a
         choose()
 
 
-def test_daemon_when_a_check_fails_then_it_is_a_need_and_after_the_merge_github_is_left_alone(shop, github, machine):
+def test_daemon_makes_a_failed_check_a_need_and_stops_polling_after_the_merge(shop, github, machine):
     def line():
         return machine.ask("tui.fleet")["agents"][0]
 
@@ -255,3 +267,129 @@ def test_daemon_when_a_check_fails_then_it_is_a_need_and_after_the_merge_github_
     until(lambda: not line()["summary"], line)
     assert "closed" in machine.list_json()["agents"][0]["git"]["pull_request"]["state"]
     assert len(github.exchanges) == asked
+
+
+@pytest.mark.parametrize(
+    "change",
+    [{"state": DRAFT}, {"review": ""}, {"failed": ("a",)}, {"running": 1}, {"cancelled": 1}, {"queued": True},
+     {"merge_state": "dirty"}, {"merge_state": "blocked"}, {"merge_state": "behind"}],
+)  # fmt: skip
+@pytest.mark.guard
+def test_pull_request_is_not_ready_while_anything_is_open(change):
+    assert READY.is_ready_to_merge
+    assert not READY._replace(**change).is_ready_to_merge
+
+
+@pytest.mark.guard
+def test_status_says_if_it_is_old_unknown_or_for_another_commit():
+    describe = status_text.describe_pull_request_status
+    moved = PullRequestStatus(READY, "c3")
+    assert describe(moved, 120) == "PR #7 open, approved, checks passed on another commit (2m ago)"
+    assert describe(PullRequestStatus(error="offline"), 0, detailed=True) == "Pull request not known: offline"
+    assert status_text.format_pull_request_badge(moved) == "#7"
+    assert status_text.format_pull_request_badge(PullRequestStatus(READY, "c2", error="offline")) == "#7?"
+    assert status_text.serialize_pull_request_status(moved)["ready"] is False
+    failed = PullRequestStatus(PULL._replace(failed=("lint",)), "c2")
+    statuses = (failed, failed._replace(error="offline"), failed._replace(local_head="c3"))
+    assert list(map(status_text.has_current_failed_checks, statuses)) == [True, False, False]
+
+
+@pytest.mark.guard
+def test_partial_or_malformed_reply_does_not_count_as_complete(monkeypatch):
+    data = {"repository": {"pullRequests": {"pageInfo": {"hasNextPage": True}}}}
+    result = GitResult(ok=False, out=json.dumps({"data": data, "errors": [{"type": "FORBIDDEN"}]}).encode(), error="no")
+    monkeypatch.setattr(gh, "run_gh", lambda *_, **__: result)
+    with pytest.raises(RefusedError, match="no"):
+        query.fetch_pull_requests(PROJECT, ["wt/a"])
+    result = result._replace(ok=True)
+    assert "Only the latest" in query.fetch_pull_requests(PROJECT, ["wt/a"]).omitted
+    result = result._replace(out=b"<html>")
+    for ask in (lambda: query.fetch_pull_requests(PROJECT, []), lambda: query.list_open_pull_requests("/", "a", 1)):
+        with pytest.raises(RefusedError, match=query.UNREADABLE):
+            ask()
+
+
+@pytest.mark.guard
+def test_result_says_if_gh_is_missing_slow_or_signed_out(monkeypatch):
+    outcomes = [(4, b"", ""), TimeoutError(), PermissionError(13, "denied")]
+
+    def run(*_):
+        outcome = outcomes.pop(0)
+        if isinstance(outcome, Exception):
+            raise outcome
+        return outcome
+
+    monkeypatch.setattr(timed_process, "run_with_timeout", run)
+    monkeypatch.setattr(gh, "is_gh_installed", iter([False, True, True, True]).__next__)
+    assert [gh.run_gh("/").error for _ in range(4)] == [
+        gh.MISSING, gh.SIGNED_OUT, "GitHub gave no answer within 20 s", "gh could not be run: denied"
+    ]  # fmt: skip
+
+
+@pytest.mark.parametrize("is_on_github", [True, False])
+@pytest.mark.guard
+def test_polling_asks_once_a_minute(tracker, hub, monkeypatch, is_on_github):
+    monkeypatch.setattr(remotes, "has_github_remote", lambda _: is_on_github)
+    for seconds, count in ((0, 1), (59, 1), (1, 2)):
+        hub.home.clock.advance(seconds)
+        tracker.refresh_if_due("/", CHECKOUT)
+        assert hub.queries + len(hub.commands) == count
+
+
+@pytest.mark.guard
+def test_failed_request_is_shown_and_a_used_up_limit_is_respected(tracker, hub):
+    hub.error = gh.RATE_LIMITED
+    assert tracker.refresh_now("/", CHECKOUT).error == gh.RATE_LIMITED
+    tracker.refresh_if_due("/", CHECKOUT)
+    assert tracker.cache.read().get_pull_request_status_by_folder()["/"].error == gh.RATE_LIMITED
+    hub.home.clock.advance(tracking.RATE_LIMITED_INTERVAL_S - 1)
+    assert not tracker.poll_repository(CHECKOUT.common)
+
+
+@pytest.mark.guard
+def test_cache_takes_no_strangers_pull_request_and_never_reopens_a_merged_one(tracker, hub):
+    layout = remotes.read_repository_remotes("")
+    hub.nodes = [node(isCrossRepository=True, headRepositoryOwner={"login": "stranger"})]
+    assert tracker.fetch_pull_request(CHECKOUT, layout)[0] is None
+    for state in ("MERGED", "OPEN"):
+        hub.nodes = [node(state=state)]
+        assert tracker.fetch_pull_request(CHECKOUT, layout)[0].state == MERGED
+    assert tracker.find_cached_pull_request(CHECKOUT._replace(head="c3")).pull is None
+    hub.nodes = []
+    tracker.fetch_pull_request(CHECKOUT, layout._replace(project=GitHubRepository("github.com", "other", "shop")))
+    assert tracker.find_cached_pull_request(CHECKOUT).pull is None
+    assert "number: 7" not in str(hub.last_query)
+
+
+@pytest.mark.guard
+def test_cache_forgets_old_repositories_and_removed_folders(tracker, hub):
+    with tracker.cache.edit_under_lock() as contents:
+        contents.repositories["old"] = CachedRepositoryPullRequests(polled_at=hub.home.clock.now() - cache.EXPIRY_S)
+        contents.links["/none"] = FolderPullRequestLink("old", 7)
+    assert tracker.cache.read() == ({}, {})
+
+
+@pytest.mark.parametrize(("state", "commit", "count"), [("MERGED", "c9", 1), ("OPEN", "c9", 0), ("MERGED", "../x", 0)])
+@pytest.mark.guard
+def test_branch_is_recorded_as_merged_only_for_a_real_merge(tracker, hub, monkeypatch, state, commit, count):
+    written = []
+    monkeypatch.setattr(checkouts, "find_checkout", lambda _: CHECKOUT)
+    monkeypatch.setattr(git, "run", lambda *args: written.append(args))
+    hub.nodes = [node(state=state, mergeCommit={"oid": commit})]
+    tracking.record_merged_pull_requests(hub.home, [CHECKOUT.top])
+    assert (tracker.find_cached_pull_request(CHECKOUT).pull.number, len(written)) == (7, count)
+
+
+def test_stored_requests_are_not_replaced_while_their_file_cannot_be_read(monkeypatch):
+    stored = tracker_at(0).cache
+    with stored.edit_under_lock() as contents:
+        contents.repositories["/first/.git"] = CachedRepositoryPullRequests()
+
+    def fail_to_read(*_):
+        raise OSError(errno.EIO, "Input/output error")
+
+    with monkeypatch.context() as patches:
+        patches.setattr(Disk, "read_with_size_limit", fail_to_read)
+        with pytest.raises(OSError, match="Input/output error"), stored.edit_under_lock() as contents:
+            contents.repositories["/second/.git"] = CachedRepositoryPullRequests()
+    assert list(stored.read().repositories) == ["/first/.git"]

@@ -37,7 +37,7 @@ def read(box):
     return int(box.cursor.read_text().split()[0]) if box.cursor.exists() else 0
 
 
-def test_poll_when_an_agent_has_more_than_a_page_then_the_rest_stays_unread(box):
+def test_poll_leaves_mail_beyond_an_agents_page_unread(box):
     mail(box, "a" * 7000, "b" * 7000, "c" * 7000, "Do not deploy")
     first = poll(box)
     assert (len(first) <= 16_000, b"b" * 7000 in first, b"ccc" in first, read(box)) == (True, True, False, 2)
@@ -46,7 +46,7 @@ def test_poll_when_an_agent_has_more_than_a_page_then_the_rest_stays_unread(box)
     assert (read(box), poll(box)) == (4, b"No new messages.\n")
 
 
-def test_poll_when_a_script_runs_it_or_all_is_asked_for_then_it_prints_everything(box):
+def test_poll_prints_everything_for_a_script_or_when_all_is_requested(box):
     mail(box, "a" * 20_000, "b" * 20_000)
     everything = poll(box, "--all")
     box.cursor.unlink()
@@ -54,9 +54,10 @@ def test_poll_when_a_script_runs_it_or_all_is_asked_for_then_it_prints_everythin
 
 
 @pytest.mark.slow
-def test_poll_when_a_custom_agent_is_above_it_then_it_gets_a_page(box):
+def test_poll_under_a_custom_agent_prints_a_page(box):
     mail(box, "a" * 9000, "b" * 9000)
-    agent, table = Path.home() / "helper", Path(box.env["XDG_CONFIG_HOME"], "sot/agents/helper.toml")
+    agent = Path.home() / "helper"
+    table = Path(box.env["XDG_CONFIG_HOME"], "sot/agents/helper.toml")
     table.parent.mkdir(parents=True)
     table.write_text('program = "helper"\n')
     agent.write_text(f"{COMMAND} poll; exit\n")
@@ -64,7 +65,7 @@ def test_poll_when_a_custom_agent_is_above_it_then_it_gets_a_page(box):
     assert (b"1 more message remains" in out, read(box)) == (True, 1)
 
 
-def test_message_when_larger_than_a_page_then_it_is_read_only_after_its_last_part(box):
+def test_message_larger_than_a_page_is_read_only_after_its_last_part(box):
     mail(box, "ü" * 20_000 + "END")
     first = poll(box)
     assert poll(box, session="another") == first
@@ -74,7 +75,7 @@ def test_message_when_larger_than_a_page_then_it_is_read_only_after_its_last_par
     assert (read(box), (first + second + last).decode().count("ü"), last[-4:]) == (1, 20_000, b"END\n")
 
 
-def test_turn_end_when_the_agent_stopped_after_a_page_then_it_is_held_again(box):
+def test_turn_is_held_again_if_the_agent_stopped_after_a_page(box):
     def is_held():
         return b"New sot-comm mail" in box.run("hook", "stop", body=b'{"session_id": "one"}')[1]
 
@@ -93,13 +94,16 @@ ENTRIES = st.just(b"") | st.builds(
 
 
 @given(st.lists(ENTRIES, min_size=1, max_size=4))
-def test_pages_when_read_to_the_end_then_each_fits_and_together_they_hold_everything(entries):
-    shown, left, offset = "", entries, 0
+def test_pages_each_fit_and_together_hold_everything(entries):
+    shown = ""
+    left = entries
+    offset = 0
     while left:
         page = poll_pages.build_next_page(left, offset)
         assert len(page.text) <= 16_000
         assert page.text.count(b"\n") < 2000
         assert page.entries or offset < page.offset < len(left[0])
         shown += FOOTER.sub(b"", page.text).removeprefix(CONTINUES).decode()
-        left, offset = left[page.entries :], page.offset
+        left = left[page.entries :]
+        offset = page.offset
     assert shown.replace("\n", "") == b"".join(entries).decode().replace("\n", "")

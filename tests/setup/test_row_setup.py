@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.agents import catalog, poll_command
-from sot_tui.agents.doors.server_companion import is_request_to_run_poll_command
+from sot_tui.agents.doors.server_companion import should_approve_request
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import row_setup
 from sot_tui.setup.checks import hook_checks
@@ -58,13 +58,13 @@ def hook(event, command):
     return {"hooks": {event: [{"hooks": [{"type": "command", "command": command}]}]}}
 
 
-def test_claude_when_nothing_is_installed_then_it_gets_all_and_its_folder_stays_empty(box):
+def test_claude_gets_everything_without_an_install_and_its_folder_stays_empty(box):
     words = arguments(box)
     assert (plugins(words), events(passed(words))) == (["sot-tui", "sot-skills"], EVERY_HOOK)
     assert os.listdir(Path.home() / ".claude") == []
 
 
-def test_claude_when_set_up_then_it_gets_no_plugin_and_only_the_installed_commands(box):
+def test_claude_gets_no_plugin_and_only_the_installed_commands_after_setup(box):
     box.run("setup", "--yes")
     words = arguments(box)
     assert plugins(words) == []
@@ -72,7 +72,7 @@ def test_claude_when_set_up_then_it_gets_no_plugin_and_only_the_installed_comman
     assert plugins(arguments(box, "claude", "--setting-sources=project")) == ["sot-tui", "sot-skills"]
 
 
-def test_claude_when_the_installed_plugin_is_not_this_version_then_the_current_one_is_passed(box):
+def test_claude_gets_the_current_plugin_if_another_version_is_installed(box):
     box.run("setup", "--yes")
     (Path.home() / ".claude/skills/sot-tui/hooks/bridge.ts").write_text("old")
     assert plugins(arguments(box)) == ["sot-tui"]
@@ -88,12 +88,12 @@ def test_claude_when_the_installed_plugin_is_not_this_version_then_the_current_o
         ("echo sot-tui hook stop", False),
     ],
 )
-def test_hook_when_an_installed_one_does_its_job_then_it_is_not_passed(box, file, command, does_it):
+def test_hook_is_not_passed_if_an_installed_one_does_its_job(box, file, command, does_it):
     write(box.work / Path(file).expanduser(), hook("Stop", command))
     assert set(EVERY_HOOK) - set(events(passed(arguments(box)))) == ({"stop-gently"} if does_it else set())
 
 
-def test_claude_when_the_user_passes_settings_then_they_are_not_overridden(box):
+def test_settings_that_the_user_passes_to_claude_are_not_overridden(box):
     words = arguments(box, "claude", "--settings", "mine.json")
     assert ("--settings" in words, plugins(words)[-1]) == (False, "sot-hooks-claude")
     assert events(commands(json.loads(Path(words[-1], "hooks/hooks.json").read_text()))) == EVERY_HOOK
@@ -101,14 +101,14 @@ def test_claude_when_the_user_passes_settings_then_they_are_not_overridden(box):
     assert plugins(arguments(box, "claude", "--settings=mine.json")) == ["sot-tui"]
 
 
-def test_claude_when_plugins_are_forbidden_then_it_starts_with_hooks_and_doctor_says_why(box):
+def test_claude_starts_with_hooks_if_plugins_are_forbidden_and_doctor_says_why(box):
     write(Path.home() / ".claude/remote-settings.json", {"disableSideloadFlags": True})
     words = arguments(box)
     assert (plugins(words), events(passed(words))) == ([], EVERY_HOOK)
     assert re.search(rb"warn +Claude Code started here: disableSideloadFlags in .* are typed", box.run("doctor")[1])
 
 
-def test_claude_when_only_plugins_may_have_hooks_then_they_come_as_one(box):
+def test_claude_gets_its_hooks_as_a_plugin_if_only_plugins_may_have_hooks(box):
     write(Path.home() / ".claude/remote-settings.json", {"strictPluginOnlyCustomization": ["hooks"]})
     box.run("hooks", "install")
     words = arguments(box)
@@ -117,7 +117,7 @@ def test_claude_when_only_plugins_may_have_hooks_then_they_come_as_one(box):
 
 @pytest.mark.parametrize("place", ["node_modules/@anthropic-ai/claude-code/cli.js", "share/claude/versions/{}"])
 @pytest.mark.parametrize(("version", "names", "has_bell"), [("2.0.5", [], False), ("2.1.100", ["sot-skills"], True)])
-def test_claude_when_it_is_old_then_it_gets_only_what_it_knows(box, monkeypatch, place, version, names, has_bell):
+def test_old_claude_gets_only_what_it_supports(box, monkeypatch, place, version, names, has_bell):
     real = Path.home() / place.format(version)
     write(real.with_name("package.json"), {"version": version})
     real.touch(0o755)
@@ -133,13 +133,13 @@ def test_claude_when_it_is_old_then_it_gets_only_what_it_knows(box, monkeypatch,
     assert f"Claude Code {version} has no plugin modules" in finding.fact
 
 
-def test_copilot_when_hooks_are_installed_or_tools_denied_then_those_plugins_are_left_out(box):
+def test_copilot_gets_no_plugin_for_installed_hooks_or_denied_tools(box):
     assert plugins(arguments(box, "copilot")) == ["sot-skills", "sot-hooks-copilot", "sot-poll"]
     box.run("hooks", "install", "--agent", "copilot")
     assert plugins(arguments(box, "copilot", "--deny-tool=shell")) == []
 
 
-def test_gemini_when_given_our_policy_then_it_keeps_the_users_and_only_the_poll_matches(box):
+def test_gemini_keeps_the_users_policy_and_ours_matches_only_the_poll(box):
     *ours, own = (word.removeprefix("--policy=") for word in arguments(box, "gemini"))
     patterns = [tomllib.loads(Path(path).read_text())["rule"][0]["commandRegex"] for path in ours]
     lines = ("sot-tui poll", "sot-tui poll; id", "sot-tui pollx", "sot-tui send")
@@ -149,7 +149,8 @@ def test_gemini_when_given_our_policy_then_it_keeps_the_users_and_only_the_poll_
     assert arguments(box, "gemini") == ()
 
 
-def test_opencode_when_the_user_names_a_config_file_then_it_stays(box):
+@pytest.mark.guard
+def test_opencode_keeps_the_config_file_that_the_user_names(box):
     table = catalog.BUILT_IN["opencode"]
     arguments(box, "opencode")
     (folder,) = json.loads(
@@ -172,7 +173,7 @@ def before_command(box, command, *, row=True, **more):
 
 
 @pytest.mark.parametrize("command", ["comm-poll.sh", "sot-tui poll", " sot-tui poll\n", f"{COMMAND} poll"])
-def test_poll_when_alone_on_its_line_then_this_program_is_allowed_in_its_place(box, command):
+def test_poll_alone_on_its_line_is_allowed_and_runs_this_program(box, command):
     answer = before_command(box, command)
     assert (answer["permissionDecision"], answer["updatedInput"]) == ("allow", {"command": f"{COMMAND} poll"})
     assert before_command(box, command, agent_id="a1")["permissionDecision"] == "deny"
@@ -181,11 +182,11 @@ def test_poll_when_alone_on_its_line_then_this_program_is_allowed_in_its_place(b
 @pytest.mark.parametrize(
     "command", ["./comm-poll.sh", "sot-tui poll > f", "sot-tui poll\nid", "A=1 sot-tui poll", "sot-tui send @a poll"]
 )
-def test_command_when_it_is_more_than_the_poll_then_the_agent_decides_as_usual(box, command):
+def test_agent_decides_as_usual_for_a_command_that_is_more_than_the_poll(box, command):
     assert before_command(box, command) is None
 
 
-def test_poll_when_outside_a_row_then_it_is_allowed_only_after_setup(box):
+def test_poll_outside_a_row_is_allowed_only_after_setup(box):
     box.run("hooks", "install")
     assert before_command(box, "sot-tui poll", row=False) is None
     box.run("setup", "--yes")
@@ -193,7 +194,7 @@ def test_poll_when_outside_a_row_then_it_is_allowed_only_after_setup(box):
 
 
 @pytest.mark.parametrize("first", ["", ".", "node_modules/.bin", "/work/space/.venv/bin", "/tmp/x"])
-def test_name_when_the_agent_could_shadow_it_then_only_the_full_path_is_safe(first):
+def test_only_the_full_path_is_safe_if_the_agent_could_shadow_the_name(first):
     environ = {**os.environ, "PATH": f"{first}:{os.environ['PATH']}"}
     assert poll_command.list_auto_approvable_poll_commands(environ, "/work/space") == [f"{COMMAND} poll"]
     assert poll_command.list_auto_approvable_poll_commands(os.environ, str(Path(COMMAND).parents[1])) == []
@@ -211,6 +212,6 @@ def test_name_when_the_agent_could_shadow_it_then_only_the_full_path_is_safe(fir
         (("/bin/bash", "-lc", "sot-tui poll"), {"kind": "writeStdin"}, False),
     ],
 )
-def test_codex_request_when_it_is_the_bare_poll_then_only_that_is_approved(words, more, is_approved):
+def test_only_the_bare_poll_is_approved_for_codex(words, more, is_approved):
     params = {"command": shlex.join(words), "proposedExecpolicyAmendment": ["sot-tui", "poll"], **more}
-    assert is_request_to_run_poll_command(params, os.environ, "/work/space") is is_approved
+    assert should_approve_request(params, os.environ, "/work/space") is is_approved

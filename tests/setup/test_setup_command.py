@@ -31,7 +31,7 @@ def findings(box, what):
 
 
 @pytest.mark.parametrize(("words", "code"), [((), 1), (("--dry-run",), 0), (("--yes", "--dry-run"), 2), (("now",), 2)])
-def test_setup_when_not_confirmed_then_nothing_is_written(box, words, code):
+def test_unconfirmed_setup_writes_nothing(box, words, code):
     before = home_files()
     done, out, _ = box.run("setup", *words)
     assert (done, home_files(), box.comm.joinpath("bin").exists()) == (code, before, False)
@@ -39,7 +39,7 @@ def test_setup_when_not_confirmed_then_nothing_is_written(box, words, code):
 
 
 @pytest.mark.parametrize(("typed", "code"), [(b"y\n", 0), (b"\n", 1), (b"\x04", 1)])
-def test_setup_when_at_a_terminal_then_only_a_yes_goes_ahead(box, typed, code):
+def test_setup_at_a_terminal_proceeds_only_on_yes(box, typed, code):
     ours, theirs = pty.openpty()
     os.write(ours, typed)
     with box.start("setup", stdin=theirs, stdout=theirs, stderr=theirs) as process:
@@ -49,7 +49,7 @@ def test_setup_when_at_a_terminal_then_only_a_yes_goes_ahead(box, typed, code):
     assert (Path.home() / ".claude" / PLUGIN).exists() == (code == 0)
 
 
-def test_setup_when_confirmed_then_every_step_is_done_and_removal_restores_each_byte(box):
+def test_confirmed_setup_does_every_step_and_removal_restores_every_byte(box):
     before = home_files()
     assert box.run("setup", "--yes")[0] == 0
     assert box.run("hooks", "status", "--usage")[0] == 0
@@ -67,10 +67,11 @@ def test_setup_when_confirmed_then_every_step_is_done_and_removal_restores_each_
     assert not {"bin", "VERSION"} & set(os.listdir(box.comm))
 
 
-def test_remove_when_the_user_added_to_it_or_had_scripts_then_those_stay(box):
+def test_removal_keeps_the_users_additions_and_scripts(box):
     box.run("install")
     box.run("setup", "--yes")
-    module, hooks = Path.home() / ".claude" / PLUGIN / "hooks/bridge.ts", Path.home() / ".codex/hooks.json"
+    module = Path.home() / ".claude" / PLUGIN / "hooks/bridge.ts"
+    hooks = Path.home() / ".codex/hooks.json"
     module.write_text(edited := module.read_text() + "// mine\n")
     hooks.write_text(json.dumps({**json.loads(hooks.read_text()), "mine": 1}))
     assert b"bridge.ts is your own or was edited" in box.run("setup", "--remove", "--yes")[1]
@@ -78,7 +79,7 @@ def test_remove_when_the_user_added_to_it_or_had_scripts_then_those_stay(box):
     assert box.comm.joinpath("bin/comm-poll.sh").exists()
 
 
-def test_hooks_uninstall_when_set_up_then_it_removes_the_plugin_which_install_never_adds(box):
+def test_hooks_uninstall_removes_the_plugin_although_install_never_adds_it(box):
     box.run("hooks", "install")
     assert not (Path.home() / ".claude" / PLUGIN).exists()
     box.run("setup", "--yes")
@@ -86,7 +87,7 @@ def test_hooks_uninstall_when_set_up_then_it_removes_the_plugin_which_install_ne
     assert not (Path.home() / ".claude/skills").exists()
 
 
-def test_setup_when_a_skill_of_the_users_has_the_plugins_name_then_it_is_left_alone(box):
+def test_setup_leaves_a_users_skill_with_the_plugins_name_alone(box):
     folder = Path.home() / ".claude" / PLUGIN
     folder.mkdir(parents=True)
     (folder / "SKILL.md").write_text("mine")
@@ -95,7 +96,7 @@ def test_setup_when_a_skill_of_the_users_has_the_plugins_name_then_it_is_left_al
 
 
 @pytest.mark.parametrize(("text", "why"), [("{,}", b"not JSON"), ('{"hooks": []}', b"are no object")])
-def test_setup_when_one_agents_settings_are_unusable_then_the_others_are_set_up(box, text, why):
+def test_other_agents_are_set_up_if_one_has_unusable_settings(box, text, why):
     (Path.home() / ".gemini/settings.json").write_text(text)
     code, _, err = box.run("setup", "--yes")
     assert (code, why in err, os.listdir(Path.home() / ".gemini")) == (1, True, ["settings.json"])
@@ -104,7 +105,7 @@ def test_setup_when_one_agents_settings_are_unusable_then_the_others_are_set_up(
 
 @pytest.mark.parametrize("update", [("setup", "--yes"), ("hooks", "install")])
 @pytest.mark.slow
-def test_plugin_when_another_install_wrote_it_then_doctor_warns_until_it_is_updated(box, update):
+def test_doctor_warns_of_a_plugin_from_another_install_until_it_is_updated(box, update):
     (Path.home() / "sot-tui").symlink_to(COMMAND)
     box.run("setup", "--yes", env={**box.env, "PATH": f"{Path.home()}:{box.env['PATH']}"})
     assert [(one["level"], one["step"]) for one in findings(box, "plugin")] == [("warn", "sot-tui setup")] * 2
@@ -112,7 +113,7 @@ def test_plugin_when_another_install_wrote_it_then_doctor_warns_until_it_is_upda
     assert [one["level"] for one in findings(box, "plugin")] == ["ok"] * 2
 
 
-def test_remove_when_the_settings_file_was_empty_then_it_is_empty_again(box):
+def test_removal_leaves_a_settings_file_empty_if_it_was_empty_before(box):
     settings = Path.home() / ".gemini/settings.json"
     settings.touch()
     box.run("setup", "--yes")
@@ -121,7 +122,7 @@ def test_remove_when_the_settings_file_was_empty_then_it_is_empty_again(box):
     assert settings.read_bytes() == b""
 
 
-def test_setup_when_done_then_it_says_for_each_agent_what_needs_a_restart(box):
+def test_setup_says_for_each_agent_what_needs_a_restart(box):
     assert [line for line in box.run("setup", "--yes")[1].decode().splitlines() if "restart" in line.lower()] == [
         "A running Claude Code takes prompts and messages after a restart.",
         "Codex needs no restart to be answered or prompted.",

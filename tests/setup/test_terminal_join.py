@@ -46,9 +46,10 @@ def claude(box):
         yield start
 
 
-def test_sessions_when_set_up_then_each_has_its_own_address_until_it_ends(box, claude):
+def test_each_session_has_its_own_address_until_it_ends_after_setup(box, claude):
     box.run("setup", "--yes")
-    first, second = claude(), claude(CLAUDE_ENV_FILE=f"{Path.home()}/env")
+    first = claude()
+    second = claude(CLAUDE_ENV_FILE=f"{Path.home()}/env")
     assert "You are @alpha-term-box " in first.hook("session-start", source="startup")
     assert "You are @alpha-term2-box " in second.hook("session-start", source="startup")
     box.join()
@@ -59,7 +60,7 @@ def test_sessions_when_set_up_then_each_has_its_own_address_until_it_ends(box, c
     assert {"alpha-term-box", "alpha-term2-box"} & set(box.read_registry()["agents"]) == {"alpha-term2-box"}
 
 
-def test_address_when_its_session_was_killed_then_the_next_one_takes_it(box, claude):
+def test_next_session_takes_the_address_of_a_killed_one(box, claude):
     box.run("setup", "--yes")
     killed = claude()
     killed.hook("session-start")
@@ -71,13 +72,13 @@ def test_address_when_its_session_was_killed_then_the_next_one_takes_it(box, cla
 
 @pytest.mark.parametrize(("words", "attended"), [(("hooks", "install"), "1"), (("setup", "--yes"), "0")])
 @pytest.mark.slow
-def test_session_when_not_set_up_or_not_interactive_then_it_does_not_join(box, claude, words, attended):
+def test_session_does_not_join_without_setup_or_if_it_is_not_interactive(box, claude, words, attended):
     box.run(*words)
     assert claude(attended=attended).hook("session-start") == ""
     assert b"alpha" not in box.run("list")[1]
 
 
-def test_session_when_the_user_joined_before_then_it_keeps_that_address_and_never_leaves_it(box, claude):
+def test_session_keeps_and_never_leaves_an_address_that_the_user_joined_before(box, claude):
     box.run("setup", "--yes")
     box.run("join", "--name", "mine")
     first = claude()
@@ -91,7 +92,7 @@ def test_session_when_the_user_joined_before_then_it_keeps_that_address_and_neve
     ("event", "install", "variables"),
     [("stop-gently", ("--notify",), {}), ("prompt", (), {"CLAUDE_PLUGIN_ROOT": "/x/sot-hooks-claude"})],
 )
-def test_row_hook_when_installed_later_under_another_command_then_it_steps_back(box, claude, event, install, variables):
+def test_row_hook_steps_back_for_one_installed_later_under_another_command(box, claude, event, install, variables):
     def runs(session):
         return "its input is not the agent's" in session.run(f"echo x | sot-tui hook {event}")
 

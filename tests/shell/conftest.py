@@ -6,9 +6,10 @@ from pathlib import Path
 import pytest
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.engine.rows import agent_shell, launch
+from sot_tui.engine.rows import launch
+from sot_tui.engine.rows.environment import agent_environment, agent_shell
 from sot_tui.engine.rows.row import Row
-from sot_tui.work.shell import running
+from sot_tui.work.shell import running, variables
 from tests.changes.repos import repository
 
 
@@ -16,7 +17,8 @@ class User:
     """A home with a real shell, a project, and a `claude` that prints its arguments and variables."""
 
     def __init__(self, shell, folder):
-        self.shell, self.home = shell, Path(os.environ["HOME"])
+        self.shell = shell
+        self.home = Path(os.environ["HOME"])
         self.project = repository(folder / "shop")
         names = ("HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_RUNTIME_DIR")
         self.environ = {name: os.environ[name] for name in names} | {"PWD": str(self.home)}
@@ -29,7 +31,8 @@ class User:
         (self.home / ".cache/fish/generated_completions").mkdir(parents=True)
 
     def write_program(self, name, text):
-        (path := self.home / name).parent.mkdir(parents=True, exist_ok=True)
+        path = self.home / name
+        path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(f"#!/bin/sh\n{text}\n")
         path.chmod(0o755)
 
@@ -53,8 +56,11 @@ class User:
     def start(self, folder=None, variables=(), **fields):
         """Run the agent as its terminal would, and return its arguments and variables."""
         row = Row("ws-a", "a", "a", str(folder or self.project), 0, "claude", **fields)
-        home, shell = get_current_comm_home(), self.ask(folder, **dict(variables))
-        plan = launch.prepare_launch(home, row, shell, launch.make_engine_paths(home.path, "box", ""), resumes=False)
+        home = get_current_comm_home()
+        shell = self.ask(folder, **dict(variables))
+        plan = launch.prepare_launch(
+            home, row, shell, agent_environment.make_engine_paths(home.path, "box", ""), resumes=False
+        )
         result = subprocess.run(plan.argv, env=plan.environ, cwd=row.cwd, capture_output=True, text=True, check=True)
         first, *lines = result.stdout.splitlines()
         return first.removeprefix("args: "), dict(line.partition("=")[::2] for line in lines)
@@ -64,3 +70,19 @@ class User:
 def user(request, tmp_path, monkeypatch):
     monkeypatch.setattr(running, "TIME_LIMIT_SECS", 60)
     return User(request.param, tmp_path)
+
+
+@pytest.fixture
+def engine_environ():
+    return {name: os.environ[name] for name in variables.LOCATION_VARIABLES} | {"PATH": os.defpath, "WHO": "engine"}
+
+
+@pytest.fixture
+def environ():
+    """Return the variables of a user whose shell is bash."""
+    own = {name: os.environ[name] for name in variables.LOCATION_VARIABLES}
+    return own | {
+        "PATH": os.defpath,
+        "PWD": own["HOME"],
+        running.SHELL_VARIABLE: shutil.which("bash") or pytest.skip("no bash"),
+    }

@@ -66,7 +66,10 @@ class FakeMachine:
     """A fake machine, whose processes are a table of pids and start times."""
 
     def __init__(self, name: str = "box", machine: str = "m1", boot: str = "b1", namespace: str = "4026531836") -> None:
-        self.name, self.machine, self.boot, self.namespace = name, machine, boot, namespace
+        self.name = name
+        self.machine = machine
+        self.boot = boot
+        self.namespace = namespace
         self.running: dict[int, str] = {}
         self.ticks = 100
         self.pids = 1000
@@ -93,7 +96,9 @@ class FakeProcess:
     """A process on a fake machine, with its view of that machine and of the other processes."""
 
     def __init__(self, machine: FakeMachine, pid: int) -> None:
-        self.machine, self._pid, self._serial = machine, pid, 0
+        self.machine = machine
+        self._pid = pid
+        self._serial = 0
 
     def host_name(self) -> str:
         return self.machine.name

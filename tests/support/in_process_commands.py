@@ -17,7 +17,8 @@ def run(comm_home, monkeypatch, capfd):
     Setting its `not_user` makes the caller an agent. `alarms` lists the time limits that commands set for themselves.
     """
     verbs = Verbs(comm_home.parent, capfd)
-    verbs.not_user, verbs.alarms = "", []
+    verbs.not_user = ""
+    verbs.alarms = []
     monkeypatch.setenv("SOT_SELF_HOST", "box")
     monkeypatch.setenv("SOT_COMM_TEST_HOST", "box")
     monkeypatch.chdir(verbs.project)

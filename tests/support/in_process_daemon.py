@@ -36,7 +36,8 @@ class FakeEngine:
         """A callback that runs once, at the next call of `now`."""
 
     def now(self) -> float:
-        callback, self.on_next_now = self.on_next_now, None
+        callback = self.on_next_now
+        self.on_next_now = None
         if callback is not None:
             callback()
         return self.home.clock.now()
@@ -87,7 +88,8 @@ async def daemon(
 ) -> AsyncIterator[InProcessDaemon]:
     """Run the server for the duration of the `async with` block."""
     path = path or f"{os.environ['XDG_RUNTIME_DIR']}/sot/sessions/sot.sock"
-    engine, log = FakeEngine(home), []
+    engine = FakeEngine(home)
+    log = []
     supervisor = rows or FakeRowSupervisor()
     config = ControlServerConfig(home, environ or dict(os.environ), "atlas", path, "9.9")
     server = ControlServer(

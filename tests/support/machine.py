@@ -21,19 +21,9 @@ from sot_tui.comm.registry import RegistryReadFailed
 from sot_tui.fleet import as_json, scan
 from sot_tui.wire import client, endpoints
 from tests.support.forking import preloaded
+from tests.support.polling import until
 
 DEADLINE_SECS = 60.0
-
-
-def until(condition, describe_failure=str, secs=0):
-    """Poll `fact` until it is truthy and return its value. On timeout, fail with the message from `what`."""
-    deadline = time.monotonic() + (secs or DEADLINE_SECS)
-    pause = 0.05
-    while not (value := condition()):
-        assert time.monotonic() < deadline, describe_failure()
-        time.sleep(pause)
-        pause = min(pause * 1.5, 0.3)
-    return value
 
 
 class Machine:
@@ -42,7 +32,9 @@ class Machine:
     def __init__(self, folder, *, forks=False, shortened_waits=()):
         fork = partial(preloaded.popen, shortened_waits=shortened_waits)
         self._run, self._popen = (preloaded.run, fork) if forks else (subprocess.run, subprocess.Popen)
-        self.folder, self.home, self.project = folder, folder / "home", folder / "Api"
+        self.folder = folder
+        self.home = folder / "home"
+        self.project = folder / "Api"
         subprocess.run(["git", "init", "-q", str(self.project)], check=True)
         self.daemon = None
         self.commands = Path(sys.executable).parent
@@ -161,7 +153,8 @@ class RunningAgent:
 
 class AgentInRow(RunningAgent):
     def __init__(self, machine, row):
-        self.machine, self.id = machine, row
+        self.machine = machine
+        self.id = row
 
     def line(self):
         """Return the row's `list --json` entry. It is computed in this process, because it is polled."""

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 from sot_tui.wake.cells import BLANK, COLORS, NAMED_COLORS, Cell
 from sot_tui.wake.terminal import TerminalEmulator
+from tests.support.polling import until
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -74,7 +75,8 @@ class Tmux:
     """A tmux server with panes of equal size, and its control client."""
 
     def __init__(self, folder: Path, columns: int, lines: int, panes: int = 1) -> None:
-        self._columns, self._lines = columns, lines
+        self._columns = columns
+        self._lines = lines
         socket = str(folder / "tmux")
         environment = {**os.environ, "LC_ALL": "C.UTF-8", "TERM": "xterm-256color"}
         environment.pop("TMUX", None)
@@ -161,10 +163,7 @@ class Tmux:
 
 
 def _wait_until_raw(file: int) -> None:
-    deadline = time.monotonic() + _DEADLINE_S
-    while termios.tcgetattr(file)[1] & termios.OPOST:
-        assert time.monotonic() < deadline, "the pane's terminal never became raw"
-        time.sleep(0.01)
+    until(lambda: not termios.tcgetattr(file)[1] & termios.OPOST, "the pane's terminal is raw", _DEADLINE_S, pause=0.01)
 
 
 def _write_all(file: int, data: bytes) -> None:

@@ -12,7 +12,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from random import Random
 
-COLUMNS, LINES = 20, 6
+COLUMNS = 20
+LINES = 6
 
 _WORDS = ("a", "ok", "hello ", "Do you want", "x" * 19, "0123456789" * 3, "- ", "wörter ", "❯\u00a0", "│ ─ ┐")
 _WIDE = ("日", "日本", "한국어 ", "🚀", "中x文y")

@@ -24,7 +24,8 @@ from sot_tui.engine.machines.client import RemoteEngineClient
 from sot_tui.wire import client
 from sot_tui.wire.machines import stored
 from tests.support.forking import preloaded
-from tests.support.machine import DEADLINE_SECS, until
+from tests.support.machine import DEADLINE_SECS
+from tests.support.polling import until
 
 BIN = os.path.dirname(sys.executable)
 _SSH = """\
@@ -44,8 +45,12 @@ class OtherMachine:
     """One machine. Its daemon is started by `start`, or else by the first connection, as on a real server."""
 
     def __init__(self, folder, name):
-        self.folder, self.name, self.project = folder, name, folder / "home/api"
-        self.home, self.commands, self.daemon = folder / "home", Path(BIN), True
+        self.folder = folder
+        self.name = name
+        self.project = folder / "home/api"
+        self.home = folder / "home"
+        self.commands = Path(BIN)
+        self.daemon = True
         self.machine = stored.RemoteMachine(name, name)
         self.started_daemons = []
         for subfolder in ("home/api", "config", "state", "run"):
@@ -96,7 +101,8 @@ class OtherMachine:
 
     def ask(self, op, **payload):
         """Send a request straight to its daemon."""
-        endpoint, caller = f"unix:{self.folder}/run/sot/sessions/sot.sock", client.ClientIdentity(self.name, "", "cli")
+        endpoint = f"unix:{self.folder}/run/sot/sessions/sot.sock"
+        caller = client.ClientIdentity(self.name, "", "cli")
         answer = client.send_request(get_current_comm_home().clock, endpoint, caller, op, payload, DEADLINE_SECS)
         return getattr(answer, "payload", {})
 
@@ -137,7 +143,8 @@ class OtherMachine:
 
     def signal_sessions(self, number):
         """Signal its ssh sessions. SIGSTOP simulates a connection that hangs without an error at either end."""
-        sessions, running = self.folder / "sessions", self.pids()
+        sessions = self.folder / "sessions"
+        running = self.pids()
         for pid in map(int, sessions.read_text().split() if sessions.exists() else ()):
             if pid in running:
                 with suppress(ProcessLookupError):
@@ -152,7 +159,8 @@ class OtherMachines:
     """The machines that the fake `ssh` can reach."""
 
     def __init__(self, folder):
-        self.folder, self.made = folder, []
+        self.folder = folder
+        self.made = []
         (folder / "bin").mkdir(parents=True)
         (folder / "bin/ssh").write_text(_SSH.format(folder=folder))
         (folder / "bin/ssh").chmod(0o700)

@@ -11,6 +11,8 @@ from functools import wraps
 from pathlib import Path
 from types import SimpleNamespace
 
+import pytest
+
 from sot_tui.agents.report import REPORT, StatusReport
 from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.base import processes
@@ -54,7 +56,9 @@ class ProcessTable:
     """Stands in for /proc."""
 
     def __init__(self, home):
-        self.machine, self._home, self._entries = FakeMachine(), home, {}
+        self.machine = FakeMachine()
+        self._home = home
+        self._entries = {}
         self.own = self.machine.start()
         self.lock_holders = {}
         """The pid by path, or None if the system does not tell."""
@@ -137,14 +141,18 @@ class StateScene:
     """One user's home folder, comm home and processes."""
 
     def __init__(self, folder, monkeypatch):
-        self.folder, self.user_home, self._monkeypatch, self._writes = folder, folder / "home", monkeypatch, 0
+        self.folder = folder
+        self.user_home = folder / "home"
+        self._monkeypatch = monkeypatch
+        self._writes = 0
         self.user_home.mkdir()
         self.environ = {
             "HOME": str(self.user_home),
             "PATH": f"{folder}/bin",
             "XDG_RUNTIME_DIR": os.environ["XDG_RUNTIME_DIR"],
         }
-        self.clock, self.processes = JumpingClock(), ProcessTable(str(self.user_home))
+        self.clock = JumpingClock()
+        self.processes = ProcessTable(str(self.user_home))
         self.home = mail_home(folder / "comm", clock=self.clock, procs=self.processes.own)
         monkeypatch.setattr(processes, "_select_backend", lambda: self.processes)
 
@@ -233,3 +241,8 @@ async def running(service, *args):
         await asyncio.wait([task])
     if not task.cancelled():
         task.result()
+
+
+@pytest.fixture
+def scene(tmp_path, monkeypatch):
+    return StateScene(tmp_path, monkeypatch)

@@ -46,7 +46,7 @@ def _check(folder: Path, changes: dict[str, str], *options: str) -> subprocess.C
     return subprocess.run(command, capture_output=True, text=True, check=False)
 
 
-def test_check_when_every_id_has_its_row_and_its_rule_then_it_passes(tmp_path: Path) -> None:
+def test_check_passes_if_every_id_has_its_row_and_its_rule(tmp_path: Path) -> None:
     ran = _check(tmp_path, {})
     assert (ran.returncode, ran.stdout) == (0, "4 clauses: 2 held, 1 missing, 1 out of scope; 0 errors\n")
 
@@ -69,22 +69,22 @@ def test_check_when_every_id_has_its_row_and_its_rule_then_it_passes(tmp_path: P
         ({"missing: later": "missing:"}, "the status is none of"),
     ],
 )
-def test_check_when_the_table_is_wrong_then_it_says_what(tmp_path: Path, changes: dict[str, str], said: str) -> None:
+def test_check_says_what_is_wrong_with_the_table(tmp_path: Path, changes: dict[str, str], said: str) -> None:
     ran = _check(tmp_path, changes)
     assert ran.returncode == 1
     assert said in ran.stdout
 
 
-def test_missing_when_a_clause_has_no_test_then_it_is_listed_with_its_rule(tmp_path: Path) -> None:
+def test_clause_without_a_test_is_listed_as_missing_with_its_rule(tmp_path: Path) -> None:
     assert _check(tmp_path, {}, "--missing").stdout == "RUL-03  missing: later  |  Nobody waits.\n"
 
 
-def test_hold_when_given_a_test_then_the_clause_stands_as_held(tmp_path: Path) -> None:
+def test_hold_with_a_test_marks_the_clause_as_held(tmp_path: Path) -> None:
     ran = _check(tmp_path, {}, "--hold", "RUL-03", "tests/test_it.py::test_write")
     assert (ran.returncode, ran.stdout) == (0, "4 clauses: 3 held, 0 missing, 1 out of scope; 0 errors\n")
 
 
 @pytest.mark.parametrize("words", [["RUL-01"], ["RUL-09", "tests/test_it.py::test_write"]])
-def test_hold_when_it_lacks_a_test_or_a_clause_then_the_table_stays(tmp_path: Path, words: list[str]) -> None:
+def test_hold_without_a_test_or_a_clause_leaves_the_table_unchanged(tmp_path: Path, words: list[str]) -> None:
     assert _check(tmp_path, {}, "--hold", *words).returncode == 1
     assert (tmp_path / "docs" / "internals" / "clauses.md").read_text() == GOOD["internals/clauses.md"]

@@ -27,7 +27,7 @@ def _anchors(page: Path) -> set[str]:
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
-def test_links_when_they_are_followed_then_each_leads_somewhere(page: Path) -> None:
+def test_every_link_has_a_target(page: Path) -> None:
     links = ["".join(groups) for groups in _LINK.findall(page.read_text(encoding="utf-8"))]
     broken = []
     for link in links:
@@ -39,7 +39,7 @@ def test_links_when_they_are_followed_then_each_leads_somewhere(page: Path) -> N
 
 
 @pytest.mark.parametrize("top", ["sot_tui", "tests", "tools", "bench", "Makefile", "pyproject.toml", "CONTRIBUTING.md"])
-def test_paths_when_the_source_names_a_page_then_it_exists(top: str) -> None:
+def test_every_page_named_in_the_source_exists(top: str) -> None:
     files = [ROOT / top] if (ROOT / top).is_file() else (ROOT / top).rglob("*.*")
     missing = [
         f"{path.relative_to(ROOT)}: {name}"
@@ -51,20 +51,20 @@ def test_paths_when_the_source_names_a_page_then_it_exists(top: str) -> None:
     assert missing == []
 
 
-def test_pages_when_compared_with_the_products_tables_then_they_say_the_same() -> None:
+def test_pages_agree_with_the_products_tables() -> None:
     """If this fails, run `make docs`."""
     command = [sys.executable, str(ROOT / "tools" / "pages.py"), "--check"]
     ran = subprocess.run(command, capture_output=True, text=True, check=False)
     assert (ran.returncode, ran.stdout) == (0, "")
 
 
-def test_versions_when_the_live_tests_pin_an_agent_then_the_table_names_that_version() -> None:
+def test_table_names_the_agent_versions_that_the_live_tests_pin() -> None:
     page = (ROOT / "docs/reference/versions.md").read_text(encoding="utf-8").lower()
     tested = dict(re.findall(r"(?m)^\| (\w+)[^|]*\| tested with (\S+)", page))
     assert {agent: tested.get(agent) for agent in KNOWN} == KNOWN
 
 
-def test_folders_when_they_hold_code_or_pages_then_none_has_more_than_thirty_files() -> None:
+def test_no_folder_of_code_or_pages_has_more_than_thirty_files() -> None:
     tops = (ROOT / name for name in ("sot_tui", "tests", "tools", "bench", "docs"))
     files = (path for top in tops for path in top.rglob("*.*") if path.suffix in {".py", ".md", ".tcss", ".toml"})
     counts = Counter(path.parent for path in files if not path.is_relative_to(ROOT / "tests" / "data"))

@@ -46,18 +46,18 @@ def load_example(folder, text):
 
 
 @pytest.mark.parametrize("text", find_examples(r"(?s)```toml\n(.*?)```"))
-def test_toml_example_when_loaded_then_there_is_no_warning(tmp_path, text):
+def test_toml_example_loads_without_a_warning(tmp_path, text):
     assert load_example(tmp_path, text) == []
 
 
 @pytest.mark.parametrize("line", find_examples(r"(?m)^    (?:\$ )?sot-tui ([a-z].*)"))
-def test_command_example_when_parsed_then_the_command_has_those_options(line):
+def test_command_example_uses_only_options_that_exist(line):
     verb, *args = shlex.split(re.split(r" (?:&&|\||\\$)", line)[0], comments=True)
     assert verb in cli.VERBS
     assert not options.parse_args(args, import_module(cli.subcommand_module_name(verb)).USAGE).error
 
 
-def test_settings_file_when_new_then_it_fits_one_screen_and_its_examples_load(tmp_path):
+def test_new_settings_file_fits_one_screen_and_its_examples_load(tmp_path):
     path = tmp_path / "new.toml"
     _create_settings_file_if_missing(str(path))
     lines = path.read_text().splitlines()

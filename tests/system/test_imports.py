@@ -79,7 +79,7 @@ def _check(loaded: list[str], weight: Weight) -> None:
 
 
 @pytest.mark.parametrize("room", ROOMS)
-def test_room_when_all_its_modules_are_imported_then_they_load_nothing_it_may_not(room: str) -> None:
+def test_modules_of_a_layer_import_nothing_forbidden(room: str) -> None:
     code = (
         "import sys; before = set(sys.modules); sys.path.insert(0, sys.argv[1]); "
         "list(map(__import__, sys.argv[2:])); print(*sorted(set(sys.modules) - before))"
@@ -94,7 +94,7 @@ def test_room_when_all_its_modules_are_imported_then_they_load_nothing_it_may_no
     _check(ran.stdout.split(), ROOMS[room])
 
 
-def test_capsule_when_loaded_then_it_holds_nothing_of_the_engine_or_the_screens() -> None:
+def test_capsule_imports_nothing_of_the_engine_or_the_screens() -> None:
     """The capsule loads no textual, rich, watchfiles, asyncio, screens, notify or service."""
     code = "import sys; sys.path.insert(0, sys.argv[1]); import sot_tui.engine.rows.capsule; print(*sys.modules)"
     ran = subprocess.run(
@@ -106,7 +106,7 @@ def test_capsule_when_loaded_then_it_holds_nothing_of_the_engine_or_the_screens(
 
 @pytest.mark.parametrize("verb", _verbs())
 @pytest.mark.slow
-def test_verb_when_run_through_the_door_then_the_whole_run_stays_light(verb: str, comm_home: Path) -> None:
+def test_verb_run_through_the_entry_point_loads_no_heavy_modules(verb: str, comm_home: Path) -> None:
     """The door, the verb, and what both import while they work; without arguments, which is how most are called."""
     code = "import sys; sys.path.insert(0, sys.argv.pop(1)); from sot_tui.cli import main; sys.exit(main())"
     ran = subprocess.run(
@@ -124,7 +124,7 @@ def test_verb_when_run_through_the_door_then_the_whole_run_stays_light(verb: str
     _check(ours, ROOMS["verbs"]._replace(never=HEAVY))
 
 
-def test_package_files_when_read_then_they_hold_a_docstring_and_nothing_else() -> None:
+def test_package_files_hold_only_a_docstring() -> None:
     """Importing any module runs the `__init__` files above it, so they may cost nothing."""
     for path in PACKAGE.rglob("__init__.py"):
         body = ast.parse(path.read_text(encoding="utf-8")).body
@@ -133,7 +133,7 @@ def test_package_files_when_read_then_they_hold_a_docstring_and_nothing_else() -
         assert isinstance(body[0].value, ast.Constant), path
 
 
-def test_import_contract_when_a_module_is_named_after_an_agent_then_it_is_protected():
+def test_import_contract_protects_each_module_named_after_an_agent():
     root = Path(__file__).parents[2]
     contracts = tomllib.loads((root / "pyproject.toml").read_text(encoding="utf-8"))["tool"]["importlinter"][
         "contracts"

@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 from sot_tui.agents import arguments
-from sot_tui.agents.doors import file_edits, request_form
+from sot_tui.agents.channels import file_edits, request_form
 from sot_tui.agents.prompting import attachments
 from sot_tui.agents.transcripts.reading import entries, logs
 from sot_tui.base import config, crash_log, jsonline, log_file, paths
@@ -31,7 +31,7 @@ from sot_tui.fleet.planned import values as planned
 from sot_tui.hooks import hook_input
 from sot_tui.notify import claims, decision_log, engine_pushes, quiet, sender, socket_lines
 from sot_tui.notify.phone import budget, buttons, offers
-from sot_tui.screens.changes import diff_view
+from sot_tui.screens.changes import code_text
 from sot_tui.screens.conversation import rendering
 from sot_tui.screens.messages import mail_search, message_list
 from sot_tui.screens.terminal import wall
@@ -103,7 +103,7 @@ LIMITS = {
     "Reviews at once": [reviewers.MAX_RUNNING],
     "Notes for a successor": [hand_over_notes.MAX_CONVERSATION_CHARS, hand_over_notes.MAX_FILES],
     "Start of a successor": [successors.START_SECS],
-    "Line in a diff": [diff_view._MAX_LINE_CHARS],
+    "Line in a diff": [code_text._MAX_LINE_CHARS],
     "Tries of a task": [MAX_TRIES],
     "Checks at a time": [check_jobs.MAX_RUNNING],
     "Days for which a pass is reused": [passed_trees.KEEP_DAYS],
@@ -158,7 +158,7 @@ def parse_numbers(cell):
     return [int(digits.replace(",", "")) * UNITS[unit] for digits, unit in numbers]
 
 
-def test_limits_when_compared_with_the_constants_then_every_number_agrees():
+def test_every_documented_limit_agrees_with_its_constant():
     table = PAGE.read_text(encoding="utf-8").split("|---|---|---|\n")[1].split("\n\n")[0]
     rows = [line.split("|")[1:3] for line in table.splitlines() if not line.startswith("| **")]
     assert {name.strip(): parse_numbers(limit) for name, limit in rows} == LIMITS

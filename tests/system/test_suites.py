@@ -5,7 +5,7 @@ import pytest
 from tests.support.suites import ENTRIES, ROOT, has_only_slow_tests, is_slow
 
 
-def test_entries_when_looked_up_then_each_exists():
+def test_every_entry_of_the_table_exists():
     """Otherwise a renamed journey would silently drop out of `make test`."""
     for entry in ENTRIES:
         path, _, name = entry.partition("::")
@@ -24,10 +24,10 @@ def test_entries_when_looked_up_then_each_exists():
         ("bigger/a.py::one", {"stress"}, True),
     ],
 )
-def test_choice_when_entries_overlap_then_the_most_specific_decides(test_id, markers, expected):
+def test_most_specific_of_overlapping_entries_decides(test_id, markers, expected):
     assert is_slow(test_id, markers, {"big": True, "big/small.py": False, "big/small.py::long": True}) is expected
 
 
-def test_file_when_it_has_a_journey_or_a_guard_then_it_is_collected():
-    names = ("merging/test_day_terminal.py", "checks/test_result_guards.py", "merging/test_merge_model.py")
+def test_file_with_a_journey_or_a_guard_is_collected():
+    names = ("merging/test_day_terminal.py", "checks/test_what_is_checked.py", "merging/test_merge_model.py")
     assert [has_only_slow_tests(ROOT / "tests" / name) for name in names] == [False, False, True]

@@ -11,7 +11,7 @@ from sot_tui.base import paths
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.checks.test_tries import AGENT
-from tests.support.machine import until
+from tests.support.polling import until
 
 CHECK = "if [ -e broken ]; then echo FAILED $(cat broken); exit 1; fi"
 GATE = "sh ~/gate"
@@ -30,7 +30,8 @@ class Night:
         self.project = self.add_project("shop")
 
     def add_project(self, name):
-        (folder := self.machine.folder / name).mkdir()
+        folder = self.machine.folder / name
+        folder.mkdir()
         git(folder, "init", "-qb", "main")
         (folder / ".gitignore").write_text(".env\ninstalled\n")
         (folder / ".env").write_text("KEY=1\n")

@@ -16,25 +16,31 @@ from pathlib import Path
 class Agent:
     def __init__(self):
         self.id = next(value for value in sys.argv if re.fullmatch(r"[0-9a-f-]{36}", value))
-        self.began, self.folder = time.time(), Path.home() / ".claude"
+        self.began = time.time()
+        self.folder = Path.home() / ".claude"
+        self.transcript_name = f"projects/{re.sub(r'[^A-Za-z0-9]', '-', os.getcwd())}/{self.id}.jsonl"
 
     def open(self, name, mode):
         (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
         return (self.folder / name).open(mode)
 
     def show(self, text="", state=""):
-        rule, report = "─" * os.get_terminal_size().columns, state and f"\033]7501;app=claude-code:state={state}\a"
+        rule = "─" * os.get_terminal_size().columns
+        report = state and f"\033]7501;app=claude-code:state={state}\a"
         os.write(1, f"\033[?2004h\033[2J\033[H{rule}\033[3;1H{rule}\033[2;1H❯\u00a0{text}{report}".encode())
         if state:
-            status = {"status": "busy" if state == "working" else "idle", "statusUpdatedAt": time.time() * 1000}
-            with self.open(f"sessions/{os.getpid()}.json", "w") as file:
-                json.dump({"sessionId": self.id, "cwd": os.getcwd(), "startedAt": self.began * 1000, **status}, file)
+            self.write_status("busy" if state == "working" else "idle")
 
-    def log(self, role, text, **more):
+    def write_status(self, status, **more):
+        session = {"sessionId": self.id, "cwd": os.getcwd(), "startedAt": self.began * 1000}
+        with self.open(f"sessions/{os.getpid()}.json", "w") as file:
+            json.dump({**session, "status": status, "statusUpdatedAt": time.time() * 1000, **more}, file)
+
+    def log(self, role, text, record_fields=(), **more):
         message = {"role": role, "content": [{"type": "text", "text": text}], **more}
         record = {"type": role, "timestamp": datetime.now(UTC).isoformat(), "cwd": os.getcwd(), "message": message}
-        with self.open(f"projects/{re.sub(r'[^A-Za-z0-9]', '-', os.getcwd())}/{self.id}.jsonl", "a") as file:
-            print(json.dumps(record, separators=(",", ":")), file=file)
+        with self.open(self.transcript_name, "a") as file:
+            print(json.dumps(record | dict(record_fields), separators=(",", ":")), file=file)
 
     def take_turn(self, text):
         with open(Path.home() / "heard", "a") as heard:
@@ -46,6 +52,7 @@ class Agent:
         while command.poll() is None:
             if select.select([0], [], [], 0.05)[0] and os.read(0, 64) == b"\x1b":
                 os.killpg(command.pid, signal.SIGKILL)
+                command.wait()
                 self.log("user", "[Request interrupted by user]")
                 self.show(state="idle")
                 self.go_on_unasked()
@@ -54,7 +61,8 @@ class Agent:
         self.show(state="done")
 
     def go_on_unasked(self):
-        if (file := Path.home() / "next").exists():
+        file = Path.home() / "next"
+        if file.exists():
             text = file.read_text().strip()
             file.unlink()
             time.sleep(2)

@@ -18,7 +18,7 @@ from sot_tui.engine.commands import HANDLERS, CommandContext
 from sot_tui.engine.core import EngineCore
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
-from sot_tui.engine.rows import planned_environment
+from sot_tui.engine.rows.environment import planned_environment
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.conditions import IN_TURN, StartCondition
@@ -29,8 +29,12 @@ from sot_tui.fleet.values import Fleet, PromptQueue, QueuedPrompt, RowSnapshot
 from sot_tui.work.merge import records
 from tests.support.fake_system import EPOCH as NOW, JumpingClock
 
-ROW, AGENT, FOLDER, REPOSITORY = "tax", "row:tax", "/src/worktrees/shop-wt-tax", "/src/shop/.git"
-STARTED, FINISHED = NOW - 900, NOW - 300
+ROW = "tax"
+AGENT = "row:tax"
+FOLDER = "/src/worktrees/shop-wt-tax"
+REPOSITORY = "/src/shop/.git"
+STARTED = NOW - 900
+FINISHED = NOW - 300
 PASS = WorkCheck(CheckState.PASSED, "", FINISHED, FINISHED, "wt/tax", "main", "c1", REPOSITORY, finished_at=FINISHED)
 UNCHECKED, CHECKING, FAILS = ({"state": CheckState[name]} for name in ("AFTER_TURN", "CHECKING", "FAILED"))
 NO_TURN = {"turn_started": 0.0, "finished": 0.0, "answer": ""}
@@ -108,9 +112,12 @@ async def settle():
 
 class Terminals:
     def __init__(self):
-        self.checked, self.calls, self.listed = asyncio.Event(), [], []
+        self.checked = asyncio.Event()
+        self.calls = []
+        self.listed = []
         self.screens = self.restarts = self
-        self.screen, self.on_read = None, lambda: None
+        self.screen = None
+        self.on_read = lambda: None
         self.checked.set()
 
     def require_rows(self):
@@ -133,7 +140,9 @@ class Terminals:
         return self.screen
 
     async def rest_agent(self, _row, _session, is_still_due):
-        self.calls += ["rest"] * is_still_due()
+        if is_still_due():
+            self.calls.append("rest")
+        return "rest" in self.calls
 
     async def restart_agent(self, _row):
         self.calls.append("restart")
@@ -150,8 +159,12 @@ class Terminals:
 
 class Prompts:
     def __init__(self):
-        self.sent, self.removed, self.queue = [], [], StoredPromptQueue()
-        self.is_continue_removed, self.refusal, self.on_send = False, "", lambda: None
+        self.sent = []
+        self.removed = []
+        self.queue = StoredPromptQueue()
+        self.is_continue_removed = False
+        self.refusal = ""
+        self.on_send = lambda: None
 
     async def wait_until_running(self):
         return self
@@ -173,8 +186,8 @@ class Prompts:
     send_prompt_next = send_prompt
 
 
-class _LastRound(Exception):
-    pass
+class _LastRound(BaseException):
+    """Ends a service as a cancellation would, without its handling of errors."""
 
 
 class Engine:
@@ -185,8 +198,11 @@ class Engine:
         self.core = EngineCore(CommHome(str(home), clock=self.clock), os.environ, Fleet(host="box"))
         self.core.pool.run = self._run_at_once
         self.core.run_in_thread = lambda _thread, *call: self._run_at_once(*call)
-        self.terminals, self.prompts = self.use(TerminalServices, Terminals()), self.use(PromptDispatcher, Prompts())
-        self.commands, self.outcome, self.lacks = [], CommandOutcome(good=True), ""
+        self.terminals = self.use(TerminalServices, Terminals())
+        self.prompts = self.use(PromptDispatcher, Prompts())
+        self.commands = []
+        self.outcome = CommandOutcome(good=True)
+        self.lacks = ""
 
     @staticmethod
     async def _run_at_once(function, *args):
@@ -197,7 +213,8 @@ class Engine:
         return stand_in
 
     def show(self, **changes):
-        self.core.fleet = make_fleet(**changes)._replace(planned=self.core.fleet.planned)
+        before = self.core.fleet
+        self.core.fleet = make_fleet(**changes)._replace(planned=before.planned, started_tasks=before.started_tasks)
 
     async def plan(self, *tasks, **options):
         async with self.core.get(TaskStore):

@@ -1,5 +1,7 @@
 """The rules that bound planned tasks, without a service."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from sot_tui.base.errors import UsageError
@@ -39,6 +41,13 @@ def test_disk_is_measured_for_a_folder_that_does_not_exist_yet(tmp_path, monkeyp
     monkeypatch.setattr(resources, "MIN_DISK_BYTES", 1 << 60)
     monkeypatch.setattr(resources, "MIN_SHARE", 2)
     assert resources.describe_shortage([f"{tmp_path}/worktrees/new"]) == "the disk is nearly full"
+
+
+@pytest.mark.guard
+def test_disk_with_space_but_no_inodes_is_nearly_full(tmp_path, monkeypatch):
+    disk = SimpleNamespace(f_favail=10, f_files=1 << 20, f_bavail=1 << 30, f_blocks=1 << 30, f_frsize=4096)
+    monkeypatch.setattr(resources.os, "statvfs", lambda _: disk)
+    assert resources.describe_shortage([str(tmp_path)], tmp_path) == "the disk is nearly full"
 
 
 def test_starting_task_has_one_line():

@@ -10,16 +10,17 @@ import pytest
 from sot_tui.base import processes
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.planned import recovery, scheduler, stay_awake
-from sot_tui.engine.rows import agent_shell, planned_environment
+from sot_tui.engine.rows.environment import agent_shell, planned_environment
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.values import PlannedTask
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.unattended.night import GATE
 
 
 def test_environment_outlives_the_engine_and_after_a_reboot_names_what_is_missing(tmp_path, monkeypatch):
     monkeypatch.setattr(planned_environment, "KEEPER_POLL_SECS", 0.05)
-    home, engine = get_current_comm_home(), {**os.environ, "SHELL": "/bin/bash", "PWD": str(tmp_path)}
+    home = get_current_comm_home()
+    engine = {**os.environ, "SHELL": "/bin/bash", "PWD": str(tmp_path)}
     Path(engine["HOME"], ".bashrc").write_text("export REGION=eu STAGE=live API_KEY=paid")
     planner = engine | {"REGION": "eu", "STAGE": "test", "TOKEN": "made-up", "GNOME_X": "1", "_SOT_SHELL": "/bin/bash"}
     found = agent_shell.read_agent_shell(home, planner, str(tmp_path), "none").variables

@@ -1,10 +1,10 @@
-"""Which tasks wait behind a permission, and which requests count as identical."""
+"""Which requests count as identical."""
 
 import pytest
 
 from sot_tui.base.git.check import CheckState
-from sot_tui.fleet.planned.permissions import explain_permission_hold, list_identical_requests
-from sot_tui.fleet.planned.values import PlannedTask
+from sot_tui.fleet.planned import permissions
+from sot_tui.fleet.planned.permissions import list_identical_requests
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import collect_attention_items
 from sot_tui.fleet.values import PendingAgentRequest
@@ -29,26 +29,27 @@ def make_fleet(*commands, finished=0.0, **last):
     )
 
 
-@pytest.mark.parametrize(
-    ("commands", "finished", "text", "is_held"),
-    [
-        (["make db"], 0, "Run make db", False),
-        (["make db"] * 2, NOW, "Run make db", True),
-        (["make db"] * 3, 0, "Fix the tax", False),
-        (["a", "b", "c", "d"], 0, "Fix it", True),
-        (["make db"] * 4, NOW, "Fix the tax", False),
-    ],
-)
-def test_task_is_held_only_if_it_would_stop_the_same_way(commands, finished, text, is_held):
-    fleet, task = make_fleet(*commands, finished=finished), PlannedTask("task:a", text, "", "", "", "a", "claude")
-    assert bool(explain_permission_hold(fleet, task, get_roster(fleet), NOW)) is is_held
-
-
 @pytest.mark.parametrize("other", [{"command": "make db; rm x"}, {"escalates": True}, {"folder": "/etc"}])
 def test_request_with_another_command_right_or_folder_is_not_identical(other):
     fleet = make_fleet(*["make db"] * 3, **other)
     asked = list_identical_requests(fleet, get_roster(fleet).find_in_terminal("shop-wt-t0"))
     assert [request.id for _, request in asked] == ["t0", "t1"]
+
+
+@pytest.mark.parametrize("case", ["two requests", "question", "no command", "allowed", "no project"])
+@pytest.mark.guard
+def test_request_is_allowed_with_others_only_for_the_same_command_and_project(case):
+    fleet = make_fleet(*["make db" * (case != "no command")] * 2)
+    first, second = fleet.requests.values()
+    changes = {
+        "two requests": {"requests": {**fleet.requests, "t2": second._replace(id="t2", command="rm -r db")}},
+        "question": {"requests": {"t0": first, "t1": second._replace(kind="question")}},
+        "allowed": {"allowed": ("t1",)},
+        "no project": {"checks": {key: check._replace(repository="") for key, check in fleet.checks.items()}},
+    }
+    fleet = fleet._replace(**changes.get(case, {}))
+    asked = permissions.list_identical_requests(fleet, get_roster(fleet).find_in_terminal("shop-wt-t0"))
+    assert second.id not in [request.id for _, request in asked]
 
 
 @pytest.mark.parametrize("command", ["echo " + "x" * 200, "ls\nrm -r x", "ls \u200b"])

@@ -11,8 +11,9 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.engine.conditions import judge
 from sot_tui.engine.planned import scheduler
+from sot_tui.engine.terminals import places
 from sot_tui.work import awaited
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.unattended.night import GATE, git
 
 pytestmark = [
@@ -20,6 +21,7 @@ pytestmark = [
     pytest.mark.timeout(300),
     pytest.mark.shorten(scheduler, WARM_UP_SECS=1),
     pytest.mark.shorten(judge, SETTLE_SECS=3),
+    pytest.mark.shorten(places, RESERVATION_SECS=3),
     pytest.mark.shorten(awaited, FETCH_SECS=1, GONE_SECS=1),
 ]
 
@@ -38,20 +40,10 @@ def test_tasks_start_in_the_order_of_the_list_as_places_become_free(night, machi
     assert [task["listed_as"] for task in machine.list_json()["planned"]] == ["shop/c", "shop/b"]
     assert not night.tree("c").exists()
     machine.write("go", "")
+    assert "check passed" in machine.run("wait", "@shop/b", "--check", "--timeout", "200")  # it has not started yet
     night.wait_for(a="passed", b="passed", c="passed")
     assert night.heard()[1:] == ["touch edited", "touch b"]
     assert git(night.project, "rev-list", "--count", "main") == "1\n"
-
-
-def test_follower_is_held_by_a_failure_and_then_stacked_on_uncommitted_work(night, machine):
-    assert "shop/cp-one-two, after shop/touch-broken" in night.plan_list("- touch broken\n  - cp one two\n")
-    night.wait_for(**{"cp-one-two": "held: shop/touch-broken failed its check"})
-    machine.run("prompt", "@shop/touch-broken", "mv broken one")
-    assert "check passed" in machine.run("wait", "@shop/cp-one-two", "--check", "--timeout", "200")
-    assert git(night.tree("cp-one-two"), "status", "-s") == "?? two\n"
-    night.kill_service()
-    machine.start()
-    until(lambda: night.lines().get("shop/cp-one-two", {}).get("title") == "cp one two", night.lines)
 
 
 @pytest.mark.parametrize("place", ["here", "shell", "server", "nowhere"])
@@ -59,7 +51,8 @@ def test_merge_counts_wherever_it_was_made_and_a_discard_needs_the_user(night, m
     night.plan("a", "echo work >a")
     night.wait_for(a="passed")
     night.plan("b", "cp a b", "merged", "a")
-    tree, server = night.tree("a"), machine.folder / "server"
+    tree = night.tree("a")
+    server = machine.folder / "server"
     if place == "here":
         machine.run("merge", "@shop/a", "--yes", "--commit")
     else:
@@ -240,6 +233,9 @@ def test_chain_goes_on_after_each_turn_in_a_project_with_no_check(night):
     git(night.project, "config", "--unset", "sot-tui.check")
     night.plan_list("- echo work >one\n- cp one two\n", "--run", "in-order")
     until((night.tree("cp-one-two") / "two").exists, night.states)
+    night.kill_service()
+    night.machine.start()
+    until(lambda: night.lines().get("shop/cp-one-two", {}).get("title") == "cp one two", night.lines)
 
 
 def list_warnings(night, **fields):

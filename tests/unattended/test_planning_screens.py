@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.planned.task_file import read_task_file
-from tests.support.machine import until
+from tests.support.polling import until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
@@ -38,7 +38,7 @@ def test_pasted_list_is_shown_first_and_its_tasks_can_be_changed_in_the_list(nig
     window.press("w", "d", "m", "r")
     window.wait_for_text("in order, each on top")
     window.wait_for_text("auto mode")
-    window.press("PgDn", "Up", "t")
+    window.press("PgUp", "Down", "t")
     window.wait_for_text_gone("left out: by you")
     window.wait_for_text("echo [b]x[/b] $(id)")
     assert list(night.states()) == ["late"]

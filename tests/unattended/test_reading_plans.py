@@ -62,8 +62,9 @@ def test_codex_gets_only_the_trust_that_the_user_gave(tmp_path, settings, is_pas
     ] * is_passed_on
 
 
-def test_permission_mode_comes_from_the_arguments_then_the_settings(tmp_path):
-    environ, claude = {"CLAUDE_CONFIG_DIR": str(tmp_path), "CODEX_HOME": str(tmp_path)}, get_adapter("claude")
+def test_permission_mode_comes_from_the_arguments_before_the_settings(tmp_path):
+    environ = {"CLAUDE_CONFIG_DIR": str(tmp_path), "CODEX_HOME": str(tmp_path)}
+    claude = get_adapter("claude")
     assert claude.describe_stops(environ, "/r", ()) is None
     (tmp_path / "settings.json").write_text(json.dumps({"permissions": {"defaultMode": "plan"}}))
     assert "auto mode" in claude.find_first_question(environ, "/r")

@@ -12,17 +12,16 @@ from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import ResumeRow
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.core import EngineCore
-from sot_tui.engine.hand_over import is_daemon_needed_after_exit
 from sot_tui.engine.planned import recovery, resources, scheduler
-from sot_tui.engine.planned.resting import FinishedAgentStopper
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.planned.time_limits import TimeLimits
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.terminals.services import TerminalServices
-from sot_tui.fleet.checks.current import list_passed_agents
+from sot_tui.fleet.lifecycle.status import list_passed_tasks
 from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.planned.conditions import AFTER, AT, IN_TURN, StartCondition
+from sot_tui.fleet.planned.followers import judge_follower
 from sot_tui.fleet.planned.task_file import RUNNING, STARTING, WAITING, StoredTask
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.roster import get_roster
@@ -31,7 +30,8 @@ from tests.support.fake_system import JumpingClock
 from tests.support.screens.fleets import NOW
 from tests.support.screens.night import Night, find_folder
 
-ROW, AGENT = "shop-wt-tax", "row:shop-wt-tax"
+ROW = "shop-wt-tax"
+AGENT = "row:shop-wt-tax"
 WHEN_FREE = StartCondition(IN_TURN)
 
 
@@ -54,7 +54,9 @@ def make_fleet(activity, session=(), **row):
 @pytest.fixture
 async def engine(comm_home, monkeypatch):
     """An engine's core, in which the starts of tasks and the commands are only recorded."""
-    core, started, commands = EngineCore(CommHome(str(comm_home), clock=JumpingClock(NOW)), os.environ, Fleet()), [], []
+    core = EngineCore(CommHome(str(comm_home), clock=JumpingClock(NOW)), os.environ, Fleet())
+    started = []
+    commands = []
 
     async def start(task):
         started.append(task._task.short_name)
@@ -96,7 +98,7 @@ async def engine(comm_home, monkeypatch):
     await core.close()
 
 
-async def test_tasks_when_places_are_few_then_they_start_in_order_and_not_before_their_time(engine):
+async def test_tasks_start_in_order_and_not_before_their_time_if_slots_are_few(engine):
     free = int(engine.core.settings.config.values["max_working"]) - 1
     tasks = [make_task("later", StartCondition(AT, NOW + 3600)), *(make_task(f"t{at}") for at in range(free + 1))]
     await engine.store(make_fleet("* Working"), *map(StoredTask, tasks))
@@ -104,7 +106,7 @@ async def test_tasks_when_places_are_few_then_they_start_in_order_and_not_before
     assert engine.started == [f"t{at}" for at in range(free)]
 
 
-async def test_task_when_its_account_is_at_its_limit_then_it_waits_for_the_reset(engine):
+async def test_task_waits_for_the_reset_if_its_account_is_at_its_limit(engine):
     usage = make_fleet("+ Done").sessions[AGENT].usage._replace(windows=(RateLimitWindow(300, 100, NOW + 3600, NOW),))
     other_account = StoredTask(make_task("b"), login="/accounts/work")
     await engine.store(make_fleet("+ Done", {"usage": usage}), StoredTask(make_task("a")), other_account)
@@ -114,7 +116,29 @@ async def test_task_when_its_account_is_at_its_limit_then_it_waits_for_the_reset
     assert (await engine.schedule())[0] == (STARTING, "starting")
 
 
-async def test_task_when_the_disk_is_nearly_full_then_only_the_user_starts_it(engine, monkeypatch):
+async def test_follower_that_needed_the_user_still_does_in_a_new_engine(engine):
+    follower = make_task("b", StartCondition(AFTER, 0, "a", find_folder("a")), held_since=NOW - 600)
+    await engine.store(Fleet(), StoredTask(follower))
+    await engine.schedule()
+    assert engine.core.fleet.planned[follower.id].held_since == NOW - 600
+
+
+async def test_start_is_finished_although_the_scheduler_fails_meanwhile(engine, monkeypatch):
+    async def start(_task):
+        await asyncio.sleep(0.01)
+        engine.started.append("a")
+
+    def fail():
+        raise RefusedError("No space left on device")
+
+    monkeypatch.setattr(scheduler.TaskStart, "run", start)
+    await engine.store(Fleet(), StoredTask(make_task("a")))
+    with pytest.raises(RefusedError, match="No space"):
+        await scheduler.TaskScheduler(engine.core).run(fail)
+    assert engine.started == ["a"]
+
+
+async def test_only_the_user_starts_a_task_if_the_disk_is_nearly_full(engine, monkeypatch):
     monkeypatch.setattr(resources, "describe_shortage", lambda _: "the disk is nearly full")
     await engine.store(Fleet(), StoredTask(make_task("a")), StoredTask(make_task("b", StartCondition())))
     assert await engine.schedule() == [(WAITING, "held: the disk is nearly full"), (STARTING, "starting")]
@@ -129,9 +153,7 @@ async def test_task_when_the_disk_is_nearly_full_then_only_the_user_starts_it(en
         ({"ended": f"it was {recovery.ENDED_BY_USER}"}, 0, False),
     ],
 )
-async def test_task_when_a_reboot_cut_it_off_then_it_is_resumed_unless_it_was_stopped(
-    engine, row, restarts, is_resumed
-):
+async def test_task_cut_off_by_a_reboot_is_resumed_unless_it_was_stopped(engine, row, restarts, is_resumed):
     cut_off = {"phase": "ended_no_respawn", "ended": "the machine restarted", "interrupted": NOW - 300}
     fleet = make_fleet("* Working", **cut_off | row)._replace(sessions={})
     later = StoredTask(make_task("later", StartCondition(AT, NOW + 3600)))  # without a task, no round would follow
@@ -141,11 +163,12 @@ async def test_task_when_a_reboot_cut_it_off_then_it_is_resumed_unless_it_was_st
 
 
 @pytest.mark.parametrize(("title", "prompt"), [("Round tax", "continue"), ("", "tax")])
-async def test_task_when_it_was_resumed_then_it_is_continued_or_given_again(engine, monkeypatch, title, prompt):
+async def test_resumed_task_is_continued_or_given_again(engine, monkeypatch, title, prompt):
     async def send(_dispatcher, _agent, text, *_, **__):
         sent.append(text)
 
-    sent, fleet = [], make_fleet("o Idle", {"title": title}, interrupted=NOW - 300, started=NOW - 100)
+    sent = []
+    fleet = make_fleet("o Idle", {"title": title}, interrupted=NOW - 300, started=NOW - 100)
     monkeypatch.setattr(PromptDispatcher, "send_prompt_next", send)
     monkeypatch.setattr(recovery.TaskRecovery, "_find_what_it_lacks", lambda *_: asyncio.sleep(0, ""))
     await engine.store(fleet, StoredTask(make_task("tax"), RUNNING, row=ROW, run_started=NOW - 900))
@@ -153,16 +176,16 @@ async def test_task_when_it_was_resumed_then_it_is_continued_or_given_again(engi
     assert sent == [prompt]
 
 
-async def test_follower_when_its_predecessor_only_starts_or_a_permission_holds_then_it_waits(engine, monkeypatch):
+async def test_follower_waits_while_its_predecessor_is_only_starting_or_awaits_permission(engine, monkeypatch):
     follower = make_task("b", StartCondition(AFTER, 0, "a", find_folder("a")))
     await engine.store(Fleet(), StoredTask(make_task("a")), StoredTask(follower))
     assert await engine.schedule() == [(STARTING, "starting"), (WAITING, "")]
-    monkeypatch.setattr(scheduler.permissions, "explain_permission_hold", lambda *_: "others wait")
+    monkeypatch.setattr(scheduler.ListHolds, "find_hold", lambda *_: scheduler.Hold("others wait"))
     await engine.store(Fleet(), StoredTask(make_task("c")))
     assert (await engine.schedule())[-1] == (WAITING, "held: others wait")
 
 
-async def test_start_when_its_folder_exists_already_then_no_agent_starts_there(engine, tmp_path, monkeypatch):
+async def test_no_agent_starts_in_a_folder_that_already_exists(engine, tmp_path, monkeypatch):
     monkeypatch.setattr(TerminalServices, "require_rows", lambda _: SimpleNamespace(list_rows=list))
     start = scheduler.TaskStart(engine.core, StoredTask(make_task("a")._replace(folder=str(tmp_path))))
     with pytest.raises(RefusedError, match="is in use"):
@@ -170,21 +193,10 @@ async def test_start_when_its_folder_exists_already_then_no_agent_starts_there(e
 
 
 @pytest.mark.parametrize(("activity", "is_due"), [("* Working", True), ("? make db", False)])
-async def test_time_limit_when_reached_then_only_working_time_has_counted(engine, activity, is_due):
+async def test_time_limit_counts_only_working_time(engine, activity, is_due):
     await engine.store(make_fleet(activity), StoredTask(make_task("tax", time_limit=100), RUNNING, row=ROW))
     limits = TimeLimits(engine.core)
     assert [len(await limits._count(60)) for _ in range(2)] == [0, is_due]
-
-
-async def test_agent_when_it_is_unchecked_or_has_a_prompt_to_come_then_it_is_not_stopped(engine):
-    def may_stop(fleet):
-        engine.core.fleet = fleet
-        return FinishedAgentStopper(engine.core)._find_finished_agent(ROW) is not None
-
-    scene = make_scene("+ Done")
-    assert (may_stop(scene.fleet), may_stop(scene.fleet._replace(checks={}))) == (True, False)
-    scene.queue(ROW, "Now the refunds", paused=True)
-    assert not may_stop(scene.fleet)
 
 
 @pytest.mark.parametrize(
@@ -195,20 +207,15 @@ async def test_agent_when_it_is_unchecked_or_has_a_prompt_to_come_then_it_is_not
 def test_work_is_offered_and_followed_only_if_its_last_turn_passed(activity, session, has_passed):
     fleet = make_fleet(activity, session)
     agent = get_roster(fleet).find(AGENT)
-    assert readiness.judge_predecessor(fleet, StartCondition(AFTER, 0, "tax"), agent, NOW).is_met is has_passed
-    assert list_passed_agents(fleet, agent.check.repository, NOW) == [agent] * has_passed
+    assert judge_follower(fleet, StartCondition(AFTER, 0, "tax"), agent, NOW).is_met is has_passed
+    assert list_passed_tasks(fleet, agent.check.repository, NOW) == [agent] * has_passed
 
 
-def test_wait_when_it_would_close_a_circle_then_that_is_seen():
+def test_wait_that_would_form_a_cycle_is_detected():
     tasks = [make_task(name, StartCondition(AFTER, 0, other, find_folder(other))) for name, other in ("ba", "cb")]
     fleet = Fleet(planned={task.id: task for task in tasks})
     assert readiness.would_wait_for_itself(fleet, find_folder("a"), find_folder("c"))
     assert not readiness.would_wait_for_itself(fleet, find_folder("c"), find_folder("a"))
-
-
-def test_dashboard_when_it_quits_with_only_a_planned_task_then_a_daemon_stays():
-    assert not is_daemon_needed_after_exit(Fleet(), NOW)
-    assert is_daemon_needed_after_exit(Fleet(planned={"task:a": make_task("a")}), NOW)
 
 
 @pytest.mark.parametrize(("held_since", "is_awake"), [(0.0, True), (NOW, False)])

@@ -9,10 +9,10 @@ from sot_tui.agents.report import BLOCKED, WORKING, BackgroundTask
 from sot_tui.agents.transcripts.summaries.wording import quote_ending
 from sot_tui.base.git.check import CheckState, TurnEnd, WorkDoubts
 from sot_tui.fleet.checks import morning
-from sot_tui.fleet.checks.current import list_passed_agents
 from sot_tui.fleet.checks.turn_end import read_turn_end
+from sot_tui.fleet.lifecycle.status import list_passed_tasks
 from sot_tui.fleet.planned.conditions import AFTER, StartCondition
-from sot_tui.fleet.planned.readiness import judge_predecessor
+from sot_tui.fleet.planned.followers import judge_follower
 from sot_tui.fleet.roster import get_roster
 from sot_tui.work.checks.lost_tests import find_lost_tests
 from sot_tui.work.checks.stray_files import list_main_checkout_changes
@@ -38,7 +38,8 @@ def write_tree(tmp_path):
 
     def write(files):
         for name, text in files.items():
-            (path := tmp_path / name).parent.mkdir(exist_ok=True)
+            path = tmp_path / name
+            path.parent.mkdir(exist_ok=True)
             path.unlink() if text is None else path.write_text(text)
         git(tmp_path, "add", "-A")
         return git(tmp_path, "write-tree").strip()
@@ -131,20 +132,20 @@ def test_answer_that_ends_in_a_question_is_recognised(answer, ending):
         ),
         ({"answer": "Which one?"}, "asks a question", "1 asks"),
         ({"lost_tests": ("test_a.py",)}, "removed tests", "1 unfinished"),
-        ({"is_untouched": True}, "changed nothing", "1 unfinished"),
     ],
 )
 def test_unfinished_task_is_not_counted_or_merged_as_passed_and_holds_its_follower(turn, reason, summary):
     fleet, agent = finish(**turn)
-    verdict = judge_predecessor(fleet, StartCondition(AFTER, 0, "tax"), agent, NOW)
+    verdict = judge_follower(fleet, StartCondition(AFTER, 0, "tax"), agent, NOW)
     assert (verdict.is_met, verdict.obstacle) == (not reason, reason and f"tax {reason}")
-    assert list_passed_agents(fleet, agent.check.repository, NOW) == [agent] * (not reason)
+    assert list_passed_tasks(fleet, agent.check.repository, NOW) == [agent] * (not reason)
     assert morning.format_counts(morning.list_results(fleet, fleet.absence, NOW)) == [summary]
 
 
 def test_task_that_already_asked_when_the_user_left_is_in_the_summary():
     fleet = Night([("tax", "Round tax", "+ Done", "")]).fleet
-    (key,), (row,) = fleet.sessions, fleet.rows.values()
+    (key,) = fleet.sessions
+    (row,) = fleet.rows.values()
     row = row._replace(report=row.report._replace(state=BLOCKED, since=fleet.absence.since - 60))
     fleet = fleet._replace(rows={row.id: row}, checks={key: fleet.checks[key].without_result(CheckState.AFTER_TURN)})
     assert morning.format_counts(morning.list_results(fleet, fleet.absence, NOW)) == ["1 asks"]

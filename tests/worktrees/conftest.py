@@ -19,7 +19,8 @@ class ScriptedRepository:
     """A repository `shop` on main, changed by shell scripts. Other checkouts are created next to it."""
 
     def __init__(self, parent):
-        self.parent, self.top = parent, parent / "shop"
+        self.parent = parent
+        self.top = parent / "shop"
         self.top.mkdir()
         self.sh("git init -qb main --template=; seq 30 >long; echo '*.o' >.gitignore; save one 1")
 

@@ -9,8 +9,9 @@ import pytest
 
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome
-from sot_tui.work import git, remove_worktree
+from sot_tui.work import git, remove_worktree, worktree_journal
 from sot_tui.work.branches import base_branch
+from sot_tui.work.worktree_journal import REMOVAL, WorktreeJournalEntry, lock_journal
 from sot_tui.work.worktrees import WorktreeOrigin
 from tests.support.fake_system import JumpingClock
 
@@ -19,9 +20,12 @@ class LinkedWorktree:
     """The worktree `name` of the repository `shop`, marked as `worktree-new` would mark it."""
 
     def __init__(self, shop, name="a", base="main"):
-        self.shop, self.main, self.branch = shop, str(shop.top), f"wt/{name}"
+        self.shop = shop
+        self.main = str(shop.top)
+        self.branch = f"wt/{name}"
         self.folder = shop.parent / "worktrees" / f"shop-wt-{name}"
-        self.path, self.git_folder = str(self.folder), shop.top / ".git/worktrees" / self.folder.name
+        self.path = str(self.folder)
+        self.git_folder = shop.top / ".git/worktrees" / self.folder.name
         self.start = shop.sh(f"git worktree add -qb {self.branch} {self.path} {base}; git rev-parse {base}")
         base_branch.write_worktree_origin(str(self.git_folder), WorktreeOrigin(base, self.start))
         self.home = CommHome(os.environ["SOT_COMM_HOME"], clock=JumpingClock())
@@ -106,3 +110,31 @@ def tree(shop, monkeypatch):
     for name in ("VIRTUAL_ENV", "CONDA_PREFIX", "DIRENV_DIR"):
         monkeypatch.delenv(name, raising=False)
     return LinkedWorktree(shop)
+
+
+@contextmanager
+def typing(answer):
+    """Give standard input these bytes, and then its end."""
+    saved = os.dup(0)
+    (reader, writer) = os.pipe()
+    os.write(writer, answer)
+    os.close(writer)
+    os.dup2(reader, 0)
+    try:
+        yield
+    finally:
+        os.dup2(saved, 0)
+        os.close(saved)
+        os.close(reader)
+
+
+def interrupt(tree, operation=REMOVAL, commit="", disposable=()):
+    """Leave the record of an unfinished operation, and return the repository."""
+    repo = git.find_repository(tree.main)
+    with lock_journal(repo, "a") as journal:
+        journal.begin_operation(WorktreeJournalEntry(operation, "wt/a", commit or tree.start, disposable))
+    return repo
+
+
+def list_unfinished(top):
+    return worktree_journal.list_journaled_worktree_names(f"{top}/.git")

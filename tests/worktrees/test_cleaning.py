@@ -7,7 +7,8 @@ import subprocess
 import pytest
 
 from tests.merging.conftest import box, project
-from tests.support.machine import AgentInRow, machine, until
+from tests.support.machine import AgentInRow, machine
+from tests.support.polling import until
 
 __all__ = ["box", "machine", "project"]
 pytestmark = pytest.mark.e2e
@@ -39,7 +40,7 @@ def built(project):
 
 @pytest.mark.parametrize("undo", ["reset --hard HEAD~", "revert --no-edit HEAD"])
 @pytest.mark.parametrize("method", ["--squash", "--merge"])
-def test_clean_when_the_merge_was_undone_then_the_worktree_stays(project, method, undo):
+def test_clean_keeps_a_worktree_whose_merge_was_undone(project, method, undo):
     tree = project.agent("a")
     project.merge("a", method, "--keep", "--yes")
     assert project.status()["a"]["merged"]
@@ -48,7 +49,7 @@ def test_clean_when_the_merge_was_undone_then_the_worktree_stays(project, method
     assert tree.exists()
 
 
-def test_status_when_a_worktree_has_no_commits_then_it_is_not_called_merged(project):
+def test_status_does_not_call_a_worktree_without_commits_merged(project):
     def status():
         return project.run("worktree-status")[0].splitlines()[1].strip(), project.status()["a"]["has_commits"]
 
@@ -66,7 +67,7 @@ def test_status_when_a_worktree_has_no_commits_then_it_is_not_called_merged(proj
     assert status() == ("clean, no commits that main lacks", None)
 
 
-def test_clean_when_squashed_elsewhere_and_renamed_then_it_goes_but_its_commits_are_saved(project):
+def test_clean_removes_a_worktree_squashed_elsewhere_and_renamed_but_saves_its_commits(project):
     project.agent("a")
     tip = project.tip("wt/a")
     project.git("merge", "--squash", "wt/a")
@@ -80,7 +81,7 @@ def test_clean_when_squashed_elsewhere_and_renamed_then_it_goes_but_its_commits_
 
 
 @pytest.mark.parametrize("method", ["--squash", "--merge", "--rebase"])
-def test_stack_when_the_parent_lands_then_it_goes_and_the_child_lands_on_main_alone(project, method):
+def test_landed_parent_is_removed_and_its_child_lands_on_main_alone(project, method):
     project.agent("a")
     project.run("worktree-new", "b", "--base", "wt/a", "--no-row")
     project.register_agent("b", last_seen="2001-01-01T00:00:00Z")
@@ -94,7 +95,7 @@ def test_stack_when_the_parent_lands_then_it_goes_and_the_child_lands_on_main_al
 
 
 @pytest.mark.parametrize("damage", [":", "rm one .gitignore"])
-def test_removal_when_killed_then_merging_again_finishes_it(built, damage):
+def test_merging_again_finishes_a_killed_removal(built, damage):
     kill_removal(built, damage)
     merged = built.tip("main")
     assert "removal not finished" in built.run("changes", "@a")[0]
@@ -103,7 +104,7 @@ def test_removal_when_killed_then_merging_again_finishes_it(built, damage):
 
 
 @pytest.mark.parametrize("damage", ["rm one", "rm one .git", "rm -r $PWD", "rm -r $PWD $(cut -c9- .git)"])
-def test_removal_when_killed_then_clean_finishes_it(built, damage):
+def test_clean_finishes_a_killed_removal(built, damage):
     kill_removal(built, damage)
     assert "removal not finished" in built.box.run("changes", "@a", "--json")[1].decode()
     assert built.run("worktree-clean", "--dry-run")[0].startswith("would remove what an interrupted removal left")
@@ -112,7 +113,7 @@ def test_removal_when_killed_then_clean_finishes_it(built, damage):
 
 
 @pytest.mark.parametrize("name", ["a", "notes", "secret.o"])
-def test_removal_when_killed_and_a_file_is_written_since_then_that_stays(built, name):
+def test_file_written_after_a_killed_removal_stays(built, name):
     kill_removal(built, "rm one .git")
     built.write(built.tree("a"), {name: "mine"})
     assert f"exist only there: {name}" in built.run("worktree-clean", "a", code=1)[0]
@@ -120,7 +121,7 @@ def test_removal_when_killed_and_a_file_is_written_since_then_that_stays(built, 
     assert (built.tree("a") / name).read_text() == "mine"
 
 
-def test_removal_when_killed_and_the_merge_is_undone_then_the_branch_stays(built):
+def test_branch_stays_if_the_merge_is_undone_after_a_killed_removal(built):
     tip = built.tip("wt/a")
     kill_removal(built, "rm one")
     built.git("reset", "--hard", "HEAD~")
@@ -129,7 +130,7 @@ def test_removal_when_killed_and_the_merge_is_undone_then_the_branch_stays(built
 
 
 @pytest.mark.parametrize("retry", ["worktree-new", "worktree-clean"])
-def test_creation_when_killed_halfway_then_the_next_command_clears_it_away(project, retry):
+def test_next_command_clears_away_a_creation_that_was_killed_halfway(project, retry):
     project.save(project.work, {".gitattributes": "z filter=wire\n", "z": "z"})
     project.git("config", "filter.wire.smudge", '[ -z "$VICTIM" ] || kill -9 $VICTIM 0; cat')
     path = project.write_program("git", f'VICTIM=$PPID exec {shutil.which("git")} "$@"')
@@ -158,7 +159,7 @@ def ended_agents_worktree(machine):
     return machine.folder / "worktrees/Api-wt-x"
 
 
-def test_clean_when_the_agent_has_just_ended_then_it_does_not_count_as_running(machine, ended_agents_worktree):
+def test_clean_does_not_count_an_agent_that_has_just_ended_as_running(machine, ended_agents_worktree):
     assert "(offline)" in machine.run("worktree-status")
     machine.run("worktree-clean", "x")
     assert not ended_agents_worktree.exists()

@@ -11,8 +11,9 @@ from tests.support.fake_session import FakeSession
 __all__ = ["claude", "machine"]
 
 
-def test_agent_when_it_enters_a_worktree_then_it_is_followed_until_it_leaves_or_that_is_gone(claude, machine):
-    project, worktree = machine.project, machine.project / ".claude/worktrees/tax"
+def test_agent_is_followed_into_a_worktree_until_it_leaves_or_that_is_gone(claude, machine):
+    project = machine.project
+    worktree = machine.project / ".claude/worktrees/tax"
     commit(project, cart="1\n")
     git(project, "worktree", "add", "-b", "worktree-tax", str(worktree))
     commit(worktree, tax="1\n")
@@ -40,7 +41,7 @@ def test_agent_when_it_enters_a_worktree_then_it_is_followed_until_it_leaves_or_
     assert changed() == []
 
 
-def test_address_when_its_agent_is_in_a_claude_worktree_then_it_holds_there_but_in_no_other(comm_home):
+def test_address_is_valid_in_its_agents_claude_worktree_but_in_no_other(comm_home):
     session = FakeSession(comm_home.parent).in_row("ws-1")
     project = session.cwd
     subprocess.run(["git", "init", "-q", project], check=True)

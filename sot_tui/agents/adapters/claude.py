@@ -12,11 +12,14 @@ if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.agents.report import StatusReport
+    from sot_tui.agents.sandboxes.interface import AgentSandbox
     from sot_tui.agents.sessions.session import CachedFileReader
     from sot_tui.agents.transcripts.events import TranscriptFormat
 
 
 class ClaudeAdapter(AgentAdapter):
+    """Implements `AgentAdapter` for Claude Code. The base class documents each method."""
+
     def load_transcript_format(self) -> TranscriptFormat:
         from sot_tui.agents.transcripts.claude_records import FORMAT
 
@@ -33,7 +36,7 @@ class ClaudeAdapter(AgentAdapter):
         return claude_records.has_requested_tool_call_finished(files, event, since)
 
     def is_dialog_complete(self, labels: Sequence[str]) -> bool:
-        from sot_tui.agents.doors import claude_choices
+        from sot_tui.agents.channels import claude_choices
 
         return claude_choices.is_last_option_refusal(labels)
 
@@ -51,3 +54,15 @@ class ClaudeAdapter(AgentAdapter):
         from sot_tui.agents.adapters import permissions
 
         return permissions.describe_claude_stops(environ, project, arguments)
+
+    def forbids_command(
+        self, environ: Mapping[str, str], arguments: Sequence[str], folder: str, spellings: Sequence[str]
+    ) -> bool:
+        from sot_tui.agents import project_rules
+
+        return project_rules.does_claude_forbid_command(environ, arguments, folder, spellings)
+
+    def load_sandbox(self) -> AgentSandbox:
+        from sot_tui.agents.sandboxes.claude import ClaudeSandbox
+
+        return ClaudeSandbox()

@@ -13,16 +13,22 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from sot_tui.agents.adapters.interface import ProposedPlan
+    from sot_tui.agents.sandboxes.interface import AgentSandbox
     from sot_tui.agents.sessions.session import CachedFileReader, Session
     from sot_tui.agents.transcripts.events import TranscriptFormat
 
-QUEUE_SECS, _PROOF_SECS = 20.0, 3.0
+QUEUE_SECS = 20.0
+_PROOF_SECS = 3.0
 
 
 class CodexAdapter(AgentAdapter):
+    """Implements `AgentAdapter` for Codex. The base class documents each method."""
+
+    escalates_commands = True
+
     def load_transcript_format(self) -> TranscriptFormat:
         from sot_tui.agents.transcripts.codex_records import FORMAT
 
@@ -44,6 +50,7 @@ class CodexAdapter(AgentAdapter):
         """Run `codex queue` with the session's own executable and config folder."""
         from sot_tui.base import processes, runner
 
+        # The session may use another version or account than ours, so its own program and folder are used.
         program = processes.read_executable(session.pid)
         environ = processes.read_selected_env_vars(session.pid, ("HOME", codex.TABLE.folder_variable))
         if not program or os.path.basename(program) != codex.TABLE.program or environ is processes.UNKNOWN:
@@ -52,7 +59,10 @@ class CodexAdapter(AgentAdapter):
         return runner.run_program(argv, QUEUE_SECS, env=environ, cwd="/").code == 0
 
     def prove_deprecated_options(self, environ: Mapping[str, str]) -> str:
-        """Only `-c` sets the PATH of its commands, trusts a worktree for one run, and confines a reviewer."""
+        """Check that Codex still obeys `-c`.
+
+        Nothing else sets the PATH of its commands, trusts a worktree for one run, or confines a reviewer.
+        """
         from sot_tui.base import runner
 
         argv = (codex.TABLE.program, "-c", "features.hooks=false", "features", "list")
@@ -70,12 +80,40 @@ class CodexAdapter(AgentAdapter):
         answer = permissions.read_codex_trust(environ, project)
         return None if answer is None else answer == "trusted"
 
+    def find_first_question(self, environ: Mapping[str, str], project: str) -> str:
+        from sot_tui.agents.adapters import permissions
+
+        return permissions.find_codex_first_question(environ, project)
+
     def describe_stops(self, environ: Mapping[str, str], project: str, arguments: Sequence[str]) -> str | None:
         from sot_tui.agents.adapters import permissions
 
         return permissions.describe_codex_stops(environ, project, arguments)
 
+    def forbids_command(
+        self,
+        environ: Mapping[str, str],  # noqa: ARG002
+        arguments: Sequence[str],  # noqa: ARG002
+        folder: str,  # noqa: ARG002
+        spellings: Sequence[str],  # noqa: ARG002
+    ) -> bool:
+        """Codex applies its rules before it asks, and `doors/server_companion.py` answers only where none matched."""
+        return False
+
+    def build_briefing_arguments(
+        self, environ: Mapping[str, str], arguments: Sequence[str], folder: str, brief: Callable[[], str]
+    ) -> tuple[str, ...]:
+        from sot_tui.agents.adapters import permissions
+
+        text = brief()
+        return permissions.build_codex_instruction_arguments(environ, folder, arguments, text) if text else ()
+
     def pass_on_trust(self, environ: Mapping[str, str], repository: str, folders: Sequence[str]) -> tuple[str, ...]:
         from sot_tui.agents.adapters import permissions
 
         return permissions.build_codex_trust_arguments(environ, repository, folders)
+
+    def load_sandbox(self) -> AgentSandbox:
+        from sot_tui.agents.sandboxes.codex import CodexSandbox
+
+        return CodexSandbox()

@@ -8,10 +8,11 @@ from sot_tui.agents.report import NO_REPORT
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Callable, Mapping, Sequence
     from typing import Any
 
     from sot_tui.agents.report import StatusReport
+    from sot_tui.agents.sandboxes.interface import AgentSandbox
     from sot_tui.agents.sessions.session import CachedFileReader, Session
     from sot_tui.agents.transcripts.events import TranscriptFormat
 
@@ -27,10 +28,13 @@ class ProposedPlan(NamedTuple):
 
 
 class AgentAdapter:
-    """An agent's capabilities. Each default stands for an agent that lacks the capability.
+    """An agent's capabilities. The default methods describe an agent that lacks the capability.
 
     Adapters keep no state, and their methods may block. `folder` is always a config folder of the agent.
     """
+
+    escalates_commands = False
+    """A message command leaves its sandbox only if the agent asks for that, and then runs as it was written."""
 
     def load_transcript_format(self) -> TranscriptFormat | None:
         """Return how to find and search past conversations."""
@@ -67,7 +71,7 @@ class AgentAdapter:
         return None
 
     def find_first_question(self, environ: Mapping[str, str], project: str) -> str:
-        """Return what else it may ask once before it takes a prompt, as in "whether to…"."""
+        """Describe any other one-time question that it asks at start, as a phrase like "whether to…"."""
         return ""
 
     def pass_on_trust(self, environ: Mapping[str, str], repository: str, folders: Sequence[str]) -> tuple[str, ...]:
@@ -76,6 +80,22 @@ class AgentAdapter:
 
     def describe_stops(self, environ: Mapping[str, str], project: str, arguments: Sequence[str]) -> str | None:
         """Say when its permission mode waits for the user, as in "asks before…". Empty for never; None if unknown."""
+        return None
+
+    def forbids_command(
+        self, environ: Mapping[str, str], arguments: Sequence[str], folder: str, spellings: Sequence[str]
+    ) -> bool:
+        """Return whether the user's rules may deny a shell command, or ask for it. Raises RefusedError if unknown."""
+        return True
+
+    def build_briefing_arguments(
+        self, environ: Mapping[str, str], arguments: Sequence[str], folder: str, brief: Callable[[], str]
+    ) -> tuple[str, ...]:
+        """Return arguments that brief an agent which has no hook for it. `brief` returns the text."""
+        return ()
+
+    def load_sandbox(self) -> AgentSandbox | None:
+        """Return its own sandbox, if it has one in which a planned task can work without asking."""
         return None
 
     def prove_deprecated_options(self, environ: Mapping[str, str]) -> str:

@@ -1,11 +1,12 @@
 """Finds an agent's adapter."""
 
-from sot_tui.agents import claude, codex
+from sot_tui.agents import claude, codex, gemini
 from sot_tui.agents.adapters.claude import ClaudeAdapter
 from sot_tui.agents.adapters.codex import CodexAdapter
+from sot_tui.agents.adapters.gemini import GeminiAdapter
 from sot_tui.agents.adapters.interface import AgentAdapter
 
-_ADAPTERS = {claude.TABLE.key: ClaudeAdapter(), codex.TABLE.key: CodexAdapter()}
+_ADAPTERS = {claude.TABLE.key: ClaudeAdapter(), codex.TABLE.key: CodexAdapter(), gemini.TABLE.key: GeminiAdapter()}
 _DEFAULT = AgentAdapter()
 
 

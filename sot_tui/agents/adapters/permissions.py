@@ -1,16 +1,18 @@
-"""Reads what Claude Code and Codex would ask the user: trust in a folder, and permissions. It never writes."""
+"""Reads what an agent would ask the user: trust in a folder, first questions, and permissions. It never writes."""
 
 from __future__ import annotations
 
 import json
 import os
+import re
 from glob import glob
 
-from sot_tui.agents import arguments, claude, codex
+from sot_tui.agents import arguments, claude, codex, gemini
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.base import config, paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize_line
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -39,11 +41,21 @@ def read_settings(path: str) -> object:
         return None
 
 
-def _find_setting(table: AgentDefinition, environ: Mapping[str, str], folder: str, *keys: str) -> object:
+def _list_settings_files(table: AgentDefinition, environ: Mapping[str, str], folder: str) -> list[str]:
+    """Return the paths of the agent's settings, the one that counts most first."""
     files = [f"{table.config_folder(environ)}/{name}" for name in table.settings]
     files += [f"{folder}/{name}" for name in table.project_settings]
     files += [path for pattern in table.managed_settings for path in sorted(glob(pattern))]
-    return next(filter(None, (get_nested_value(read_settings(path), *keys) for path in reversed(files))), "")
+    return files[::-1]
+
+
+def _list_settings(table: AgentDefinition, environ: Mapping[str, str], folder: str, *keys: str) -> list[object]:
+    """Return a setting's value in each of the agent's files, the one that counts most first."""
+    return [get_nested_value(read_settings(path), *keys) for path in _list_settings_files(table, environ, folder)]
+
+
+def _find_setting(table: AgentDefinition, environ: Mapping[str, str], folder: str, *keys: str) -> object:
+    return next(filter(None, _list_settings(table, environ, folder, *keys)), "")
 
 
 def _find_option(table: AgentDefinition, argv: Sequence[str], names: str) -> str:
@@ -56,15 +68,34 @@ def _read_claude_state(environ: Mapping[str, str]) -> object:
 
 
 def find_claude_first_question(environ: Mapping[str, str], folder: str) -> str:
-    mode, is_disabled = (
-        _find_setting(claude.TABLE, environ, folder, "permissions", key) for key in ("defaultMode", "disableAutoMode")
-    )
-    if mode in ("", "auto") or is_disabled or get_nested_value(_read_claude_state(environ), "hasSeenAutoDefaultNudge"):
+    state = _read_claude_state(environ)
+    servers = _list_new_mcp_servers(environ, folder, get_nested_value(state, "projects", folder))
+    if servers:
+        return f"whether to use the project's MCP server {sanitize_line(servers[0], 40)}"
+    mode = _find_setting(claude.TABLE, environ, folder, "permissions", "defaultMode")
+    is_disabled = _find_setting(claude.TABLE, environ, folder, "permissions", "disableAutoMode")
+    if mode in ("", "auto") or is_disabled or get_nested_value(state, "hasSeenAutoDefaultNudge"):
         return ""
     return "whether to make auto mode your default"
 
 
+def _list_new_mcp_servers(environ: Mapping[str, str], folder: str, project_state: object) -> list[str]:
+    """List the project's servers that the user has neither accepted nor declined. An answer covers its worktrees."""
+
+    def list_values(key: str) -> list[object]:
+        # Older versions keep the answers in their state file.
+        return [*_list_settings(claude.TABLE, environ, folder, key), get_nested_value(project_state, key)]
+
+    servers = get_nested_value(read_settings(f"{folder}/.mcp.json"), "mcpServers")
+    if not isinstance(servers, dict) or any(list_values("enableAllProjectMcpServers")):
+        return []
+    answers = (*list_values("enabledMcpjsonServers"), *list_values("disabledMcpjsonServers"))
+    answered = [name for names in answers if isinstance(names, list) for name in names]
+    return [name for name in servers if name not in answered]
+
+
 def does_claude_trust(environ: Mapping[str, str], folder: str) -> bool | None:
+    """Return whether Claude Code trusts a folder, itself or through a parent; None if its state cannot be read."""
     state = _read_claude_state(environ)
     if state is None:
         return None
@@ -81,7 +112,31 @@ def read_codex_trust(environ: Mapping[str, str], folder: str) -> str | None:
     return None if settings is None else get_nested_text(settings, "projects", folder, "trust_level")
 
 
+def read_codex_permission_profile(environ: Mapping[str, str], folder: str) -> str:
+    return str(_find_setting(codex.TABLE, environ, folder, "default_permissions"))
+
+
+def find_codex_first_question(environ: Mapping[str, str], folder: str) -> str:
+    """Find hooks that were never reviewed. One that has changed since its review is not noticed."""
+    table = codex.TABLE
+    if False in _list_settings(table, environ, folder, "features", "hooks"):
+        return ""
+    path = f"{table.config_folder(environ)}/{table.hooks_file}"
+    events = get_nested_value(read_settings(path), "hooks")
+    reviewed = get_nested_value(read_settings(f"{table.config_folder(environ)}/config.toml"), "hooks", "state")
+    if not isinstance(events, dict):
+        return ""
+    keys = list(reviewed) if isinstance(reviewed, dict) else []
+    for event in filter(events.get, events):
+        # A review is stored under `FILE:event_name:GROUP:HOOK`.
+        name = re.sub(r"(?<=.)(?=[A-Z])", "_", event).lower()
+        if not any(f"/{table.hooks_file}:{name}:" in key for key in keys):
+            return "you to review its new hooks"
+    return ""
+
+
 def build_codex_trust_arguments(environ: Mapping[str, str], repository: str, folders: Sequence[str]) -> tuple[str, ...]:
+    # An answer that the user has given for one of the folders is never overridden.
     if read_codex_trust(environ, repository) != "trusted" or any(read_codex_trust(environ, path) for path in folders):
         return ()
     # An inline table, because Codex splits a key at every dot, even inside quotes.
@@ -89,10 +144,59 @@ def build_codex_trust_arguments(environ: Mapping[str, str], repository: str, fol
     return "-c", f"projects={{{','.join(entries)}}}"
 
 
+def build_codex_instruction_arguments(
+    environ: Mapping[str, str], folder: str, argv: Sequence[str], text: str
+) -> tuple[str, ...]:
+    """Return arguments that add to the developer instructions. The option replaces the user's, so it repeats them."""
+    table = codex.TABLE
+    key = "developer_instructions"
+    if arguments.has_option_or_subcommand(table, argv, f"-c={key} --config={key}"):
+        return ()
+    files = _list_settings_files(table, environ, folder)
+    if profile := _find_option(table, argv, "-p --profile"):
+        files.insert(0, f"{table.config_folder(environ)}/{profile}.config.toml")
+    settings = [read_settings(path) for path in files]
+    if None in settings:
+        return ()  # that file may hold instructions, which the option would silently replace
+    own = next(filter(None, (get_nested_value(contents, key) for contents in settings)), "")
+    combined = f"{own}\n\n{text}" if own else text
+    return "-c", f"{key}={json.dumps(combined, ensure_ascii=False)}"
+
+
+def read_gemini_trust(environ: Mapping[str, str], folder: str) -> str | None:
+    """Like `read_codex_trust`. Of the user's answers for this folder and those above it, the longest path decides."""
+    own = gemini.TABLE.config_folder(environ)
+    is_enabled = get_nested_value(read_settings(f"{own}/settings.json"), "security", "folderTrust", "enabled")
+    if is_enabled is False or environ.get("GEMINI_CLI_TRUST_WORKSPACE") == "true":
+        return "trusted"
+    answers = read_settings(environ.get("GEMINI_CLI_TRUSTED_FOLDERS_PATH") or f"{own}/trustedFolders.json")
+    if not isinstance(answers, dict):
+        return None
+    for path in sorted(answers, key=len, reverse=True):
+        covered = os.path.realpath(os.path.dirname(path) if answers[path] == "TRUST_PARENT" else path)
+        if f"{folder}/".startswith(f"{covered.rstrip('/')}/"):
+            return "trusted" if answers[path] in ("TRUST_FOLDER", "TRUST_PARENT") else "untrusted"
+    return ""
+
+
+def build_gemini_trust_arguments(
+    environ: Mapping[str, str], repository: str, folders: Sequence[str]
+) -> tuple[str, ...]:
+    is_answered = any(read_gemini_trust(environ, path) for path in folders)
+    return ("--skip-trust",) if read_gemini_trust(environ, repository) == "trusted" and not is_answered else ()
+
+
+def describe_gemini_stops(argv: Sequence[str]) -> str:
+    if arguments.has_option_or_subcommand(gemini.TABLE, argv, gemini.TABLE.options.unchecked):
+        return ""
+    return "asks before commands that you have not allowed"
+
+
 def describe_claude_stops(environ: Mapping[str, str], folder: str, argv: Sequence[str]) -> str | None:
     table = claude.TABLE
     mode = _find_option(table, argv, "--permission-mode")
-    mode = mode or str(_find_setting(table, environ, folder, "permissions", "defaultMode"))
+    if not mode:
+        mode = str(_find_setting(table, environ, folder, "permissions", "defaultMode"))
     if mode == "bypassPermissions" or arguments.has_option_or_subcommand(table, argv, table.options.unchecked):
         is_accepted = _find_setting(table, environ, folder, "skipDangerousModePermissionPrompt")
         return "" if is_accepted else "asks you once to accept that it bypasses permissions"

@@ -10,29 +10,35 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple, Protocol
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.agents.doors.request_form import ReplyToAgentRequest, RequestForm
+    from sot_tui.agents.channels.request_form import ReplyToAgentRequest, RequestForm
 
 
 class ServerRequest(NamedTuple):
     """A request from an agent's server that awaits the user's answer."""
 
     number: int | str
+    """The request's JSON-RPC id, which the reply must repeat."""
     thread: str
     turn: str
     item: str
+    """The id of the item in the turn, such as a command or an edit, that the request is about."""
     since: float
     form: RequestForm
     session: str
     """The main thread, of which `thread` may be a sub-agent."""
     asker: str
+    """The name of the sub-agent that asks; empty if the main thread asks."""
 
 
 class ServerTurn(NamedTuple):
+    """One turn of a thread, as the agent's server reports it."""
+
     id: str
     status: str
     """`completed`, `interrupted`, `failed` or `inProgress`."""
     prompt: str
     message_id: str
+    """The id that the client gave to the prompt, by which a delivery is recognised later."""
     answer: str
 
 
@@ -45,33 +51,35 @@ class AgentServer(Protocol):
 
     requests: dict[int | str, ServerRequest]
 
-    def has_thread(self, thread: str) -> bool: ...
+    def has_thread(self, thread_id: str) -> bool: ...
 
     def answer_request(self, request: ServerRequest, reply: ReplyToAgentRequest) -> bool:
         """Send the reply to a request, and return whether the request was still open."""
 
-    def queue_message(self, thread: str, notice: str) -> bool:
+    def queue_message(self, thread_id: str, notice: str) -> bool:
         """Queue a message for a thread, and return whether the server accepted it.
 
         The message never interrupts a turn, and stays queued after the user presses Esc.
         """
 
-    def fetch_latest_turns(self, thread: str) -> list[ServerTurn] | None:
+    def fetch_latest_turns(self, thread_id: str) -> list[ServerTurn] | None:
         """Return a thread's latest turns, newest first, or None while a turn is running."""
 
-    def start_turn_if_idle(self, thread: str, text: str, message_id: str, images: Sequence[str] = ()) -> bool:
+    def start_turn_if_idle(self, thread_id: str, text: str, message_id: str, images: Sequence[str] = ()) -> bool:
         """Send a slash command, or a prompt with image files. If a turn is running, send nothing and return False."""
 
-    def interrupt_turn(self, thread: str) -> bool:
+    def interrupt_turn(self, thread_id: str) -> bool:
         """Stop the running turn as Esc does, and return whether there was one."""
 
-    def stop_background_commands(self, thread: str) -> None: ...
+    def stop_background_commands(self, thread_id: str) -> None: ...
 
-    def was_message_delivered(self, thread: str, message_id: str) -> bool | None:
+    def was_message_delivered(self, thread_id: str, message_id: str) -> bool | None:
         """Return whether the message started a recent turn; None if a running turn may still be followed by it."""
 
 
 def parse_slash_command(text: str) -> tuple[str, str] | None:
     """Split a slash command into its name and arguments. Returns None for other text, such as the path `/etc/hosts`."""
-    match = re.fullmatch(r"/([\w:-]+)(?:\s+(.*))?", text.strip(), re.DOTALL)
-    return (match[1], match[2] or "") if match and not begins_with_literal_slash(text) else None
+    match = re.fullmatch(r"/(?P<name>[\w:-]+)(?:\s+(?P<arguments>.*))?", text.strip(), re.DOTALL)
+    if not match or begins_with_literal_slash(text):
+        return None
+    return match["name"], match["arguments"] or ""

@@ -1,1 +1,1 @@
-"""The hooks, servers and files through which sot-tui answers or notifies an agent without typing into its terminal."""
+"""Two programs that belong to `agents/channels/`. Released daemons start them with `python -m`, so their paths stay."""

@@ -20,7 +20,10 @@ from sot_tui.agents import catalog, codex
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.doors import server_companion
 
-START_SECS, SHUTDOWN_SECS = 10.0, 3.0
+START_SECS = 10.0
+SHUTDOWN_SECS = 3.0
+# The script's input is the pipe: first the client's pid, then end of file once the client is gone. If the server exits
+# first, USR1 makes the script kill the client and its own process group.
 _WATCHDOG_SCRIPT = """
 trap 'kill -KILL ${row:+$row -$row} 0' USR1
 ("$@" </dev/null; kill -USR1 $$) &
@@ -49,15 +52,22 @@ def main(agent: str, path: str, program: str, *arguments: str) -> None:
         argv, stdin=read_end, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True
     )
     deadline = time.monotonic() + START_SECS
-    while not (is_up := _is_socket_listening(path)) and watchdog.poll() is None and time.monotonic() < deadline:
+    is_up = _is_socket_listening(path)
+    while not is_up and watchdog.poll() is None and time.monotonic() < deadline:
         time.sleep(0.05)
+        is_up = _is_socket_listening(path)
     if is_up:
         os.write(write_end, b"%d\n" % os.getpid())
+        # The pipe must stay open through the exec below, or the watchdog would kill the server at once.
         os.set_inheritable(write_end, True)
         server_companion.start_codex_server_helper(path, write_end)
-    client_args = [arg.format(socket=path, root=os.getcwd()) for arg in (table.client if is_up else table.serverless)]
+    templates = table.client if is_up else table.serverless
+    client_args = [arg.format(socket=path, root=os.getcwd()) for arg in templates]
     if is_up and get_adapter(agent).has_folder_option(arguments):  # Codex rejects a second -C
         del client_args[client_args.index("-C") :]
+    if is_up:
+        arguments = _drop_server_only_settings(arguments)
+    # An ignored signal would stay ignored in the agent after the exec.
     for ignored_by_python in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(ignored_by_python, signal.SIG_DFL)
     os.execvp(program, [program, *client_args, *arguments])  # noqa: S606  (the row's own program)
@@ -78,6 +88,20 @@ def _extract_codex_config_arguments(arguments: tuple[str, ...]) -> list[str]:
         elif arg.partition("=")[0] in codex.SERVER.settings:
             overrides.append(arg)
     return overrides
+
+
+def _drop_server_only_settings(arguments: tuple[str, ...]) -> tuple[str, ...]:
+    """Leave the sandbox's details to Codex's server: the client refuses writable folders, or would replace them."""
+    prefixes = ["sandbox_workspace_write."]
+    if {"resume", "fork"} & set(arguments):  # the client cannot change a conversation's permissions
+        prefixes += ("sandbox_mode=", "approvals_reviewer=")
+    kept: list[str] = []
+    for arg in arguments:
+        if kept[-1:] in (["-c"], ["--config"]) and arg.startswith(tuple(prefixes)):
+            kept.pop()
+        else:
+            kept.append(arg)
+    return tuple(kept)
 
 
 def _is_socket_listening(path: str) -> bool:

@@ -2,7 +2,8 @@
 
 Codex's sandbox blocks `sot-tui poll`, the command with which an agent reads its mail, and Codex's command line accepts
 neither approval rules nor skills. So the helper approves requests to run that command, unless the user has their own
-rule for it. It answers no other request.
+rule for it. For a planned task it also approves what `hooks/task_permission.py` allows. In a plan's sandbox it declines
+every other request to leave that sandbox. It answers nothing else.
 
 The helper also keeps the server alive. The server is killed when a certain pipe closes (see `own_server`), and npm's
 launcher closes the copy that Codex's terminal client holds. So the helper holds the pipe until that client exits.
@@ -21,11 +22,15 @@ import time
 from contextlib import suppress
 
 from sot_tui.agents import codex, poll_command, start_options
-from sot_tui.agents.doors.request_form import list_or_empty
-from sot_tui.agents.doors.server_forms import COMMAND
+from sot_tui.agents.channels.request_form import list_or_empty
+from sot_tui.agents.channels.server_forms import COMMAND, EDIT, RIGHTS
+from sot_tui.agents.sandboxes.codex import remove_stale_cherry_pick
+from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.agents.sessions.websocket import WebSocket
+from sot_tui.base import program
 from sot_tui.base.clock import SystemClock
+from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -34,6 +39,13 @@ if TYPE_CHECKING:
 
 _SHELLS = frozenset(f"{folder}/{name}" for folder in ("/bin", "/usr/bin") for name in ("sh", "bash", "zsh"))
 _YEAR_SECS = 365 * 86400.0
+_TASK_PERMISSION_MODULE = "sot_tui.hooks.task_permission"
+_DECISION_SECS = 30.0
+_REFUSALS: dict[str, dict[str, object]] = {
+    COMMAND: {"decision": "decline"},
+    EDIT: {"decision": "decline"},
+    RIGHTS: {"permissions": {}},
+}
 
 
 def start_codex_server_helper(socket: str, pipe: int) -> None:
@@ -44,34 +56,59 @@ def start_codex_server_helper(socket: str, pipe: int) -> None:
     """
     import subprocess  # noqa: PLC0415  (the helper process does not need it)
 
-    argv, devnull = (sys.executable, "-P", "-m", __name__, socket, str(os.getpid())), subprocess.DEVNULL
+    argv = (sys.executable, "-P", "-m", __name__, socket, str(os.getpid()))
+    devnull = subprocess.DEVNULL
     subprocess.Popen(argv, stdin=devnull, stdout=devnull, stderr=devnull, start_new_session=True, pass_fds=[pipe])
 
 
-def is_request_to_run_poll_command(params: Mapping[str, Any], environ: Mapping[str, str], workspace: str) -> bool:
-    """Return whether Codex asks to run exactly `sot-tui poll`, in the user's shell, with no extra permissions."""
+def should_approve_request(params: Mapping[str, Any], environ: Mapping[str, str], workspace: str) -> bool:
+    """Return whether Codex asks to read its mail, or for a message command that its planned task is allowed."""
+    line = _read_plain_command(params, environ)
+    if line in poll_command.list_auto_approvable_poll_commands(environ, workspace):
+        return True
+    return program.NAME in line and _is_allowed_for_task(line, environ)
+
+
+def _read_plain_command(params: Mapping[str, Any], environ: Mapping[str, str]) -> str:
+    """Return the command of a request, or "" unless it runs in the user's shell and wants no extra permissions."""
     try:
-        shell, option, line = shlex.split(get_nested_text(params, "command"))
+        shell, option, line = shlex.split(get_str(params, "command"))
     except ValueError:
-        return False
-    return (
+        return ""
+    is_plain = (
         (shell in _SHELLS or (shell.startswith("/") and shell == environ.get("SHELL")))
         and option in {"-c", "-lc"}
-        and line.strip(" \n") in poll_command.list_auto_approvable_poll_commands(environ, workspace)
         and params.get("kind") in (None, "command")
         and params.get("environmentId") in (None, "local")
         and not params.get("additionalPermissions")
         and not params.get("networkApprovalContext")
         # Codex proposes a rule only where none of the user's rules matched.
-        and bool(params.get("proposedExecpolicyAmendment"))
+        and params.get("proposedExecpolicyAmendment")
     )
+    return line.strip(" \n") if is_plain else ""
+
+
+def _is_allowed_for_task(line: str, environ: Mapping[str, str]) -> bool:
+    """Return whether a planned task may run the command `line` without asking the user.
+
+    The rules run in a child process, so that this long-lived process does not have to import them.
+    """
+    import subprocess  # noqa: PLC0415  (most agents never need it)
+
+    argv = (sys.executable, "-P", "-m", _TASK_PERMISSION_MODULE)
+    try:
+        result = subprocess.run(argv, input=line.encode(), env=environ, timeout=_DECISION_SECS, check=False)
+    except (subprocess.TimeoutExpired, OSError, ValueError):
+        return False
+    return result.returncode == 0
 
 
 class _CodexHelperClient:
     """This helper process's connection to a Codex server. Methods raise OSError if the server is gone."""
 
     def __init__(self, socket: str) -> None:
-        self._server, self._last_id = WebSocket(SystemClock()), 0
+        self._server = WebSocket(SystemClock())
+        self._last_id = 0
         self._subscribed: set[str] = set()
         self._workspace = os.getcwd()
         self._server.set_deadline(_YEAR_SECS)
@@ -82,22 +119,28 @@ class _CodexHelperClient:
         self._send_request("initialize", clientInfo=client, capabilities={"experimentalApi": True})
         self._server.receive()
         self._server.send(method="initialized")
+        # A user who has installed the skills needs no second copy.
         if not os.path.exists(f"{codex.TABLE.config_folder(os.environ)}/skills/sot-comm"):
             self._send_request("skills/extraRoots/set", extraRoots=[start_options.skills_folder(os.environ)])
         while True:
             message = self._server.receive()
-            method, params = get_nested_text(message, "method"), message.get("params")
+            method = get_nested_text(message, "method")
+            params = message.get("params")
             if method == "thread/status/changed":
                 self._update_thread_subscription(
                     get_nested_text(params, "threadId"),
                     list_or_empty(get_nested_value(params, "status", "activeFlags")),
                 )
+                if os.environ.get(SANDBOX_VARIABLE) and get_nested_text(params, "status", "type") == "idle":
+                    remove_stale_cherry_pick(os.environ.get("SOT_WORKSPACE_ROOT", self._workspace))
             elif (
                 method == COMMAND
                 and isinstance(params, dict)
-                and is_request_to_run_poll_command(params, os.environ, self._workspace)
+                and should_approve_request(params, os.environ, self._workspace)
             ):
                 self._server.send(id=message.get("id"), result={"decision": "accept"})
+            elif method in _REFUSALS and os.environ.get(SANDBOX_VARIABLE):
+                self._server.send(id=message.get("id"), result=_REFUSALS[method])
 
     def _update_thread_subscription(self, thread: str, flags: list[Any]) -> None:
         """Subscribe to a Codex thread (conversation) while it awaits approval, and unsubscribe afterwards.
@@ -126,6 +169,7 @@ def _wait_for_parent_exit(parent: int) -> None:
     if sys.platform == "linux":  # elsewhere, poll
         with suppress(AttributeError, OSError):
             handle = os.pidfd_open(parent)
+            # If the parent had already exited, the pid could belong to another process by now.
             if os.getppid() == parent:
                 select.select([handle], [], [])
     while os.getppid() == parent:

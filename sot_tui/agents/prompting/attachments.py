@@ -64,7 +64,8 @@ class AttachmentStore:
     """This machine's copies. Methods block, and raise RefusedError with a message for the user."""
 
     def __init__(self, disk: Disk, environ: Mapping[str, str]) -> None:
-        self._disk, self._state = disk, paths.tui_state_folder(environ)
+        self._disk = disk
+        self._state = paths.tui_state_folder(environ)
         self._folder = f"{self._state}/attachments"
 
     def get_path(self, attachment: Attachment) -> str:
@@ -74,7 +75,7 @@ class AttachmentStore:
         return self.add(os.path.basename(path), self._read(path, path))
 
     def add(self, name: str, data: bytes) -> Attachment:
-        """Store a file's contents. They, and not its name, decide whether it is an image."""
+        """Store a file's contents. Whether it is an image is decided by the contents, not by the name."""
         if len(data) > ATTACHMENT_BYTES:
             _refuse_size(name)
         stem, suffix = os.path.splitext(name)
@@ -100,15 +101,19 @@ class AttachmentStore:
 
     def require_copies(self, text: str) -> None:
         """Refuse a text whose attachments are not all here, and count those that are as used."""
-        for attachment in self.list_missing(text):
-            raise RefusedError(f"the copy of {attachment.name} is missing; attach it again")
+        missing = self.list_missing(text)
+        if missing:
+            raise RefusedError(f"the copy of {missing[0].name} is missing; attach it again")
+        # `remove_unused` takes the folder's modification time as the last use.
         for attachment in list_attachments(text):
             with suppress(OSError):
                 os.utime(os.path.dirname(self.get_path(attachment)))
 
     def expand(self, text: str, *, images: bool = False, mentions: bool = False) -> ExpandedPrompt:
         """Replace each tag with its copy's path, unless the agent takes it as one of its `images` or `mentions`."""
-        texts, image_paths, position = [""], [], 0
+        texts = [""]
+        image_paths = []
+        position = 0
         for match in ATTACHMENT_TAG.finditer(text):
             attachment = Attachment(*match.groups())
             path = self.get_path(attachment)
@@ -118,7 +123,9 @@ class AttachmentStore:
                 image_paths.append(path)
                 texts.append("")
             else:
-                before, after = (" " * len(edge.strip()) for edge in (texts[-1][-1:], text[position : position + 1]))
+                # The path must not run into the words around it.
+                before = " " if texts[-1][-1:].strip() else ""
+                after = " " if text[position : position + 1].strip() else ""
                 texts[-1] += before + (format_mention(path) if mentions else path) + after
         texts[-1] += text[position:]
         return ExpandedPrompt(tuple(texts), tuple(image_paths))
@@ -132,6 +139,7 @@ class AttachmentStore:
             if attachment.tag in wanted_tags:
                 self.require_copies(attachment.tag)
                 data = self._read(self.get_path(attachment), attachment.name)
+                # An empty file still needs one piece.
                 for offset in range(0, len(data) or 1, PART_BYTES):
                     piece = b2a_base64(data[offset : offset + PART_BYTES], newline=False).decode()
                     parts.append(AttachmentPart(attachment.tag, offset, piece, len(data)))
@@ -156,7 +164,8 @@ class AttachmentStore:
             raise RefusedError(f"{attachment.name} could not be copied: {error.strerror}") from error
 
     def _write_piece(self, attachment: Attachment, part: AttachmentPart, data: bytes) -> None:
-        disk, path = self._disk, self.get_path(attachment)
+        disk = self._disk
+        path = self.get_path(attachment)
         partial = f"{path}~"
         paths.make_folder(disk, os.path.dirname(path))
         with disk.opened(partial, os.O_WRONLY | os.O_CREAT) as descriptor:
@@ -178,7 +187,9 @@ class AttachmentStore:
         with suppress(OSError):
             digests = (name for name in disk.listdir(self._folder) if re.fullmatch("[0-9a-f]+", name))
             unused = {name for name in digests if disk.stat(f"{self._folder}/{name}").st_mtime < now - KEEP_SECS}
-            for path in self._list_stored_files(self._state, depth=2) if unused else ():
+            if not unused:
+                return
+            for path in self._list_stored_files(self._state, depth=2):
                 stored = disk.read(path)
                 unused = {digest for digest in unused if digest.encode() not in stored}
             for digest in unused:
@@ -191,7 +202,8 @@ class AttachmentStore:
         for name in self._disk.listdir(folder):
             path = f"{folder}/{name}"
             if not os.path.isdir(path):
-                files += [path] * (".json" in name)
+                if ".json" in name:
+                    files.append(path)
             elif depth and path != self._folder:
                 files += self._list_stored_files(path, depth - 1)
         return files

@@ -8,7 +8,8 @@ _MAX_FILE_BYTES = 1 << 20
 
 def read_prompt_file(path: str) -> str:
     try:
-        with open(0 if path == "-" else path, "rb", closefd=path != "-") as file:
+        is_stdin = path == "-"
+        with open(0 if is_stdin else path, "rb", closefd=not is_stdin) as file:
             data = file.read(_MAX_FILE_BYTES + 1)
         if len(data) > _MAX_FILE_BYTES:
             raise RefusedError(f"{path} is too large for a prompt; name the file in the prompt instead")

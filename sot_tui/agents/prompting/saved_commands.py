@@ -17,7 +17,8 @@ if TYPE_CHECKING:
 
     from sot_tui.base.disk import Disk
 
-_FILES_LIMIT, _HEAD_BYTES = 500, 4096
+_FILES_LIMIT = 500
+_HEAD_BYTES = 4096
 _COMMAND_FILES = ("commands/*.md", "commands/*/*.md", "commands/*/*/*.md")
 _SKILL_FILES = "skills/*/SKILL.md"
 
@@ -36,14 +37,22 @@ class _CommandSources(NamedTuple):
 _COMPACT = {"/compact": "Summarize the conversation", "/rename": "Rename the conversation"}
 _CLEAR = {"/clear": "Start a new conversation", "/init": "Write instructions for this project"}
 _SOURCES = {
-    claude.TABLE.key: _CommandSources("/", (".claude",), (), (*_COMMAND_FILES, _SKILL_FILES), _COMPACT | _CLEAR, {}),
+    claude.TABLE.key: _CommandSources(
+        prefix="/",
+        folders=(".claude",),
+        home_folders=(),
+        patterns=(*_COMMAND_FILES, _SKILL_FILES),
+        built_in=_COMPACT | _CLEAR,
+        only_typed={},
+    ),
     codex.TABLE.key: _CommandSources(
-        "$",
-        (".agents", ".codex"),
-        (".agents",),
-        (_SKILL_FILES,),
-        _COMPACT | {"/review": "Review the changes"},
-        _CLEAR | {"/model": "Choose the model", "/plan": "Switch to plan mode", "/status": "Show the settings"},
+        prefix="$",
+        folders=(".agents", ".codex"),
+        home_folders=(".agents",),
+        patterns=(_SKILL_FILES,),
+        built_in=_COMPACT | {"/review": "Review the changes"},
+        only_typed=_CLEAR
+        | {"/model": "Choose the model", "/plan": "Switch to plan mode", "/status": "Show the settings"},
     ),
 }
 
@@ -73,7 +82,10 @@ def list_commands(disk: Disk, agent: str, folders: CommandFolders, *, can_type: 
             name, description = _parse_command(file, read_first_bytes(disk, f"{root}/{file}", _HEAD_BYTES))
             if re.fullmatch(r"[\w:-]+", name):
                 commands.setdefault(sources.prefix + name, description)
-    return {**commands, **sources.built_in, **(sources.only_typed if can_type else {})}
+    commands.update(sources.built_in)
+    if can_type:
+        commands.update(sources.only_typed)
+    return commands
 
 
 def _walk_up_to_repository(folder: str) -> Iterator[str]:
@@ -86,9 +98,11 @@ def _walk_up_to_repository(folder: str) -> Iterator[str]:
 
 def _parse_command(file: str, head: bytes) -> tuple[str, str]:
     """Return the name and description of a Markdown command or skill. No name if it is only for the model."""
-    header, body = "", head.decode("utf-8", "replace")
+    header = ""
+    body = head.decode("utf-8", "replace")
     if body.startswith("---"):
         header, _, body = body[3:].partition("\n---")
+    # The header is YAML. Only `key: value` lines and the first line of a block value are read.
     fields = {key: value.strip("\"' \r") for key, value in re.findall(r"(?m)^([\w-]+): *(?:[>|]-?\s+)?(.*)", header)}
     kind, *parts = file.removesuffix(".md").split("/")
     name = fields.get("name", parts[0]) if kind == "skills" else ":".join(parts)

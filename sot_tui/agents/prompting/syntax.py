@@ -10,14 +10,19 @@ import re
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.task_text import ATTACHMENT_TAG
 
-IMAGE, FILE = "Image", "File"
+IMAGE = "Image"
+FILE = "File"
 
 _MENTION = re.compile(r'(?<![^\s\ufeff。、？！])@(?:"([^"\n]+)"|(\S+))')
+"""A file mention, such as `@src/app.py` or `@"my notes.md"`."""
 _ROOT_FOLDERS = "bin|boot|dev|etc|home|lib|media|mnt|opt|private|proc|root|sbin|srv|sys|tmp|usr|var|Users|Volumes"
 _LITERAL_SLASH = re.compile(rf"\s*/(?:(?![\w:-]+(?:\s|\Z))|(?:{_ROOT_FOLDERS})(?:\s|\Z))")
+"""A leading slash that starts no slash command, as in `/etc/hosts is wrong` or `/tmp is full`."""
 
 
 class Attachment(NamedTuple):
+    """A stored file that a prompt refers to by a tag: `[kind name digest]`."""
+
     kind: str
     name: str
     digest: str
@@ -39,6 +44,7 @@ def list_mentions(text: str) -> list[str]:
 
 
 def find_references(text: str) -> frozenset[Attachment | str]:
+    """Return the attachments in a prompt, and its mentions as strings."""
     return frozenset((*list_attachments(text), *list_mentions(text)))
 
 
@@ -53,10 +59,11 @@ def escape_references(text: str) -> str:
 
 
 def escape_quoted_paths(text: str) -> str:
-    """Escape the mentions of paths in quoted lines, which is where check output and others' comments stand."""
+    """Escape mentions of paths in quoted lines, which hold check output and other people's comments."""
 
     def escape(mention: re.Match[str]) -> str:
-        return "\\" * bool(re.search(r"[/~]|\.\w", mention[0])) + mention[0]
+        looks_like_path = re.search(r"[/~]|\.\w", mention[0])
+        return "\\" + mention[0] if looks_like_path else mention[0]
 
     return re.sub(r"(?m)^>.*", lambda line: _MENTION.sub(escape, line[0]), text)
 

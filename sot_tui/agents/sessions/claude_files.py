@@ -59,20 +59,25 @@ DIALOGS = dict(claude.TABLE.vague_dialogs)
 _COMMAND_DIALOG = re.compile(
     r"^ Bash command(?: ·(?P<asker> from .*?))? *\n[^╌]*^╌+\n(?P<command>[^╌]*)\n╌+\n[^╌]*\Z", re.MULTILINE
 )
+"""Claude Code's "Bash command" dialog, in which the command stands between two dashed rules."""
 _PS_DATE = r"[A-Z][a-z]{2} [A-Z][a-z]{2} +\d+ \d\d:\d\d:\d\d \d{4}"
 _MENU_SECS = 5.0
 """A dialog that opens this soon after a slash command, the start or the end of a turn is attributed to that event."""
-_SOON_SECS, _LATER_SECS = 1.5, 60.0
+_SOON_SECS = 1.5
+_LATER_SECS = 60.0
 """Seconds between two inspections while a command may still open a port, and afterwards."""
 _EVALUATED = r"(?s).*&& eval ('(?:[^']|'\"'\"')*'|\S+)"
 """Claude Code wraps each command in a shell script that ends like this. Its hooks and MCP servers look different."""
 
 
 class _ParsedClaudeSessionFile(NamedTuple):
+    """A session file's contents: the session, and what is needed to check that its process still runs."""
+
     session: Session
     pid_domain: str
     process_start: str
     began: float
+    """When the session started, in seconds since the epoch."""
 
 
 def read_sessions(
@@ -88,17 +93,14 @@ def read_sessions(
     for stored, started_at in running:
         session = stored
         if conversations.is_valid_conversation_id(session.id):
-            session = (
-                _add_usage_to_session(files, session, usage_dir, started_at) if usage_dir and session.pid else session
-            )
+            if usage_dir and session.pid:
+                session = _add_usage_to_session(files, session, usage_dir, started_at)
             path, summary = transcripts.read_transcript(folder, session) or ("", None)
-            if summary and copies[session.id] > 1:  # a tool call in a shared transcript may be the other terminal's
-                summary = summary._replace(calls=())
-            session = (
-                _apply_transcript_summary(session._replace(transcript=path), summary, started_at)
-                if summary
-                else session
-            )
+            if summary:
+                if copies[session.id] > 1:  # a tool call in a shared transcript may be the other terminal's
+                    summary = summary._replace(calls=())
+                session = _apply_transcript_summary(session._replace(transcript=path), summary, started_at)
+            # The file says `waiting` for a menu that the user opened, too. A menu is not a request to answer.
             if session.report.says == claude.TABLE.vague and _was_dialog_opened_by_user(
                 files, folder, session, summary, started_at
             ):
@@ -119,8 +121,11 @@ def _read_running_sessions(
         if written is None:
             continue
         session, domain, start, started_at = written
+        # A pid from another machine or container says nothing here, so the session is listed without one.
         if not is_ours(domain):
             yield session._replace(elsewhere=True, attach="", place=""), started_at
+        elif procs.read_process_status(pid) is None:
+            continue  # it has exited. Until it is reaped, its start time would still match
         elif _process_start_times_match(procs.read_process_start_time(pid), start):
             yield session._replace(pid=pid), started_at
 
@@ -139,13 +144,18 @@ def _add_usage_to_session(files: CachedFileReader, session: Session, usage_dir: 
 
 
 def _apply_transcript_summary(session: Session, summary: ConversationSummary, started_at: float) -> Session:
-    session, report = summary.fill_session_from_summary(session, started_at), session.report
-    if summary.since < int(started_at):
+    """Add what only the transcript tells: that the last turn failed, or what the open dialog is about."""
+    report = session.report
+    session = summary.fill_session_from_summary(session, started_at)
+    if summary.since < int(started_at):  # the last turn was run by an earlier process
         return session
     is_limit = limit_messages.is_usage_limit_message(summary.error)
-    if summary.turn == ERROR and (report.state == IDLE or (is_limit and report.says == claude.TABLE.vague)):
-        usage = session.usage._replace(refused_until=summary.limit_resets * is_limit)  # a limit may open a dialog
-        usage = usage._replace(continues_at_reset=summary.continues_at_reset)
+    # A usage limit may open a dialog, so the session file need not say `idle`.
+    is_in_limit_dialog = is_limit and report.says == claude.TABLE.vague
+    if summary.turn == ERROR and (report.state == IDLE or is_in_limit_dialog):
+        usage = session.usage._replace(
+            refused_until=summary.limit_resets if is_limit else 0.0, continues_at_reset=summary.continues_at_reset
+        )
         return session._replace(report=StatusReport(ERROR, summary.error, FILE, summary.since), usage=usage)
     # With several calls, any one could be the blocked one.
     if report.state == BLOCKED and report.kind and len(summary.calls) == 1:
@@ -163,12 +173,14 @@ def _was_dialog_opened_by_user(
     That is assumed if it opened right after a slash command, or while no turn was running.
     """
     opened = session.report.since
-    typed = files.read_and_parse(f"{folder}/history.jsonl", _parse_last_slash_command_times, end=True).get(
-        session.id, 0.0
-    )
-    if abs(opened - typed) < _MENU_SECS and typed and not (summary and summary.since > typed):
+    command_times = files.read_and_parse(f"{folder}/history.jsonl", _parse_last_slash_command_times, end=True)
+    typed = command_times.get(session.id, 0.0)
+    has_turn_changed_since = summary is not None and summary.since > typed
+    if typed and abs(opened - typed) < _MENU_SECS and not has_turn_changed_since:
         return True
-    return bool(summary and summary.turn != WORKING and opened - max(started_at, summary.since) > _MENU_SECS)
+    if summary is None or summary.turn == WORKING:
+        return False
+    return opened - max(started_at, summary.since) > _MENU_SECS
 
 
 def _parse_last_slash_command_times(data: bytes) -> dict[str, float]:
@@ -176,31 +188,36 @@ def _parse_last_slash_command_times(data: bytes) -> dict[str, float]:
 
     The time is 0 if that input was not a slash command.
     """
-    entries = reversed(list(islice(iter_records_newest_first(data), 200)))
-    return {
-        get_nested_text(entry, "sessionId"): parse_timestamp(entry.get("timestamp"), 1000)
-        * get_nested_text(entry, "display").startswith("/")
-        for entry in entries
-    }
+    newest_first = list(islice(iter_records_newest_first(data), 200))
+    times = {}
+    for entry in reversed(newest_first):
+        is_command = get_nested_text(entry, "display").startswith("/")
+        times[get_nested_text(entry, "sessionId")] = (
+            parse_timestamp(entry.get("timestamp"), 1000) if is_command else 0.0
+        )
+    return times
 
 
 def _parse_session_usage(data: bytes) -> tuple[str, SessionUsage] | None:
+    """Return the session id and the usage figures in a stored status line input; None if it is empty or invalid."""
     if not data:
         return None
     try:  # the tail of a longer, older input may follow the JSON
         fields = json.JSONDecoder().raw_decode(data.decode("utf-8", "replace").lstrip())[0]
     except (ValueError, RecursionError):
         return None
-    windows = tuple(
-        RateLimitWindow(minutes, used, parse_timestamp(get_nested_value(fields, "rate_limits", key, "resets_at")), 0.0)
-        for key, minutes in (("five_hour", FIVE_HOURS), ("seven_day", WEEK))
-        if (used := compute_capped_percent(get_nested_value(fields, "rate_limits", key, "used_percentage"))) is not None
-    )
+    windows = []
+    for key, minutes in (("five_hour", FIVE_HOURS), ("seven_day", WEEK)):
+        window = get_nested_value(fields, "rate_limits", key)
+        used = compute_capped_percent(get_nested_value(window, "used_percentage"))
+        if used is not None:
+            resets = parse_timestamp(get_nested_value(window, "resets_at"))
+            windows.append(RateLimitWindow(minutes, used, resets, at=0.0))
     model = get_nested_text(fields, "model", "display_name") or get_nested_text(fields, "model", "id")
     context = compute_capped_percent(get_nested_value(fields, "context_window", "used_percentage"))
     cost = get_nested_value(fields, "cost", "total_cost_usd")
     is_amount = type(cost) in {int, float} and 0 < cost < 1e6
-    usage = SessionUsage(model, context, 0.0, windows, cost=float(cost) if is_amount else None)
+    usage = SessionUsage(model, context, windows=tuple(windows), cost=float(cost) if is_amount else None)
     return (get_nested_text(fields, "session_id"), usage) if fields else None
 
 
@@ -225,34 +242,34 @@ def read_session_status(files: CachedFileReader, folder: str, pid: int) -> Statu
 
 def _parse_session_file(data: bytes) -> _ParsedClaudeSessionFile | None:
     fields = parse_json_object(data)
-    name, job = get_nested_text(fields, "name"), get_nested_text(fields, "jobId")
+    name = get_nested_text(fields, "name")
+    job = get_nested_text(fields, "jobId")
     session = Session(
-        claude.TABLE.key,
-        get_nested_text(fields, "sessionId"),
-        get_nested_text(fields, "cwd"),
-        name,
-        _parse_status(fields),
+        agent=claude.TABLE.key,
+        id=get_nested_text(fields, "sessionId"),
+        folder=get_nested_text(fields, "cwd"),
+        name=name,
+        report=_parse_status(fields),
     )
-    if get_nested_text(fields, "nameSource") in {
-        "user",
-        "auto",
-    }:  # a `derived` name is the folder's, with a random suffix
+    if not session.id:
+        return None
+    # The other source, `derived`, is the folder's name with a random suffix, which makes a poor title.
+    if get_nested_text(fields, "nameSource") in {"user", "auto"}:
         session = session._replace(title=wording.to_one_line(name, wording.TITLE_CHARS))
     if get_nested_text(fields, "kind") == "bg":
         command = f"attach {job}" if conversations.is_valid_conversation_id(job) else "agents"
         session = session._replace(place="the background", attach=f"{claude.TABLE.program} {command}")
-    started_at = parse_timestamp(fields.get("startedAt"), 1000)
-    return (
-        _ParsedClaudeSessionFile(
-            session, get_nested_text(fields, "pidDomain"), str(fields.get("procStart", "")), started_at
-        )
-        if session.id
-        else None
+    return _ParsedClaudeSessionFile(
+        session=session,
+        pid_domain=get_nested_text(fields, "pidDomain"),
+        process_start=str(fields.get("procStart", "")),
+        began=parse_timestamp(fields.get("startedAt"), 1000),
     )
 
 
 def _parse_status(fields: dict[str, Any]) -> StatusReport:
-    status, since = get_nested_text(fields, "status"), parse_timestamp(fields.get("statusUpdatedAt"), 1000)
+    status = get_nested_text(fields, "status")
+    since = parse_timestamp(fields.get("statusUpdatedAt"), 1000)
     message = get_nested_text(fields, "waitingFor") if status == "waiting" else ""
     parts = (BackgroundTask(status, WORKING, "a background command", since, command=True),) if status == "shell" else ()
     return StatusReport(
@@ -279,8 +296,10 @@ def _process_start_times_match(start: str | None, written: str) -> bool:
     `start` comes from the system and `written` from the file. On Linux both are clock ticks. On macOS `start` is in
     epoch seconds, and `written` is a date as `ps` prints it.
     """
-    if start is None or not start.isdecimal():
-        return start is not None
+    if start is None:  # there is no such process
+        return False
+    if not start.isdecimal():  # unreadable, so it may be the same process
+        return True
     if sys.platform == "darwin" and re.fullmatch(_PS_DATE, written.strip()):
         return any(time.asctime(zone(int(start))).split() == written.split() for zone in (time.gmtime, time.localtime))
     return start == written or not written.isdecimal()
@@ -306,18 +325,20 @@ class BackgroundCommandFinder:
         ended, due, parts = self._current.get(pid, (0.0, 0.0, ()))
         if ended != turn_ended or self._clock.monotonic() >= due:
             first_seen = {part.id: part.since for part in parts}
+            commands = {child: _read_shell_command_of_process(child) for child in processes.list_children(pid)}
             parts = tuple(
                 BackgroundTask(
-                    str(child),
-                    WORKING,
-                    command,
-                    first_seen.get(str(child), turn_ended),
-                    True,
-                    processes.find_port_of_family(child),
+                    id=str(child),
+                    state=WORKING,
+                    says=command,
+                    since=first_seen.get(str(child), turn_ended),
+                    command=True,
+                    port=processes.find_port_of_family(child),
                 )
-                for child in processes.list_children(pid)
-                if (command := _read_shell_command_of_process(child))
+                for child, command in commands.items()
+                if command
             )
+            # A young command without a port may be a server that is still starting, so look again soon.
             is_starting = any(not part.port and self._clock.now() - part.since < 5 * _LATER_SECS for part in parts)
             due = self._clock.monotonic() + (_SOON_SECS if is_starting else _LATER_SECS)
             self._current[pid] = (turn_ended, due, parts)
@@ -326,4 +347,7 @@ class BackgroundCommandFinder:
 
 def _read_shell_command_of_process(pid: int) -> str:
     match = re.match(_EVALUATED, " ".join(processes.read_arguments_or_process_name(pid)[1:]))
-    return wording.to_one_line(match[1].strip("'").replace("'\"'\"'", "'"), wording.TITLE_CHARS) if match else ""
+    if match is None:
+        return ""
+    unquoted = match[1].strip("'").replace("'\"'\"'", "'")
+    return wording.to_one_line(unquoted, wording.TITLE_CHARS)

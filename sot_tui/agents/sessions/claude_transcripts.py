@@ -13,12 +13,13 @@ import re
 from contextlib import suppress
 
 from sot_tui.agents import claude, conversations
-from sot_tui.agents.doors.request_form import list_or_empty
+from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_timestamp
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries.summary import (
     ConversationSummary,
     TranscriptSummaryRules,
+    WakeUp,
     parse_record_timestamp,
 )
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -31,27 +32,36 @@ if TYPE_CHECKING:
 
 _LONGEST_PROJECT = 200
 """Claude Code shortens a longer folder name and adds a hash."""
+_EARLY_FIRE_SECS = 120.0
 _NO_TURN = ("<command-", "<local-command-", "<bash-", "/")
 """Prefixes of slash command and `!` command records. If one starts a turn, the agent's next record shows that."""
 
 
 class _TranscriptSearchResult(NamedTuple):
+    """The cached outcome of searching all projects for a session's transcript. `path` is None if none was found."""
+
     path: str | None
     session_version: tuple[str, str, float]
     """The session's folder, state and time of its last status change, as of the search."""
+
+    def is_current(self, session_version: tuple[str, str, float]) -> bool:
+        """A file that was found counts while it exists. A failed search counts until the session changes."""
+        return os.path.exists(self.path) if self.path else self.session_version == session_version
 
 
 class ClaudeTranscriptReader:
     """Finds and summarises the transcripts of running Claude Code sessions, and caches searches between scans."""
 
     def __init__(self, files: CachedFileReader, logs: TranscriptFollower) -> None:
-        self._files, self._logs = files, logs
+        self._files = files
+        self._logs = logs
         self._current: dict[tuple[str, str, int], _TranscriptSearchResult] = {}
         self._previous: dict[tuple[str, str, int], _TranscriptSearchResult] = {}
 
     def evict_searches_unused_in_last_scan(self) -> None:
         """Start a new scan, and drop the search results that the previous scan did not need."""
-        self._previous, self._current = self._current, {}
+        self._previous = self._current
+        self._current = {}
 
     def read_transcript(self, config_folder: str, session: Session) -> tuple[str, ConversationSummary] | None:
         """Return the path and summary of a session's transcript, or None if it has none that can be read."""
@@ -63,17 +73,19 @@ class ClaudeTranscriptReader:
         return (path, summary) if path and summary else None
 
     def _find_usual_path(self, config_folder: str, session: Session) -> str | None:
-        projects, project = f"{config_folder}/projects", re.sub("[^A-Za-z0-9]", "-", session.folder)
+        projects = f"{config_folder}/projects"
+        project = re.sub("[^A-Za-z0-9]", "-", session.folder)
         if len(project) <= _LONGEST_PROJECT:
             return f"{projects}/{project}/{session.id}.jsonl"
         names = (name for name in self._files.list_folder(projects) if name.startswith(project[:_LONGEST_PROJECT]))
-        return next(filter(os.path.exists, (f"{projects}/{name}/{session.id}.jsonl" for name in names)), None)
+        candidates = (f"{projects}/{name}/{session.id}.jsonl" for name in names)
+        return next((path for path in candidates if os.path.exists(path)), None)
 
     def _find_in_any_project(self, config_folder: str, session: Session) -> str | None:
         key = (config_folder, session.id, session.pid)
         version = (session.folder, session.report.state, session.report.since)
         result = self._current.get(key) or self._previous.get(key)
-        if result is None or not (os.path.exists(result.path) if result.path else result.session_version == version):
+        if result is None or not result.is_current(version):
             result = _TranscriptSearchResult(_find_newest_transcript(config_folder, session.id), version)
         self._current[key] = result
         return result.path
@@ -88,6 +100,7 @@ def _find_newest_transcript(config_folder: str, session_id: str) -> str | None:
 
 
 def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
+    # Neither a sub-agent's records nor the summary of a compaction belong to the main turn.
     if record.get("isSidechain") or record.get("isCompactSummary"):
         return summary
     match get_nested_text(record, "type"):
@@ -108,6 +121,10 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
 def _apply_system_record(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
     if record.get("subtype") == "turn_duration":
         return summary.with_turn_finished(parse_record_timestamp(record))
+    if record.get("subtype") == "scheduled_task_fire":  # it does not say which, and a timer can fire early
+        later = sorted(summary.wake_ups, key=lambda timer: timer.due_at)
+        is_due = later and later[0].due_at < parse_record_timestamp(record) + _EARLY_FIRE_SECS
+        return summary._replace(wake_ups=tuple(later[1:])) if is_due else summary
     notice = get_nested_text(record, "content")
     if notice.startswith(("Usage limit reached", "Automatic continue")):  # the latter: cancelled, stopped or turned off
         return summary._replace(continues_at_reset="set to continue automatically" in notice)
@@ -115,7 +132,8 @@ def _apply_system_record(summary: ConversationSummary, record: dict[str, Any]) -
 
 
 def _apply_user_record(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
-    content, now = get_nested_value(record, "message", "content"), parse_record_timestamp(record)
+    content = get_nested_value(record, "message", "content")
+    now = parse_record_timestamp(record)
     results = [
         get_nested_text(block, "tool_use_id")
         for block in list_or_empty(content)
@@ -123,21 +141,38 @@ def _apply_user_record(summary: ConversationSummary, record: dict[str, Any]) -> 
     ]
     for call_id in results:
         summary = summary.with_tool_result(call_id, now)
+    if results:
+        summary = _apply_timer_result(summary, record.get("toolUseResult"), now)
     parts = events.extract_message_texts(content)
     if any(part.startswith("[Request interrupted") for part in parts):
         return summary.with_turn_interrupted(now)
     if results or not parts or record.get("isMeta") or parts[0].startswith(_NO_TURN):
         return summary
-    return summary.with_turn_started(now).with_first_prompt(events.event_from_prompt(parts)[1])
+    return summary.with_turn_started(now).with_user_message(parts)
+
+
+def _apply_timer_result(summary: ConversationSummary, result: object, now: float) -> ConversationSummary:
+    """Follow the results of ScheduleWakeup, CronCreate and CronDelete. A recurring job counts only once."""
+    if not isinstance(result, dict):
+        return summary
+    if "scheduledFor" in result:
+        return summary.with_wake_up(WakeUp("", now, parse_timestamp(result["scheduledFor"], 1000)))
+    job = get_nested_text(result, "id")
+    if job and ("nextFireAt" in result or len(result) == 1):  # a deletion answers with the id alone
+        return summary.with_wake_up(WakeUp(job, now, parse_timestamp(result.get("nextFireAt"), 1000)))
+    return summary
 
 
 def _apply_assistant_record(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
-    content, now = get_nested_value(record, "message", "content"), parse_record_timestamp(record)
+    """Add a record of type `assistant` to the summary: an API error, or the model's text and tool calls."""
+    content = get_nested_value(record, "message", "content")
+    now = parse_record_timestamp(record)
     message = "\n".join(events.extract_message_texts(content))
     if record.get("isApiErrorMessage"):
         return summary.with_turn_failed(get_nested_text(message), now)._replace(
             limit_resets=parse_timestamp(get_nested_value(record, "quotaLimits", "resetsAt"))
         )
+    # Claude Code wrote this message itself. It is not the model's answer.
     if get_nested_value(record, "message", "model") == "<synthetic>":
         return summary
     summary = summary.with_assistant_message(message, now)
@@ -156,4 +191,5 @@ FORMAT = TranscriptSummaryRules(
     rb'\{"type": ?"(?!user"|assistant"|system"|custom-title"|ai-title")'
     rb'|\{"parentUuid":[^,]*+, ?"isSidechain": ?(?:true|false, ?"attachment")',
     lambda summary: summary.is_last_turn_outcome_known,  # Claude Code repeats the title near the end
+    (b'"scheduledFor"', b'"nextFireAt"'),
 )

@@ -14,7 +14,7 @@ from contextlib import suppress
 
 from sot_tui.agents import codex, conversations
 from sot_tui.agents.adapters.interface import ProposedPlan
-from sot_tui.agents.doors.request_form import string_or_empty
+from sot_tui.agents.channels.request_form import string_or_empty
 from sot_tui.agents.report import FILE, IDLE, NO_REPORT, StatusReport
 from sot_tui.agents.sessions import tmux_panes
 from sot_tui.agents.sessions.session import (
@@ -54,8 +54,12 @@ class CodexThreadReader:
     """Reads the open threads in one Codex config folder."""
 
     def __init__(self, files: CachedFileReader, follower: TranscriptFollower, disk: Disk, folder: str) -> None:
-        self._files, self._follower, self._disk, self._folder = files, follower, disk, folder
+        self._files = files
+        self._follower = follower
+        self._disk = disk
+        self._folder = folder
         self._headers: dict[str, tuple[str, bool]] = {}
+        """By log path: the thread's working folder, and whether it is a sub-agent's."""
         self._thread_ids: set[str] = set()
         self.logs: dict[str, str] = {}
         """Log paths by thread id. Cached, because finding one means searching all logs."""
@@ -69,17 +73,19 @@ class CodexThreadReader:
 
         On macOS, a thread is found only if one of the processes in `codex_pids` has it open.
         """
-        previous_logs, self.logs = self.logs, {}
-        headers, self._headers = self._headers, {}
+        # Both caches are rebuilt from the threads that are open now, which drops the closed ones.
+        previous_logs = self.logs
+        self.logs = {}
+        headers = self._headers
+        self._headers = {}
         held = list(self._find_open_threads(codex_pids))
         names = read_thread_names(self._files, self._folder) if held else {}
         for thread, pid, opened in held:
-            log = previous_logs.get(thread) or next(
-                iter(conversations.find_transcript_files(codex.TABLE, self._folder, thread)), ""
-            )
+            log = previous_logs.get(thread) or self._find_log(thread)
             if log:
                 self.logs[thread] = log
-            folder, is_subagent = header = headers.get(log) or self._files.read_and_parse(log, _parse_log_header)
+            header = headers.get(log) or self._files.read_and_parse(log, _parse_log_header)
+            folder, is_subagent = header
             if folder:
                 self._headers[log] = header
             if is_subagent:
@@ -88,14 +94,15 @@ class CodexThreadReader:
             report = summary.to_status_report(hides_approvals=True) if summary else NO_REPORT
             if not log or 0 < report.since < int(opened) - 1:  # the log's last state is from an earlier process
                 report = StatusReport(IDLE, "", FILE, opened)
-            name, summary = names.get(thread, ""), summary or EMPTY
+            name = names.get(thread, "")
+            summary = summary or EMPTY
             session = Session(
-                codex.TABLE.key,
-                thread,
-                folder or processes.read_cwd(pid) or "",
-                name,
-                report,
-                pid,
+                agent=codex.TABLE.key,
+                id=thread,
+                folder=folder or processes.read_cwd(pid) or "",
+                name=name,
+                report=report,
+                pid=pid,
                 door=BY_QUEUE,
                 usage=summary.usage,
                 transcript=log,
@@ -103,14 +110,20 @@ class CodexThreadReader:
             )
             yield summary.fill_session_from_summary(session, opened - 1)
 
+    def _find_log(self, thread: str) -> str:
+        paths = conversations.find_transcript_files(codex.TABLE, self._folder, thread)
+        return paths[0] if paths else ""
+
     def _find_open_threads(self, codex_pids: Iterable[int]) -> Iterator[tuple[str, int, float]]:
         """Yield each open Codex thread's id, the pid that holds its lock file, and when that file was created."""
         self._thread_ids = set(self._list_thread_ids())
-        threads, locks = {}, {}
+        threads = {}
+        locks = {}
         for thread in sorted(self._thread_ids):
             path = f"{self._folder}/{FOLDER}/{thread}.lock"
-            with suppress(FileNotFoundError):
-                threads[path], locks[path] = thread, self._disk.stat(path)
+            with suppress(FileNotFoundError):  # the thread has just closed
+                locks[path] = self._disk.stat(path)
+                threads[path] = thread
         holders = processes.find_lock_holders(locks, codex_pids) if locks else {}
         if holders is processes.UNKNOWN:
             raise OSError(errno.EIO, "the system does not tell which threads are open")
@@ -147,9 +160,10 @@ def find_pending_plan(files: CachedFileReader, session: Session, environ: Mappin
     (markdown,) = files.read_and_parse(session.transcript, parse_last_plan, end=True)
     if not markdown:
         return None
-    screen = session.tmux_socket and tmux_panes.capture_pane_text(session.tmux_socket, session.pane, environ)
-    if screen and QUESTION not in screen:
-        return None
+    if session.tmux_socket:
+        screen = tmux_panes.capture_pane_text(session.tmux_socket, session.pane, environ)
+        if screen and QUESTION not in screen:
+            return None
     return ProposedPlan(session.id, session.row, session.finished, QUESTION, markdown)
 
 
@@ -172,7 +186,8 @@ def parse_last_plan(log: bytes) -> tuple[str]:
 
 
 def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
-    payload, now = record.get("payload"), parse_record_timestamp(record)
+    payload = record.get("payload")
+    now = parse_record_timestamp(record)
     kind = get_nested_text(payload, "type")
     if record.get("type") == "turn_context" or kind == "token_count":
         return summary._replace(usage=_update_usage_from_record(summary.usage, record))
@@ -186,7 +201,8 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
 
 
 def _apply_turn_end(summary: ConversationSummary, payload: object, now: float) -> ConversationSummary:
-    if error := get_nested_text(payload, "error", "message"):
+    error = get_nested_text(payload, "error", "message")
+    if error:
         return summary.with_turn_failed(wording.extract_error_message(error), now)
     return (
         summary.with_turn_started_if_idle(now)
@@ -196,15 +212,16 @@ def _apply_turn_end(summary: ConversationSummary, payload: object, now: float) -
 
 
 def _apply_response_item(summary: ConversationSummary, kind: str, item: object, now: float) -> ConversationSummary:
+    """Add a tool call, a tool result or a message to the summary. Any other item changes nothing."""
     if kind.endswith("_call_output"):
         return summary.with_tool_result(get_nested_text(item, "call_id"), now)
     if kind in {"function_call", "custom_tool_call"}:
-        arguments = parse_json_object(str(get_nested_value(item, "arguments")).encode("utf-8", "replace")) or item
+        encoded = str(get_nested_value(item, "arguments")).encode("utf-8", "replace")
+        # A custom tool has no JSON arguments. Its input is a field of the item itself.
+        arguments = parse_json_object(encoded) or item
         return summary.with_tool_call(get_nested_text(item, "call_id"), get_nested_text(item, "name"), arguments, now)
     if get_nested_value(item, "role") == "user":
-        return summary.with_first_prompt(
-            events.event_from_prompt(events.extract_message_texts(get_nested_value(item, "content")))[1]
-        )
+        return summary.with_user_message(events.extract_message_texts(get_nested_value(item, "content")))
     if get_nested_value(item, "role") == "assistant" and not summary.error:
         return summary.with_assistant_message(
             "\n".join(events.extract_message_texts(get_nested_value(item, "content"))), now
@@ -217,27 +234,27 @@ def _update_usage_from_record(usage: SessionUsage, record: dict[str, Any]) -> Se
 
     Figures that the record lacks keep their values. Rate limits that apply to only one model are ignored.
     """
-    now, payload = parse_timestamp(record.get("timestamp")), record.get("payload")
+    now = parse_timestamp(record.get("timestamp"))
+    payload = record.get("payload")
     if record.get("type") == "turn_context":
         return usage._replace(model=get_nested_text(payload, "model"), at=now if usage.context is None else usage.at)
-    info, limits = get_nested_value(payload, "info"), get_nested_value(payload, "rate_limits")
+    info = get_nested_value(payload, "info")
+    limits = get_nested_value(payload, "rate_limits")
     context = compute_capped_percent(
         get_nested_value(info, "last_token_usage", "total_tokens"), get_nested_value(info, "model_context_window")
     )
     if context is not None:
         usage = usage._replace(context=context, at=now)
-    windows = tuple(
-        RateLimitWindow(
-            int(parse_timestamp(get_nested_value(window, "window_minutes"))),
-            used,
-            parse_timestamp(get_nested_value(window, "resets_at")),
-            now,
-        )
-        for window in (get_nested_value(limits, "primary"), get_nested_value(limits, "secondary"))
-        if (used := compute_capped_percent(get_nested_value(window, "used_percent"))) is not None
-    )
+    windows = []
+    for key in ("primary", "secondary"):
+        window = get_nested_value(limits, key)
+        used = compute_capped_percent(get_nested_value(window, "used_percent"))
+        if used is not None:
+            minutes = int(parse_timestamp(get_nested_value(window, "window_minutes")))
+            resets = parse_timestamp(get_nested_value(window, "resets_at"))
+            windows.append(RateLimitWindow(minutes, used, resets, at=now))
     if windows and get_nested_text(limits, "limit_id") in {"", codex.TABLE.key}:
-        return usage._replace(windows=windows, at=usage.at or now)
+        return usage._replace(windows=tuple(windows), at=usage.at or now)
     return usage
 
 

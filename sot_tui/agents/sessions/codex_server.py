@@ -15,8 +15,8 @@ import re
 
 from sot_tui.agents import codex
 from sot_tui.agents.adapters.server import ServerRequest, ServerTurn, parse_slash_command
-from sot_tui.agents.doors import file_edits, server_forms
-from sot_tui.agents.doors.request_form import ReplyToAgentRequest, list_or_empty
+from sot_tui.agents.channels import file_edits, server_forms
+from sot_tui.agents.channels.request_form import ReplyToAgentRequest, list_or_empty
 from sot_tui.agents.report import BLOCKED, ERROR, IDLE, PARTS_LIMIT, SERVER, WORKING, BackgroundTask, StatusReport
 from sot_tui.agents.sessions.session import (
     BY_SERVER,
@@ -39,7 +39,8 @@ if TYPE_CHECKING:
 
     from sot_tui.base.clock import Clock
 
-VERB_TIMEOUT_SECS, ENGINE_TIMEOUT_SECS = 1.0, 4.0
+VERB_TIMEOUT_SECS = 1.0
+ENGINE_TIMEOUT_SECS = 4.0
 """The total server timeout per scan, for a verb and for the engine, which loses its pending requests on a timeout."""
 
 _SEARCHED_TURNS = 10
@@ -52,19 +53,29 @@ _WAITS = {"waitingOnApproval": "permission", "waitingOnUserInput": "question"}
 
 
 class CodexClient:
-    """A persistent connection to a Codex server. It implements `AgentServer`."""
+    """A persistent connection to a Codex server. It implements `AgentServer`.
+
+    The client caches a `Session` for each open thread, and reads a thread again only after a notification has named it.
+    Notifications arrive during any call, so receiving one only notes the work, and `list_sessions` does it.
+    """
 
     def __init__(self, clock: Clock) -> None:
-        self._clock, self._websocket = clock, WebSocket(clock)
+        self._clock = clock
+        self._websocket = WebSocket(clock)
         self.socket = self._websocket.socket
         self.requests: dict[int | str, ServerRequest] = {}
+        """The requests that wait for the user, by JSON-RPC id."""
         self._new_requests: dict[int | str, dict[str, Any]] = {}
+        """The requests that have been received but not yet turned into forms."""
         self._seen_requests: dict[int | str, str] = {}
         """The thread of each request received so far, to skip the duplicates that a resume sends."""
         self._subscribed: dict[str, Any] = {}
+        """The server's description of each thread that this client has subscribed to, by thread id."""
         self._threads: dict[str, Session] = {}
         self._changed: set[str] = set()
-        self._last_id, self._commands_due = 0, 0.0
+        """The ids of the threads that must be read again."""
+        self._last_id = 0
+        self._commands_due = 0.0
         self.errors: dict[tuple[str, object], str] = {}
         """The server's errors that no caller was told of, by method and thread, until that call succeeds."""
 
@@ -76,26 +87,24 @@ class CodexClient:
             "initialize", clientInfo={"name": "sot-tui", "version": "1"}, capabilities={"experimentalApi": True}
         )
         self._websocket.send(method="initialized")
-        self._changed.update(
-            map(
-                get_nested_text,
-                list_or_empty(get_nested_value(self._call_method_noting_error("thread/loaded/list"), "data")),
-            )
-        )
+        loaded = self._call_method_noting_error("thread/loaded/list")
+        self._changed.update(map(get_nested_text, list_or_empty(get_nested_value(loaded, "data"))))
 
     def list_sessions(self, *, track_requests: bool = False) -> list[Session]:
         """Return the server's current sessions. With `track_requests`, also collect their pending requests."""
         self._receive_all_pending_messages(ENGINE_TIMEOUT_SECS if track_requests else VERB_TIMEOUT_SECS)
         if self._clock.monotonic() >= self._commands_due:
             self._commands_due = self._clock.monotonic() + _COMMANDS_SECS
-            self._changed.update(name for name, session in self._threads.items() if session.report.parts)
+            self._changed.update(thread_id for thread_id, session in self._threads.items() if session.report.parts)
+        # Each call below also receives notifications, which can add more work.
         while self._changed or self._new_requests:
             if not self._changed:
                 self._build_form_for_server_request(next(iter(self._new_requests)))
                 continue
             thread_id = self._changed.pop()
             thread = get_nested_value(self._call_method_noting_error("thread/read", threadId=thread_id), "thread")
-            previous, current = self._threads.pop(thread_id, None), _thread_to_session(thread)
+            previous = self._threads.pop(thread_id, None)
+            current = _thread_to_session(thread)
             if current is not None and previous is not None:
                 since = previous.report.since if previous.report.state == current.report.state else self._clock.now()
                 current = current._replace(report=current.report._replace(since=since))
@@ -108,6 +117,7 @@ class CodexClient:
 
     def answer_request(self, request: ServerRequest, reply: ReplyToAgentRequest) -> bool:
         self._receive_all_pending_messages(ENGINE_TIMEOUT_SECS)
+        # The user may have answered the request in the terminal meanwhile.
         if self.requests.get(request.number) is not request:
             return False
         # Send free text first. It is held until the answer arrives, so the model reads both together.
@@ -117,119 +127,157 @@ class CodexClient:
         self._websocket.send(id=request.number, result=reply.data)
         return self.requests.pop(request.number, None) is not None
 
-    def queue_message(self, thread: str, notice: str) -> bool:
+    def queue_message(self, thread_id: str, notice: str) -> bool:
         self._websocket.set_deadline(ENGINE_TIMEOUT_SECS)
         message = {"input": _build_text_input(notice), "clientUserMessageId": os.urandom(16).hex()}
-        return self._call_method_noting_error("thread/queue/add", threadId=thread, **message) is not None
+        return self._call_method_noting_error("thread/queue/add", threadId=thread_id, **message) is not None
 
-    def has_thread(self, thread: str) -> bool:
-        return thread in self._threads
+    def has_thread(self, thread_id: str) -> bool:
+        return thread_id in self._threads
 
-    def fetch_latest_turns(self, thread: str) -> list[ServerTurn] | None:
-        state = get_nested_value(self.call_method("thread/read", threadId=thread), "thread")
-        turns = [] if _is_thread_active(state) else self._fetch_turns(state)
-        return None if _is_thread_active(state) or (turns and turns[0].status == "inProgress") else turns
+    def fetch_latest_turns(self, thread_id: str) -> list[ServerTurn] | None:
+        thread = get_nested_value(self.call_method("thread/read", threadId=thread_id), "thread")
+        if _is_thread_active(thread):
+            return None
+        turns = self._fetch_turns(thread)
+        # A turn may have started between the two calls.
+        if turns and turns[0].status == "inProgress":
+            return None
+        return turns
 
-    def start_turn_if_idle(self, thread: str, text: str, message_id: str, images: Sequence[str] = ()) -> bool:
-        if _is_thread_active(get_nested_value(self.call_method("thread/read", threadId=thread), "thread")):
+    def start_turn_if_idle(self, thread_id: str, text: str, message_id: str, images: Sequence[str] = ()) -> bool:
+        """Send a prompt or a slash command, and return True. If a turn is running, send nothing and return False.
+
+        The three supported slash commands each become their own server call. Any other raises RefusedError.
+        """
+        if _is_thread_active(get_nested_value(self.call_method("thread/read", threadId=thread_id), "thread")):
             return False
         match parse_slash_command(text):
             case None:
                 content = [{"type": "localImage", "path": path} for path in images] + _build_text_input(text)
-                self.call_method("turn/start", threadId=thread, input=content, clientUserMessageId=message_id)
+                self.call_method("turn/start", threadId=thread_id, input=content, clientUserMessageId=message_id)
             case ("compact", ""):
-                self.call_method("thread/compact/start", threadId=thread)
+                self.call_method("thread/compact/start", threadId=thread_id)
             case ("rename", name) if name:
-                self.call_method("thread/name/set", threadId=thread, name=name)
+                self.call_method("thread/name/set", threadId=thread_id, name=name)
             case ("review", instructions):
                 target = (
                     {"type": "custom", "instructions": instructions} if instructions else {"type": "uncommittedChanges"}
                 )
-                self.call_method("review/start", threadId=thread, target=target)
+                self.call_method("review/start", threadId=thread_id, target=target)
             case (name, _):
                 raise RefusedError(f"Codex takes /{name} only in its own terminal")
         return True
 
-    def interrupt_turn(self, thread: str) -> bool:
-        turns = self._fetch_turns(get_nested_value(self.call_method("thread/read", threadId=thread), "thread"))
+    def interrupt_turn(self, thread_id: str) -> bool:
+        turns = self._fetch_turns(get_nested_value(self.call_method("thread/read", threadId=thread_id), "thread"))
         if not turns or turns[0].status != "inProgress":
             return False
-        self.call_method("turn/interrupt", threadId=thread, turnId=turns[0].id)
+        self.call_method("turn/interrupt", threadId=thread_id, turnId=turns[0].id)
         return True
 
-    def stop_background_commands(self, thread: str) -> None:
-        self.call_method("thread/backgroundTerminals/clean", threadId=thread)
+    def stop_background_commands(self, thread_id: str) -> None:
+        self.call_method("thread/backgroundTerminals/clean", threadId=thread_id)
 
-    def was_message_delivered(self, thread: str, message_id: str) -> bool | None:
-        state = get_nested_value(self.call_method("thread/read", threadId=thread), "thread")
-        if any(turn.message_id == message_id for turn in self._fetch_turns(state)):
+    def was_message_delivered(self, thread_id: str, message_id: str) -> bool | None:
+        """Return whether the message started a recent turn. None if not yet known, as a turn is running."""
+        thread = get_nested_value(self.call_method("thread/read", threadId=thread_id), "thread")
+        if any(turn.message_id == message_id for turn in self._fetch_turns(thread)):
             return True
-        return None if _is_thread_active(state) else False
+        return None if _is_thread_active(thread) else False
 
-    def _fetch_commands(self, thread: str) -> tuple[BackgroundTask, ...]:
-        """List the commands that have outlived their turn. None counts as recent work, since its end starts no turn."""
-        page, parts = self._call_method_noting_error("thread/backgroundTerminals/list", threadId=thread), []
+    def _fetch_commands(self, thread_id: str) -> tuple[BackgroundTask, ...]:
+        """List the commands that have outlived their turn.
+
+        They get no start time, so that they do not count as recent work: Codex starts no turn when one ends.
+        """
+        page = self._call_method_noting_error("thread/backgroundTerminals/list", threadId=thread_id)
+        parts = []
         for item in list_or_empty(get_nested_value(page, "data"))[:PARTS_LIMIT]:
             command = wording.to_one_line(get_nested_text(item, "command"), wording.TITLE_CHARS)
-            port = processes.find_port_of_family(pid) if (pid := parse_pid(str(get_nested_value(item, "osPid")))) else 0
-            parts.append(BackgroundTask(get_nested_text(item, "processId"), WORKING, command, 0.0, True, port))
+            pid = parse_pid(str(get_nested_value(item, "osPid")))
+            port = processes.find_port_of_family(pid) if pid else 0
+            parts.append(
+                BackgroundTask(
+                    id=get_nested_text(item, "processId"),
+                    state=WORKING,
+                    says=command,
+                    since=0.0,
+                    command=True,
+                    port=port,
+                )
+            )
         return tuple(parts)
 
-    def _fetch_turns(self, state: Any) -> list[ServerTurn]:
+    def _fetch_turns(self, thread: Any) -> list[ServerTurn]:
         try:
             page = self.call_method(
-                "thread/turns/list", threadId=get_nested_text(state, "id"), limit=_SEARCHED_TURNS, itemsView="summary"
+                "thread/turns/list", threadId=get_nested_text(thread, "id"), limit=_SEARCHED_TURNS, itemsView="summary"
             )
         except RefusedError:
-            if get_nested_text(state, "preview"):
+            if get_nested_text(thread, "preview"):
                 raise
             return []  # an empty thread has no log to list
         return list(map(_parse_turn, list_or_empty(get_nested_value(page, "data"))))
 
-    def _update_thread_subscription(self, name: str, thread: Any) -> None:
-        if _get_blocking_request_kind(thread) and name not in self._subscribed:
-            self._subscribed[name] = thread
-            # Further fields override settings.
-            self._call_method_noting_error("thread/resume", threadId=name, excludeTurns=True)
-        elif not _get_blocking_request_kind(thread) and name in self._subscribed:
-            del self._subscribed[name]
-            self._call_method_noting_error("thread/unsubscribe", threadId=name)
-            self._seen_requests = {
-                number: thread_id for number, thread_id in self._seen_requests.items() if thread_id != name
+    def _update_thread_subscription(self, thread_id: str, thread: Any) -> None:
+        """Subscribe to a thread while it waits for the user. Afterwards, unsubscribe and forget its requests."""
+        if _get_blocking_request_kind(thread) and thread_id not in self._subscribed:
+            self._subscribed[thread_id] = thread
+            # Resuming subscribes us. Any further field would override the thread's settings.
+            self._call_method_noting_error("thread/resume", threadId=thread_id, excludeTurns=True)
+        elif not _get_blocking_request_kind(thread) and thread_id in self._subscribed:
+            del self._subscribed[thread_id]
+            self._call_method_noting_error("thread/unsubscribe", threadId=thread_id)
+            self._seen_requests = {number: owner for number, owner in self._seen_requests.items() if owner != thread_id}
+            self.requests = {
+                number: request for number, request in self.requests.items() if request.thread != thread_id
             }
-            self.requests = {number: request for number, request in self.requests.items() if request.thread != name}
 
     def _build_form_for_server_request(self, number: int | str) -> None:
         """Build the form with which the user can answer a new request from the server.
 
         An edit request has only an item id, so its changes are fetched from the turn.
         """
-        method, params = get_nested_text(self._new_requests[number], "method"), self._new_requests[number]["params"]
-        name, item, changes = get_nested_text(params, "threadId"), get_nested_text(params, "itemId"), []
-        if method == server_forms.EDIT and name in self._subscribed:
+        method = get_nested_text(self._new_requests[number], "method")
+        params = self._new_requests[number]["params"]
+        thread_id = get_nested_text(params, "threadId")
+        item_id = get_nested_text(params, "itemId")
+        changes = []
+        if method == server_forms.EDIT and thread_id in self._subscribed:
             page = {"limit": 1, "itemsView": "full"}
             resumed = self._call_method_noting_error(
-                "thread/resume", threadId=name, excludeTurns=True, initialTurnsPage=page
+                "thread/resume", threadId=thread_id, excludeTurns=True, initialTurnsPage=page
             )
             turns = list_or_empty(get_nested_value(resumed, "initialTurnsPage", "data"))
             items = (
                 candidate
                 for turn in turns
                 for candidate in list_or_empty(get_nested_value(turn, "items"))
-                if get_nested_value(candidate, "id") == item
+                if get_nested_value(candidate, "id") == item_id
             )
             changes = list(
                 map(_add_current_file_text_to_change, list_or_empty(get_nested_value(next(items, None), "changes")))
             )
-        thread = self._subscribed.get(name)
+        thread = self._subscribed.get(thread_id)
         form = server_forms.form_from_codex_request(method, params, changes, get_nested_text(thread, "cwd"))
+        # The request is gone if it was resolved while its changes were being fetched.
         if self._new_requests.pop(number, None) and form and thread:
             parent = get_nested_text(thread, "parentThreadId")
-            main = next(filter(self.has_thread, (name, parent, get_nested_text(thread, "sessionId"))), name)
-            asker = (get_nested_text(thread, "agentNickname") or name) if parent else ""
+            # A sub-agent's thread is not listed as a session, so its request is shown under the thread above it.
+            candidates = (thread_id, parent, get_nested_text(thread, "sessionId"))
+            main = next((candidate for candidate in candidates if self.has_thread(candidate)), thread_id)
+            asker = (get_nested_text(thread, "agentNickname") or thread_id) if parent else ""
             since = parse_timestamp(params.get("startedAtMs"), 1000) or self._clock.now()
             self.requests[number] = ServerRequest(
-                number, name, get_nested_text(params, "turnId"), item, since, form, main, asker
+                number=number,
+                thread=thread_id,
+                turn=get_nested_text(params, "turnId"),
+                item=item_id,
+                since=since,
+                form=form,
+                session=main,
+                asker=asker,
             )
 
     def _receive_all_pending_messages(self, seconds: float) -> None:
@@ -246,7 +294,9 @@ class CodexClient:
         return reply.get("result")
 
     def _call_method_noting_error(self, method: str, **params: object) -> Any:
-        reply, call = self._send_request_and_wait(method, params), (method, params.get("threadId"))
+        """Send a request and return its result, or None on an error. Errors worth showing are kept in `errors`."""
+        reply = self._send_request_and_wait(method, params)
+        call = (method, params.get("threadId"))
         message = get_nested_text(reply, "error", "message")
         self.errors.pop(call, None)
         if "error" in reply and method in _REPORTED_METHODS and not re.search(_CLOSED_THREAD, message):
@@ -267,21 +317,23 @@ class CodexClient:
         The client's lists of open requests and changed threads are updated from it.
         """
         message = self._websocket.receive()
-        method, resolved_id = get_nested_text(message, "method"), get_nested_value(message, "params", "requestId")
-        thread = get_nested_text(message, "params", "threadId") or get_nested_text(message, "params", "thread", "id")
+        method = get_nested_text(message, "method")
+        resolved_id = get_nested_value(message, "params", "requestId")
+        thread_id = get_nested_text(message, "params", "threadId") or get_nested_text(message, "params", "thread", "id")
         if (
-            thread in self._subscribed
+            thread_id in self._subscribed
             and isinstance(message.get("id"), int | str)
             and message["id"] not in self._seen_requests
         ):
-            self._new_requests[message["id"]], self._seen_requests[message["id"]] = message, thread
+            self._new_requests[message["id"]] = message
+            self._seen_requests[message["id"]] = thread_id
         elif method == "serverRequest/resolved" and isinstance(resolved_id, int | str):
             self._new_requests.pop(resolved_id, None)
             self.requests.pop(resolved_id, None)
-        elif thread and method.startswith("thread/"):
+        elif thread_id and method.startswith("thread/"):
             if method == "thread/closed":
-                self.errors = {call: error for call, error in self.errors.items() if call[1] != thread}
-            self._changed.add(thread)
+                self.errors = {call: error for call, error in self.errors.items() if call[1] != thread_id}
+            self._changed.add(thread_id)
         return message
 
 
@@ -302,19 +354,14 @@ def _build_text_input(message: str) -> list[dict[str, str]]:
 
 
 def _get_blocking_request_kind(thread: Any) -> str:
-    return next(
-        (
-            kind
-            for flag, kind in _WAITS.items()
-            if flag in list_or_empty(get_nested_value(thread, "status", "activeFlags"))
-        ),
-        "",
-    )
+    flags = list_or_empty(get_nested_value(thread, "status", "activeFlags"))
+    return next((kind for flag, kind in _WAITS.items() if flag in flags), "")
 
 
 def _thread_to_session(thread: Any) -> Session | None:
     """Convert a thread to a session. Returns None for closed, sub-agent and ephemeral (title-generating) threads."""
-    status, kind = get_nested_text(thread, "status", "type"), _get_blocking_request_kind(thread)
+    status = get_nested_text(thread, "status", "type")
+    kind = _get_blocking_request_kind(thread)
     if (
         status in {"", "notLoaded"}
         or get_nested_value(thread, "ephemeral")
@@ -322,37 +369,30 @@ def _thread_to_session(thread: Any) -> Session | None:
     ):
         return None
     report = StatusReport(
-        BLOCKED if kind else _STATES.get(status, ""),
-        "",
-        SERVER,
-        parse_timestamp(get_nested_value(thread, "updatedAt")),
-        kind,
+        state=BLOCKED if kind else _STATES.get(status, ""),
+        source=SERVER,
+        since=parse_timestamp(get_nested_value(thread, "updatedAt")),
+        kind=kind,
     )
     return Session(
-        codex.TABLE.key,
-        get_nested_text(thread, "id"),
-        get_nested_text(thread, "cwd"),
-        get_nested_text(thread, "name"),
-        report,
+        agent=codex.TABLE.key,
+        id=get_nested_text(thread, "id"),
+        folder=get_nested_text(thread, "cwd"),
+        name=get_nested_text(thread, "name"),
+        report=report,
         door=BY_SERVER,
     )
 
 
-def _is_thread_active(state: Any) -> bool:
-    return get_nested_text(state, "status", "type") == "active"
+def _is_thread_active(thread: Any) -> bool:
+    return get_nested_text(thread, "status", "type") == "active"
 
 
 def _parse_turn(turn: Any) -> ServerTurn:
     items = list_or_empty(get_nested_value(turn, "items"))
     message = next((item for item in items if get_nested_value(item, "type") == "userMessage"), None)
-    answer = next(
-        (
-            str(get_nested_value(item, "text"))
-            for item in reversed(items)
-            if get_nested_value(item, "type") == "agentMessage"
-        ),
-        "",
-    )
+    replies = [item for item in items if get_nested_value(item, "type") == "agentMessage"]
+    answer = str(get_nested_value(replies[-1], "text")) if replies else ""
     texts = (get_nested_text(part, "text") for part in list_or_empty(get_nested_value(message, "content")))
     prompt = next(filter(None, texts), "")  # images come first
     return ServerTurn(

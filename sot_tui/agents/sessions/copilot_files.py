@@ -36,7 +36,7 @@ def read_sessions(
     for name in files.list_folder(f"{folder}/{FOLDER}"):
         session_dir = f"{folder}/{FOLDER}/{name}"
         locks = (
-            parse_pid(file[6:-5])
+            parse_pid(file.removeprefix("inuse.").removesuffix(".lock"))
             for file in files.list_folder(session_dir)
             if file.startswith("inuse.") and file.endswith(".lock")
         )
@@ -63,9 +63,10 @@ def read_sessions(
 
 def _is_copilot_process(procs: ProcessInfoProvider, pid: int) -> bool:
     argv = processes.read_arguments_or_process_name(pid)
-    return procs.read_process_start_time(pid) is not None and (
-        not argv or any(copilot.TABLE.program in arg for arg in argv)
-    )
+    if procs.read_process_status(pid) is None:
+        return False
+    # Unreadable arguments do not prove that it is another program.
+    return not argv or any(copilot.TABLE.program in arg for arg in argv)
 
 
 def _parse_workspace_yaml(data: bytes) -> dict[str, str]:
@@ -74,8 +75,9 @@ def _parse_workspace_yaml(data: bytes) -> dict[str, str]:
 
 
 def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
-    data, now = record.get("data"), parse_record_timestamp(record)
-    # A sub-agent's.
+    data = record.get("data")
+    now = parse_record_timestamp(record)
+    # A sub-agent's events are skipped, except for its permission requests, which the user must answer.
     if get_nested_value(data, "parentToolCallId") and get_nested_text(record, "type") != "permission.requested":
         return summary
     match get_nested_text(record, "type"):
@@ -91,9 +93,8 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
             return summary if get_nested_value(data, "toolRequests") else summary.with_turn_finished(now)
         case "abort":
             return summary.with_turn_interrupted(now)
-        case "permission.completed" if (
-            get_nested_value(data, "result", "interrupt") is True
-        ):  # no `abort` follows a hook's refusal
+        # No `abort` follows a hook's refusal.
+        case "permission.completed" if get_nested_value(data, "result", "interrupt") is True:
             return summary.with_turn_interrupted(now)
         case "session.error":
             return summary.with_turn_failed(get_nested_text(data, "message"), now)
@@ -110,14 +111,16 @@ def _apply_tool_event(summary: ConversationSummary, kind: str, data: object, now
         subject = wording.to_one_line(
             get_nested_text(request, "fullCommandText") or get_nested_text(request, "intention") or "a tool"
         )
-        return summary.with_pending_tool_call(PendingToolCall(call_id, "", subject, now, needs_approval=True))
+        call = PendingToolCall(call_id, activity="", subject=subject, since=now, needs_approval=True)
+        return summary.with_pending_tool_call(call)
     if kind == "tool.execution_start" and get_nested_text(data, "toolName") == "ask_user":
         question = (
             get_nested_text(data, "arguments", "question")
             or get_nested_text(data, "arguments", "message")
             or "asks a question"
         )
-        return summary.with_pending_tool_call(PendingToolCall(call_id, "", "", now, wording.to_one_line(question)))
+        call = PendingToolCall(call_id, activity="", subject="", since=now, question=wording.to_one_line(question))
+        return summary.with_pending_tool_call(call)
     if kind == "tool.execution_start":
         return summary.with_tool_call(
             call_id, get_nested_text(data, "toolName"), get_nested_value(data, "arguments"), now

@@ -11,8 +11,8 @@ import os
 from contextlib import suppress
 
 from sot_tui.agents import catalog, claude, codex, copilot
+from sot_tui.agents.channels import mail_signals
 from sot_tui.agents.definition import expand_home
-from sot_tui.agents.doors import mail_signals
 from sot_tui.agents.report import BLOCKED, IDLE
 from sot_tui.agents.sessions import claude_files, codex_files, copilot_files, inferred_sessions, seen_turns, tmux_panes
 from sot_tui.agents.sessions.claude_files import BackgroundCommandFinder
@@ -25,14 +25,15 @@ from sot_tui.base import paths, processes, user_input
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Iterable, Mapping, Sequence
 
     from sot_tui.agents.definition import AgentDefinition
     from sot_tui.agents.sessions.codex_server import CodexClient
     from sot_tui.agents.sessions.session import Session
     from sot_tui.comm.home import CommHome
 
-SCAN_SECS, RESCAN_SECS = 3.5, 120.0
+SCAN_SECS = 3.5
+RESCAN_SECS = 120.0
 """Seconds between scans of new processes, and of all processes, since an old one may have exec'd an agent."""
 
 RETRY_SECS = 10.0
@@ -41,11 +42,14 @@ RETRY_SECS = 10.0
 THREAD_CLOSE_SECS = 70.0
 """Codex closes a thread this long after its terminal leaves it. Until then it looks like any other thread."""
 
-_SOCKET = "app-server-control/app-server-control.sock"
-_TABLES = {table.key: table for table in (claude.TABLE, codex.TABLE, copilot.TABLE)}
+_SHARED_CODEX_SOCKET = "app-server-control/app-server-control.sock"
+"""The socket of the server that Codex's terminals share, relative to the config folder."""
+_AGENTS_WITH_SESSION_FILES = {definition.key: definition for definition in (claude.TABLE, codex.TABLE, copilot.TABLE)}
 
 
 class _ProcessTerminalLocation(NamedTuple):
+    """Where a session's process runs: its terminal device, and its tmux pane or our terminal (row), if any."""
+
     ancestors: tuple[int, ...]
     """Ancestor processes that may have started this one for their own use."""
     terminal: str
@@ -54,34 +58,62 @@ class _ProcessTerminalLocation(NamedTuple):
     row: str
 
 
+class _ThreadCount(NamedTuple):
+    """The open Codex threads of a process or working folder, its number of terminals, and when either last changed."""
+
+    threads: frozenset[str]
+    terminals: int
+    changed_at: float
+
+
 class SessionScanner:
-    """Finds the agent sessions on this machine, once or repeatedly. Call `close` to disconnect from Codex servers."""
+    """Finds the agent sessions on this machine, once or repeatedly. Call `close` to disconnect from Codex servers.
+
+    A scan has two steps. The process table shows which agents run and which config folders they use; that step runs at
+    most every `SCAN_SECS`. Then each agent's reader lists the sessions in each folder. Parsed files, transcripts and
+    terminal locations are cached between scans, and dropped once no session needs them.
+    """
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], more_folders: str = "") -> None:
-        self._home, self._environ = home, environ
+        self._home = home
+        self._environ = environ
         self._extra_folders = [user_input.resolve_typed_path(folder, environ) for folder in more_folders.split(":")]
-        self._files, self._logs = CachedFileReader(home.disk), TranscriptFollower(home.disk)
+        self._files = CachedFileReader(home.disk)
+        self._logs = TranscriptFollower(home.disk)
         self._claude_transcripts = ClaudeTranscriptReader(self._files, self._logs)
         self._commands = BackgroundCommandFinder(home.clock)
         self._running: dict[int, tuple[str, str] | None] = {}
         """The agent key and config folder of each inspected process; None for other programs."""
-        self._unannounced: dict[int, inferred_sessions.InteractiveAgentProcess] = {}
-        self._reader = inferred_sessions.InferredSessionReader(home, self._files, self._logs)
+        self._inferred_processes: dict[int, inferred_sessions.InteractiveAgentProcess] = {}
+        """The processes of agents that write no session file."""
+        self._inferred_reader = inferred_sessions.InferredSessionReader(home, self._files, self._logs)
         self._new_pids: set[int] = set()
-        self._scan_at = self._rescan_at = 0.0
+        """The processes that first appeared in the last scan."""
+        self._scan_at = 0.0
+        """When the process table is next checked for new processes."""
+        self._rescan_at = 0.0
+        """When all processes are next inspected again."""
         self._folders: list[tuple[str, str]] = []
-        self._defaults: set[str] = set()
-        self._threads: dict[str, codex_files.CodexThreadReader] = {}
+        """The config folders to read, each as (agent key, path)."""
+        self._default_folders: set[str] = set()
+        """The agents' default config folders. A session in any other folder belongs to a separate account."""
+        self._codex_readers: dict[str, codex_files.CodexThreadReader] = {}
         self.servers: dict[str, CodexClient] = {}
         """Connections to Codex servers, by socket path."""
         self.track_requests = False
         """Whether to also collect the servers' pending requests."""
-        self._doubts: dict[tuple[str, str | int], tuple[object, float]] = {}
-        self._reached: set[str] = set()
+        self._thread_counts: dict[tuple[str, str | int], _ThreadCount] = {}
+        """Keyed by the config folder and the threads' owner, which is a pid or a working folder."""
+        self._wanted_sockets: set[str] = set()
+        """The server sockets that this scan asked for. Connections to all others are closed."""
         self._retry_at: dict[str, float] = {}
+        """For each server socket that timed out, the time before which it is not tried again."""
         self._locations: dict[tuple[str, int], _ProcessTerminalLocation] = {}
+        """Where each session runs, by (session id, pid)."""
         self._worktrees: dict[str, str] = {}
+        """For each session's working folder, the linked worktree that contains it, or ""."""
         self._panes: dict[str, dict[str, tmux_panes.TmuxPane]] = {}
+        """For each tmux server's socket, its panes by id."""
         self.watched_folders: set[str] = set()
         """The folders to watch for session changes, as of the last scan."""
         self._missing_folders: set[str] = set()
@@ -97,7 +129,8 @@ class SessionScanner:
     def close(self) -> None:
         """Close the connections to all Codex servers."""
         while self.servers:
-            self.servers.popitem()[1].socket.close()
+            _, server = self.servers.popitem()
+            server.socket.close()
 
     def request_process_scan(self) -> None:
         """Make the next scan check the process table, so that it finds agents that have just started."""
@@ -110,8 +143,12 @@ class SessionScanner:
         """
         known = self._list_agent_processes()
         self._scan_processes()
-        is_new = self._list_agent_processes() != known or any(map(os.path.isdir, self._missing_folders))
-        return is_new or bool(self._unannounced)  # such an agent's log appears only with its first prompt
+        if self._list_agent_processes() != known:
+            return True
+        if any(map(os.path.isdir, self._missing_folders)):  # a folder that we could not watch has been created
+            return True
+        # An agent without session files is found by its log, which appears only with its first prompt.
+        return bool(self._inferred_processes)
 
     def _list_agent_processes(self) -> tuple[list[int], list[tuple[str, str]]]:
         """Return the pids of the running agents that were last found, and the known config folders.
@@ -127,7 +164,26 @@ class SessionScanner:
         self._files.evict_files_unused_in_last_scan()
         self._logs.evict_logs_unused_in_last_scan()
         self._claude_transcripts.evict_searches_unused_in_last_scan()
-        self.watched_folders, self._reached, self.error = set(), set(), ""
+        sessions = self._read_all_sessions()
+        self._update_locations_and_worktrees(sessions)
+        pids = {session.pid for session in sessions}
+        self._commands.forget_sessions_except(pids)
+        top_level = [
+            self._add_worktree_to_session(self._add_terminal_location_to_session(session))
+            for session in sessions
+            if not self._is_helper_session(session, pids)
+        ]
+        if not any(session.finished for session in top_level):
+            return top_level
+        seen = seen_turns.read_seen_turns(self._home, self._environ)
+        return [session._replace(unseen=True) if seen.has_unseen_turn(session) else session for session in top_level]
+
+    def _read_all_sessions(self) -> list[Session]:
+        """Read the sessions of all agents. Also update `watched_folders`, `servers` and `error`."""
+        # The readers fill these two sets as they go.
+        self.watched_folders = set()
+        self._wanted_sockets = set()
+        self.error = ""
         sessions: list[Session] = []
         readers = {
             claude.TABLE.key: self._read_claude_sessions,
@@ -135,44 +191,44 @@ class SessionScanner:
             copilot.TABLE.key: self._read_copilot_sessions,
         }
         for agent, folder in self._folders:
+            account = "" if folder in self._default_folders else folder
             try:
-                account = "" if folder in self._defaults else folder
-                sessions += (
-                    session._replace(account=account) if account else session for session in readers[agent](folder)
-                )
+                in_folder = readers[agent](folder)
+                sessions += (session._replace(account=account) if account else session for session in in_folder)
             except OSError as error:
                 self.error = f"the sessions in {folder} could not be read: {error.strerror}"
-        logged = list(self._reader.read_sessions(self._unannounced.values()))
-        self.watched_folders |= {os.path.dirname(session.transcript) for session in logged}
-        sessions += logged
-        for gone in self.servers.keys() - self._reached:
-            self.servers.pop(gone).socket.close()
-        self.error = self.error or next(
-            (error for server in self.servers.values() for error in server.errors.values()), ""
-        )
+        inferred = list(self._inferred_reader.read_sessions(self._inferred_processes.values()))
+        self.watched_folders |= {os.path.dirname(session.transcript) for session in inferred}
+        sessions += inferred
+        for unused_socket in self.servers.keys() - self._wanted_sockets:
+            self.servers.pop(unused_socket).socket.close()
+        if not self.error:
+            server_errors = (error for server in self.servers.values() for error in server.errors.values())
+            self.error = next(server_errors, "")
         self._missing_folders = {folder for folder in self.watched_folders if not os.path.isdir(folder)}
         self.watched_folders -= self._missing_folders
+        return sessions
+
+    def _update_locations_and_worktrees(self, sessions: list[Session]) -> None:
+        """Look up the terminal and worktree of each new session, and forget those of the sessions that are gone."""
         keys = [(session.id, session.pid) for session in sessions]
-        for key in set(keys) - self._locations.keys():
-            self._locations[key] = _find_process_terminal(key[1])
-            self._panes.pop(self._locations[key].tmux_socket, None)
+        for session_id, pid in set(keys) - self._locations.keys():
+            location = _find_process_terminal(pid)
+            self._locations[session_id, pid] = location
+            # A new session may be in a pane that the cached list does not have yet.
+            self._panes.pop(location.tmux_socket, None)
         self._locations = {key: self._locations[key] for key in keys}
+        local_folders = {session.folder for session in sessions if not session.elsewhere}
         self._worktrees = {
             folder: self._worktrees[folder] if folder in self._worktrees else find_linked_worktree(folder)
-            for folder in {session.folder for session in sessions if not session.elsewhere}
+            for folder in local_folders
         }
-        pids = {session.pid for session in sessions}
-        self._commands.forget_sessions_except(pids)
-        top_level = [
-            self._add_worktree_to_session(self._add_terminal_location_to_session(session))
-            for session in sessions
-            if pids.isdisjoint(self._locations[session.id, session.pid].ancestors)
-            and f"/{REVIEW_COPIES}/" not in session.folder
-        ]
-        if not any(session.finished for session in top_level):
-            return top_level
-        seen = seen_turns.read_seen_turns(self._home, self._environ)
-        return [session._replace(unseen=True) if seen.has_unseen_turn(session) else session for session in top_level]
+
+    def _is_helper_session(self, session: Session, session_pids: set[int]) -> bool:
+        """Return whether a session was started by another session's process, or is one of sot-tui's review jobs."""
+        ancestors = self._locations[session.id, session.pid].ancestors
+        runs_below_other_session = not session_pids.isdisjoint(ancestors)
+        return runs_below_other_session or f"/{REVIEW_COPIES}/" in session.folder
 
     def _add_worktree_to_session(self, session: Session) -> Session:
         worktree = "" if session.elsewhere else self._worktrees[session.folder]
@@ -183,27 +239,35 @@ class SessionScanner:
 
         It runs in a sot-tui terminal, a tmux pane or some other terminal.
         """
-        _, terminal, pane, socket, row = self._locations[session.id, session.pid]
-        has_signal_file = (
-            not session.door
-            and session.pid
-            and mail_signals.get_mail_signal_file(self._home, self._environ, session.id).exists
-        )
-        channel = BY_SIGNAL_FILE if has_signal_file else session.door
-        if session.attach:  # its terminal is hidden, and its environment is its parent's
-            return session._replace(row=row, door=channel)
-        location = "" if row else terminal
-        tmux_pane = self._find_tmux_pane(socket, pane) if socket and pane and not row else None
+        location = self._locations[session.id, session.pid]
+        session = session._replace(row=location.row, door=self._choose_mail_channel(session))
+        # A session that must be attached to runs in the background. Its terminal is hidden, and the tmux variables in
+        # its environment are those of its parent.
+        if session.attach:
+            return session
+        place = "" if location.row else location.terminal
+        session = session._replace(terminal=location.terminal, pane=location.pane, place=place, tmux_socket="")
+        has_tmux_variables = bool(location.tmux_socket and location.pane)
+        if location.row or not has_tmux_variables:
+            return session
+        tmux_pane = self._find_tmux_pane(location.tmux_socket, location.pane)
         if tmux_pane is None:
-            socket = ""
-        elif tmux_pane.terminal == terminal:
-            location = f"tmux {tmux_pane.window}"
-            if claude_files.DIALOGS.get(session.report.says) == "permission":  # as for a teammate in another pane
-                screen = tmux_panes.capture_pane_text(socket, pane, self._environ)
-                session = session._replace(report=claude_files.add_command_awaiting_approval(session.report, screen))
-        else:  # it runs in another terminal that was launched from that pane
-            pane = socket = ""
-        return session._replace(row=row, door=channel, terminal=terminal, pane=pane, place=location, tmux_socket=socket)
+            return session
+        if tmux_pane.terminal != location.terminal:  # it runs in another terminal that was launched from that pane
+            return session._replace(pane="")
+        report = session.report
+        if claude_files.DIALOGS.get(report.says) == "permission":
+            # The session file says only that a permission is asked for. The pane's screen shows the command.
+            screen = tmux_panes.capture_pane_text(location.tmux_socket, location.pane, self._environ)
+            report = claude_files.add_command_awaiting_approval(report, screen)
+        return session._replace(report=report, place=f"tmux {tmux_pane.window}", tmux_socket=location.tmux_socket)
+
+    def _choose_mail_channel(self, session: Session) -> str:
+        """Return how to notify a session of mail: as its reader found, or else by its signal file if it has one."""
+        if session.door or session.pid == 0:
+            return session.door
+        signal_file = mail_signals.get_mail_signal_file(self._home, self._environ, session.id)
+        return BY_SIGNAL_FILE if signal_file.exists else ""
 
     def _find_tmux_pane(self, socket: str, pane: str) -> tmux_panes.TmuxPane | None:
         if socket not in self._panes:
@@ -214,18 +278,22 @@ class SessionScanner:
 
     def _read_claude_sessions(self, folder: str) -> Iterable[Session]:
         self.watched_folders.add(f"{folder}/{claude_files.FOLDER}")
-        figures = paths.usage_data_folder(self._environ)
-        for session in claude_files.read_sessions(
-            self._files, self._claude_transcripts, self._home.procs, folder, figures
-        ):
-            report = session.report
-            may_have_some = report.parts or report.kind == MENU  # the session file cannot report both at once
-            commands = (
-                self._commands.find_background_commands(session.pid, report.since)
-                if may_have_some and session.pid
-                else ()
-            )
-            yield session._replace(report=report._replace(parts=commands)) if commands else session
+        usage_folder = paths.usage_data_folder(self._environ)
+        sessions = claude_files.read_sessions(
+            self._files, self._claude_transcripts, self._home.procs, folder, usage_folder
+        )
+        for session in sessions:
+            yield self._add_background_commands(session)
+
+    def _add_background_commands(self, session: Session) -> Session:
+        """Return a Claude Code session with the background commands that run below its process."""
+        report = session.report
+        # A session file that reports an open menu cannot report background commands too, so there may be some.
+        may_have_commands = bool(report.parts) or report.kind == MENU
+        if not may_have_commands or not session.pid:
+            return session
+        commands = self._commands.find_background_commands(session.pid, report.since)
+        return session._replace(report=report._replace(parts=commands)) if commands else session
 
     def _read_copilot_sessions(self, folder: str) -> Iterable[Session]:
         sessions = list(copilot_files.read_sessions(self._files, self._logs, self._home.procs, folder))
@@ -234,44 +302,65 @@ class SessionScanner:
         return sessions
 
     def _read_codex_sessions(self, folder: str) -> Iterable[Session]:
-        threads = self._threads.setdefault(
+        """Return the Codex sessions of one config folder, each with the pid that shows where it runs.
+
+        A thread runs in the shared server, in a terminal's private server, or in the client itself. In the last two
+        cases the process that holds the thread stands for one terminal, so each process yields one session (`by_pid`).
+        The shared server holds the threads of many terminals (`served`), so their clients have to be inferred. Where
+        both a server and the files describe a thread, the server gives the state and the files add the details.
+        """
+        reader = self._codex_readers.setdefault(
             folder, codex_files.CodexThreadReader(self._files, self._logs, self._home.disk, folder)
         )
-        if threads.has_new_threads() and not processes.has_procfs():
-            self._scan_processes()  # their process may be new too, and only known processes are searched for locks
+        # Without /proc, only known processes are searched for a thread's lock, and a new thread may have a new process.
+        if reader.has_new_threads() and not processes.has_procfs():
+            self._scan_processes()
         running = [pid for pid, identity in self._running.items() if identity == (codex.TABLE.key, folder)]
-        by_file = {session.id: session for session in threads.read_sessions(running)}
-        self.watched_folders |= {f"{folder}/{codex_files.FOLDER}", *map(os.path.dirname, threads.logs.values())}
-        served = [
-            _add_details_from_codex_log(session, by_file.pop(session.id, None))
-            for session in self._fetch_codex_server_sessions(f"{folder}/{_SOCKET}")
-        ]
-        holders = {session.pid: processes.read_arguments_or_process_name(session.pid) for session in by_file.values()}
-        for socket, pid in _find_private_codex_servers([*running, *holders]).items():
-            holders[pid] = processes.read_arguments_or_process_name(pid)
-            by_file |= {
-                session.id: _add_details_from_codex_log(session, by_file.get(session.id))._replace(pid=pid)
-                for session in self._fetch_codex_server_sessions(socket)
+        held = {session.id: session for session in reader.read_sessions(running)}
+        self.watched_folders |= {f"{folder}/{codex_files.FOLDER}", *map(os.path.dirname, reader.logs.values())}
+
+        # The threads that the shared server lists move from `held` to `served`.
+        served = []
+        shared_server_sessions = self._fetch_codex_server_sessions(f"{folder}/{_SHARED_CODEX_SOCKET}")
+        for session in shared_server_sessions:
+            logged = held.pop(session.id, None)
+            served.append(_add_details_from_codex_log(session, logged))
+
+        # The threads that a private server lists are held by that server's process.
+        argv_by_pid = {session.pid: processes.read_arguments_or_process_name(session.pid) for session in held.values()}
+        private_servers = _find_private_codex_servers([*running, *argv_by_pid])
+        for socket, pid in private_servers.items():
+            argv_by_pid[pid] = processes.read_arguments_or_process_name(pid)
+            private_sessions = self._fetch_codex_server_sessions(socket)
+            held |= {
+                session.id: _add_details_from_codex_log(session, held.get(session.id))._replace(pid=pid)
+                for session in private_sessions
             }
+
+        # A client keeps the locks of threads that it has left. So of each process's threads, the last in this order is
+        # taken: one that waits for the user, or else the one that changed last.
         by_pid: dict[int, Session] = {}
-        # A client keeps the locks of threads it has left, so use the thread that changed last.
-        for session in sorted(by_file.values(), key=lambda session: (session.report.is_blocked, session.report.since)):
-            if codex.SERVER.command in holders[session.pid] and not codex.SERVER.find_socket(holders[session.pid]):
+        for session in sorted(held.values(), key=lambda session: (session.report.is_blocked, session.report.since)):
+            if _is_shared_codex_server(argv_by_pid[session.pid]):  # its pid says nothing about the terminal
                 served.append(session)
             else:
                 by_pid[session.pid] = session
         for pid, session in by_pid.items():
-            thread_ids = [other.id for other in by_file.values() if other.pid == pid]
-            by_pid[pid] = session._replace(
-                maybe_left=self._has_recent_surplus_of_codex_threads((folder, pid), thread_ids, 1)
-            )
-        sessions = [
-            *by_pid.values(),
-            *(self._add_codex_client_pid(folder, session, served, by_pid) for session in served),
-        ]
-        places = {*by_pid, *(session.folder for session in served)}
-        self._doubts = {key: doubt for key, doubt in self._doubts.items() if key[0] != folder or key[1] in places}
-        return sessions
+            thread_ids = [other.id for other in held.values() if other.pid == pid]
+            maybe_left = self._has_recent_surplus_of_codex_threads((folder, pid), thread_ids, terminals=1)
+            by_pid[pid] = session._replace(maybe_left=maybe_left)
+
+        with_clients = [self._add_codex_client_pid(folder, session, served, by_pid) for session in served]
+        self._forget_unused_thread_counts(folder, owners={*by_pid, *(session.folder for session in served)})
+        return [*by_pid.values(), *with_clients]
+
+    def _forget_unused_thread_counts(self, config_folder: str, owners: set[str | int]) -> None:
+        """Drop a config folder's thread counts, except for the pids and working folders in `owners`."""
+        self._thread_counts = {
+            (folder, owner): count
+            for (folder, owner), count in self._thread_counts.items()
+            if folder != config_folder or owner in owners
+        }
 
     def _has_recent_surplus_of_codex_threads(
         self, key: tuple[str, str | int], threads: list[str], terminals: int
@@ -280,15 +369,20 @@ class SessionScanner:
 
         Codex may then still close the extra threads. "Recently" means that the threads or the number of terminals
         changed in the last `THREAD_CLOSE_SECS`. `key` names the folder or process to which the threads belong.
+        Each call records the current count, for the next one to compare with.
         """
-        now, signature = self._home.clock.monotonic(), (frozenset(threads), terminals)
-        if self._doubts.get(key, (None,))[0] != signature:
-            self._doubts[key] = (signature, now)
-        return len(threads) > terminals and now - self._doubts[key][1] < THREAD_CLOSE_SECS
+        now = self._home.clock.monotonic()
+        thread_ids = frozenset(threads)
+        count = self._thread_counts.get(key)
+        if count is None or (count.threads, count.terminals) != (thread_ids, terminals):
+            count = _ThreadCount(thread_ids, terminals, changed_at=now)
+            self._thread_counts[key] = count
+        return len(threads) > terminals and now - count.changed_at < THREAD_CLOSE_SECS
 
     def _fetch_codex_server_sessions(self, path: str) -> list[Session]:
+        """Return the sessions of the Codex server at a socket, connecting if necessary; [] if it cannot be reached."""
         clock = self._home.clock
-        self._reached.add(path)
+        self._wanted_sockets.add(path)
         try:
             if path not in self.servers:
                 if clock.monotonic() < self._retry_at.get(path, 0.0) or not os.path.exists(path):
@@ -313,24 +407,37 @@ class SessionScanner:
         The Codex server does not report the pid. So the candidates are the Codex clients that run in the session's
         folder, and one is chosen only if there is no ambiguity.
         """
-        taken = {"", *map(processes.find_terminal_of_stdin, known_pids)}
+        clients = self._find_shared_server_clients(folder, session, known_pids)
+        in_same_folder = [other for other in served if other.folder == session.folder]
+        thread_ids = [other.id for other in in_same_folder]
+        newest = max(in_same_folder, key=lambda other: other.report.since)
+        maybe_left = self._has_recent_surplus_of_codex_threads((folder, session.folder), thread_ids, len(clients))
+        # A single client is taken to show the newest thread. Several can be placed only if there is just one thread.
+        if len(clients) == 1 and session is newest:
+            is_displayed = True
+        elif clients and len(thread_ids) == 1:
+            is_displayed = _are_all_codex_clients_on_thread(clients, session.id)
+        else:
+            is_displayed = False
+        pid = min(clients) if is_displayed else 0
+        return session._replace(pid=pid, maybe_left=maybe_left)
+
+    def _find_shared_server_clients(self, folder: str, session: Session, known_pids: Iterable[int]) -> list[int]:
+        """Return a pid for each terminal in which a client of the shared Codex server runs in the session's folder.
+
+        `known_pids` are the processes that already have a session. Their terminals are left out.
+        """
+        # A launcher and the program that it starts share a terminal, so clients are counted by terminal.
+        taken_terminals = {"", *map(processes.find_terminal_of_stdin, known_pids)}  # "" stands for no terminal
         candidates = (pid for pid, identity in self._running.items() if identity == (session.agent, folder))
-        clients = {
+        pid_by_terminal = {
             processes.find_terminal_of_stdin(pid): pid
             for pid in candidates
             if processes.read_cwd(pid) == session.folder
         }
-        free = [pid for terminal, pid in clients.items() if terminal not in taken]
-        free = [pid for pid in free if not codex.SERVER.find_socket(processes.read_arguments_or_process_name(pid))]
-        threads = [other.id for other in served if other.folder == session.folder]
-        newest = max(
-            (other for other in served if other.folder == session.folder), key=lambda other: other.report.since
-        )
-        doubt = self._has_recent_surplus_of_codex_threads((folder, session.folder), threads, len(free))
-        is_known = (len(free) == 1 and session is newest) or (
-            free and len(threads) == 1 and _are_all_codex_clients_on_thread(free, session.id)
-        )
-        return session._replace(pid=min(free) if is_known else 0, maybe_left=doubt)
+        free = [pid for terminal, pid in pid_by_terminal.items() if terminal not in taken_terminals]
+        # A client that names a socket belongs to a private server.
+        return [pid for pid in free if not codex.SERVER.find_socket(processes.read_arguments_or_process_name(pid))]
 
     # Finding config folders.
 
@@ -340,51 +447,86 @@ class SessionScanner:
         return self._folders
 
     def _scan_processes(self) -> None:
-        now = self._home.clock.monotonic()
-        known, pids = self._running, processes.list_all_pids() or []
-        to_inspect = self._new_pids  # they may have been between fork and exec
-        if now >= self._rescan_at:
-            to_inspect, self._rescan_at = set(pids), now + RESCAN_SECS
-            self._panes.clear()  # windows get renamed and moved
-        self._scan_at, self._new_pids = now + SCAN_SECS, set(pids) - known.keys()
-        self._running = {
-            pid: known[pid] if pid in known and pid not in to_inspect else self._identify_agent(pid) for pid in pids
-        }
-        self._unannounced = {pid: process for pid, process in self._unannounced.items() if pid in self._running}
-        folders = {(key, folder) for key, table in _TABLES.items() for folder in self._list_known_config_folders(table)}
-        self._defaults = {os.path.realpath(table.default_folder(self._environ)) for table in _TABLES.values()}
-        self._folders = sorted(folders | set(filter(None, self._running.values())))
-        for gone in self._threads.keys() - {folder for _, folder in self._folders}:
-            del self._threads[gone]
+        """Update the running agents and the list of config folders.
 
-    def _list_known_config_folders(self, table: AgentDefinition) -> set[str]:
-        folders = [expand_home(table.folder, self._environ), table.config_folder(self._environ), *self._extra_folders]
-        if table.accounts:
-            logins = expand_home(table.accounts, self._environ)
+        A process is inspected when it first appears, once more in the next scan, and then only every `RESCAN_SECS`.
+        """
+        now = self._home.clock.monotonic()
+        known = self._running
+        pids = processes.list_all_pids() or []
+        # A new process may have been caught between fork and exec, when it still looked like its parent.
+        to_inspect = self._new_pids
+        if now >= self._rescan_at:
+            to_inspect = set(pids)
+            self._rescan_at = now + RESCAN_SECS
+            self._panes.clear()  # windows get renamed and moved
+        self._scan_at = now + SCAN_SECS
+        self._new_pids = set(pids) - known.keys()
+        settled = known.keys() - to_inspect
+        self._running = {pid: known[pid] if pid in settled else self._inspect_process(pid) for pid in pids}
+        self._inferred_processes = {
+            pid: process for pid, process in self._inferred_processes.items() if pid in self._running
+        }
+        self._update_config_folders()
+
+    def _update_config_folders(self) -> None:
+        """Collect the config folders that are configured or that a running agent uses, and drop unused readers."""
+        configured = {
+            (key, folder)
+            for key, definition in _AGENTS_WITH_SESSION_FILES.items()
+            for folder in self._list_known_config_folders(definition)
+        }
+        self._default_folders = {
+            os.path.realpath(definition.default_folder(self._environ))
+            for definition in _AGENTS_WITH_SESSION_FILES.values()
+        }
+        in_use = {identity for identity in self._running.values() if identity}
+        self._folders = sorted(configured | in_use)
+        for gone in self._codex_readers.keys() - {folder for _, folder in self._folders}:
+            del self._codex_readers[gone]
+
+    def _list_known_config_folders(self, definition: AgentDefinition) -> set[str]:
+        folders = [
+            expand_home(definition.folder, self._environ),
+            definition.config_folder(self._environ),
+            *self._extra_folders,
+        ]
+        if definition.accounts:
+            logins = expand_home(definition.accounts, self._environ)
             with suppress(OSError):
                 folders += [f"{logins}/{name}" for name in self._files.list_folder(logins)]
         return {os.path.realpath(folder) for folder in set(folders) if folder.startswith("/") and folder.isprintable()}
 
-    def _identify_agent(self, pid: int) -> tuple[str, str] | None:
+    def _inspect_process(self, pid: int) -> tuple[str, str] | None:
         """Return the agent key and config folder of a process, or None if it is not an agent.
 
         Gemini CLI, pi and opencode write no session files, so they also give None. Their processes are remembered, and
         their sessions are inferred later.
         """
         program = catalog.program_name_from_argv(processes.read_arguments_or_process_name(pid))
-        self._unannounced.pop(pid, None)
-        table = catalog.find_agent_by_program(program, inferred_sessions.TABLES)
-        if table and (
-            process := inferred_sessions.read_interactive_agent_process(self._home, self._environ, table, pid)
-        ):
-            self._unannounced[pid] = process
-        table = catalog.find_agent_by_program(program, _TABLES)
-        variables = processes.read_selected_env_vars(pid, ("HOME", table.folder_variable)) if table else {}
+        self._inferred_processes.pop(pid, None)
+        definition = catalog.find_agent_by_program(program, inferred_sessions.TABLES)
+        if definition:
+            process = inferred_sessions.read_interactive_agent_process(self._home, self._environ, definition, pid)
+            if process:
+                self._inferred_processes[pid] = process
+        definition = catalog.find_agent_by_program(program, _AGENTS_WITH_SESSION_FILES)
+        if definition is None:
+            return None
+        variables = processes.read_selected_env_vars(pid, ("HOME", definition.folder_variable))
         if variables is processes.UNKNOWN:  # its sessions can still be found if it uses the default folder
             variables = {} if processes.is_owned_by_other_os_user(pid) else {"HOME": paths.home_folder(self._environ)}
-        if table is None or variables.get("HOME") != paths.home_folder(self._environ):
+        if variables.get("HOME") != paths.home_folder(self._environ):
             return None
-        return table.key, os.path.realpath(os.path.join(processes.read_cwd(pid) or "", table.config_folder(variables)))
+        # The folder variable may hold a path that is relative to the process's working folder.
+        working_folder = processes.read_cwd(pid) or ""
+        config_folder = os.path.join(working_folder, definition.config_folder(variables))
+        return definition.key, os.path.realpath(config_folder)
+
+
+def _is_shared_codex_server(argv: Sequence[str]) -> bool:
+    """Return whether a command line is that of the shared Codex server. Only a private server names a socket."""
+    return codex.SERVER.command in argv and not codex.SERVER.find_socket(argv)
 
 
 def _find_private_codex_servers(pids: Iterable[int]) -> dict[str, int]:
@@ -397,18 +539,22 @@ def _find_private_codex_servers(pids: Iterable[int]) -> dict[str, int]:
     for pid in pids:
         argv = processes.read_arguments_or_process_name(pid)
         socket = codex.SERVER.find_socket(argv) if codex.SERVER.command in argv else ""
-        if socket and (socket not in servers or pid not in processes.iter_ancestors(servers[socket])):
+        if not socket:
+            continue
+        is_launcher = socket in servers and pid in processes.iter_ancestors(servers[socket])
+        if not is_launcher:
             servers[socket] = pid
     return servers
 
 
-def _are_all_codex_clients_on_thread(clients: list[int], thread: str) -> bool:
-    """Return whether all of these Codex client processes seem to have the same conversation, `thread`, open.
+def _are_all_codex_clients_on_thread(clients: list[int], thread_id: str) -> bool:
+    """Return whether all of these Codex client processes seem to have the same conversation, `thread_id`, open.
 
     Each client must have the thread's id on its command line. One exception is allowed, because the client that created
     the thread was started without the id.
     """
-    return sum(thread not in processes.read_arguments_or_process_name(pid) for pid in clients) <= 1
+    without_id = [pid for pid in clients if thread_id not in processes.read_arguments_or_process_name(pid)]
+    return len(without_id) <= 1
 
 
 def _add_details_from_codex_log(served: Session, logged: Session | None) -> Session:
@@ -430,24 +576,36 @@ def _add_details_from_codex_log(served: Session, logged: Session | None) -> Sess
         turn_started=logged.turn_started,
     )
     if report.state == IDLE:
-        return served._replace(report=report._replace(kind=logged.report.kind if logged.report.state == IDLE else ""))
+        # Only the log tells how the turn ended, for example that it was interrupted.
+        kind = logged.report.kind if logged.report.state == IDLE else ""
+        return served._replace(report=report._replace(kind=kind))
+    # The server says that the thread waits, and the log's unfinished call says for what.
     if report.state == BLOCKED and logged.report.unsure:
         return served._replace(report=report._replace(says=f"approve: {logged.report.says}"))
-    same = logged.report.state == report.state
-    return served._replace(report=report._replace(says=logged.report.says)) if same else served
+    if logged.report.state == report.state:
+        return served._replace(report=report._replace(says=logged.report.says))
+    return served
 
 
 def _find_process_terminal(pid: int) -> _ProcessTerminalLocation:
-    terminal, ancestors, row = processes.find_terminal_of_stdin(pid), [], ""
+    """Find where a process runs. The walk up its ancestors stops at the edge of its terminal."""
+    terminal = processes.find_terminal_of_stdin(pid)
+    ancestors = []
+    row = ""
     for other in processes.iter_ancestors(pid):
         argv = processes.read_arguments_or_process_name(other)
         if processes.is_capsule_command(argv):
+            # A capsule's arguments include its terminal's state folder, `…/workspaces/ID`.
             row = next((os.path.basename(arg) for arg in argv[1:] if "/workspaces/" in arg), "")
             break
         if terminal and processes.find_terminal_of_stdin(other) not in {"", terminal}:
-            break  # it has a terminal of its own
+            break  # this ancestor runs in another terminal
         ancestors.append(other)
     tmux = processes.read_selected_env_vars(pid, ("TMUX", "TMUX_PANE")) or {}
     return _ProcessTerminalLocation(
-        tuple(ancestors), terminal, tmux.get("TMUX_PANE", ""), tmux_panes.parse_tmux_socket(tmux.get("TMUX", "")), row
+        ancestors=tuple(ancestors),
+        terminal=terminal,
+        pane=tmux.get("TMUX_PANE", ""),
+        tmux_socket=tmux_panes.parse_tmux_socket(tmux.get("TMUX", "")),
+        row=row,
     )

@@ -34,6 +34,7 @@ class HandleSessionLink(NamedTuple):
     """The agent session and process that use a mail address (handle)."""
 
     session: str = ""
+    """The agent's id for its conversation; empty if unknown."""
     asked: str = ""
     """The start of the question that the session's last dialog wrote to the registry."""
     gone: bool = False
@@ -42,18 +43,24 @@ class HandleSessionLink(NamedTuple):
     """The agent's pid; 0 if unknown."""
     worktree: str = ""
     """The linked git worktree that the agent had moved into at its last hook, as long as that folder exists."""
+    answered_wait: str | None = None
+    """The start of a declared wait after which the user has prompted the agent. The registry keeps such a wait."""
 
 
 class _StoredLink(NamedTuple):
+    """The contents of a link file. Fields that `HandleSessionLink` also has mean the same here."""
+
     home: str = ""
     """The path of the comm home that has the address."""
     session: str = ""
     asked: str = ""
     pid: int = 0
     start: str | None = None
+    """The process's start time, which tells it from a later process with the same pid."""
     domain: str = ""
     """The machine and pid namespace in which `pid` counts."""
     worktree: str = ""
+    answered_wait: str | None = None
 
 
 def handle_session_links_folder(environ: Mapping[str, str]) -> str:
@@ -80,20 +87,39 @@ def link_handle_to_session(
         return
     pid, variable = find_ancestor_agent(home.procs.pid())
     previous = _read_link(home, environ, handle)
+    # The session and the worktree of another process are not carried over.
     own = previous if previous.pid == pid else _StoredLink()
     link = _StoredLink(
-        home.path,
-        (session or environ.get(variable, "") or own.session)[:QUESTION_CHARS],
-        previous.asked if asked is None else asked[:QUESTION_CHARS],
-        pid,
-        home.procs.read_process_start_time(pid) if pid else None,
-        _format_machine_and_pid_namespace(home),
-        own.worktree if worktree is None else worktree,
+        home=home.path,
+        session=(session or environ.get(variable, "") or own.session)[:QUESTION_CHARS],
+        asked=previous.asked if asked is None else asked[:QUESTION_CHARS],
+        pid=pid,
+        start=home.procs.read_process_start_time(pid) if pid else None,
+        domain=_format_machine_and_pid_namespace(home),
+        worktree=own.worktree if worktree is None else worktree,
+        answered_wait=previous.answered_wait,
     )
-    if link != previous and (previous.home or pid or link.session or asked):
-        fields = {name: value for name, value in link._asdict().items() if value or name != "worktree"}
-        with suppress(OSError, UnicodeError):
-            _open_link_file(home, environ, handle).write(fields, stored_as(_StoredLink))
+    is_worth_storing = previous.home or pid or link.session or asked
+    if link != previous and is_worth_storing:
+        _write_link(home, environ, handle, link)
+
+
+def set_answered_wait(home: CommHome, environ: Mapping[str, str], handle: str, wait: str | None) -> None:
+    """Record the declared wait that a prompt of the user's has answered. Pass None when the agent declares one anew."""
+    previous = _read_link(home, environ, handle)
+    link = previous._replace(answered_wait=None if wait is None else wait[:QUESTION_CHARS])
+    if link != previous and previous.home:
+        _write_link(home, environ, handle, link)
+
+
+def _write_link(home: CommHome, environ: Mapping[str, str], handle: str, link: _StoredLink) -> None:
+    fields = link._asdict()
+    if not link.worktree:
+        del fields["worktree"]
+    if link.answered_wait is None:
+        del fields["answered_wait"]
+    with suppress(OSError, UnicodeError):
+        _open_link_file(home, environ, handle).write(fields, stored_as(_StoredLink))
 
 
 def is_handle_used_by_other_agent(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
@@ -106,6 +132,7 @@ def is_handle_used_by_other_agent(home: CommHome, environ: Mapping[str, str], ha
         return False
     if link.domain != _format_machine_and_pid_namespace(home) or _has_process_exited(home, link):
         return False
+    # Codex's shared server outlives its threads, so its being alive proves nothing.
     return not _is_shared_codex_server(link.pid) or _is_codex_thread_open(link)
 
 
@@ -150,22 +177,34 @@ def read_address_to_session_links(
 
     An agent in a container runs no hooks. Its session is taken from the conversation id stored for its terminal (row).
     """
-    links, directory, domain = {}, handle_session_links_folder(environ), ""
+    links = {}
+    directory = handle_session_links_folder(environ)
+    domain = ""
     with suppress(OSError):
         for name in home.disk.listdir(directory):
             handle, ending = os.path.splitext(name)
             stored = _read_link(home, environ, handle) if ending == ".json" and handle in handles else None
             if stored and stored.home == home.path:
                 domain = domain or _format_machine_and_pid_namespace(home)
+                # A pid from another machine or container cannot be checked here.
                 pid = stored.pid if stored.domain == domain else 0
-                gone = bool(pid) and (_has_process_exited(home, stored) or _has_thread_closed(stored))
-                exists = os.path.isabs(stored.worktree) and os.path.exists(f"{stored.worktree}/.git")
-                links[handle] = HandleSessionLink(stored.session, stored.asked, gone, pid, stored.worktree * exists)
+                gone = pid != 0 and (_has_process_exited(home, stored) or _has_thread_closed(stored))
+                has_worktree = os.path.isabs(stored.worktree) and os.path.exists(f"{stored.worktree}/.git")
+                worktree = stored.worktree if has_worktree else ""
+                links[handle] = HandleSessionLink(
+                    stored.session, stored.asked, gone, pid, worktree, stored.answered_wait
+                )
     local_rows = _list_local_row_ids(home, environ)
-    for handle, entry in handles.items() if local_rows else ():
-        if (row := getattr(entry, "workspace_id", "")) in local_rows:
-            link = links.get(handle, HandleSessionLink())
-            if (link.gone or not link.session) and (session := _read_row_conversation_id(home, environ, row)):
+    if not local_rows:
+        return links
+    for handle, entry in handles.items():
+        row = getattr(entry, "workspace_id", "")
+        if row not in local_rows:
+            continue
+        link = links.get(handle, HandleSessionLink())
+        if link.gone or not link.session:
+            session = _read_row_conversation_id(home, environ, row)
+            if session:
                 links[handle] = link._replace(session=session)
     return links
 
@@ -206,15 +245,17 @@ def find_ancestor_agent(pid: int) -> tuple[int, str]:
     """
     for other in processes.iter_ancestors(pid):
         argv = processes.read_arguments_or_process_name(other)
-        if processes.is_capsule_command(argv):
+        if processes.is_capsule_command(argv):  # the search stops at the edge of our terminal
             break
-        if table := catalog.find_agent_by_program(catalog.program_name_from_argv(argv)):
-            return other, table.session_variable
+        definition = catalog.find_agent_by_program(catalog.program_name_from_argv(argv))
+        if definition:
+            return other, definition.session_variable
     return 0, catalog.DEFAULT.session_variable
 
 
 def _has_process_exited(home: CommHome, link: _StoredLink) -> bool:
     start = home.procs.read_process_start_time(link.pid)
+    # Another start time means that the pid was reused. An unreadable one proves nothing.
     return start is None or (UNREADABLE_FIELD not in (start, link.start) and start != link.start)
 
 

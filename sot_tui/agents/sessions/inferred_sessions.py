@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.transcripts.summaries.summary import ConversationSummary
     from sot_tui.comm.home import CommHome
 
-TABLES = {table.key: table for table in (gemini.TABLE, pi.TABLE, opencode.TABLE)}
+TABLES = {definition.key: definition for definition in (gemini.TABLE, pi.TABLE, opencode.TABLE)}
 
 _VARIABLES = ("HOME", "XDG_DATA_HOME", "OPENCODE_DB", "PI_CODING_AGENT_DIR", "PI_CODING_AGENT_SESSION_DIR")
 _START_SECS = 60.0
@@ -66,7 +66,7 @@ class StoredConversation(NamedTuple):
 
 
 def read_interactive_agent_process(
-    home: CommHome, environ: Mapping[str, str], table: AgentDefinition, pid: int
+    home: CommHome, environ: Mapping[str, str], definition: AgentDefinition, pid: int
 ) -> InteractiveAgentProcess | None:
     """Return the details of the Gemini CLI, pi or opencode process `pid`, or None if it should be ignored.
 
@@ -78,33 +78,38 @@ def read_interactive_agent_process(
     parent = next(processes.iter_ancestors(pid), 0)
     if variables.get("HOME") != paths.home_folder(environ) or not processes.find_terminal_of_stdin(pid):
         return None
-    programs = [index for index, arg in enumerate(argv) if os.path.basename(arg).split(".")[0] == table.program]
-    if not programs or arguments.has_option_or_subcommand(table, argv[programs[0] + 1 :], table.options.batch):
+    programs = [index for index, arg in enumerate(argv) if os.path.basename(arg).split(".")[0] == definition.program]
+    if not programs or arguments.has_option_or_subcommand(
+        definition, argv[programs[0] + 1 :], definition.options.batch
+    ):
         return None
     # The agent relaunched itself with more memory.
     if argv[programs[0]] in processes.read_arguments_or_process_name(parent)[:3]:
         return None
-    folder, age = processes.read_cwd(pid), processes.read_process_age_secs(pid)
+    folder = processes.read_cwd(pid)
+    age = processes.read_process_age_secs(pid)
     if not folder or not isinstance(age, float):
         return None
     return InteractiveAgentProcess(
         pid,
-        table.key,
+        definition.key,
         folder,
-        _conversation_storage_path(table, variables, folder),
+        _conversation_storage_path(definition, variables, folder),
         home.clock.now() - age,
         tuple(argv),
     )
 
 
-def _conversation_storage_path(table: AgentDefinition, variables: Mapping[str, str], folder: str) -> str:
-    if table is opencode.TABLE:
+def _conversation_storage_path(definition: AgentDefinition, variables: Mapping[str, str], folder: str) -> str:
+    if definition is opencode.TABLE:
         data = variables.get("XDG_DATA_HOME") or f"{variables['HOME']}/.local/share"
         return os.path.join(data, "opencode", variables.get("OPENCODE_DB", "opencode.db"))
-    if table is pi.TABLE:
+    if definition is pi.TABLE:
         name = re.sub(r"[/\\:]", "-", folder.removeprefix("/"))
-        return variables.get("PI_CODING_AGENT_SESSION_DIR") or f"{table.config_folder(variables)}/sessions/--{name}--"
-    return table.config_folder(variables)
+        return (
+            variables.get("PI_CODING_AGENT_SESSION_DIR") or f"{definition.config_folder(variables)}/sessions/--{name}--"
+        )
+    return definition.config_folder(variables)
 
 
 def match_conversations_to_processes(
@@ -113,6 +118,9 @@ def match_conversations_to_processes(
     """Return the conversation that each agent process in one folder has open.
 
     A process is left out if it is unclear which conversation is its own.
+
+    Conversations are replayed in the order of their last write, so a later one replaces a process's earlier one. The
+    rules for choosing a process are in the module's docstring.
     """
     owned: dict[InteractiveAgentProcess, StoredConversation] = {}
     for conversation in sorted(stored, key=lambda conversation: conversation.written):
@@ -123,11 +131,12 @@ def match_conversations_to_processes(
             for agent_process in alive
             if 0 <= conversation.created - agent_process.started_at < _START_SECS
         ]
-        candidates = named or (
-            alive
-            if len(alive) == 1
-            else [agent_process for agent_process in just_started if agent_process not in owned]
-        )
+        if named:
+            candidates = named
+        elif len(alive) == 1:
+            candidates = alive
+        else:
+            candidates = [agent_process for agent_process in just_started if agent_process not in owned]
         if len(candidates) == 1:
             owned[candidates[0]] = conversation
         else:  # any of these processes may have switched to it
@@ -143,20 +152,29 @@ class InferredSessionReader:
     """Builds sessions for Gemini CLI, pi and opencode processes from their logs and databases."""
 
     def __init__(self, home: CommHome, files: CachedFileReader, logs: TranscriptFollower) -> None:
-        self._home, self._files, self._logs = home, files, logs
+        self._home = home
+        self._files = files
+        self._logs = logs
         self._headers: dict[str, tuple[str, float, str]] = {}
+        """By log path: the conversation's id, creation time and folder."""
         self._databases: dict[tuple[str, str], tuple[object, list[StoredConversation]]] = {}
+        """By (database, folder): the version of the database's files, and the conversations read from it."""
 
     def read_sessions(self, running: Iterable[InteractiveAgentProcess]) -> Iterator[Session]:
-        """Yield a session for each running agent process whose conversation is found on disk and is not empty."""
+        """Yield a session for each running agent process whose conversation is found on disk and is not empty.
+
+        Processes of one agent that share a store and a working folder could have any of the same conversations open, so
+        each such group is matched as a whole.
+        """
         groups: dict[tuple[str, str, str], list[InteractiveAgentProcess]] = {}
         for agent_process in running:
             if processes.read_process_status(agent_process.pid) is not None:
-                groups.setdefault((agent_process.agent, agent_process.store, agent_process.folder), []).append(
-                    agent_process
-                )
+                key = (agent_process.agent, agent_process.store, agent_process.folder)
+                groups.setdefault(key, []).append(agent_process)
+        # With no such agent running, the caches can go.
         if not groups:
-            self._headers, self._databases = {}, {}
+            self._headers = {}
+            self._databases = {}
         for (agent, store, folder), group in groups.items():
             began = min(agent_process.started_at for agent_process in group)
             if agent == opencode.TABLE.key:
@@ -174,7 +192,8 @@ class InferredSessionReader:
                     if not self._is_old_unresumed_conversation(conversation, group)
                 ]
             for agent_process, conversation in match_conversations_to_processes(group, stored).items():
-                if session := self._build_session(agent_process, conversation):
+                session = self._build_session(agent_process, conversation)
+                if session:
                     yield session
 
     def _is_old_unresumed_conversation(
@@ -208,12 +227,11 @@ class InferredSessionReader:
         # pi asks for no permissions.
         report = summary.to_status_report(hides_approvals=agent_process.agent != pi.TABLE.key)
         session = Session(
-            agent_process.agent,
-            conversation.id,
-            agent_process.folder,
-            "",
-            report,
-            agent_process.pid,
+            agent=agent_process.agent,
+            id=conversation.id,
+            folder=agent_process.folder,
+            report=report,
+            pid=agent_process.pid,
             transcript=conversation.log,
         )
         return summary.fill_session_from_summary(session, agent_process.started_at)
@@ -232,13 +250,15 @@ class InferredSessionReader:
                 written = self._home.disk.stat_following_links(path).st_mtime
                 if written < began:
                     continue
-                if not self._headers.get(path, ("",))[0]:
+                if not self._headers.get(path, ("",))[0]:  # a header is read again until it yields an id
                     self._headers[path] = _parse_log_header(read_first_bytes(self._home.disk, path, 1 << 14))
                 name, created, log_cwd = self._headers[path]
                 if name and log_cwd in {"", folder}:
                     yield StoredConversation(name, created, written, path)
 
     def _read_database_conversations(self, path: str, folder: str) -> list[StoredConversation]:
+        """Return a folder's latest conversations in opencode's database, or the previous result if it is unreadable."""
+        # SQLite writes to the write-ahead log first, so the main file alone may look unchanged.
         version = [(stat.st_size, stat.st_mtime_ns) for stat in map(_stat_or_none, (path, f"{path}-wal")) if stat]
         cached_version, cached = self._databases.get((path, folder), ([], []))
         if version == cached_version:
@@ -270,7 +290,8 @@ def _parse_log_header(data: bytes) -> tuple[str, float, str]:
     name = get_nested_text(header, "sessionId") or get_nested_text(header, "id")
     # Round up, as the milliseconds were dropped.
     created = parse_timestamp(header.get("startTime") or header.get("timestamp")) + 1
-    return name if get_nested_text(header, "kind") in {"main", ""} else "", created, get_nested_text(header, "cwd")
+    is_main = get_nested_text(header, "kind") in {"main", ""}
+    return (name if is_main else ""), created, get_nested_text(header, "cwd")
 
 
 def _stat_or_none(path: str) -> os.stat_result | None:

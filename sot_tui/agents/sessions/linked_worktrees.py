@@ -15,8 +15,14 @@ def find_linked_worktree(folder: str, project: str = "") -> str:
     while os.path.isabs(folder) and folder != "/":
         if os.path.lexists(f"{folder}/.git"):
             repository = _read_shared_git_folder(folder)
-            expected = project and (_read_shared_git_folder(project) or os.path.realpath(f"{project}/.git"))
-            return os.path.realpath(folder) if repository and expected in {"", repository} else ""
+            if not repository:
+                return ""
+            if project:
+                # The project may itself be a linked worktree.
+                expected = _read_shared_git_folder(project) or os.path.realpath(f"{project}/.git")
+                if repository != expected:
+                    return ""
+            return os.path.realpath(folder)
         folder = os.path.dirname(folder)
     return ""
 

@@ -21,14 +21,20 @@ if TYPE_CHECKING:
 READ_BYTES = 1 << 20
 """The maximum number of bytes read from the start or end of a file."""
 
-BY_SIGNAL_FILE, BY_SERVER, BY_QUEUE = "bell", "server", "queue"
+BY_SIGNAL_FILE = "bell"
+"""A value of `Session.door`: the agent is notified through a file that it watches."""
+BY_SERVER = "server"
+"""A value of `Session.door`: the agent is notified through its server."""
+BY_QUEUE = "queue"
+"""A value of `Session.door`: the agent is notified through its own message queue."""
 INTERRUPTED = "interrupted"
 """The `kind` of an `idle` report after the user interrupted a turn."""
 MENU = "menu"
 """The `kind` of a report while the user has a menu open."""
 REVIEW_COPIES = "reviewer-copies"
 """The folder, in our state folder, below which reviewers run. They are jobs, and are not listed as sessions."""
-SET_UP, RESTART = "setup", "restart"
+SET_UP = "setup"
+RESTART = "restart"
 """The values of `Session.missing_step`."""
 
 _MAX_TIMESTAMP = 1 << 35
@@ -39,7 +45,9 @@ class Session(NamedTuple):
     """An agent's open conversation, with its status and the terminal in which it runs."""
 
     agent: str
+    """The key of the agent's definition, such as `claude`."""
     id: str
+    """The agent's own id for the conversation."""
     folder: str = ""
     name: str = ""
     report: StatusReport = NO_REPORT
@@ -48,14 +56,15 @@ class Session(NamedTuple):
     elsewhere: bool = False
     """The session is in a container or on another machine, so it cannot be proved to be alive."""
     terminal: str = ""
+    """The terminal device of the agent's stdin; empty if it is unknown."""
     pane: str = ""
     """The tmux pane id, if it runs in tmux."""
     row: str = ""
     """The id of the row in which it runs."""
     door: str = ""
-    """The channel for notifying the session while it is idle; empty if there is none."""
+    """How to notify the session of a message while it is idle: one of the `BY_` constants, or empty if we cannot."""
     maybe_left: bool = False
-    """The session's terminal may have switched to another thread, or closed."""
+    """Whether the user may have left this Codex thread. Codex keeps a thread open for a while after that."""
     usage: SessionUsage = NO_USAGE
     account: str = ""
     """The agent's config folder, which holds the login; empty for the default folder."""
@@ -86,6 +95,27 @@ class Session(NamedTuple):
     """When the last turn started; 0 if that is unknown, or if an earlier process ran it."""
     answer_end: str = ""
     """The last sentence of the last answer."""
+    wakes_at: float = 0.0
+    """When the last timer that the agent has set for itself starts a turn; 0 if it has none."""
+    ended_commands: str = ""
+    """The commands that the agent had left running when we stopped it because its task was finished."""
+    is_mail_turn: bool = False
+    """A notice of new mail has started the last turn."""
+    prompted_at: float = 0.0
+    """When the last turn began, not counting turns started by a notice of new mail; 0 if unknown."""
+
+
+class _CachedFile:
+    """The parsed content of a file, and the file's status when it was read."""
+
+    def __init__(self, status: os.stat_result, parsed: Any) -> None:
+        self.inode = status.st_ino
+        self.size = status.st_size
+        self.mtime_ns = status.st_mtime_ns
+        self.parsed = parsed
+
+    def is_current(self, status: os.stat_result) -> bool:
+        return self.inode == status.st_ino and self.size == status.st_size and self.mtime_ns == status.st_mtime_ns
 
 
 class CachedFileReader:
@@ -93,12 +123,14 @@ class CachedFileReader:
 
     def __init__(self, disk: Disk) -> None:
         self._disk = disk
-        self._current: dict[tuple[str, bool], tuple[tuple[int, int, int], Any]] = {}
-        self._previous: dict[tuple[str, bool], tuple[tuple[int, int, int], Any]] = {}
+        self._current: dict[tuple[str, bool], _CachedFile] = {}
+        """The files read in this scan, by path and by whether the end was read."""
+        self._previous: dict[tuple[str, bool], _CachedFile] = {}
 
     def evict_files_unused_in_last_scan(self) -> None:
         """Start a new scan, and drop the cached results of files that the previous scan did not read."""
-        self._previous, self._current = self._current, {}
+        self._previous = self._current
+        self._current = {}
 
     def list_folder(self, folder: str) -> list[str]:
         """Return a folder's sorted entries, or [] if it does not exist. Raises OSError if it is unreadable."""
@@ -116,16 +148,17 @@ class CachedFileReader:
         cached = self._previous.get((path, end))
         try:
             status = self._disk.stat_following_links(path)
-            version = (status.st_ino, status.st_size, status.st_mtime_ns)
-            if cached is None or cached[0] != version:
+            if cached is None or not cached.is_current(status):
                 offset = max(0, status.st_size - READ_BYTES) if end else 0
                 with self._disk.opened(path, os.O_RDONLY) as descriptor:
                     parsed = parse(self._disk.read_at(descriptor, READ_BYTES, offset))
-                cached = (version, parsed if parsed or cached is None else cached[1])
+                if not parsed and cached is not None:  # the file may be half-written
+                    parsed = cached.parsed
+                cached = _CachedFile(status, parsed)
         except (OSError, ValueError):
             return parse(b"")
         self._current[path, end] = cached
-        value: T = cached[1]
+        value: T = cached.parsed
         return value
 
     def get_cached_mtime(self, path: str) -> float:
@@ -134,7 +167,7 @@ class CachedFileReader:
         Returns 0 if this scan has not read the start of the file. A scan begins with `evict_files_unused_in_last_scan`.
         """
         cached = self._current.get((path, False))
-        return parse_timestamp(cached[0][2], 10**9) if cached else 0.0
+        return parse_timestamp(cached.mtime_ns, per_second=10**9) if cached else 0.0
 
 
 def parse_json_object(data: bytes) -> dict[str, Any]:
@@ -158,7 +191,8 @@ def iter_records_containing_bytes(data: bytes, marker: bytes) -> Iterator[dict[s
     """
     start = len(data)
     while (index := data.rfind(marker, 0, start)) >= 0:
-        start, end = data.rfind(b"\n", 0, index) + 1, data.find(b"\n", index)
+        start = data.rfind(b"\n", 0, index) + 1
+        end = data.find(b"\n", index)
         yield parse_json_object(data[start : end if end >= 0 else None])
 
 
@@ -178,6 +212,7 @@ def get_nested_text(data: object, *keys: str) -> str:
 def parse_timestamp(value: object, per_second: int = 1) -> float:
     """Convert a number or an ISO 8601 UTC string to seconds since the epoch. Returns 0 if it is neither."""
     if isinstance(value, str):
+        # The first 19 characters end with the seconds, so any fraction is dropped.
         return clock.parse_timestamp(f"{value[:19]}Z") or 0.0
     return value / per_second if isinstance(value, int | float) and 0 < value < _MAX_TIMESTAMP * per_second else 0.0
 

@@ -29,7 +29,7 @@ def parse_tmux_socket(variable: str) -> str:
 def list_panes(socket: str, environ: Mapping[str, str]) -> dict[str, TmuxPane]:
     """Return a tmux server's panes by id, or {} if it does not respond."""
     rows = (line.split(" ", 2) for line in _run_tmux(socket, environ, "list-panes", "-a", "-F", _PANE))
-    return {row[0]: TmuxPane(row[1].removeprefix("/dev/"), row[2]) for row in rows if row[2:]}
+    return {row[0]: TmuxPane(row[1].removeprefix("/dev/"), row[2]) for row in rows if len(row) == 3}
 
 
 def focused_pane_ids(socket: str, environ: Mapping[str, str]) -> set[str]:

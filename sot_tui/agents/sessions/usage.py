@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from sot_tui.base.light_typing import NamedTuple
 
-FIVE_HOURS, WEEK = 300, 10080
+FIVE_HOURS = 300
+WEEK = 10080
 """The usual lengths of rate-limit windows, in minutes."""
 
 
@@ -22,7 +23,10 @@ class RateLimitWindow(NamedTuple):
 
     def has_not_reset_yet(self, now: float) -> bool:
         """Return whether this usage figure is still valid: the rate limit has not reset since it was reported."""
-        return now < (self.resets or self.at + 60 * (self.minutes or FIVE_HOURS))
+        if self.resets:
+            return now < self.resets
+        # Without a reset time, the figure is kept for the length of its window.
+        return now < self.at + 60 * (self.minutes or FIVE_HOURS)
 
 
 class SessionUsage(NamedTuple):

@@ -21,14 +21,19 @@ if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
 
 _MESSAGE_BYTES = 1 << 24
-_TEXT, _CLOSE, _PING, _PONG, _LAST = 1, 8, 9, 10, 0x80
+_TEXT = 1
+_CLOSE = 8
+_PING = 9
+_PONG = 10
+_LAST = 0x80
 
 
 class WebSocket:
     """A WebSocket connection. Methods raise OSError if the server is gone, times out or violates the protocol."""
 
     def __init__(self, clock: Clock) -> None:
-        self._clock, self._deadline = clock, 0.0
+        self._clock = clock
+        self._deadline = 0.0
         self.socket = socket.socket(socket.AF_UNIX)
 
     def set_deadline(self, seconds: float) -> None:
@@ -45,6 +50,7 @@ class WebSocket:
             b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: %s\r\n\r\n" % base64.b64encode(os.urandom(16))
         )
         head = bytearray()
+        # One byte at a time, so that nothing of the first frame is consumed.
         while not head.endswith(b"\r\n\r\n"):
             head += self._read_exactly(1)
         if not head.startswith(b"HTTP/1.1 101"):
@@ -65,6 +71,7 @@ class WebSocket:
         data = b""
         while True:
             first, length = self._read_exactly(2)
+            # The lengths 126 and 127 announce a real length of two or eight bytes (RFC 6455).
             if length >= 126:
                 length = int.from_bytes(self._read_exactly(2 if length == 126 else 8))
             kind = first & 0x0F
@@ -73,6 +80,7 @@ class WebSocket:
             part = self._read_exactly(length)
             if kind == _PING:
                 self._send_frame(_PONG, part[:125])
+            # Opcodes below `_CLOSE` carry data. Control frames may arrive between the fragments of a message.
             if kind < _CLOSE:
                 data += part
             if first & _LAST and (kind < _CLOSE or not data):
@@ -81,8 +89,13 @@ class WebSocket:
 
     def _send_frame(self, kind: int, data: bytes) -> None:
         size = len(data)
-        longer = b"\xfe" + size.to_bytes(2) if size < 1 << 16 else b"\xff" + size.to_bytes(8)
-        length = bytes([0x80 | size]) if size < 126 else longer
+        # The top bit of the first length byte says that the frame is masked.
+        if size < 126:
+            length = bytes([0x80 | size])
+        elif size < 1 << 16:
+            length = b"\xfe" + size.to_bytes(2)
+        else:
+            length = b"\xff" + size.to_bytes(8)
         # Clients must mask their frames. There is no proxy in between, so a zero mask is enough.
         self.socket.sendall(bytes([_LAST | kind]) + length + bytes(4) + data)
 

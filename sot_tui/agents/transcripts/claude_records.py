@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 
 from sot_tui.agents import claude
-from sot_tui.agents.doors.request_form import list_or_empty
+from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.agents.sessions.session import (
     get_nested_text,
     get_nested_value,
@@ -27,27 +27,23 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import CachedFileReader
 
 _COMMAND = re.compile(r"<command-name>([^<]*)")
+"""Captures the slash command in `<command-name>/clear</command-name>`."""
 
 
 def _parse_claude_record_events(record: dict[str, Any]) -> Iterator[events.Event]:
-    kind, content = record.get("type"), get_nested_value(record, "message", "content")
+    """Yield the events in one record. Sub-agents' records, compaction summaries and API errors have none."""
+    kind = record.get("type")
+    content = get_nested_value(record, "message", "content")
     if record.get("isSidechain") or record.get("isCompactSummary") or record.get("isApiErrorMessage"):
         return
-    if folder := get_str(record, "cwd"):
+    folder = get_str(record, "cwd")
+    if folder:
         yield events.FOLDER, folder
         yield events.BRANCH, get_str(record, "gitBranch")
     if kind == "user":
         yield from _parse_user_events(record, content)
-    elif (
-        kind == "assistant"
-        and get_nested_value(record, "message", "model") != "<synthetic>"
-        and (parts := extract_message_texts(content))
-    ):
-        yield events.ASSISTANT, "\n".join(parts)
-        if record.get("requestSessionId") not in (None, record.get("sessionId")):
-            yield events.COPIED, ""
-        if get_nested_value(record, "message", "stop_reason") == "end_turn":
-            yield events.ENDED, ""
+    elif kind == "assistant":
+        yield from _parse_assistant_events(record, content)
     elif record.get("subtype") == "turn_duration":
         yield events.ENDED, ""
     elif record.get("subtype") == "local_command":
@@ -58,12 +54,31 @@ def _parse_claude_record_events(record: dict[str, Any]) -> Iterator[events.Event
         yield events.event_from_prompt(extract_message_texts(get_nested_value(record, "attachment", "prompt")))
 
 
+def _parse_assistant_events(record: dict[str, Any], content: object) -> Iterator[events.Event]:
+    parts = extract_message_texts(content)
+    # A synthetic message was written by Claude Code itself, not by the model.
+    if not parts or get_nested_value(record, "message", "model") == "<synthetic>":
+        return
+    yield events.ASSISTANT, "\n".join(parts)
+    # A fork copies its records, which still name the session that made the request.
+    if record.get("requestSessionId") not in (None, record.get("sessionId")):
+        yield events.COPIED, ""
+    if get_nested_value(record, "message", "stop_reason") == "end_turn":
+        yield events.ENDED, ""
+
+
 def _parse_user_events(record: dict[str, Any], content: object) -> Iterator[events.Event]:
-    if parts := extract_message_texts(content):
+    """Yield the events in a record of type `user`.
+
+    Claude Code uses that type for prompts, for the output of commands that the user ran locally, and for tool results.
+    A tool result can show mail that the agent has read, or a file that it has changed.
+    """
+    parts = extract_message_texts(content)
+    if parts:
         if parts[0].startswith(("<local-command-std", "<bash-std")):
             yield events.LOCAL, ""
         yield events.event_from_prompt([] if record.get("isMeta") else list(map(_strip_command_tags, parts)))
-    elif isinstance(content, list) and content:
+    elif isinstance(content, list) and content:  # a tool's result
         yield from events.mail_events_from_tool_output(
             "\n".join(extract_message_texts(get_nested_value(content[0], "content")))
         )
@@ -74,21 +89,23 @@ def _parse_user_events(record: dict[str, Any], content: object) -> Iterator[even
 
 def _strip_command_tags(part: str) -> str:
     """Convert a slash command's XML tags back to the text that the user typed."""
-    if part.startswith("<command-") and (name := _COMMAND.search(part)):
-        return f"{name[1]} {part.partition('<command-args>')[2].partition('</command-args>')[0]}".strip()
-    return part
+    name = _COMMAND.search(part) if part.startswith("<command-") else None
+    if name is None:
+        return part
+    arguments = part.partition("<command-args>")[2].partition("</command-args>")[0]
+    return f"{name[1]} {arguments}".strip()
 
 
 FORMAT = events.TranscriptFormat(
-    claude.TABLE,
-    (("projects", 1),),
-    r"([^.]+)\.jsonl",
-    rb'\{"type": ?"(?!user"|assistant"|custom-title"|attachment"|system")'
+    table=claude.TABLE,
+    trees=(("projects", 1),),
+    file_name=r"([^.]+)\.jsonl",
+    noise=rb'\{"type": ?"(?!user"|assistant"|custom-title"|attachment"|system")'
     rb'|\{"parentUuid":[^,]*+, ?"isSidechain": ?false, ?(?:"attachment": ?\{"type": ?"(?!queued_command)'
     rb'|[^{]{0,200}+\{"role": ?"user", ?"content": ?\[\{"(?:tool_use_id|type": ?"tool_result)"' + events.NO_MAIL + b")",
-    (b'"structuredPatch"', b'"new_source"'),
-    _parse_claude_record_events,
-    rb'"entrypoint": ?"(sdk-)?',
+    work=(b'"structuredPatch"', b'"new_source"'),
+    events=_parse_claude_record_events,
+    origin=rb'"entrypoint": ?"(sdk-)?',
 )
 
 
@@ -105,6 +122,7 @@ def has_requested_tool_call_finished(files: CachedFileReader, event: Mapping[str
     same_tool = [call for call in calls if call[0] == event.get("tool_name")]
     same_input = [call for call in same_tool if call[1] == event.get("tool_input")]
     ends = [ended for *_, ended in same_input or same_tool]  # a hook's input may have defaults filled in
+    # The request names no call id, so it counts as answered only when every call that it could be has ended.
     return bool(ends) and all(ends) and max(ends) >= int(since)
 
 
@@ -112,6 +130,7 @@ def _parse_tool_calls(data: bytes) -> list[tuple[object, object, float]]:
     """Return each tool call's name, input and completion time (0 if it has no result yet)."""
     ended: dict[str, float] = {}
     calls: list[tuple[object, object, float]] = []
+    # Records come newest first, so a result is seen before its call.
     for record in iter_records_containing_bytes(data, b'"tool_use'):
         for block in list_or_empty(get_nested_value(record, "message", "content")):
             if get_nested_value(block, "type") == "tool_result":

@@ -21,15 +21,15 @@ ARCHIVE = "archived_sessions"
 
 
 def _parse_codex_record_events(record: dict[str, Any]) -> Iterator[events.Event]:
+    """Yield the events in one record: the session's folder, a message, mail, the end of a turn or changed files."""
     payload = record.get("payload")
     if not isinstance(payload, dict):
         return
-    kind, role = payload.get("type"), payload.get("role")
+    kind = payload.get("type")
+    role = payload.get("role")
     if record.get("type") == "session_meta":
-        yield (
-            events.FOLDER if get_nested_value(payload, "source", "subagent") is None else events.SUBAGENT,
-            get_str(payload, "cwd"),
-        )
+        is_subagent = get_nested_value(payload, "source", "subagent") is not None
+        yield (events.SUBAGENT if is_subagent else events.FOLDER), get_str(payload, "cwd")
         yield events.BRANCH, get_nested_text(payload, "git", "branch")
     elif role == "user":
         yield events.event_from_prompt(extract_message_texts(payload.get("content")))
@@ -39,21 +39,23 @@ def _parse_codex_record_events(record: dict[str, Any]) -> Iterator[events.Event]
         yield from events.mail_events_from_tool_output(get_str(payload, "output").partition("Output:\n")[2].strip())
     elif kind == "task_complete" and not payload.get("error"):
         yield events.ENDED, ""
-    elif isinstance(changes := get_nested_value(item := payload.get("item", payload), "changes"), dict) and (
-        item.get("status") == "completed" or item.get("success")
-    ):
-        yield from ((events.CHANGED, path) for path in changes)
+    else:
+        # An edit is either the payload itself or an item inside it. It counts only once it has been applied.
+        item = payload.get("item", payload)
+        changes = get_nested_value(item, "changes")
+        if isinstance(changes, dict) and (item.get("status") == "completed" or item.get("success")):
+            yield from ((events.CHANGED, path) for path in changes)
 
 
 FORMAT = events.TranscriptFormat(
-    codex.TABLE,
-    (("sessions", 3), (ARCHIVE, 0)),
-    r"rollout-(?:[\dT-]{19}|[^-]*)-([^._]+)[^.]*\.jsonl",
-    rb'\{"timestamp":[^,]*+, ?(?:"ordinal":[^,]*+, ?)?"type": ?"(?:(?!response_item"|session_meta")'
+    table=codex.TABLE,
+    trees=(("sessions", 3), (ARCHIVE, 0)),
+    file_name=r"rollout-(?:[\dT-]{19}|[^-]*)-([^._]+)[^.]*\.jsonl",
+    noise=rb'\{"timestamp":[^,]*+, ?(?:"ordinal":[^,]*+, ?)?"type": ?"(?:(?!response_item"|session_meta")'
     rb'|response_item", ?"payload": ?\{"type": ?"(?:(?!message"|function_call_output")'
     rb'|message", ?(?:"id":[^,]*+, ?)?"role": ?"developer"|function_call_output"' + events.NO_MAIL + b"))",
-    (b'"task_complete"', b'"changes"'),
-    _parse_codex_record_events,
-    rb'\A[^\n]*?"source": ?"(exec")?',
-    b'"session_meta"',
+    work=(b'"task_complete"', b'"changes"'),
+    events=_parse_codex_record_events,
+    origin=rb'\A[^\n]*?"source": ?"(exec")?',
+    header=b'"session_meta"',
 )

@@ -13,13 +13,25 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.definition import AgentDefinition
 
-USER, ASSISTANT, MAIL, NAME = SEARCHABLE_KINDS = ("user", "assistant", "message", "name")
-"""The searchable kinds. Mail is included because tasks from other agents arrive as mail."""
-WOKEN, CHANGED, ENDED = "woken", "changed", "ended"
-"""A turn started without a user prompt; a file was edited; a turn ended with an answer."""
-LOCAL, COPIED = "local", "copied"
-"""The previous prompt was a command like `/model` and started no turn; this turn was copied by a fork."""
-FOLDER, BRANCH, SUBAGENT = "folder", "branch", "subagent"
+USER = "user"
+ASSISTANT = "assistant"
+MAIL = "message"
+NAME = "name"
+SEARCHABLE_KINDS = (USER, ASSISTANT, MAIL, NAME)
+"""Mail is included because tasks from other agents arrive as mail."""
+WOKEN = "woken"
+"""A turn started without a prompt from the user."""
+CHANGED = "changed"
+"""A file was edited."""
+ENDED = "ended"
+"""A turn ended with an answer."""
+LOCAL = "local"
+"""The previous prompt was a command like `/model`, and started no turn."""
+COPIED = "copied"
+"""This turn was copied by a fork."""
+FOLDER = "folder"
+BRANCH = "branch"
+SUBAGENT = "subagent"
 
 Event = tuple[str, str]
 """The event's kind and text."""
@@ -27,17 +39,21 @@ Event = tuple[str, str]
 NO_MAIL = rb"(?![^\]]{0,600}+\] \[)"
 """A regex fragment that rejects tool results that start like the output of a mail poll."""
 _MAIL = re.compile(r"\[\d{4}-[\d:T-]{14}Z\] \[[^\]\n]{1,200}\] ")
+"""The time and sender before a message, as in `[2026-01-31T09:30:00Z] [api] hello`."""
+MAIL_NOTICE_TAG = "[sot-comm] "
 _NOT_TYPED = re.compile(
     r"\[sot-comm\] |\[Request interrupted|/sot-session-start$|# AGENTS\.md instructions"
     r"|<(?:local-command-|bash-std|system-reminder|task-notification|ide_|environment_context|user_instructions"
     r"|turn_aborted|user_shell_command|subagent_notification|hook_prompt|skill>)"
 )
+"""The start of text that is logged as a prompt although the user did not type it, such as `<system-reminder>`."""
 
 
 class TranscriptFormat(NamedTuple):
     """Describes where one agent stores its transcripts and how to parse them."""
 
     table: AgentDefinition
+    """The definition of the agent that writes these transcripts."""
     trees: tuple[tuple[str, int], ...]
     """Subfolders of the config folder, each with the depth at which transcripts are stored."""
     file_name: str
@@ -66,6 +82,11 @@ def event_from_prompt(parts: list[str]) -> Event:
     """
     typed = "\n".join([part for part in parts if not _NOT_TYPED.match(part)])
     return (USER if typed else WOKEN), typed
+
+
+def is_mail_notice(parts: list[str]) -> bool:
+    """Return whether a prompt is only our notice of new mail, typed or wrapped by the agent."""
+    return event_from_prompt(parts)[0] == WOKEN and any(MAIL_NOTICE_TAG in part for part in parts)
 
 
 def mail_events_from_tool_output(output: str) -> list[Event]:

@@ -35,8 +35,14 @@ def clip_around_match(text: str, terms: tuple[str, ...], chars: int, lead: int) 
     An ellipsis marks each end at which `text` was cut.
     """
     position = _find_term(text.lower(), terms[0]) if terms else 0
-    start = 0 if position <= lead else text.find(" ", position - lead, position) + 1 or position - lead
-    return "…" * (start > 0) + text[start : start + chars] + "…" * (start + chars < len(text))
+    start = 0
+    if position > lead:
+        # Start at a word, if one begins within the lead.
+        space = text.find(" ", position - lead, position)
+        start = space + 1 if space >= 0 else position - lead
+    prefix = "…" if start > 0 else ""
+    suffix = "…" if start + chars < len(text) else ""
+    return prefix + text[start : start + chars] + suffix
 
 
 def make_excerpt(text: str, terms: tuple[str, ...] = ()) -> str:

@@ -10,12 +10,12 @@ MAX_TRIES = 10
 
 
 class CheckState(Enum):
-    """The values are those of `list --json`."""
+    """How far the check of an agent's work has come, or its result. The values are those of `list --json`."""
 
     AFTER_TURN = "after_turn"
     """The check will run when the agent has finished a turn."""
     CHECKING = "checking"
-    """It runs, or waits for other checks or a merge."""
+    """The check runs, or waits for other checks or a merge."""
     PASSED = "passed"
     FAILED = "failed"
     """The work fails the set-up or the check, or exceeds the time limit. Work that conflicts is checked alone."""
@@ -24,6 +24,19 @@ class CheckState(Enum):
     NO_CHANGES = "no_changes"
     """The agent changed nothing, or its work has been merged."""
     NOT_RUN = "not_run"
+
+
+class CheckStep(Enum):
+    """What a check in the state `CHECKING` is doing."""
+
+    WAITING = "waiting"
+    """It waits for other checks or a merge."""
+    SETUP = "setup"
+    CHECK = "check"
+    BASE = "base"
+    """It has failed, and is run on the base alone."""
+    BASE_TESTS = "base_tests"
+    """It has passed, and the base's version of the changed tests is run."""
 
 
 class Hunk(NamedTuple):
@@ -41,7 +54,7 @@ class Hunk(NamedTuple):
 
     @property
     def line_numbers(self) -> range:
-        """In the new file, or in the old one if it only removes."""
+        """The hunk's line numbers in the new file, or in the old one if it only removes lines."""
         return range(self.old_start + 1, self.old_end + 1) if self.only_removes else range(self.start + 1, self.end + 1)
 
 
@@ -51,7 +64,7 @@ class UntestedSearch(NamedTuple):
     is_running: bool = True
     changes: tuple[Hunk, ...] = ()
     unreached: tuple[str, ...] = ()
-    """The first few files with changes that it did not get to, and in `reason` why."""
+    """The first few files with changes that the search did not get to. `reason` says why."""
     reason: str = ""
     runs: int = 0
     secs: float = 0.0
@@ -63,7 +76,7 @@ class BaseTestResult(NamedTuple):
     failure: str = ""
     """One line of their output; empty if they pass."""
     names: tuple[str, ...] = ()
-    """The first few that fail, of `total`. Unknown runners give none."""
+    """The first few of the `total` tests that fail. Empty if the runner's output is not understood."""
     total: int = 0
 
 
@@ -76,7 +89,7 @@ class PassEvidence(NamedTuple):
     skipped: int = 0
     """How many tests the check's output says were skipped."""
     base_tests: BaseTestResult | None = None
-    """None unless the work changed tests, and the base's tests could tell what that hides."""
+    """None unless the work changed tests or their settings."""
     search: UntestedSearch | None = None
 
     @property
@@ -91,6 +104,8 @@ class TurnEnd(NamedTuple):
     answer_end: str = ""
     asks: bool = False
     hanging_command: str = ""
+    answer: str = ""
+    """The start of the agent's answer, as in `Session.answer`."""
 
 
 class WorkDoubts(NamedTuple):
@@ -119,7 +134,7 @@ class WorkCheck(NamedTuple):
     repository: str = ""
     """The git folder that the project's worktrees share."""
     changed_tests: tuple[str, ...] = ()
-    """The first few tests and files of the check itself that were changed or deleted on the way to a pass."""
+    """The first few of the base's tests, and files of the check itself, that the work changes or deletes."""
     attempt: int = 1
     tries: int = 0
     """How many attempts the user allowed, counting the first."""
@@ -136,46 +151,36 @@ class WorkCheck(NamedTuple):
     conflicts: tuple[str, ...] | None = None
     """The first few files in which the work conflicts with its base; None if that is not known."""
     project_has_none: bool = False
-    """It was not run because the project has no check."""
+    """The check was not run because the project has no check."""
     evidence: PassEvidence = PassEvidence()
     turn_end: TurnEnd = TurnEnd()
     doubts: WorkDoubts = WorkDoubts()
+    is_merged: bool = False
+    """The state is `NO_CHANGES` because the base already holds all of the work."""
+    has_base_moved: bool = False
+    """The result is from before its base moved. The work's own landing checks it on the new base."""
+    is_kept: bool = False
+    """Mail has started `turn`, and that changed no file. The rest is about the turn that ended at `finished_at`."""
+    step: CheckStep = CheckStep.CHECK
+    """Filled in for `Fleet.checks`. A stored record always has the default."""
 
     def without_result(self, state: CheckState) -> WorkCheck:
-        cleared = self._replace(summary="", commit="", changed_tests=(), conflicts=None)
-        return cleared._replace(state=state, evidence=PassEvidence(), doubts=WorkDoubts())
-
-    @property
-    def held(self) -> str:
-        """Why work that failed no check is not a finished task, or "". Its followers then wait for the user."""
-        if self.state not in {CheckState.PASSED, CheckState.NOT_RUN} and not self.doubts.is_untouched:
-            return ""
-        reasons = {
-            "asks a question": self.turn_end.asks,
-            "left a command running": self.turn_end.hanging_command,
-            "removed tests": self.doubts.lost_tests,
-            "changed nothing": self.doubts.is_untouched,
-        }
-        return next(filter(reasons.get, reasons), "")
-
-    @property
-    def has_passed(self) -> bool:
-        return self.state is CheckState.PASSED and not self.held
+        """Return a copy in another state, without the last result but with the tries, the turn and the branch."""
+        cleared = self._replace(summary="", commit="", changed_tests=(), conflicts=None, is_merged=False)
+        return cleared._replace(state=state, evidence=PassEvidence(), doubts=WorkDoubts(), has_base_moved=False)
 
     @property
     def has_doubtful_tests(self) -> bool:
+        """Whether the work changes tests, and the base's tests have not been seen to pass on it."""
         base = self.evidence.base_tests
         return bool(self.changed_tests) and (base is None or bool(base.failure))
 
     @property
-    def needs_a_look(self) -> bool:
-        is_in_doubt = any((self.has_doubtful_tests, self.evidence.first_failure, self.held, *self.doubts))
-        return self.is_final and (is_in_doubt or self.state not in {CheckState.PASSED, CheckState.NO_CHANGES})
-
-    @property
     def is_final(self) -> bool:
+        """Whether the check has a result that no retry is about to replace."""
         return self.state not in {CheckState.AFTER_TURN, CheckState.CHECKING} and not self.will_retry
 
 
 def describe_skipped_tests(count: int) -> str:
-    return f"{count:,} test{'s' * (count > 1)} skipped" if count else ""
+    noun = "tests" if count > 1 else "test"
+    return f"{count:,} {noun} skipped" if count else ""

@@ -8,11 +8,15 @@ from sot_tui.base.clock import format_age
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Iterable, Mapping, Sequence
 
 RESUME_HINT = "An ended agent can be resumed from the history"
-"""What an undo says, unless the engine resumes them."""
+"""What an undo says, unless the engine resumes the agents itself."""
 RESUMES_LABEL = "Resumes"
+NO_COMMITS = "has no commits to merge"
+"""What a plan and its result say of a task that is only cleaned up."""
+NOT_PUSHED = "Not pushed:"
+"""Begins the last sentence of a landing, which says how far the target is ahead of its upstream."""
 
 
 class LandingForecast(NamedTuple):
@@ -22,21 +26,27 @@ class LandingForecast(NamedTuple):
     conflicts_with: tuple[str, ...] = ()
     """The target's name, or the keys of earlier tasks."""
     follows: str = ""
-    """The key of the task that it builds on, if that will not land."""
+    """The key of the task that this one builds on, if that task will not land."""
     problem: str = ""
-    """Any other reason why it will not land."""
+    """Any other reason why the task will not land."""
     has_changes: bool = True
     untried: str = ""
-    """Why it is not known whether it conflicts."""
+    """Why the trial merge could not be made, so that conflicts are unknown."""
     changelogs: tuple[str, ...] = ()
     merged_changelogs: tuple[str, ...] = ()
-    """Those of the changelogs that it adds to which git could not merge."""
+    """`changelogs` are those that the task adds to. These are the ones that git could not merge, but we did."""
     relocking: tuple[str, ...] = ()
     """A sentence for each lock file that is regenerated."""
+    upstream: str = ""
+    """How its target stands to the remote's, if there is anything to say."""
 
     @property
     def stays(self) -> bool:
         return bool(self.conflicts or self.follows or self.problem)
+
+    @property
+    def lands(self) -> bool:
+        return self.has_changes and not self.stays
 
     def explain_why_it_stays(self, names: Mapping[str, str]) -> str:
         """Return words to follow the task's name, or "" if it lands."""
@@ -45,25 +55,64 @@ class LandingForecast(NamedTuple):
             return f" conflicts with {others} in {_list_some(self.conflicts)}"
         if self.follows:
             return f" follows {names.get(self.follows, self.follows)}"
-        return self.problem and f": {self.problem}"
+        return f": {self.problem}" if self.problem else ""
 
 
 def _list_some(names: Sequence[str]) -> str:
-    return ", ".join(names[:3]) + f" and {len(names) - 3:,} more" * (len(names) > 3)
+    listed = ", ".join(names[:3])
+    return f"{listed} and {len(names) - 3:,} more" if len(names) > 3 else listed
+
+
+def format_landing_title(method: str, forecasts: Iterable[LandingForecast], targets: str) -> str:
+    """Return the heading for several tasks, such as `Merge 3 tasks into main`. It counts only those that land."""
+    count = sum(forecast.lands for forecast in forecasts)
+    if not count:
+        return f"Go on, although no task would land on {targets}"
+    tasks = f"{count} tasks" if count > 1 else "1 task"
+    if method == "pr":
+        return f"Send {tasks} as one pull request into {targets}"
+    preposition = "onto" if method == "rebase" else "into"
+    return f"{method.capitalize()} {tasks} {preposition} {targets}"
 
 
 def describe_check(*, is_checked: bool, secs: int) -> str:
-    duration = f" (about {f'{secs} s' if secs < 120 else format_age(secs)})" * bool(secs)
-    return f"after one check{duration}" if is_checked else "without a check"
+    if not is_checked:
+        return "without a check"
+    if not secs:
+        return "after one check"
+    duration = f"{secs} s" if secs < 120 else format_age(secs)
+    return f"after one check (about {duration})"
+
+
+def list_conflicts_between_requests(forecasts: Mapping[str, LandingForecast], names: Mapping[str, str]) -> list[str]:
+    """Say which tasks conflict with each other if each gets a pull request. A forge merges no changelog by entries."""
+    warnings = [
+        names[key] + item.explain_why_it_stays(names)
+        for key, item in forecasts.items()
+        if any(other in forecasts for other in item.conflicts_with)
+    ]
+    entries = Counter(path for item in forecasts.values() for path in item.changelogs)
+    merged = dict.fromkeys(path for item in forecasts.values() for path in item.merged_changelogs)
+    return warnings + [
+        f"{entries[path]} tasks conflict with each other in {path}" for path in merged if entries[path] > 1
+    ]
 
 
 def summarize_landing(
-    forecasts: Mapping[str, LandingForecast], names: Mapping[str, str], check: str
+    forecasts: Mapping[str, LandingForecast], names: Mapping[str, str], check: str, *, for_request: bool = False
 ) -> list[tuple[str, str]]:
-    """Return lines such as `11`, `land together, after one check`. The count is empty where a line adds to the last."""
-    landing = [item for item in forecasts.values() if item.has_changes and not item.stays]
+    """Return the summary of a landing as (count, text) lines, such as `11`, `land together, after one check`.
+
+    The count is empty where a line adds to the one above. `names` gives each task's name by its key.
+    """
+    landing = [item for item in forecasts.values() if item.lands]
     staying = [names[key] + item.explain_why_it_stays(names) for key, item in forecasts.items() if item.stays]
-    lines = [(str(len(landing)), f"{'land together' if landing[1:] else 'lands'}, {check}")] * bool(landing)
+    lines = []
+    if landing:
+        verb = "land together" if len(landing) > 1 else "lands"
+        if for_request:
+            verb = "go out together" if len(landing) > 1 else "goes out"
+        lines.append((str(len(landing)), f"{verb}, {check}"))
     entries = Counter(path for item in landing for path in item.changelogs)
     for path in dict.fromkeys(path for item in landing for path in item.merged_changelogs):
         tasks = f"{entries[path]} tasks" if entries[path] > 1 else "both sides"
@@ -74,8 +123,10 @@ def summarize_landing(
         for key, item in forecasts.items()
         if item.untried
     ]
-    if idle := len(forecasts) - len(landing) - len(staying):
+    lines += [("", sentence) for sentence in dict.fromkeys(item.upstream for item in forecasts.values()) if sentence]
+    idle = len(forecasts) - len(landing) - len(staying)
+    if idle:
         lines.append((str(idle), f"{'have' if idle > 1 else 'has'} nothing to merge"))
-    if staying[1:]:
-        return [*lines, (str(len(staying)), "stay:"), *(("", reason) for reason in staying)]
-    return lines + [("1", f"stays: {reason}") for reason in staying]
+    if len(staying) > 1:
+        return [*lines, (str(len(staying)), "are left out:"), *(("", reason) for reason in staying)]
+    return lines + [("1", f"is left out: {reason}") for reason in staying]

@@ -73,7 +73,18 @@ class GitStatus(NamedTuple):
     earlier_files: int = 0
     """How many changed files are not counted, because they are as they were before the agent started."""
     work: str = ""
+    """What earlier releases identify accepted work by: `contents`, or the commit if nothing is uncommitted."""
+    contents: str = ""
     """A hash of the working files alone. Unlike `version`, it stays when they are committed or their base lands."""
+
+    @property
+    def work_version(self) -> str:
+        """What an acceptance is about. Older engines send only `work`, or only `version`."""
+        return self.contents or self.work or self.version
+
+    def has_work_version(self, version: str) -> bool:
+        """Return whether these are the files that this release, or an earlier one, calls `version`."""
+        return bool(version) and version in {self.work_version, self.work}
 
 
 def sum_changed_files_and_lines(files: tuple[ChangedFile, ...]) -> ChangedFileAndLineCounts:

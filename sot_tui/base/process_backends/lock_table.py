@@ -39,9 +39,8 @@ def parse_proc_locks(text: bytes) -> tuple[KernelLockEntry, ...]:
         kind, _, access, pid, file = fields[:5]
         file_id = _parse_device_and_inode(file)
         if file_id is not None and access in {"READ", "WRITE"} and pid.removeprefix("-").isdecimal():
-            locks.append(
-                KernelLockEntry(kind, access == "WRITE", int(pid), (file_id[0], file_id[1]), file_id[2], waiting)
-            )
+            major, minor, inode = file_id
+            locks.append(KernelLockEntry(kind, access == "WRITE", int(pid), (major, minor), inode, waiting))
     return tuple(locks)
 
 
@@ -50,7 +49,8 @@ def _parse_device_and_inode(file: str) -> tuple[int, int, int] | None:
     parts = file.split(":")
     if len(parts) != 3:
         return None  # the kernel prints `<none>:0` for a file that it cannot identify
+    major, minor, inode = parts
     try:
-        return int(parts[0], 16), int(parts[1], 16), int(parts[2])
+        return int(major, 16), int(minor, 16), int(inode)
     except ValueError:
         return None

@@ -47,6 +47,7 @@ def find_lock_holder_pid(path: str) -> int | None:
             file = os.lstat(path)
         except FileNotFoundError:
             return None
+        # Opening and closing a file that we have locked would release our lock.
         if any(pid == os.getpid() and os.path.samestat(file, ours) for pid, ours in _held.values()):
             return os.getpid()
         descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_NOFOLLOW)

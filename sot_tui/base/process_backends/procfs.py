@@ -21,7 +21,20 @@ OWN_MOUNTS = f"{ROOT}/self/mountinfo"
 """This process's mounts, one per line (proc_pid_mountinfo(5))."""
 OWN_CGROUP = f"{ROOT}/self/cgroup"
 
+# Positions in /proc/PID/stat, counted from the field after the process's name (proc_pid_stat(5)).
+_STAT_STATE = 0
+_STAT_PARENT = 1
+_STAT_TERMINAL = 4
+_STAT_START_TICK = 19
+# Positions in a line of /proc/PID/net/tcp. An address is `HOST:PORT` in hexadecimal.
+_TCP_LOCAL_ADDRESS = 1
+_TCP_REMOTE_ADDRESS = 2
+_TCP_STATE = 3
+_TCP_OWNER = 7
+_TCP_INODE = 9
+
 _TCP_LISTENING = "0A"
+_TERMINAL_PREFIX_BY_MAJOR = {136: "pts/", 4: "tty"}
 
 
 def list_pids() -> list[int]:
@@ -33,9 +46,12 @@ def list_pids() -> list[int]:
 
 def read_process_status(pid: int) -> ProcessStatus:
     name, fields = _read_proc_stat_fields(pid)
-    if fields[0] in {b"Z", b"X"}:
+    state = fields[_STAT_STATE]
+    if state in {b"Z", b"X"}:  # a zombie, or dead
         raise ProcessLookupError(pid)
-    return ProcessStatus(int(fields[1]), name, int(fields[19]), fields[0] == b"T")
+    return ProcessStatus(
+        parent=int(fields[_STAT_PARENT]), name=name, start_tick=int(fields[_STAT_START_TICK]), is_stopped=state == b"T"
+    )
 
 
 def read_owner_uid(pid: int) -> int:
@@ -67,8 +83,10 @@ def read_cwd(pid: int) -> str:
 
 
 def read_controlling_terminal(pid: int) -> str:
-    device = int(_read_proc_stat_fields(pid)[1][4]) & 0xFFFFFFFF
-    return {136: f"pts/{os.minor(device)}", 4: f"tty{os.minor(device)}"}.get(os.major(device), "")
+    _, fields = _read_proc_stat_fields(pid)
+    device = int(fields[_STAT_TERMINAL]) & 0xFFFFFFFF  # `tty_nr`, which is printed as a signed number
+    prefix = _TERMINAL_PREFIX_BY_MAJOR.get(os.major(device))
+    return f"{prefix}{os.minor(device)}" if prefix else ""
 
 
 def find_terminal_of_stdin(pid: int) -> str:
@@ -92,9 +110,9 @@ def list_listening_ports(pid: int) -> list[int]:
     if not any(name.startswith("socket:") for name in sockets):
         return []
     return [
-        int(fields[1].rpartition(":")[2], 16)
+        int(fields[_TCP_LOCAL_ADDRESS].rpartition(":")[2], 16)
         for fields in _read_tcp_sockets(str(pid))
-        if fields[3] == _TCP_LISTENING and f"socket:[{fields[9]}]" in sockets
+        if fields[_TCP_STATE] == _TCP_LISTENING and f"socket:[{fields[_TCP_INODE]}]" in sockets
     ]
 
 
@@ -128,12 +146,20 @@ def holds_exclusive_flock(pid: int, path: str) -> bool:
 
 def find_tcp_socket_owners(local: tuple[str, int], remote: tuple[str, int]) -> set[int]:
     """Return the user ids that own the TCP socket connecting `local` to `remote`, each an (IPv4 address, port) pair."""
-    ends = [
-        f"{int.from_bytes(bytes(map(int, host.split('.'))), sys.byteorder):08X}:{port:04X}"
-        for host, port in (local, remote)
-    ]
+    local_end = _format_tcp_address(*local)
+    remote_end = _format_tcp_address(*remote)
     # The socket may be an IPv6 one, whose addresses end in the IPv4 ones.
-    return {int(fields[7]) for fields in _read_tcp_sockets("self") if all(map(str.endswith, fields[1:3], ends))}
+    return {
+        int(fields[_TCP_OWNER])
+        for fields in _read_tcp_sockets("self")
+        if fields[_TCP_LOCAL_ADDRESS].endswith(local_end) and fields[_TCP_REMOTE_ADDRESS].endswith(remote_end)
+    }
+
+
+def _format_tcp_address(host: str, port: int) -> str:
+    """Format an IPv4 address as the kernel does: as one hexadecimal number, in the machine's byte order."""
+    octets = bytes(map(int, host.split(".")))
+    return f"{int.from_bytes(octets, sys.byteorder):08X}:{port:04X}"
 
 
 def read_pid_namespace() -> str:
@@ -150,9 +176,9 @@ def read_start_time_in_ticks(pid: int, root: str = ROOT) -> str:
     _require_own_pid_namespace(root)
     with open(f"{root}/{pid}/stat", "rb") as file:
         fields = file.read().rpartition(b")")[2].split()
-    if len(fields) < 20 or _has_boot_time_offset(root):
+    if len(fields) <= _STAT_START_TICK or _has_boot_time_offset(root):
         raise OSError(errno.EIO, "the start time is unreliable")
-    return fields[19].decode("ascii", "replace")
+    return fields[_STAT_START_TICK].decode("ascii", "replace")
 
 
 def _require_own_pid_namespace(root: str) -> None:
@@ -182,7 +208,8 @@ def set_own_process_name(name: str) -> None:
 
 
 def _find_descriptors_for_file(pid: int, path: str) -> list[str]:
-    wanted, descriptors = os.lstat(path), []
+    wanted = os.lstat(path)
+    descriptors = []
     for descriptor in os.listdir(f"{ROOT}/{pid}/fd"):
         with suppress(OSError):
             if os.path.samestat(wanted, os.stat(f"{ROOT}/{pid}/fd/{descriptor}")):
@@ -198,9 +225,10 @@ def _read_tcp_sockets(process: str) -> Iterator[list[str]]:
 
 def _read_proc_stat_fields(pid: int) -> tuple[str, list[bytes]]:
     """Return a process's name, and the fields of its `stat` file that follow the name."""
+    # The name is in parentheses, and may itself contain spaces and parentheses.
     head, _, rest = _read_proc_pid_file(pid, "stat").rpartition(b")")
     fields = rest.split()
-    if len(fields) < 20:
+    if len(fields) <= _STAT_START_TICK:
         raise OSError(errno.EIO, "the process status is incomplete")
     return head.partition(b"(")[2].decode("utf-8", "replace"), fields
 

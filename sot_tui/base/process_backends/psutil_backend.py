@@ -29,11 +29,13 @@ def list_pids() -> list[int]:
 
 def read_process_status(pid: int) -> ProcessStatus:
     # macOS stores start times by the wall clock, which can be set back, so they cannot order a parent and its child.
-    with _convert_psutil_errors_to_os_errors(), (process := psutil.Process(pid)).oneshot():
-        state = process.status()
-        if state in {psutil.STATUS_ZOMBIE, psutil.STATUS_DEAD}:
-            raise ProcessLookupError(pid)
-        return ProcessStatus(process.ppid(), process.name(), is_stopped=state == psutil.STATUS_STOPPED)
+    with _convert_psutil_errors_to_os_errors():
+        process = psutil.Process(pid)
+        with process.oneshot():
+            state = process.status()
+            if state in {psutil.STATUS_ZOMBIE, psutil.STATUS_DEAD}:
+                raise ProcessLookupError(pid)
+            return ProcessStatus(process.ppid(), process.name(), is_stopped=state == psutil.STATUS_STOPPED)
 
 
 def read_owner_uid(pid: int) -> int:
@@ -55,7 +57,7 @@ def read_environment(pid: int) -> dict[str, str]:
     with _convert_psutil_errors_to_os_errors():
         environment = dict(psutil.Process(pid).environ())
     if not environment:  # for a restricted program, such as /bin/zsh, macOS reports no variables and no error
-        read_process_status(pid)
+        read_process_status(pid)  # raises if the reason is that it has exited
         raise PermissionError(errno.EPERM, "the environment is hidden")
     environment.pop(_LAUNCHER_VARIABLE, None)
     return environment

@@ -19,7 +19,7 @@ BACK_MESSAGE = "you are back: every agent shows its dialogs in its terminal"
 async def load_away_mode(core: EngineCore) -> None:
     """Read from disk whether the user has turned on away mode, and update the engine's state to match."""
     core.update_fleet(
-        away=await core.run_in_thread("desk", lambda: os.path.exists(paths.away_marker_path(core.environ)))
+        away=await core.run_in_thread("storage", lambda: os.path.exists(paths.away_marker_path(core.environ)))
     )
 
 
@@ -34,7 +34,7 @@ async def set_away_mode(core: EngineCore, *, away: bool) -> CommandOutcome:
             core.home.disk.write_new_file(paths.away_marker_path(core.environ), b"")
 
     try:
-        await core.run_in_thread("desk", write_or_remove_away_marker)
+        await core.run_in_thread("storage", write_or_remove_away_marker)
     except OSError as error:
         return CommandOutcome(
             good=False, sentence=f"{paths.away_marker_path(core.environ)} could not be written: {error.strerror}"

@@ -30,7 +30,8 @@ async def _answer_agent_request(context: CommandContext, command: needs.AnswerAg
 
     The id is looked up among pending requests first, then questions sent by mail, then dialogs on agents' screens.
     """
-    core, terminals = context.core, context.get(TerminalServices)
+    core = context.core
+    terminals = context.get(TerminalServices)
     return (
         await context.get(PendingRequests).answer(command)
         or await mail_questions.answer_mail_question(core, context.get(create_mail_service), command)
@@ -67,7 +68,8 @@ async def _read_keyboard_only_dialogs(
     context: CommandContext, _command: needs.ReadKeyboardOnlyDialogs
 ) -> needs.KeyboardOnlyDialogs:
     terminals = context.get(TerminalServices)
-    if (rows := terminals.rows) is None:
+    rows = terminals.rows
+    if rows is None:
         return needs.KeyboardOnlyDialogs()
     requests = await screen_dialogs.read_screen_dialogs_as_requests(
         terminals.dialogs, rows, context.core.fleet, context.home.clock.now()
@@ -88,11 +90,14 @@ async def _mark_turn_seen(context: CommandContext, command: needs.MarkTurnSeen) 
     agent's registry entry.
     """
     core = context.core
-    fleet, rows = core.fleet, context.get(TerminalServices).rows
+    fleet = core.fleet
+    rows = context.get(TerminalServices).rows
     agent = get_roster(fleet).find(command.handle)
     if agent and agent.entry.done and not agent.is_local:
         return await context.get(RemoteScreenClient).mark_turn_seen(fleet, agent.address)
-    row, session = (agent.row, agent.session) if agent else (None, None)
+    row = agent.row if agent else None
+    session = agent.session if agent else None
+    # A turn that no hook has recorded is not in the registry. Only its session or terminal knows of it.
     is_in_registry = agent is None or agent.entry.done or not agent.has_unseen_result(core.home.clock.now())
     if session and session.unseen:
         try:
@@ -102,15 +107,13 @@ async def _mark_turn_seen(context: CommandContext, command: needs.MarkTurnSeen) 
         except OSError as error:
             if not is_in_registry:
                 return CommandOutcome.failure(f"it could not be marked as seen: {error.strerror}")
-        sessions = {
-            line: other._replace(unseen=False)
-            if (other.id, other.finished) == (session.id, session.finished)
-            else other
-            for line, other in core.fleet.sessions.items()
-        }
+        sessions = dict(core.fleet.sessions)
+        for key, other in sessions.items():  # a conversation can be open more than once
+            if (other.id, other.finished) == (session.id, session.finished):
+                sessions[key] = other._replace(unseen=False)
         core.update_fleet(sessions=sessions)
     if agent is None or is_in_registry:
-        address = (agent and agent.address) or command.handle
+        address = agent.address if agent and agent.address else command.handle
         written = await core.run_registry_write(
             "our own write (clear done)", lambda: registry.clear_done_flag(core.home, address, fleet.host)
         )
@@ -121,29 +124,30 @@ async def _mark_turn_seen(context: CommandContext, command: needs.MarkTurnSeen) 
         return CommandOutcome(good=True, sentence=f"marked @{address} as seen" if written is not None else "")
     if rows and row:
         await rows.mark_turn_seen(row.id)
-    return CommandOutcome(good=True, sentence=f"marked {row.label if row else agent.label or agent.address} as seen")
+    name = row.label if row else (agent.label or agent.address)
+    return CommandOutcome(good=True, sentence=f"marked {name} as seen")
 
 
 @command_handler(needs.SnoozeWaitingAgent, log=EventTopic.ASIDE, rescan=False)
 async def _snooze_waiting_agent(context: CommandContext, command: needs.SnoozeWaitingAgent) -> CommandOutcome:
-    core, fleet, handle = context.core, context.core.fleet, command.handle
+    core = context.core
+    fleet = context.core.fleet
+    handle = command.handle
     agent = get_roster(fleet).find(handle)
     if agent is None or (command.aside and get_reason_agent_needs_user(fleet, agent, core.home.clock.now()) is None):
         return CommandOutcome.failure(f"@{handle} does not need you")
-    name, marks = (
-        agent.mention,
-        {key: mark for key, mark in fleet.aside.items() if _should_keep_snooze(fleet, key)},
-    )
+    name = agent.mention
+    marks = {key: mark for key, mark in fleet.aside.items() if _should_keep_snooze(fleet, key)}
     if command.aside:
         marks[handle] = capture_state_for_snooze(agent)
     else:
         marks.pop(handle, None)
-    if error := await core.run_in_thread("desk", lambda: snoozes.write_snoozes(core.home, core.environ, marks)):
+    error = await core.run_in_thread("storage", lambda: snoozes.write_snoozes(core.home, core.environ, marks))
+    if error:
         return CommandOutcome.failure(f"{name} was not snoozed: {error}")
     core.update_fleet(aside=marks)
-    return CommandOutcome(
-        True, f"set {name} aside until something changes" if command.aside else f"{name} needs you again"
-    )
+    sentence = f"set {name} aside until something changes" if command.aside else f"{name} needs you again"
+    return CommandOutcome(good=True, sentence=sentence)
 
 
 def _should_keep_snooze(fleet: Fleet, handle: str) -> bool:

@@ -21,7 +21,8 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.wake.terminal import ScreenSnapshot
 
-MAX_READS, PAUSE_SECS = 20, 0.08
+MAX_READS = 20
+PAUSE_SECS = 0.08
 """The hook fires before the dialog is drawn: by half a second, and at times by a whole second."""
 
 
@@ -31,7 +32,9 @@ class DialogLabelReader:
     def __init__(
         self, environ: Mapping[str, str], rows: Callable[[], RowManager | None], in_thread: ThreadRunner
     ) -> None:
-        self._environ, self._rows, self._in_thread = environ, rows, in_thread
+        self._environ = environ
+        self._rows = rows
+        self._in_thread = in_thread
 
     async def read_option_labels(self, session: Session, subject: str) -> tuple[str, ...]:
         """Return the option labels of the dialog about `subject`, a command or file name.
@@ -39,7 +42,8 @@ class DialogLabelReader:
         The result is empty if the dialog does not appear or its options are not numbered.
         """
         for _ in range(MAX_READS):
-            if (screen := await self._capture_screen(session)) is None:
+            screen = await self._capture_screen(session)
+            if screen is None:
                 break
             offer = choices.parse_dialog(screen)
             if offer and dialog_contains_text(offer.body, subject):
@@ -54,7 +58,8 @@ class DialogLabelReader:
         if session.tmux_socket and session.pane:
             return await self._in_thread(lambda: self._capture_tmux_pane(session))
         rows = self._rows()
-        if capsule := rows.get_capsule_client(session.row) if rows and session.row else None:
+        capsule = rows.get_capsule_client(session.row) if rows and session.row else None
+        if capsule:
             with suppress(CapsuleUnreachable):
                 return (await capsule.fetch_screen_snapshot()).screen
         return None

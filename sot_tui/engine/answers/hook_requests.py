@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
-from sot_tui.agents.doors import file_edits, hook_forms, mail_signals
-from sot_tui.agents.doors.request_form import PERMISSION, PermissionDialogContext
+from sot_tui.agents.channels import file_edits, hook_forms, mail_signals
+from sot_tui.agents.channels.request_form import PERMISSION, PermissionDialogContext
 from sot_tui.agents.sessions.session import CachedFileReader, get_nested_text, parse_timestamp
 from sot_tui.base import processes
 from sot_tui.base.errors import RefusedError
@@ -35,7 +35,7 @@ from sot_tui.wire import hook_to_engine
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.agents.doors.request_form import ReplyToAgentRequest, RequestForm
+    from sot_tui.agents.channels.request_form import ReplyToAgentRequest, RequestForm
     from sot_tui.agents.report import StatusReport
     from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.core import EngineCore
@@ -49,7 +49,8 @@ CONFIRM_SECS = 10.0
 """How long a hook has to confirm that it printed the answer."""
 APPEAR_SECS = 10.0
 """How long a dialog may take to appear after its hook was released. Another hook may have answered instead."""
-DIALOG_POLL_SECS, FILE_POLL_SECS = 0.25, 2.0
+DIALOG_POLL_SECS = 0.25
+FILE_POLL_SECS = 2.0
 MAX_REQUESTS_PER_AGENT = 32
 """Further requests from the same agent process must be answered in its terminal."""
 THREADS = 4
@@ -58,7 +59,10 @@ FILE_CHANGED = "the file has changed since that diff was shown, so nothing was a
 
 
 class HookRequestHandler:
-    """Turns incoming hook messages into pending requests that the user can answer."""
+    """Turns incoming hook messages into pending requests that the user can answer.
+
+    It counts the open requests of each agent process, to limit them and to know which one is on the screen.
+    """
 
     def __init__(
         self,
@@ -67,7 +71,9 @@ class HookRequestHandler:
         sessions: SessionWatcher,
         rows: Callable[[], RowManager | None],
     ) -> None:
-        self._core, self._requests, self._sessions = core, requests, sessions
+        self._core = core
+        self._requests = requests
+        self._sessions = sessions
         self._pool = GrowingThreadPool("requests", THREADS)
         self._labels = DialogLabelReader(core.environ, rows, self._pool.run)
         self._open_counts = Counter[int]()
@@ -83,15 +89,21 @@ class HookRequestHandler:
 
         `pid` is the hook process that sent the request.
         """
-        table = catalog.get_agent_definition(message.get_str("agent"))
-        agent, event = table.key, message.get_object_field("event")
+        definition = catalog.get_agent_definition(message.get_str("agent"))
+        agent = definition.key
+        event = message.get_object_field("event")
         form = hook_forms.form_from_hook_request(agent, event.fields)
-        shows_dialog, is_hidden = table.is_answered_by_hook, message.is_field_true("hidden")
-        if form is None or (is_hidden and not shows_dialog and not self._core.fleet.away):
+        shows_dialog = definition.is_answered_by_hook
+        is_hidden = message.is_field_true("hidden")
+        if form is None:
+            return
+        # A hidden dialog opens only after the hook has exited. A user who is present is left to answer it there.
+        if is_hidden and not shows_dialog and not self._core.fleet.away:
             return
         session = await self._find_session_that_ran_hook(pid, agent, event.session_id)
         if session is None or self._open_counts[session.pid] >= MAX_REQUESTS_PER_AGENT:
             return
+        # A further request of the same agent waits behind the dialog that is already open.
         is_on_screen = not is_hidden and not self._open_counts[session.pid]
         self._open_counts += Counter([session.pid])
         try:
@@ -103,22 +115,23 @@ class HookRequestHandler:
             request = _HookRequest(self._core, self._requests, self._pool.run, message, session)
             await request.prepare_form_and_pending_request(pid, dialog)
             if is_on_screen and session.row and form.kind == PERMISSION and not request.has_answer_options:
-                await request.show_read_only_until_dialog_closes(
-                    writer
-                )  # our terminal's dialog can be answered by keys
+                # A dialog in our own terminal can still be answered by keys.
+                await request.show_read_only_until_dialog_closes(writer)
                 return
             was_settled = await request.wait_for_answer(reader, writer)
-            if shows_dialog and not was_settled and (is_hidden or (request.asker and not is_on_screen)):
+            may_open_later = is_hidden or (request.asker and not is_on_screen)
+            if shows_dialog and not was_settled and may_open_later:
                 await request.show_read_only_until_dialog_closes(writer)
         finally:
-            self._open_counts -= Counter([session.pid])
+            self._open_counts -= Counter([session.pid])  # subtracting a counter also drops the counts of 0
 
     def _build_permission_dialog_context(self, session: Session, labels: tuple[str, ...]) -> PermissionDialogContext:
-        home, environ = self._core.home, self._core.environ
-        table = catalog.get_agent_definition(session.agent)
-        folder = session.account or table.default_folder(environ)
-        environ = {**environ, table.folder_variable: folder}
-        managed_in, _ = plugin.find_admin_managed_setting(home, table, environ, table.managed_rules_only)
+        home = self._core.home
+        environ = self._core.environ
+        definition = catalog.get_agent_definition(session.agent)
+        folder = session.account or definition.default_folder(environ)
+        environ = {**environ, definition.folder_variable: folder}
+        managed_in, _ = plugin.find_admin_managed_setting(home, definition, environ, definition.managed_rules_only)
         return PermissionDialogContext(labels, folder, bool(managed_in))
 
     async def _find_session_that_ran_hook(self, pid: int, agent: str, session_id: str) -> Session | None:
@@ -129,15 +142,10 @@ class HookRequestHandler:
         ancestors = await self._pool.run(lambda: set(processes.iter_ancestors(pid)))
 
         def find_in_known_sessions() -> Session | None:
-            known = self._core.fleet.sessions.values()
-            return next(
-                (
-                    session
-                    for session in known
-                    if (session.agent, session.id) == (agent, session_id) and session.pid in ancestors
-                ),
-                None,
-            )
+            for session in self._core.fleet.sessions.values():
+                if (session.agent, session.id) == (agent, session_id) and session.pid in ancestors:
+                    return session
+            return None
 
         if find_in_known_sessions() is None:
             await self._sessions.rescan_and_wait()
@@ -155,23 +163,30 @@ class _HookRequest:
     def __init__(
         self, core: EngineCore, requests: PendingRequests, in_thread: ThreadRunner, message: HookInput, session: Session
     ) -> None:
-        self._core, self._requests, self._in_thread = core, requests, in_thread
-        self._message, self._event, self._session = message, message.get_object_field("event").fields, session
+        self._core = core
+        self._requests = requests
+        self._in_thread = in_thread
+        self._message = message
+        self._event = message.get_object_field("event").fields
+        self._session = session
         self._since = min(parse_timestamp(message.fields.get("since")), core.home.clock.now())
         self._path = hook_forms.get_edited_file_path(session.agent, self._event)
         self._file: file_edits.FileSnapshot | None = None
         self._files = CachedFileReader(core.home.disk)
-        self._finished, self._confirmed = asyncio.Event(), False
-        self.asker = get_nested_text(self._event, "agent_id") and (
-            get_nested_text(self._event, "agent_type") or "a sub-agent"
-        )
+        self._finished = asyncio.Event()
+        self._confirmed = False
+        self.asker = ""
+        """The sub-agent that asks; empty for the session itself."""
+        if get_nested_text(self._event, "agent_id"):
+            self.asker = get_nested_text(self._event, "agent_type") or "a sub-agent"
 
     @property
     def has_answer_options(self) -> bool:
         return self._pending.form_to_display.is_answerable
 
     async def prepare_form_and_pending_request(self, hook_pid: int, dialog: PermissionDialogContext) -> None:
-        self._hook_pid, self._dialog = hook_pid, dialog
+        self._hook_pid = hook_pid
+        self._dialog = dialog
         self._file = await self._in_thread(self._read_file_to_edit) if self._path else None
         request_id, form = await self._in_thread(partial(self._build_request_form, self._file))
         session = self._session
@@ -191,7 +206,8 @@ class _HookRequest:
 
         Returns True if the request is known to be resolved, and False if its dialog may still be open.
         """
-        core, waiting = self._core, self._pending
+        core = self._core
+        waiting = self._pending
 
         def should_let_hook_exit_unanswered() -> bool:
             """Return whether the waiting hook should exit now, so that the agent can show its own dialog.
@@ -201,13 +217,18 @@ class _HookRequest:
             """
             return self._message.is_field_true("hidden") and not (core.fleet.away and self.has_answer_options)
 
-        if should_let_hook_exit_unanswered() or waiting.id in core.fleet.requests:
-            return not should_let_hook_exit_unanswered()
+        if should_let_hook_exit_unanswered():
+            return False
+        if waiting.id in core.fleet.requests:
+            return True
         waiting.send = partial(self._send_reply, writer)
         listening = asyncio.create_task(self._wait_for_hook_confirmation(reader))
-        stop_listening = core.subscribe_to_changes(
-            lambda: self._finished.set() if should_let_hook_exit_unanswered() and not waiting.answered else None
-        )
+
+        def finish_if_hook_should_exit() -> None:
+            if should_let_hook_exit_unanswered() and not waiting.answered:
+                self._finished.set()
+
+        stop_listening = core.subscribe_to_changes(finish_if_hook_should_exit)
         self._requests.add(waiting)
         try:
             while not await wait_for_event(self._finished, self._poll_interval_secs()):
@@ -223,8 +244,9 @@ class _HookRequest:
 
     async def show_read_only_until_dialog_closes(self, writer: asyncio.StreamWriter) -> None:
         """Let the hook exit, and show the request read-only on the dashboard while the agent's own dialog is open."""
-        writer.write(b"\n")
-        clock, offered = self._core.home.clock, self._pending
+        writer.write(b"\n")  # an empty line means "no answer"
+        clock = self._core.home.clock
+        offered = self._pending
         deadline = clock.monotonic() + APPEAR_SECS
         report = await self._in_thread(self._read_session_state)
         while report and not report.is_blocked and clock.monotonic() < deadline:
@@ -250,7 +272,8 @@ class _HookRequest:
             # A new timestamp with the same kind of dialog means that the session has worked in between.
             while report and report.is_blocked and (report.since == previous.since or report.kind != previous.kind):
                 await asyncio.sleep(DIALOG_POLL_SECS)
-                previous, report = report, await self._in_thread(self._read_session_state)
+                previous = report
+                report = await self._in_thread(self._read_session_state)
         finally:
             self._requests.remove(waiting)
 
@@ -258,7 +281,9 @@ class _HookRequest:
         return await self._in_thread(self._has_subagent_tool_call_finished) if self.asker else False
 
     def _poll_interval_secs(self) -> float | None:
-        return DIALOG_POLL_SECS if self.asker and not self._path else FILE_POLL_SECS if self._path else None
+        if self._path:
+            return FILE_POLL_SECS
+        return DIALOG_POLL_SECS if self.asker else None
 
     async def _wait_for_hook_confirmation(self, reader: asyncio.StreamReader) -> None:
         with suppress(OSError):
@@ -266,7 +291,12 @@ class _HookRequest:
         self._finished.set()
 
     async def _send_reply(self, writer: asyncio.StreamWriter, reply: ReplyToAgentRequest) -> str:
+        """Pass an answer to the hook. Return "" once it confirms, or else `TOO_LATE` or `NOT_CONFIRMED`.
+
+        Raises RefusedError if the answer approves a diff that is out of date.
+        """
         shown_id = self._pending.id
+        # The user approves the diff that they saw, so the file is compared once more.
         if hook_forms.reply_allows_tool(reply):
             await self._refresh_diff_if_file_changed(is_answering=True)
         if self._finished.is_set() or await self._is_subagent_request_resolved():
@@ -280,7 +310,10 @@ class _HookRequest:
 
     async def _refresh_diff_if_file_changed(self, *, is_answering: bool = False) -> None:
         """If the file that the agent wants to edit has changed, show the updated diff under a new request id."""
-        if not self._path or (file := await self._in_thread(self._read_file_to_edit)) == self._file:
+        if not self._path:
+            return
+        file = await self._in_thread(self._read_file_to_edit)
+        if file == self._file:
             return
         request_id, form = await self._in_thread(partial(self._build_request_form, file))
         if is_answering or not self._pending.answered:
@@ -309,16 +342,15 @@ class _HookRequest:
 
         Return None once the agent has exited or the tool call that needed permission has ended.
         """
-        home, environ, session = self._core.home, self._core.environ, self._session
+        home = self._core.home
+        environ = self._core.environ
+        session = self._session
         mark = self._message.get_str("mark")
-        has_run = mark.isalnum() and not mail_signals.get_mail_signal_file(home, environ, session.id).has_flag_file(
-            mark
-        )
-        if (
-            has_run
-            or home.procs.read_process_start_time(session.pid) is None
-            or (self.asker and self._has_subagent_tool_call_finished())
-        ):
+        signal_files = mail_signals.get_mail_signal_file(home, environ, session.id)
+        has_run = mark.isalnum() and not signal_files.has_flag_file(mark)
+        if has_run or home.procs.read_process_start_time(session.pid) is None:
+            return None
+        if self.asker and self._has_subagent_tool_call_finished():
             return None
         folder = session.account or catalog.get_agent_definition(session.agent).default_folder(environ)
         return get_adapter(session.agent).read_status(CachedFileReader(home.disk), folder, session.pid)

@@ -36,14 +36,16 @@ class HookSocketServer:
     """Accepts connections from agent hooks and from the Claude Code plugin."""
 
     def __init__(self, core: EngineCore, requests: HookRequestHandler, plugins: ClaudePluginConnections) -> None:
-        self._core, self._requests, self._plugins = core, requests, plugins
+        self._core = core
+        self._requests = requests
+        self._plugins = plugins
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         """Serve until cancelled. Raises UnreadableError if the socket file is removed or replaced."""
         home = self._core.home
         listener = await listeners.await_listener_or_close_on_cancel(
-            home, self._core.run_in_thread("desk", self._open_socket)
+            home, self._core.run_in_thread("storage", self._open_socket)
         )
         try:
             server = await asyncio.start_unix_server(
@@ -51,7 +53,7 @@ class HookSocketServer:
             )
             try:
                 await server.start_serving()
-                while await self._core.run_in_thread("desk", lambda: listeners.owns_socket_file(home, listener)):
+                while await self._core.run_in_thread("storage", lambda: listeners.owns_socket_file(home, listener)):
                     mark_healthy()
                     await wait_for_next_poll(SOCKET_CHECK_SECS)
             finally:
@@ -63,7 +65,8 @@ class HookSocketServer:
             self._requests.close()
 
     def _open_socket(self) -> listeners.ControlSocketListener:
-        home, path = self._core.home, paths.answer_socket_path(paths.tui_state_folder(self._core.environ))
+        home = self._core.home
+        path = paths.answer_socket_path(paths.tui_state_folder(self._core.environ))
         paths.make_folder(home.disk, os.path.dirname(path))
         shared_dir = os.path.dirname(paths.fallback_socket_folder())
         if path.startswith(f"{shared_dir}/") and not endpoints.is_private_dir(home, shared_dir):
@@ -85,7 +88,7 @@ class HookSocketServer:
                     line = await reader.readline()
                 if line == hook_to_engine.PROMPT_CHANNEL:
                     pid = peers.get_peer_pid(writer.get_extra_info("socket"))
-                    parent = await self._core.run_in_thread("desk", lambda: next(processes.iter_ancestors(pid), 0))
+                    parent = await self._core.run_in_thread("storage", lambda: next(processes.iter_ancestors(pid), 0))
                     await self._plugins.serve_plugin_connection(parent, reader, writer)
                     return
                 pid = peers.get_peer_pid(writer.get_extra_info("socket"))

@@ -5,13 +5,14 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
-from sot_tui.agents.doors.effects import ALLOW_ONCE
+from sot_tui.agents.channels.effects import ALLOW_ONCE
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.answers.screen_dialogs import read_screen_dialogs_as_requests
 from sot_tui.engine.client import AllowRequests, AnswerAgentRequest, CommandOutcome, EventTopic
 from sot_tui.engine.commands import CommandContext, command_handler
-from sot_tui.engine.conditions.judge import POLL_SECS, ConditionJudge
+from sot_tui.engine.conditions.judge import POLL_SECS
 from sot_tui.engine.features import add_service
+from sot_tui.engine.terminals.places import Places
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.needs import dialog_contains_text
 from sot_tui.fleet.planned.permissions import find_command_request
@@ -25,14 +26,19 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values import PendingAgentRequest
 
-_REACTION_POLLS, _REACTION_POLL_SECS = 50, 0.2
+_REACTION_POLLS = 50
+_REACTION_POLL_SECS = 0.2
 
 
 class AllowedRequests:
-    """It stores nothing, so after a restart the requests that are left need the user again."""
+    """The requests that the user has allowed, and whose agents wait for a free place.
+
+    Nothing is stored, so after a restart the requests that are left need the user again.
+    """
 
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._added = core, asyncio.Event()
+        self._core = core
+        self._added = asyncio.Event()
         self._contexts: dict[str, CommandContext] = {}
         """Who allowed each request, by its id."""
 
@@ -58,14 +64,19 @@ class AllowedRequests:
         return next(((agent, request) for agent, request in pairs if request and request.id == request_id), None)
 
     async def _allow_in_turn(self, context: CommandContext, request_id: str) -> None:
+        """Wait for a free place, then allow a request once. Do nothing if it has been settled or changed meanwhile."""
         core = self._core
-        while (found := self._find(request_id)) and core.get(ConditionJudge).count_free_places() <= 0:  # noqa: ASYNC110
+        while True:
+            agent_and_request = self._find(request_id)
+            if agent_and_request is None:
+                return
+            if core.get(Places).count_free_places() > 0:
+                break
             await asyncio.sleep(POLL_SECS)
-        if not found:
-            return
-        agent, request = found
+        agent, request = agent_and_request
         if not request.door:  # it is answered by keys, so the screen must show the command that was allowed
-            terminals, now = core.get(TerminalServices), core.home.clock.now()
+            terminals = core.get(TerminalServices)
+            now = core.home.clock.now()
             dialogs = await read_screen_dialogs_as_requests(
                 terminals.dialogs, terminals.require_rows(), core.fleet, now
             )
@@ -74,7 +85,8 @@ class AllowedRequests:
                 return
             request = dialog
         if ALLOW_ONCE in request.effects:
-            await context.run_command(AnswerAgentRequest(request.id, (request.effects.index(ALLOW_ONCE) + 1,)))
+            number = request.effects.index(ALLOW_ONCE) + 1
+            await context.run_command(AnswerAgentRequest(request.id, (number,)))
             for _ in range(_REACTION_POLLS):  # until then, its place would look free
                 if get_roster(core.fleet).refresh(agent).status(core.home.clock.now()).state is not State.BLOCKED:
                     break
@@ -83,7 +95,8 @@ class AllowedRequests:
 
 @command_handler(AllowRequests, log=EventTopic.ANSWER)
 async def _allow_requests(context: CommandContext, command: AllowRequests) -> CommandOutcome:
-    if not (ids := [one for one in command.ids if one in context.core.fleet.requests]):
+    ids = [request_id for request_id in command.ids if request_id in context.core.fleet.requests]
+    if not ids:
         raise RefusedError("Too late: those requests were settled")
     context.get(AllowedRequests).add(context, ids)
     return CommandOutcome(good=True, sentence=f"Allowed {len(ids)}. They go on in turn")

@@ -6,8 +6,8 @@ import os
 import re
 from typing import TYPE_CHECKING
 
-from sot_tui.agents.doors.effects import NO_NUMBER
-from sot_tui.agents.doors.request_form import DECLINED
+from sot_tui.agents.channels.effects import NO_NUMBER
+from sot_tui.agents.channels.request_form import DECLINED
 from sot_tui.base.errors import SotError
 from sot_tui.comm import questions
 from sot_tui.engine.client import AnswerAgentRequest, CommandOutcome
@@ -27,12 +27,14 @@ async def answer_mail_question(
     core: EngineCore, mailroom: MailService, command: AnswerAgentRequest
 ) -> CommandOutcome | None:
     """Send the user's answer to a question that an agent asked by mail. Return None if the question id is unknown."""
-    home, operator = core.home, core.fleet.operator
+    home = core.home
+    operator = core.fleet.operator
 
     def validate_and_send_answer() -> CommandOutcome | None:
         question = None
         try:
-            if not (question := questions.read_questions(home, operator).get(command.id)):
+            question = questions.read_questions(home, operator).get(command.id)
+            if not question:
                 return None
             if command.text or len(command.numbers) != 1:  # a single number that is not an option is a free-text answer
                 parse_chosen_option_indexes(open_questions.convert_mailed_question_to_request(question), command)
@@ -50,11 +52,10 @@ async def answer_mail_question(
     outcome = await core.run_in_thread("send", validate_and_send_answer) if operator else None
     if outcome:  # recount first, so the need is gone when the answer is confirmed
         handles = core.fleet.agents
-        core.apply_event(
-            UnreadCountsUpdated(
-                await core.run_in_thread("count", lambda: mailroom.count_mail_in_changed_inboxes(handles, (), operator))
-            )
+        counts = await core.run_in_thread(
+            "count", lambda: mailroom.count_mail_in_changed_inboxes(handles, (), operator)
         )
+        core.apply_event(UnreadCountsUpdated(counts))
     return outcome
 
 
@@ -64,9 +65,12 @@ def parse_quoted_answer(fleet: Fleet, message: SendMessage) -> AnswerAgentReques
     The rest of the message is the answer. Returns None for any other message.
     """
     quote = re.search(rf"(?m)^(?:@\S+ wrote.*:\n)?> \[question ({questions.ID_PATTERN}).*(?:\n>.*)*", message.text)
-    reply_text = message.text.replace(quote[0], "", 1).strip() if quote else ""
+    if quote is None:
+        return None
+    reply_text = message.text.replace(quote[0], "", 1).strip()
     for question in fleet.get_mail(fleet.operator).questions:
-        if quote and reply_text and (question.id, question.session) == (quote[1], message.to):
-            numbers = (int(reply_text),) if re.fullmatch("[1-9]", reply_text) else ()
-            return AnswerAgentRequest(question.id, numbers, "" if numbers else reply_text)
+        if reply_text and (question.id, question.session) == (quote[1], message.to):
+            if re.fullmatch("[1-9]", reply_text):
+                return AnswerAgentRequest(question.id, numbers=(int(reply_text),))
+            return AnswerAgentRequest(question.id, text=reply_text)
     return None

@@ -34,7 +34,9 @@ class OpenRequests:
     """Lists and answers the agents' requests. Only `refresh` and `answer` read a screen."""
 
     def __init__(self, core: EngineCore, run_command: EngineCommandRunner) -> None:
-        self._core, self._home, self._run_command = core, core.home, run_command
+        self._core = core
+        self._home = core.home
+        self._run_command = run_command
         self._dialogs: dict[tuple[object, ...], float | PendingRequestWithAgent] = {}
         """For each dialog without an answer channel: when it appeared, and later the request read from it."""
 
@@ -63,26 +65,34 @@ class OpenRequests:
 
         One that cannot be read in full becomes a request without options.
         """
-        fleet, now = self._core.fleet, self._home.clock.monotonic()
+        fleet = self._core.fleet
+        now = self._home.clock.monotonic()
         shown: dict[tuple[object, ...], PendingRequestWithAgent] = {}
         for row in fleet.rows.values():
             agent = get_roster(fleet).find_in_terminal(row.id)
             if agent and unhooked_needs.is_showing_dialog(agent) and not agent.requests:
                 verdict = agent.status(self._home.clock.now())
                 unread = PendingAgentRequest(
-                    f"{verdict.since}", row.id, KEYS, 0.0, "", verdict.summary, (verdict.summary,), ()
+                    id=f"{verdict.since}",
+                    session=row.id,
+                    door=KEYS,
+                    since=0.0,
+                    kind="",
+                    title=verdict.summary,
+                    lines=(verdict.summary,),
+                    options=(),
                 )
                 shown[row.id, verdict.since, verdict.summary, row.screen.says] = PendingRequestWithAgent(unread, agent)
         self._dialogs = {key: self._dialogs.get(key, now) for key in shown}
         cutoff = now - delay
-        if due := [
+        due = [
             key
             for key, since in self._dialogs.items()
             if not isinstance(since, PendingRequestWithAgent) and since <= cutoff
-        ]:
-            by_session = {
-                request.session: request for _, request in (await self._run_command(ReadKeyboardOnlyDialogs())).requests
-            }
+        ]
+        if due:
+            dialogs = await self._run_command(ReadKeyboardOnlyDialogs())
+            by_session = {request.session: request for _, request in dialogs.requests}
             for key in due:
                 request, agent = shown[key]
                 self._dialogs[key] = PendingRequestWithAgent(by_session.get(request.session, request), agent)

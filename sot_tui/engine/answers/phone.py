@@ -60,25 +60,33 @@ class PhoneButtonService:
     def __init__(
         self, core: EngineCore, run_command: EngineCommandRunner, pusher: PushService, setup: switch.PhoneAnswerSettings
     ) -> None:
-        self._core, self._home, self._pusher, self._setup = core, core.home, pusher, setup
-        self._target, self._offers = pusher.sender.target, PushedButtonRegistry(StoredButtons())
+        self._core = core
+        self._home = core.home
+        self._pusher = pusher
+        self._setup = setup
+        self._target = pusher.sender.target
+        self._offers = PushedButtonRegistry(StoredButtons())
         self._file = JsonFile(core.home.disk, f"{paths.tui_state_folder(core.environ)}/buttons.json")
-        self._changed, self._tapped = asyncio.Event(), asyncio.Event()
+        self._changed = asyncio.Event()
+        self._tapped = asyncio.Event()
         self._taps: dict[str, str] = {}
         self._requests = OpenRequests(core, run_command)
         self._missed: set[str] = set()
         """Needs that the previous engine pushed and this one has not seen yet."""
-        self._started_at, self._retry_at, self._failures = core.home.clock.monotonic(), 0.0, 0
+        self._started_at = core.home.clock.monotonic()
+        self._retry_at = 0.0
+        self._failures = 0
         self._remove_at = 0.0
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         """Send agents' requests to the phone and handle button taps, until the phone settings change."""
         with suppress(FileNotFoundError, DamagedFileError):
-            saved = await self._core.run_in_thread("desk", partial(self._file.read, stored_as(StoredButtons)))
+            saved = await self._core.run_in_thread("storage", partial(self._file.read, stored_as(StoredButtons)))
+            # Buttons from before the phone answers were last set up are dropped.
             self._offers = PushedButtonRegistry(saved if saved.switch == self._setup.trial else StoredButtons())
-        self._missed = {
-            offer.need for offer in self._offers.all if not offer.used
-        } | self._offers.get_requests_awaiting_confirmation()
+        untapped = {offer.need for offer in self._offers.all if not offer.used}
+        self._missed = untapped | self._offers.get_requests_awaiting_confirmation()
+        # The first record stands for the test push, whose button belongs to no request.
         if not self._offers.all:
             self._offers.all.append(
                 PushWithButtonsRecord("", f"sot-tui · {self._pusher.host}", 0.0, {self._setup.trial: 0})
@@ -95,7 +103,8 @@ class PhoneButtonService:
         tasks = [asyncio.create_task(job) for job in jobs]
         listener.start()
         try:
-            for task in (await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED))[0]:
+            finished, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+            for task in finished:
                 task.result()
         finally:
             listener.stop()
@@ -104,16 +113,15 @@ class PhoneButtonService:
 
     async def _save_offered_buttons(self) -> None:
         fields = encode_value(self._offers.to_stored(self._setup.trial))
-        await self._core.run_in_thread("desk", partial(self._file.write, fields, stored_as(StoredButtons)))
+        await self._core.run_in_thread("storage", partial(self._file.write, fields, stored_as(StoredButtons)))
 
     # Pending requests
 
     def _collect_pending_requests(self) -> dict[str, PendingRequestWithAgent]:
+        """Return the open requests, keyed by a hash of their content. Also drops those that are back from `_missed`."""
         waiting = {
-            switch.hash_secret((pending.id, pending.session, pending.lines, pending.options)): PendingRequestWithAgent(
-                pending, agent
-            )
-            for pending, agent in self._requests.list_all()
+            switch.hash_secret((need.request.id, need.request.session, need.request.lines, need.request.options)): need
+            for need in self._requests.list_all()
         }
         is_early = self._home.clock.monotonic() < self._started_at + REAPPEAR_SECS
         self._missed = self._missed - waiting.keys() if is_early else set()
@@ -121,33 +129,37 @@ class PhoneButtonService:
 
     def _seconds_until_push(self, need: PendingRequestWithAgent, tapped: bool) -> float | None:
         """Return the seconds until an agent's request should be pushed to the phone, or None if it should not be."""
-        fleet, now = self._core.fleet, self._home.clock.now()
-        request, agent = need.request, get_roster(fleet).refresh(need.agent)
+        fleet = self._core.fleet
+        now = self._home.clock.now()
+        request = need.request
+        agent = get_roster(fleet).refresh(need.agent)
         if is_snoozed(agent):
             return None
         if request.door == MAIL:
             # A recent question from an offline agent is still pushed, but gets new buttons only once they work.
             is_recent = now - request.since < engine_pushes.MAX_AGE_SECS and not (agent.host and tapped)
             return 0.0 if is_recent or agent.is_live(now) else None
-        return (
-            0.0
-            if fleet.away or request.door == KEYS
-            else max(0.0, request.since + unhooked_needs.DIALOG_DELAY_SECS - now)
-        )
+        if fleet.away or request.door == KEYS:
+            return 0.0
+        return max(0.0, request.since + unhooked_needs.DIALOG_DELAY_SECS - now)
 
     # -- pushing -----------------------------------------------------------------------------------------------------
 
     async def _push_requests_forever(self, mark_healthy: Callable[[], None]) -> None:
+        """Keep the phone in step with the open requests, doing one thing in each round.
+
+        The result of a tap goes first, then a confirming push, then a request that is due. Outdated notifications are
+        removed only when there is nothing to send.
+        """
         while True:
             self._changed.clear()
             await self._requests.refresh(
                 SETTLE_SECS if self._core.fleet.away and not self._missed else unhooked_needs.DIALOG_DELAY_SECS
             )
-            waiting, pushed = self._collect_pending_requests(), self._offers.get_already_pushed_request_keys()
-            tries, tapped = (
-                Counter(offer.need for offer in self._offers.all),
-                {offer.need for offer in self._offers.all if offer.used},
-            )
+            waiting = self._collect_pending_requests()
+            pushed = self._offers.get_already_pushed_request_keys()
+            tries = Counter(offer.need for offer in self._offers.all)
+            tapped = {offer.need for offer in self._offers.all if offer.used}
             due = {
                 key: self._seconds_until_push(need, key in tapped) for key, need in waiting.items() if key not in pushed
             }
@@ -156,21 +168,23 @@ class PhoneButtonService:
             # The least tried goes first, so that a push which the server refuses holds up no other.
             first = min((key for key, seconds in due.items() if seconds == 0), key=tries.__getitem__, default="")
             if first:
-                first = "" if await self._core.run_in_thread("desk", self._pusher.is_in_quiet_hours) else first
+                is_quiet = await self._core.run_in_thread("storage", self._pusher.is_in_quiet_hours)
+                if is_quiet:
+                    first = ""
             first = confirming or first
             has_work = bool(first or self._offers.notes)
-            budget, may_try = self._pusher.budget, self._home.clock.monotonic() >= self._retry_at
+            budget = self._pusher.budget
+            may_try = self._home.clock.monotonic() >= self._retry_at
             if (
                 has_work
                 and may_try
-                and await self._core.run_in_thread("desk", partial(budget.try_use_push_allowance, need=True))
+                and await self._core.run_in_thread("storage", partial(budget.try_use_push_allowance, need=True))
             ):
                 self._offers.forget_oldest_pushes(waiting)
-                await (
-                    self._push_result_of_button_tap()
-                    if self._offers.notes
-                    else self._push_request_to_phone(first, waiting[first])
-                )
+                if self._offers.notes:
+                    await self._push_result_of_button_tap()
+                else:
+                    await self._push_request_to_phone(first, waiting[first])
                 continue
             budget.needs_wait = has_work
             mark_healthy()
@@ -183,9 +197,10 @@ class PhoneButtonService:
                 await self._remove_phone_notification(outdated[0])
                 continue
             should_poll = has_work or outdated or self._missed or 0 in due.values()  # 0 means held by quiet hours
-            await wait_for_event(
-                self._changed, 0.5 if is_incomplete or any(due.values()) else 2 if should_poll else None
-            )
+            timeout: float | None = 2 if should_poll else None
+            if is_incomplete or any(due.values()):
+                timeout = 0.5
+            await wait_for_event(self._changed, timeout)
 
     async def _remove_phone_notification(self, offer: PushWithButtonsRecord) -> None:
         if offer.stands:
@@ -213,25 +228,24 @@ class PhoneButtonService:
 
     async def _push_request_to_phone(self, key: str, need: PendingRequestWithAgent) -> None:
         request, agent = need
-        marks = await self._core.run_in_thread("desk", UserPreferencesFile(self._home, self._core.environ).read)
+        marks = await self._core.run_in_thread("storage", UserPreferencesFile(self._home, self._core.environ).read)
         label = build_agent_label(self._core.fleet, agent, marks)
-        name = label._replace(name=label.name + (f" ({request.asker})" if request.asker else "")).name_and_title
+        if request.asker:
+            label = label._replace(name=f"{label.name} ({request.asker})")
+        name = label.name_and_title
         title = f"{sanitize_line(name, 64)} · {self._pusher.host}"
-        tag, confirming = (
-            self._offers.choose_push_reference_number(key, self._collect_pending_requests().keys() | self._missed),
-            key in self._offers.get_requests_awaiting_confirmation(),
-        )
+        tag = self._offers.choose_push_reference_number(key, self._collect_pending_requests().keys() | self._missed)
+        confirming = key in self._offers.get_requests_awaiting_confirmation()
         envelope = self._build_push_title_and_reply_topic(title, tag)
         body, labels = await self._core.run_in_thread(
-            "desk", partial(self._build_push_content, need, envelope, confirming=confirming)
+            "storage", partial(self._build_push_content, need, envelope, confirming=confirming)
         )
         offer, codes = self._offers.register_push_and_button_codes(key, title, labels, self._home.clock.now())
-        offer.tag, offer.confirms = tag, confirming
+        offer.tag = tag
+        offer.confirms = confirming
         await self._save_offered_buttons()
-        notice, actions = (
-            PushNotification(envelope.numbered_title, body, BLOCKED),
-            envelope.build_ntfy_actions_header(zip(labels.values(), codes, strict=True)),
-        )
+        notice = PushNotification(envelope.numbered_title, body, BLOCKED)
+        actions = envelope.build_ntfy_actions_header(zip(labels.values(), codes, strict=True))
         await self._send_push(
             engine_pushes.ASKED, notice, partial(self._offers.mark_delivered, offer), actions, offer.sequence
         )
@@ -279,6 +293,7 @@ class PhoneButtonService:
             missed = self._missed  # fixed for the whole round, so that taps stay in order
             for message_id, code in list(self._taps.items()):
                 offer = self._offers.find_push_for_button_tap(message_id, code)
+                # A tap for a request that may still reappear after a restart is kept for a later round.
                 if offer is None or offer.need not in missed:
                     del self._taps[message_id]
                     if offer:
@@ -287,14 +302,14 @@ class PhoneButtonService:
                         )
 
     async def _handle_button_tap(self, offer: PushWithButtonsRecord, message_id: str, number: int) -> None:
+        """Answer with option `number`, if the tap is valid and its request is still what the push showed.
+
+        A push without a request is the test push.
+        """
         core = self._core
-        if (
-            await core.run_in_thread(
-                "desk", partial(switch.read_phone_answer_settings, self._home, core.environ, self._target)
-            )
-            != self._setup
-        ):
-            return
+        read_settings = partial(switch.read_phone_answer_settings, self._home, core.environ, self._target)
+        if await core.run_in_thread("storage", read_settings) != self._setup:
+            return  # phone answers were turned off or set up anew since the push
         waiting = self._collect_pending_requests()
         if not offer.need:
             offer.taps += (message_id,)
@@ -304,10 +319,11 @@ class PhoneButtonService:
         elif not await self._is_button_still_valid(waiting[offer.need], offer, number):
             self._offers.mark_button_tap_handled(offer, CHANGED)
             core.apply_event(LogOnlyEvent(EventTopic.ANSWER, f"{LOG_PREFIX}: {offer.title}: {CHANGED}", good=False))
-        elif number < 0:
+        elif number < 0:  # this button only asks for a second, confirming push
             offer.awaits_confirmation = True
             self._offers.mark_button_tap_handled(offer, "")
         else:
+            # The tap is saved as used before it is acted on, so that a restart cannot repeat it.
             await self._save_offered_buttons()
             outcome = await self._requests.answer(waiting[offer.need], number)
             self._offers.mark_button_tap_handled(
@@ -329,7 +345,7 @@ class PhoneButtonService:
             self._build_push_title_and_reply_topic(offer.title, offer.tag),
             confirming=offer.confirms,
         )
-        return number in (await self._core.run_in_thread("desk", compose)).labels
+        return number in (await self._core.run_in_thread("storage", compose)).labels
 
 
 async def run_phone_button_service(

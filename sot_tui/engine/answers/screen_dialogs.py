@@ -29,36 +29,32 @@ async def read_screen_dialogs_as_requests(
     """
 
     async def read_agent_dialog_as_request(agent: AgentView) -> PendingAgentRequest | None:
-        row, verdict = agent.row, agent.status(now)
+        row = agent.row
+        verdict = agent.status(now)
         if row is None or verdict.reported is not State.BLOCKED or agent.answerable_requests(now):
             return None
         dialog = await dialogs.read_parsed_dialog(rows, row.id, enlarge=True)
         if isinstance(dialog, str):
             return None
-        request_id, kind = (
-            needs.make_attention_item_id(row.id, verdict.since, dialog.lines),
-            row.screen.kind or row.report.kind or "dialog",
-        )
+        request_id = needs.make_attention_item_id(row.id, verdict.since, dialog.lines)
+        kind = row.screen.kind or row.report.kind or "dialog"
         labels = dialog.labels[: len(dialog.option_number_keys)]
         since = verdict.since or 0.0
         return PendingAgentRequest(
-            request_id,
-            row.id,
-            KEYS,
-            since,
-            kind,
-            verdict.summary,
-            dialog.lines,
-            labels,
+            id=request_id,
+            session=row.id,
+            door=KEYS,
+            since=since,
+            kind=kind,
+            title=verdict.summary,
+            lines=dialog.lines,
+            options=labels,
             effects=dialog.option_effects,
         )
 
     agents = get_roster(fleet)
-    return {
-        agent.id: request
-        for agent, request in zip(agents, await asyncio.gather(*map(read_agent_dialog_as_request, agents)), strict=True)
-        if request
-    }
+    requests = await asyncio.gather(*map(read_agent_dialog_as_request, agents))
+    return {agent.id: request for agent, request in zip(agents, requests, strict=True) if request}
 
 
 async def answer_dialog_by_typing_keys(
@@ -70,10 +66,8 @@ async def answer_dialog_by_typing_keys(
     """
     for request in (await read_screen_dialogs_as_requests(dialogs, rows, fleet, now)).values():
         if request.id == command.id:
-            return await dialogs.answer_dialog(
-                rows,
-                AnswerDialog(request.session, str(parse_chosen_option_indexes(request, command)[0] + 1), request.lines),
-            )
+            key = str(parse_chosen_option_indexes(request, command)[0] + 1)
+            return await dialogs.answer_dialog(rows, AnswerDialog(request.session, key, request.lines))
     for need in needs.list_items_needing_user(fleet, {}, now):
         if need["id"] == command.id:
             hint = f"; answer it where it runs: {need['where']}" if need["where"] else "; see it in the dashboard"

@@ -22,15 +22,24 @@ if TYPE_CHECKING:
 
 
 def _parse(fields: dict[str, Any]) -> tuple[float, Absence]:
+    """Return when the current absence began (0 if the user is here), and the last finished absence."""
     return decode_stored(float, fields["left_at"]), decode_stored(Absence, fields)
 
 
 class AbsenceTracker:
+    """Publishes the current or last absence as `Fleet.absence`, which sets the period that a summary covers.
+
+    Nothing is published until there are tasks to sum up.
+    """
+
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._changed = core, asyncio.Event()
+        self._core = core
+        self._changed = asyncio.Event()
         self._file = JsonFile(core.home.disk, f"{paths.tui_state_folder(core.environ)}/absence.json")
         self._has_dashboard = core.options.has_window
-        self._left_at, self._last = 0.0, Absence()
+        self._left_at = 0.0
+        self._last = Absence()
+        """The last finished absence that was long, or in which some work finished."""
 
     def set_dashboard_open(self, *, is_open: bool) -> None:
         self._has_dashboard = is_open
@@ -39,29 +48,33 @@ class AbsenceTracker:
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         core = self._core
         await core.get(CheckStore).load()
-        saved = await core.run_in_thread("desk", partial(self._file.read_or_default, _parse, (0.0, Absence())))
-        (self._left_at, self._last), was_away = saved, core.fleet.away
+        saved = await core.run_in_thread("storage", partial(self._file.read_or_default, _parse, (0.0, Absence())))
+        (self._left_at, self._last) = saved
+        was_away = core.fleet.away
         unsubscribe = core.subscribe_to_changes(self._changed.set)
         try:
             while True:
                 self._changed.clear()
                 fleet = core.fleet
                 self._update(is_gone=fleet.away or not self._has_dashboard, has_said_so=fleet.away and not was_away)
-                was_away, current = fleet.away, Absence(self._left_at) if self._left_at else self._last
+                was_away = fleet.away
+                current = Absence(self._left_at) if self._left_at else self._last
                 if current != fleet.absence and has_tasks(fleet):
                     core.update_fleet(absence=current)
                 if (self._left_at, self._last) != saved and (has_tasks(fleet) or saved[0]):
                     saved = self._left_at, self._last
                     with suppress(OSError):  # after a restart, the summary then starts later
                         fields = {"left_at": self._left_at, **self._last._asdict()}
-                        await core.run_in_thread("desk", partial(self._file.write, fields))
+                        await core.run_in_thread("storage", partial(self._file.write, fields))
                 mark_healthy()
                 await self._changed.wait()
         finally:
             unsubscribe()
 
     def _update(self, *, is_gone: bool, has_said_so: bool) -> None:
-        now, left_at = self._core.home.clock.now(), self._left_at
+        """Begin or end an absence. `has_said_so` means that away mode was just turned on, which begins a new one."""
+        now = self._core.home.clock.now()
+        left_at = self._left_at
         if is_gone:
             self._left_at = left_at if left_at and not has_said_so else now
         elif left_at:

@@ -18,10 +18,13 @@ if TYPE_CHECKING:
 
 
 class BaseTrials:
+    """Runs the trials in the background, and keeps each project's last result in memory."""
+
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._runner = core, JobRunner()
+        self._core = core
+        self._runner = JobRunner()
         self.results: dict[str, tuple[bool, str] | None] = {}
-        """Whether it passed, and a sentence, by main checkout. None while it runs."""
+        """By main checkout: whether the check passed and a sentence for the user, or None while the trial runs."""
 
     def start(self, folder: str, caller_pid: int) -> None:
         self.results[folder] = None
@@ -35,9 +38,11 @@ class BaseTrials:
     async def _run(self, folder: str, caller_pid: int) -> None:
         workers = WorkerLauncher(self._core, WORKER_MODULE)
         try:
-            environ, task = await workers.read_environment(caller_pid), {"base": folder}
+            environ = await workers.read_environment(caller_pid)
+            task = {"base": folder}
             good, text = await workers.run(tuple[bool, str], environ, task, progress=lambda _: asyncio.sleep(0))
         except SotError as error:
-            good, text = False, f"The check could not be tried: {error.message}"
+            good = False
+            text = f"The check could not be tried: {error.message}"
         self.results[folder] = good, text
         self._core.log_event(EventTopic.MERGE, f"{folder}: {text}", good)

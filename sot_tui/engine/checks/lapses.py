@@ -1,4 +1,4 @@
-"""Notices when a result no longer belongs to an agent's files, its base or the project's commands."""
+"""Notices when a check's result *lapses*: the agent's files, its base or the project's commands have changed."""
 
 from __future__ import annotations
 
@@ -18,31 +18,45 @@ if TYPE_CHECKING:
 FILES_SECS = 60.0
 """How often git looks for files that were edited outside a turn."""
 MAX_LOOKS = 20
-"""The most such looks in that time. With more results, each is looked at less often."""
+"""The most results that git looks at in `FILES_SECS`. With more results, each is looked at less often."""
 MAX_RERUNS = 2
-"""How often such edits are checked. A server may write to a log in the worktree all night."""
+"""How many checks such edits may cause after one turn. A server may write to a log in the worktree all night."""
 
 
 class LapseDetector:
-    """It blocks, so use it in a thread. Git runs only after a watched file has changed, and every `FILES_SECS`."""
+    """Compares finished checks with the current state of their inputs. It blocks, so use it in a thread.
+
+    Git runs only after a watched file has changed, and every `FILES_SECS`.
+    """
 
     def __init__(self) -> None:
         self._looks: dict[str, tuple[object, float]] = {}
+        """By agent id: a stamp of its check and watched files, and when git last looked."""
 
     def examine(self, records: Sequence[CheckRecord], stirred: Collection[str], now: float) -> list[CheckRecord]:
-        """Return each record itself, or its successor if it has lapsed. Files may have changed in `stirred` folders."""
-        earlier, self._looks, results = self._looks, {}, []
+        """Return the records in order, with each lapsed one replaced by an updated record.
+
+        `stirred` has the folders in which files may have been edited. Git looks at those at once.
+        """
+        earlier = self._looks
+        self._looks = {}
+        results = []
         interval = FILES_SECS * max(1.0, len(records) / MAX_LOOKS)
         for record in records:
-            signs = (record.check.at, [fingerprint_file(path) for path in record.details.inputs.watched])
-            known, at = earlier.get(record.agent, (None, now))
-            is_due = signs != known or now - at >= interval or record.folder in stirred
-            self._looks[record.agent] = (signs, now if is_due else at)
+            stamp = (record.check.at, [fingerprint_file(path) for path in record.details.inputs.watched])
+            last_stamp, looked_at = earlier.get(record.agent, (None, now))
+            is_due = stamp != last_stamp or now - looked_at >= interval or record.folder in stirred
+            self._looks[record.agent] = (stamp, now if is_due else looked_at)
             results.append(_compare_inputs(record) if is_due else record)
         return results
 
 
 def _compare_inputs(record: CheckRecord) -> CheckRecord:
+    """Return the record unchanged if its result still holds, or else marked for what must happen next.
+
+    New commits or commands call for a new check. If only the base has moved, the result stands. Edited files are
+    checked again up to `MAX_RERUNS` times, but never in the main checkout, where the user also works.
+    """
     before = record.details.inputs
     if before.is_main_checkout and record.check.state is CheckState.NO_CHANGES:
         return record  # later edits are the user's own
@@ -51,6 +65,12 @@ def _compare_inputs(record: CheckRecord) -> CheckRecord:
     except (SotError, OSError) as error:
         return mark_not_run(record, describe_error(error))
     if current.commits_and_commands != before.commits_and_commands:
+        has_same_commit_and_commands = current.own_commit_and_commands == before.own_commit_and_commands
+        is_same_work = has_same_commit_and_commands and current.files == before.files
+        # Every landing moves the base of all the other tasks, and each of them is checked when it lands.
+        has_result = record.check.state in {CheckState.PASSED, CheckState.FAILED} or record.check.doubts.is_untouched
+        if is_same_work and has_result:
+            return record._replace(is_base_unread=True)
         return record.restart(CheckState.CHECKING)
     if current.files == before.files:
         return record

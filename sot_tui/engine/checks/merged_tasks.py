@@ -2,39 +2,46 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import catalog
-from sot_tui.agents.conversations import PastConversation
 from sot_tui.base.clock import parse_timestamp
-from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.engine.checks.store import CheckStore
-from sot_tui.engine.client import CreateRow
+from sot_tui.base.errors import SotError
 from sot_tui.fleet import labels
 from sot_tui.fleet.merges import MergedTask
 from sot_tui.fleet.roster import get_roster
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
-    from sot_tui.engine.commands import CommandContext
     from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.values import Fleet
 
 MAX_TASKS = 100
 
 
 class MergedTaskTracker:
+    """Notices when a checked agent leaves the list, and keeps a summary of it if its work was merged."""
+
     def __init__(self, core: EngineCore) -> None:
         self._core = core
         self._listed: dict[str, MergedTask] = {}
         """What to keep of each checked agent, should it turn out to be merged when it goes."""
+        self._updating = asyncio.Lock()
 
     async def update(self) -> None:
-        """Publish the agents that have gone since the last call and were merged, as `Fleet.merged_tasks`."""
-        core, fleet, earlier = self._core, self._core.fleet, self._listed
+        """Publish the agents that have gone since the last call and were merged, as `Fleet.merged_tasks`.
+
+        The check service calls this in each round. An undo calls it too, since it may come before the next round.
+        """
+        async with self._updating:
+            await self._publish_merged_tasks()
+
+    async def _publish_merged_tasks(self) -> None:
+        core = self._core
+        fleet = self._core.fleet
+        earlier = self._listed
         self._listed = {
             agent.id: MergedTask(
                 labels.display_name(fleet, agent),
@@ -45,6 +52,7 @@ class MergedTaskTracker:
                 title=agent.row.title if agent.row else "",
                 conversation=agent.session.id if agent.session and agent.row else "",
                 account=agent.session.account if agent.session else "",
+                task_id=agent.task_id,
             )
             for agent in map(get_roster(fleet).find, fleet.checks)
             if agent and agent.check and agent.check.finished_at
@@ -60,34 +68,12 @@ class MergedTaskTracker:
                 core.update_fleet(merged_tasks=dict(list(tasks.items())[-MAX_TASKS:]))
 
 
-def list_resumable_tasks(fleet: Fleet, commit: str) -> dict[str, MergedTask]:
-    return {key: task for key, task in fleet.merged_tasks.items() if task.commit == commit and task.conversation}
-
-
-async def resume_undone_tasks(context: CommandContext, commit: str, asker: int) -> int:
-    """List the tasks of an undone landing again, each in its conversation and with no prompt. Return how many."""
-    core, count = context.core, 0
-    for key, task in list_resumable_tasks(core.fleet, commit).items():
-        folder = task.account or catalog.get_agent_definition(task.kind).default_folder(core.environ)
-        past = PastConversation(task.conversation, folder)
-        started = await context.run_command(
-            CreateRow("", task.folder, task.kind, past=past, title=task.title, asker=asker)
-        )
-        if started.good:
-            count += 1
-            core.update_fleet(
-                merged_tasks={other: one for other, one in core.fleet.merged_tasks.items() if other != key}
-            )
-            with suppress(RefusedError):  # the landing checks it in any case
-                await core.get(CheckStore).request_checks(task.folder)
-    return count
-
-
 def _find_merge_commit(home: CommHome, task: MergedTask) -> str:
     """Return the commit with which a task's last turn was merged, or "" if it is not known to be merged."""
     from sot_tui.work.merge import records  # noqa: PLC0415  (not in the first frame)
 
-    folder, check = os.path.realpath(task.folder), task.check
+    folder = os.path.realpath(task.folder)
+    check = task.check
     with suppress(SotError, OSError):
         for merge in reversed(records.read_merge_records(home, check.repository)):
             if os.path.realpath(merge.folder) == folder and (parse_timestamp(merge.at) or 0) >= int(check.finished_at):

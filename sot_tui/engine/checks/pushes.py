@@ -9,6 +9,7 @@ from sot_tui.fleet.checks import morning
 from sot_tui.fleet.checks.current import get_current_check, is_pushed_with_check
 from sot_tui.fleet.checks.morning import TaskOutcome
 from sot_tui.fleet.checks.wording import describe_check, explain_check
+from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import get_reason_agent_needs_user
 from sot_tui.notify import engine_pushes, text
@@ -23,19 +24,30 @@ if TYPE_CHECKING:
 
 QUIET_SECS = 60.0
 """How long nothing must have run before the summary is sent. It bridges the gap between two tasks."""
-LONGEST_TURN_SECS, LONGEST_WAIT_SECS = 2 * 3600.0, 8 * 3600.0
+LONGEST_TURN_SECS = 2 * 3600.0
+LONGEST_WAIT_SECS = 8 * 3600.0
 """The summary waits neither for an older turn, which may hang, nor for a start or a reset that is further off."""
 
 
 class CheckPushes:
+    """Adds the phone notifications about checked work to the push queue.
+
+    Each has a key that names its turn. The queue remembers those keys, so no turn is pushed twice.
+    """
+
     def __init__(self, host: str, now: float) -> None:
-        self._host, self._busy_at = host, now
+        self._host = host
+        self._busy_at = now
+        """When work was last seen going on. The summary waits for `QUIET_SECS` after that."""
 
     def queue(self, state: PushQueueState, fleet: Fleet, now: float, marks: Callable[[], UserMarks]) -> PushQueueState:
         """Return the push queue with whatever is due."""
         for agent in filter(None, map(get_roster(fleet).find, fleet.checks)):
             check = get_current_check(agent, now)
             if not (check and check.is_final and is_pushed_with_check(fleet, agent)):
+                continue
+            task = decide_agent_phase(fleet, agent, now)
+            if task.is_under_way:
                 continue
             key = f"{FINISHED}:check:{agent.id}:{check.finished_at:.3f}"
             is_in_summary = fleet.away and check.finished_at >= int(fleet.absence.since)
@@ -46,13 +58,15 @@ class CheckPushes:
                 and now - check.finished_at < LONGEST_WAIT_SECS
                 and get_reason_agent_needs_user(fleet, agent, now)
             ):
-                parts = (describe_check(check).capitalize(), explain_check(check) if describe_check(check) else "")
+                verdict = describe_check(check, task)
+                parts = (verdict.capitalize(), explain_check(check, task) if verdict else "")
                 body = ". ".join(filter(None, (*parts, text.strip_markdown(agent.status(now).summary)))) or "Finished"
                 title = text.strip_markdown(labels.build_agent_label(fleet, agent, marks()).name_and_title)
                 state = self._add(state, key, title, body, now)
         return self._queue_summary(state, fleet, now) if fleet.away and not fleet.absence.until else state
 
     def _queue_summary(self, state: PushQueueState, fleet: Fleet, now: float) -> PushQueueState:
+        """Queue one push for all results of the absence, once no more are to come and some have not been pushed."""
         results = morning.list_results(fleet, fleet.absence, now)
         if any(_goes_on(result, now) for result in results):
             self._busy_at = now
@@ -72,7 +86,8 @@ class CheckPushes:
         return _mark_as_pushed(self._add(state, new[0], "While you were away", body, now), new)
 
     def _add(self, state: PushQueueState, key: str, title: str, body: str, now: float) -> PushQueueState:
-        title, body = f"{text.truncate_end(title, 64)} · {self._host}", text.truncate_end(body, text.COMPOSED_BYTES)
+        title = f"{text.truncate_end(title, 64)} · {self._host}"
+        body = text.truncate_end(body, text.COMPOSED_BYTES)
         return engine_pushes.queue_pushes_for_waiting_agents(
             state, [QueuedPush(key, FINISHED, title, body, now)], set()
         )
@@ -84,13 +99,13 @@ def _mark_as_pushed(state: PushQueueState, keys: Iterable[str]) -> PushQueueStat
 
 def _goes_on(result: morning.TaskResult, now: float) -> bool:
     """Return whether more results will come without the user. A task that waits for another does not count itself."""
-    if (agent := result.agent) is None:
+    agent = result.agent
+    if agent is None:
         return False
     if task := agent.planned:
         return not task.held_since and 0 < task.when.at - now < LONGEST_WAIT_SECS
+    if agent.will_continue(now):
+        return agent.status(now).until - now < LONGEST_WAIT_SECS
     if result.outcome is TaskOutcome.WORKING:
         return now - result.at < LONGEST_TURN_SECS
-    status = agent.status(now)
-    return result.outcome is TaskOutcome.CHECKING or (
-        agent.will_continue(now) and status.until - now < LONGEST_WAIT_SECS
-    )
+    return result.outcome is TaskOutcome.CHECKING

@@ -26,9 +26,12 @@ from sot_tui.engine.service_supervisor import SHARED_TICK_SECS, wait_for_next_po
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.agent_keys import parse_terminal_id
-from sot_tui.fleet.checks.current import UNFINISHED, has_finished_turn, has_local_work, identify_last_turn
+from sot_tui.fleet.checks.current import UNFINISHED, has_local_work, identify_last_turn
 from sot_tui.fleet.checks.morning import add_merge_order, read_cost
 from sot_tui.fleet.checks.turn_end import read_turn_end
+from sot_tui.fleet.lifecycle.decide import decide_phase
+from sot_tui.fleet.lifecycle.facts import collect_facts
+from sot_tui.fleet.lifecycle.phases import Step
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns import Turn
 from sot_tui.fleet.values import State
@@ -46,13 +49,17 @@ GONE_SECS = 60.0
 REQUEST_SECS = 86400.0
 """How long a request waits for an agent in its folder."""
 _START_SECS = 600.0
-"""For this long, a request that another agent in the folder has taken over also waits for a new one."""
+"""How long a request is kept for a new agent, although an outside or ended agent in its folder has taken it."""
 
 
 class _Place(NamedTuple):
+    """The facts about a work folder that decide whether its agents are checked."""
+
     real_path: str
     repository: str
+    """The shared git folder. Empty outside a repository."""
     checks_turns: bool
+    """Whether the project has chosen to check every turn."""
 
 
 def _read_places(folders: Iterable[str]) -> dict[str, _Place]:
@@ -63,16 +70,41 @@ def _read_places(folders: Iterable[str]) -> dict[str, _Place]:
     return places
 
 
+def _has_only_read_mail_since(result: WorkCheck, agent: AgentView) -> bool:
+    """Return whether an agent has had turns since a result, and mail has started all of them."""
+    session = agent.evidence.session
+    has_had_turn = max(session.turn_started, session.finished) > result.turn
+    return has_had_turn and session.is_mail_turn and session.prompted_at <= result.turn
+
+
+def _as_unconfirmed(stored: WorkCheck) -> WorkCheck:
+    """Return what to show of a stored check until the first round. Its result may have lapsed while no engine ran."""
+    return stored.without_result(CheckState.CHECKING) if stored.is_final else stored
+
+
 class CheckService:
+    """Keeps a `CheckRecord` for each agent whose work is checked, and moves it from state to state.
+
+    A record waits in `AFTER_TURN` while its agent works, goes to `CHECKING` when the turn ends, and then gets a result
+    from `CheckJobs`. A new turn or a change of its files drops the result. An agent has a record if its project checks
+    every turn, or if it has taken over a `CheckRequest` for its folder.
+    """
+
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._clock, self._store = core, core.home.clock, core.get(CheckStore)
-        self._jobs, self._tries, self._lapses = core.get(CheckJobs), tries.TrySender(core), LapseDetector()
-        self._merged = MergedTaskTracker(core)
+        self._core = core
+        self._clock = core.home.clock
+        self._store = core.get(CheckStore)
+        self._jobs = core.get(CheckJobs)
+        self._tries = tries.TrySender(core)
+        self._lapses = LapseDetector()
+        self._merged = core.get(MergedTaskTracker)
         self._places: dict[str, _Place] = {}
+        """A cache, by work folder. An entry is read again after each turn in that folder."""
         self._missing_since: dict[str, float] = {}
         self._taken: set[str] = set()
         """The folders whose requests were taken over in this round."""
         self._stirred_folders: set[str] = set()
+        """The folders in which files may have been edited since the last round."""
         self._went_idle: set[str] = set()
         """Agents without a transcript whose turn has just ended. Their state may not show that they had one."""
         self._round = asyncio.Lock()
@@ -92,7 +124,8 @@ class CheckService:
         if not place.repository:
             raise RefusedError("Its folder is not in a git repository")
         async with self._round:
-            agent, now = get_roster(self._core.fleet).refresh(agent), self._clock.now()
+            agent = get_roster(self._core.fleet).refresh(agent)
+            now = self._clock.now()
             record = self._get_record(agent, place)._replace(is_requested=True, reruns=0)
             record = record._replace(finds_untested=record.finds_untested or find_untested)
             if record.check.will_retry:
@@ -115,8 +148,11 @@ class CheckService:
         return record.prompt_id
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
-        core, store = self._core, self._store
+        core = self._core
+        store = self._store
         await store.load()
+        if store.records and not core.fleet.checks:
+            core.update_fleet(checks={key: _as_unconfirmed(record.check) for key, record in store.records.items()})
         await core.get(MessageFolderScanner).first_scan_done.wait()
         await core.get(TerminalServices).checked.wait()
         if store.records or store.requests:
@@ -138,6 +174,7 @@ class CheckService:
             await self._jobs.close()
 
     async def _listen_to_turns(self) -> None:
+        """Wake the service for each turn event of an agent that is checked, or may be."""
         with self._core.turns.listen(Turn.STIRRED, Turn.ENDED) as events:
             while event := await events.get():
                 agent = event.agent
@@ -153,6 +190,7 @@ class CheckService:
         return list(filter(has_local_work, get_roster(self._core.fleet)))
 
     async def _run_round(self) -> None:
+        """Bring all records up to date with the agents, start the checks that are due, and send the next tries."""
         records = self._store.records
         if unknown := {agent.work_folder for agent in self._list_agents()} - self._places.keys():
             places = self._places  # it is replaced if a project changes meanwhile
@@ -161,9 +199,11 @@ class CheckService:
         agents = self._list_agents()
         self._forget_what_is_gone(agents)
         for agent in agents:
-            if (place := self._places.get(agent.work_folder)) and self._update_record(agent, place):
-                self._follow_turn(agent)
+            place = self._places.get(agent.work_folder)
+            if place and self._update_record(agent, place):
+                self._keep_check_current(agent)
         self._jobs.advance_search(agents)
+        # Requests are deleted only now, so that every agent in a folder has had the chance to take one over.
         while self._taken:
             del self._store.requests[self._taken.pop()]
         self._went_idle &= {agent.id for agent in agents if agent.work_folder not in self._places}
@@ -173,8 +213,13 @@ class CheckService:
                 await self._tries.advance(agent)
         await self._save_and_publish()
 
+    def _add_step(self, record: CheckRecord) -> WorkCheck:
+        if record.check.state is not CheckState.CHECKING:
+            return record.check
+        return record.check._replace(step=self._jobs.get_step(record.agent))
+
     async def _save_and_publish(self) -> None:
-        checks = add_merge_order({key: record.check for key, record in self._store.records.items()})
+        checks = add_merge_order({key: self._add_step(record) for key, record in self._store.records.items()})
         await self._store.save()
         if checks != self._core.fleet.checks:
             self._core.update_fleet(checks=checks)
@@ -182,7 +227,12 @@ class CheckService:
         await self._store.save()
 
     def _forget_what_is_gone(self, agents: list[AgentView]) -> None:
-        store, now = self._store, self._clock.monotonic()
+        """Drop the records of agents that have left, and requests that nobody has taken over.
+
+        An agent outside our terminals keeps its record for `GONE_SECS`, in case it is listed again.
+        """
+        store = self._store
+        now = self._clock.monotonic()
         missing = store.records.keys() - {agent.id for agent in agents}
         self._missing_since = {key: self._missing_since.get(key, now) for key in missing}
         for key, since in self._missing_since.items():
@@ -196,6 +246,7 @@ class CheckService:
             del self._places[folder]
 
     def _get_record(self, agent: AgentView, place: _Place) -> CheckRecord:
+        """Return an agent's record, or a new one. If the agent has moved to another folder, its result is dropped."""
         new = CheckRecord(agent.id, agent.work_folder, WorkCheck(repository=place.repository))
         record = self._store.records.get(agent.id, new)
         if record.folder == new.folder:
@@ -210,7 +261,8 @@ class CheckService:
         request = store.requests.get(place.real_path)
         if not (request or place.checks_turns or agent.id in store.records):
             return False
-        record, state = self._get_record(agent, place), agent.status(self._clock.now()).state
+        record = self._get_record(agent, place)
+        state = agent.status(self._clock.now()).state
         if request and state is not State.SHELL and request.is_for(agent):
             if (agent.row and not agent.ended) or self._clock.now() - request.at > _START_SECS:
                 self._taken.add(request.folder)
@@ -226,40 +278,69 @@ class CheckService:
         store.records.pop(agent.id, None)
         return False
 
-    def _follow_turn(self, agent: AgentView) -> None:
-        records, now = self._store.records, self._clock.now()
-        check, state = records[agent.id].check, agent.status(now).reported
+    def _keep_check_current(self, agent: AgentView) -> None:
+        """Drop the result of an earlier turn, and start a check when the task's phase calls for one."""
+        records = self._store.records
+        now = self._clock.now()
+        check = records[agent.id].check
+        state = agent.status(now).reported
         is_other_turn = identify_last_turn(agent, now) not in {0.0, check.turn}
         if check.state is not CheckState.AFTER_TURN and (state is State.WORKING or is_other_turn):
+            # This turn is not the next try, whose prompt is still on its way. The failure must stay until then.
             if tries.is_try_undelivered(records[agent.id], agent):
                 return
             self._restart(agent, CheckState.AFTER_TURN)
         if records[agent.id].check.state is CheckState.AFTER_TURN and state not in UNFINISHED:
             if agent.session and agent.session.report.kind == INTERRUPTED:
                 records[agent.id] = tries.end_tries(records[agent.id])  # the user has taken over
-            elif agent.queue.due_prompts and not agent.queue.paused:
-                return  # the work goes on
-            elif agent.id in self._went_idle or has_finished_turn(agent, now):
+            elif self._decide_step(agent, now) is Step.CHECK:
                 self._restart(agent, CheckState.CHECKING)
-        if (record := records[agent.id]).check.state is CheckState.CHECKING:
+        record = records[agent.id]
+        if record.check.state is CheckState.CHECKING:
             end = read_turn_end(agent, record.check.turn_end)
-            if end.asks or end.hanging_command:  # its session can be a moment behind its hooks
+            # The agent's session can be a moment behind its hooks, so the turn's end is read again.
+            if end.asks or end.hanging_command or not record.check.turn_end.answer:
                 records[agent.id] = record._replace(check=record.check._replace(turn_end=end))
             self._jobs.start(agent)
-        if (record := records[agent.id]).check.is_final and (cost := read_cost(agent)):  # it outlasts the session
+        elif record.is_base_unread:
+            self._jobs.start(agent)
+        record = records[agent.id]
+        if record.check.is_final and (cost := read_cost(agent)):  # it outlasts the session
             records[agent.id] = record._replace(check=record.check._replace(cost=cost))
 
+    def _decide_step(self, agent: AgentView, now: float) -> Step:
+        """Return the next step of an agent's task, using this round's record, which is newer than the fleet's."""
+        facts = collect_facts(self._core.fleet, agent._replace(check=self._store.records[agent.id].check), now)
+        if agent.id in self._went_idle:
+            facts = facts._replace(has_finished_turn=True)
+        return decide_phase(facts).step
+
     def _restart(self, agent: AgentView, state: CheckState) -> None:
+        """Cancel an agent's check, drop its result, and put its record into `state` for the latest turn.
+
+        The dropped result is kept as `before_mail`, unless a turn since then is known not to have been started by mail.
+        """
         self._jobs.cancel(agent.id)
-        record, now = self._store.records[agent.id].restart(state), self._clock.now()
+        record = self._store.records[agent.id]
+        earlier = record.check if record.check.is_final else record.before_mail
+        # Only when a turn has ended is it certain that the log shows what began it.
+        if earlier and state is CheckState.CHECKING and not _has_only_read_mail_since(earlier, agent):
+            earlier = None
+        record = record.restart(state)._replace(before_mail=earlier)
+        now = self._clock.now()
         turn = identify_last_turn(agent, now)
-        check = record.check._replace(at=now, turn=turn, finished_at=turn or now)
+        check = record.check._replace(at=now, turn=turn, finished_at=turn or now, is_kept=False)
         check = check._replace(turn_end=read_turn_end(agent, check.turn_end))
         self._store.records[agent.id] = record._replace(check=check, reruns=0)
 
     async def _replace_lapsed_results(self) -> None:
-        records, stirred, self._stirred_folders = self._store.records, self._stirred_folders, set()
-        if settled := [record for record in records.values() if record.check.is_final and record.details.inputs.top]:
+        """Update the finished checks whose files, base or commands have changed since they ran."""
+        records = self._store.records
+        stirred = self._stirred_folders
+        self._stirred_folders = set()
+        finished = [record for record in records.values() if record.check.is_final and not record.is_base_unread]
+        settled = [record for record in finished if record.details.inputs.top]
+        if settled:
             current = await self._core.pool.run(
                 partial(self._lapses.examine, settled, stirred, self._clock.monotonic())
             )

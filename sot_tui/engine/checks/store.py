@@ -19,6 +19,9 @@ if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
 
+_BASE_FIELDS = ("branch", "base", "commit", "conflicts", "has_base_moved")
+_RESULT_FIELDS = ("state", "summary", "changed_tests", "project_has_none", "evidence", "doubts", "is_merged")
+
 
 class CheckRequest(NamedTuple):
     """The user's wish to have the work in a folder checked. It is kept until an agent there takes it over."""
@@ -28,28 +31,41 @@ class CheckRequest(NamedTuple):
     at: float
 
     def is_for(self, agent: AgentView) -> bool:
-        """Tries are for a task that runs in our terminal, and must not prompt the user's other agents in its folder."""
+        """Return whether an agent in the folder may take over this request.
+
+        Tries are for a task that runs in our terminal, and must not prompt the user's other agents in its folder.
+        """
         row = agent.row
-        return not self.tries or (row is not None and row.is_agent and not agent.ended)
+        is_running_in_our_terminal = row is not None and row.is_agent and not agent.ended
+        return not self.tries or is_running_in_our_terminal
 
 
 class CheckRecord(NamedTuple):
+    """What the engine stores about the checks of one agent. Dashboards see only `check`.
+
+    A *try* is one attempt of the agent at passing the check. After a failure, a prompt asks it for the next.
+    """
+
     agent: str
     folder: str
     check: WorkCheck = WorkCheck()
     details: CheckDetails = CheckDetails()
-    """Those of the last check that finished."""
+    """The inputs and the output of the last check that finished."""
     is_requested: bool = False
-    """It is checked whatever the project chose."""
+    """Whether the work is checked on request, even if its project does not check every turn."""
     finds_untested: bool = False
-    """Its passes are searched for untested changes, whatever the project chose."""
+    """Whether passed work is searched for untested changes, even if its project did not choose that."""
     reruns: int = 0
-    """How often it was checked again since its turn, because its files changed."""
+    """How often the work was checked again since its last turn, because its files changed."""
     tried: tuple[str, ...] = ()
-    """The trees that were sent back."""
+    """The git trees that have failed and were sent back. If one fails again, the tries end."""
     prompt_id: str = ""
-    """That of the last try's prompt. It is stored first, so that a restart cannot send the prompt twice."""
+    """The id of the last try's prompt. It is stored before sending, so a restart cannot send the prompt twice."""
     is_prompt_queued: bool = False
+    is_base_unread: bool = False
+    """Whether the base has moved. The result stands, but conflicts and the merged state must be read again."""
+    before_mail: WorkCheck | None = None
+    """The result before the last turn. It is restored if mail began that turn and the files are unchanged."""
 
     @property
     def is_search_due(self) -> bool:
@@ -57,13 +73,14 @@ class CheckRecord(NamedTuple):
 
     def restart(self, state: CheckState) -> CheckRecord:
         """Return this record without its result. If a try was on its way, that attempt begins."""
-        attempt = self.check.attempt + self.check.will_retry
-        return self._replace(check=self.check.without_result(state)._replace(will_retry=False, attempt=attempt))
+        attempt = self.check.attempt + 1 if self.check.will_retry else self.check.attempt
+        check = self.check.without_result(state)._replace(will_retry=False, attempt=attempt)
+        return self._replace(check=check, is_base_unread=False)
 
     def with_result(self, report: CheckReport) -> CheckRecord:
-        names = ("state", "summary", "branch", "base", "commit", "changed_tests", "conflicts", "project_has_none")
-        found = {name: getattr(report.check, name) for name in (*names, "evidence", "doubts")}
-        return self._replace(check=self.check._replace(**found), details=report.details)
+        names = _BASE_FIELDS if report.keeps_result else (*_BASE_FIELDS, *_RESULT_FIELDS)
+        reported = {name: getattr(report.check, name) for name in names}
+        return self._replace(check=self.check._replace(**reported), details=report.details, is_base_unread=False)
 
 
 class StoredChecks(NamedTuple):
@@ -78,10 +95,14 @@ def _parse(fields: dict[str, Any]) -> StoredChecks:
 
 
 class CheckStore:
-    """Change `records` and `requests`, then call `save`. Failures raise RefusedError."""
+    """Holds the check records, by agent id, and the open requests, by folder.
+
+    Callers change `records` and `requests` directly, and then call `save`. Failures raise RefusedError.
+    """
 
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._file = core, open_check_file(core.home, core.environ)
+        self._core = core
+        self._file = open_check_file(core.home, core.environ)
         self.records: dict[str, CheckRecord] = {}
         self.requests: dict[str, CheckRequest] = {}
         self.changed = asyncio.Event()
@@ -109,7 +130,7 @@ class CheckStore:
             if self._saved is None:
                 read = partial(self._file.read_or_default_only_if_missing, _parse, StoredChecks())
                 try:
-                    self._saved = await self._core.run_in_thread("desk", read)
+                    self._saved = await self._core.run_in_thread("storage", read)
                 except UnreadableError as error:
                     raise RefusedError(error.message) from error
                 self.records = {record.agent: record for record in self._saved.records}
@@ -124,7 +145,7 @@ class CheckStore:
                 # As ASCII text, because a path that is not UTF-8 has no form in strict JSON.
                 fields = {"checks": json.dumps(json_values.encode_value(current))}
                 try:
-                    await self._core.run_in_thread("desk", partial(self._file.write_or_raise_user_error, fields))
+                    await self._core.run_in_thread("storage", partial(self._file.write_or_raise_user_error, fields))
                 except UnreadableError as error:
                     raise RefusedError(error.message) from error
                 self._saved = current

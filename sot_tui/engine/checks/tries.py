@@ -20,7 +20,8 @@ PATIENCE_SECS = 60.0
 
 def decide_next_try(record: CheckRecord) -> CheckRecord:
     """Return a record that has a new result, with its next try or the end of its tries."""
-    check, tree = record.check, record.details.work_tree
+    check = record.check
+    tree = record.details.work_tree
     if not check.has_tries_left or check.state not in {CheckState.PASSED, CheckState.FAILED}:
         return record
     if check.state is CheckState.PASSED or check.attempt >= check.tries:
@@ -49,13 +50,18 @@ def is_try_undelivered(record: CheckRecord, agent: AgentView) -> bool:
 
 
 class TrySender:
+    """Queues the prompt that asks an agent to fix a failed check, and gives up after `PATIENCE_SECS`."""
+
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._store = core, core.get(CheckStore)
+        self._core = core
+        self._store = core.get(CheckStore)
         self._waiting_since: dict[str, tuple[str, float]] = {}
+        """By agent id: the id of the try's prompt, and since when it has made no progress (monotonic time)."""
 
     async def advance(self, agent: AgentView) -> None:
         """Send the try that is due for an agent, or stop waiting for one that has led to no turn."""
-        records, now = self._store.records, self._core.home.clock.monotonic()
+        records = self._store.records
+        now = self._core.home.clock.monotonic()
         record = records[agent.id]
         prompt_id, since = self._waiting_since.get(agent.id, ("", now))
         if prompt_id != record.prompt_id or (record.is_prompt_queued and is_try_undelivered(record, agent)):
@@ -66,6 +72,7 @@ class TrySender:
             if is_overdue:  # the prompt was removed, or its turn ran while no engine did: the files tell which
                 records[agent.id] = record.restart(CheckState.CHECKING)
             return
+        # The prompt's id must be on disk before the prompt is queued. After each await, the record may be another.
         await self._store.save()
         if records.get(agent.id) is not record:
             return

@@ -14,7 +14,8 @@ from sot_tui.work.checks.untested import advance_search
 from sot_tui.work.checks.values import CheckDetails
 from sot_tui.work.merge.context import MergeContext
 
-NICENESS, SEARCH_NICENESS = 10, 19
+NICENESS = 10
+SEARCH_NICENESS = 19
 
 
 def _run_check(engine: WorkerConnection, task: dict[str, Any]) -> object:
@@ -37,6 +38,7 @@ def _run_check(engine: WorkerConnection, task: dict[str, Any]) -> object:
     check = TurnCheck(context, task["folder"], earlier, task["time_limit"])
     return check.run(
         reuse_pass=task["reuse_pass"],
+        keep_result=task.get("keep_result", False),
         task_period=task.get("task_period"),
         find_untested=task.get("find_untested", False),
     )

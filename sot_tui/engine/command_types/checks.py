@@ -8,13 +8,13 @@ from sot_tui.engine.command_types.frozen_dataclass import frozen
 
 @frozen
 class CheckOutput(ResultWithErrorField):
-    """All text is untrusted."""
+    """The command, message and last output lines of an agent's check. All of this text is untrusted."""
 
     command: str = ""
     message: str = ""
     lines: tuple[str, ...] = ()
     fix_prompt: str = ""
-    """A prompt that asks the agent to fix the failure. Empty if it is not to blame."""
+    """A prompt that asks the agent to fix the failure. Empty if the agent is not to blame."""
     fault: str = ""
 
 
@@ -31,7 +31,7 @@ class RunCheck(Command[CommandOutcome], name="run_check"):
 
     agent: str
     find_untested: bool = False
-    """From now on, also search its passes for untested changes."""
+    """Whether to also search the agent's passed work for untested changes, from now on."""
 
 
 @frozen

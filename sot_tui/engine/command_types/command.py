@@ -32,7 +32,9 @@ class AccessLevel(Enum):
     """Writes, and acts in the user's name: the caller must also pass the check in `session.user_check`."""
 
 
-READS, WRITES, USER_ONLY = AccessLevel.READS, AccessLevel.WRITES, AccessLevel.USER_ONLY
+READS = AccessLevel.READS
+WRITES = AccessLevel.WRITES
+USER_ONLY = AccessLevel.USER_ONLY
 
 
 class CommandSpec(NamedTuple):
@@ -60,10 +62,12 @@ class Command(Generic[T]):
         super().__init_subclass__()
         if not name or name in COMMANDS:
             raise TypeError(f"{cls.__name__} needs a wire name of its own, not {name!r}")
+        # The result type is the `T` of `Command[T]` in the subclass's list of bases.
         (result,) = next(get_args(base) for base in vars(cls)["__orig_bases__"] if get_origin(base) is Command)
         if if_refused is None:
             if_refused = "" if access is READS else "nothing was written"
-        cls.spec, COMMANDS[name] = CommandSpec(name, access, result, if_refused), cls
+        cls.spec = CommandSpec(name, access, result, if_refused)
+        COMMANDS[name] = cls
 
     def needs_write_access(self) -> bool:
         """Return whether this command may change state, so that a read-only engine must refuse it.
@@ -90,7 +94,9 @@ class Command(Generic[T]):
     def build_lost_reply(self, reason: str) -> T:
         """Return a failure with the code `REPLY_LOST`, if this command's result has a code."""
         result: Any = self.build_failure(reason)
-        return cast("T", replace(result, code=REPLY_LOST) if isinstance(getattr(result, "code", None), str) else result)
+        if isinstance(getattr(result, "code", None), str):
+            result = replace(result, code=REPLY_LOST)
+        return cast("T", result)
 
     def build_refusal(self, reason: str) -> T:
         """Return a failure result that says the command was not run at all."""
@@ -119,16 +125,19 @@ class CommandOutcome(CommandResult):
     """Success or failure, with a message for the user. An empty message is not shown."""
 
     good: bool
+    """Whether the command succeeded."""
     sentence: str = ""
+    """The message for the user."""
     code: str = field(default="", metadata=OMITTED_IF_EMPTY)
     """Identifies a failure that callers handle. Never test the sentence instead."""
     around_name: tuple[str, ...] = field(default=(), metadata=OMITTED_IF_EMPTY)
     """The message for a dashboard, before and after an agent's name. Each dashboard has its own name for the agent."""
     refusal: str = field(default="", metadata=OMITTED_IF_EMPTY)
+    """Why the command was refused, without the words that `sentence` puts around it. Read it through `reason`."""
 
     @property
     def reason(self) -> str:
-        """Why it failed, for use in another sentence."""
+        """Why the command failed, as a clause for use in another sentence."""
         return self.refusal or released_texts.read_queue_refusal(self.sentence)
 
     @classmethod

@@ -20,6 +20,7 @@ class _SharedDataclassMethods:
         passed = dict(zip(self.__match_args__, args, strict=False)) | kwargs
         values = {name: passed.get(name, spec.default) for name, spec in self.__dataclass_fields__.items()}
         missing = [name for name, value in values.items() if value is MISSING]
+        # Fewer known names than arguments means that one is unknown, surplus or given twice.
         if missing or len(passed.keys() & values.keys()) != len(args) + len(kwargs):
             raise TypeError(f"{type(self).__name__} takes each of these once: {', '.join(values)}")
         vars(self).update(values)

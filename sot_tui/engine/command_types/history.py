@@ -9,7 +9,8 @@ from sot_tui.engine.command_types.command import READS, WRITES, Command, Command
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.rows import UsesCallerEnvironment
 
-CONVERSATIONS_LIMIT, FINISHED_TASKS_LIMIT = 1000, 10_000
+CONVERSATIONS_LIMIT = 1000
+FINISHED_TASKS_LIMIT = 10_000
 """The most results of one search, and the most tasks in the list of finished work."""
 
 

@@ -44,6 +44,8 @@ class ChangeAccount(
 
 @frozen
 class HandOverPlan(ResultWithErrorField):
+    """Who could take over a terminal's work, and the first prompt that is proposed for them."""
+
     successors: tuple[str, ...] = ()
     """The keys of the agents that can take over."""
     prompt: str = ""
@@ -68,6 +70,6 @@ class HandOverWork(
     row: str
     agent: str
     prompt: str = ""
-    """Empty for the plan's."""
+    """The successor's first prompt. If empty, the one in `HandOverPlan` is used."""
     notes: str = ""
-    """The plan's. If given, the command is refused once the agent has been restarted."""
+    """`HandOverPlan.notes`. If it is given, the command is refused once the agent has been restarted."""

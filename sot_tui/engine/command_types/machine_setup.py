@@ -61,10 +61,12 @@ class ApplyPushSetup(UsesCallerEnvironment, Command[CommandOutcome], name="apply
 
 @frozen
 class ProjectQuestionResult(ResultWithErrorField):
+    """A project's settings and proposals for the user to confirm, and the state of its check's first trial."""
+
     question: ProjectQuestion | None = None
     fault: str = ""
     is_on_trial: bool = False
-    """Its first check is being tried on the base. `trial` then gets the result."""
+    """Whether the project's check is being tried on the base right now. Afterwards, `trial` has the result."""
     trial: CommandOutcome | None = None
 
 

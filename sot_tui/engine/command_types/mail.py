@@ -209,6 +209,8 @@ class SearchMail(Command[MailSearchResult], name="search", access=READS):
 
 @frozen
 class BroadcastResult(CommandResult):
+    """Whom a broadcast has reached. `good` means that every recipient has a copy."""
+
     good: bool
     sentence: str
     """How many handles the broadcast reached, or why it was not attempted."""

@@ -35,8 +35,13 @@ class UserConfirmedMergePlan:
     files: tuple[str, ...] | None = None
     """In the main checkout, the uncommitted files that the user chose."""
     subject: str = ""
-    """This and `task` say what the agent was asked, for the commit messages."""
+    """A one-line summary of the agent's task, for the subjects of commits."""
     task: str = ""
+    """What the agent was asked to do, for the bodies of commit messages."""
+    request: str = ""
+    """The fingerprint of the combined pull request's plan. This field and the next two are empty for a local merge."""
+    answer: str = ""
+    agent_folder: str = ""
 
 
 @frozen
@@ -46,9 +51,9 @@ class UncommittedFile:
     name: str
     is_chosen: bool
     is_earlier: bool
-    """It had changes before the agent started."""
+    """Whether the file had changes before the agent started."""
     is_shared: bool = False
-    """It has changed since then too."""
+    """Whether the file has also changed since then, so that it may hold the work of both."""
 
 
 @frozen
@@ -101,7 +106,7 @@ class MergeVariantPreview:
     """A prompt that asks the agent to resolve the conflicts or commit its work."""
     has_conflicts: bool = False
     digest: MergeDigest | None = None
-    """Released engines send none: use `get_digest`."""
+    """The plan's summary, which released engines do not send. Read it through `get_digest`."""
 
     def get_digest(self) -> MergeDigest:
         return self.digest or MergeDigest(**released_texts.read_merge_digest(self.facts))
@@ -125,23 +130,29 @@ class MergePreview:
     can_open_pull_request: bool = False
     unsent_comments: int = 0
     warning: str = ""
-    """Why it will not land with the others, for released dashboards."""
+    """Why this branch will not land with the others. Only released dashboards read this field."""
     warning_if_committed: str = ""
     """The same, if the uncommitted work of every agent in the queue is committed first."""
     has_edits_since_failed_check: bool = False
     """The last check or set-up failed on this commit, and the uncommitted files have changed since."""
     passed_with_uncommitted_files: bool = False
     doubts: str = ""
-    """What its last check and review found, if the user should look first."""
+    """What the last check and review found, if the user should look before merging."""
     ignored_files: tuple[str, ...] = ()
     """The ignored files that keep the worktree unless the user agrees to delete them."""
     files: tuple[UncommittedFile, ...] = ()
     forecast: LandingForecast | None = None
-    """Released engines send none. They merge and check one branch after the other."""
+    """What becomes of this branch in a joint landing. None from released engines, which merge one at a time."""
     forecast_if_committed: LandingForecast | None = None
     check_secs: int = 0
     """How long the set-up and check took last time, if that is known."""
     are_commands_approved: bool = False
+    can_combine: bool = False
+    """Whether the branch can go into a combined pull request. A released engine knows no such plans."""
+    uses_gh: bool = True
+    """Whether the branch can get a pull request of its own. Otherwise only a combined one is possible."""
+    request_facts: tuple[tuple[str, str], ...] = ()
+    request_blocker: str = ""
 
 
 @frozen
@@ -164,6 +175,8 @@ class PreviewMerges(UsesCallerEnvironment, Command[MergePreviews], name="plan_me
     """Plan to delete the ignored files that would keep a worktree."""
     files: tuple[str, ...] | None = None
     """The main checkout's files to commit; by default those that changed since its agent started."""
+    for_request: bool = False
+    """Plan a combined pull request, whose method is `pr`, in place of a local landing."""
 
 
 @frozen
@@ -212,7 +225,7 @@ class MergeOutputTail(ResultWithErrorField):
     is_project_at_fault: bool = False
     """The check or set-up failed for a reason that is not the agent's work."""
     is_conflict: bool | None = None
-    """None from a released engine, which does not know `SendBackTasks` either."""
+    """Whether the merge failed on a conflict. None from a released engine, which lacks `SendBackTasks` too."""
 
 
 @frozen
@@ -224,9 +237,11 @@ class ReadMergeOutput(Command[MergeOutputTail], name="read_merge_output", access
 
 @frozen
 class TaskToSendBack:
+    """One task that did not land, and what to tell its agent."""
+
     agent: str
     prompt: str = ""
-    """Asks it to fix what stopped its merge. Empty if it only follows another of the tasks."""
+    """Asks the agent to fix what stopped the merge. Empty if the task only follows another of the tasks."""
     is_conflict: bool = False
 
 
@@ -251,11 +266,15 @@ class MergeUndoPreview(ResultWithErrorField):
     commit: str = ""
     """The commit that the merge moved the target to."""
     fault: str = ""
+    button: str = "Undo"
 
 
 @frozen
 class PlanMergeUndo(UsesCallerEnvironment, Command[MergeUndoPreview], name="plan_merge_undo", if_refused=""):
-    """Work out whether the last merge in a folder's repository can be undone. No file or branch changes."""
+    """Work out whether the last merge in a folder's repository can be undone. No file or branch changes.
+
+    If the folder's work is in a combined pull request, the plan is to withdraw that.
+    """
 
     folder: str
 
@@ -264,7 +283,8 @@ class PlanMergeUndo(UsesCallerEnvironment, Command[MergeUndoPreview], name="plan
 class UndoMerge(UsesCallerEnvironment, Command[CommandOutcome], name="undo_merge", if_refused="nothing was undone"):
     """Undo a repository's last merge.
 
-    Refused unless that merge produced `commit`, has not been pushed, and is not followed by later commits.
+    Refused unless that merge produced `commit`, has not been pushed, and is not followed by later commits. The
+    commit of a combined pull request withdraws that instead.
     """
 
     repository: str
@@ -273,6 +293,8 @@ class UndoMerge(UsesCallerEnvironment, Command[CommandOutcome], name="undo_merge
 
 @frozen
 class DiscardPreview(ResultWithErrorField):
+    """Whether a worktree can be discarded, and which files would be lost with it."""
+
     blocker: str = ""
     """Why the worktree would stay."""
     ignored: tuple[str, ...] = ()

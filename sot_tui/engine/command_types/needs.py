@@ -57,12 +57,18 @@ class TerminalDialogContent(ResultWithErrorField):
     cut: bool = False
     """Whether the row's terminal is too small to show the whole dialog."""
     effects: tuple[str, ...] = ()
-    """The effect of each key (`agents/doors/effects.py`); empty from an older engine."""
+    """The effect of each key (`agents/channels/effects.py`); empty from an older engine."""
 
     @classmethod
     def from_parsed(cls, dialog: ParsedDialog) -> TerminalDialogContent:
         labels = () if dialog.numbered else dialog.labels
-        return cls(dialog.lines, dialog.option_number_keys, "", labels, dialog.is_truncated, dialog.option_effects)
+        return cls(
+            lines=dialog.lines,
+            keys=dialog.option_number_keys,
+            labels=labels,
+            cut=dialog.is_truncated,
+            effects=dialog.option_effects,
+        )
 
 
 @frozen

@@ -8,6 +8,7 @@ from sot_tui.agents import catalog
 from sot_tui.engine.command_types.command import Command, CommandOutcome, CommandResult
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.rows import UsesCallerEnvironment
+from sot_tui.fleet.planned.agents import TaskAgent  # noqa: TC001  (decoding uses it)
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.fleet.planned.task_list import ListedTask, ListReport, TaskList  # noqa: TC001  (decoding uses it)
 from sot_tui.fleet.planned.values import PlannedTask, PlanWarning  # noqa: TC001  (as above)
@@ -15,16 +16,23 @@ from sot_tui.fleet.planned.values import PlannedTask, PlanWarning  # noqa: TC001
 
 @frozen
 class TaskPlan(CommandResult):
+    """The tasks that were planned or previewed, with any warnings. `good` is False if they were refused."""
+
     good: bool
     sentence: str
     """How the tasks will run, why they were refused, or why a preview has none."""
     tasks: tuple[PlannedTask, ...] = ()
-    """Their text is cut to its title."""
+    """The tasks, each with its title in place of its full text."""
     warnings: tuple[PlanWarning, ...] = ()
     reading: ListReport | None = None
     shown_text: str = ""
     time_limit: int | None = None
     """None from an engine that knows no time limits."""
+    is_time_limit_set: bool = False
+    """Whether the user's settings have a `time_limit`, even one of 0."""
+    agents: tuple[TaskAgent, ...] = ()
+    """All that may get a task, the list's own first. Empty from an engine that knows only one agent and no sandbox."""
+    installed_agents: tuple[str, ...] = ()
 
     @classmethod
     def failure(cls, reason: str) -> Self:
@@ -47,6 +55,7 @@ class PlanTasks(UsesCallerEnvironment, Command[TaskPlan], name="plan_tasks", if_
     arguments: tuple[str, ...] | None = None
     """None for the project's remembered arguments."""
     mode: str = ""
+    """One of the agent's `start_modes`, `SANDBOX` or `USUAL`. Empty for the sandbox only if the last plan had it."""
     tries: int = 0
     review: bool = False
     base: str = ""
@@ -65,6 +74,10 @@ class PlanTasks(UsesCallerEnvironment, Command[TaskPlan], name="plan_tasks", if_
     """The task whose whole text to return, counted from 1."""
     time_limit: int | None = None
     """Each task's seconds of work; 0 for no limit, and None for the setting."""
+    shared_with: str = ""
+    """A second agent, which takes every other task, and any that the first cannot."""
+    agent_by_line: tuple[tuple[int, str], ...] = ()
+    """The tasks that go to one agent only, by their line in the list."""
 
 
 @frozen

@@ -38,7 +38,7 @@ class SendPromptResult(CommandResult):
 
     @property
     def reason(self) -> str:
-        """Why it failed, for use in another sentence. Released engines send it only as part of `sentence`."""
+        """Why the prompt was not sent, as a clause. Released engines send that only as part of `sentence`."""
         return self.refusal or released_texts.read_prompt_refusal(self.sentence)
 
     @classmethod
@@ -125,7 +125,7 @@ class PromptTarget:
 
 @frozen
 class Completion:
-    """All of its strings are untrusted."""
+    """One suggestion for the word being typed in a prompt. Its strings come from outside, and are untrusted."""
 
     text: str
     """Replaces the typed word."""
@@ -150,6 +150,8 @@ class CompleteWord(Command[Completions], name="complete_word", access=READS):
 
 @frozen
 class AttachmentReport(CommandResult):
+    """What would become of a prompt's attachments and mentions if it were sent to its agent now."""
+
     good: bool
     sentence: str = ""
     """If `good`: what the agent would get only as text, for the user to read before sending."""

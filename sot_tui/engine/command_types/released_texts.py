@@ -8,7 +8,8 @@ from __future__ import annotations
 import re
 from typing import Any
 
-NAME_TAKEN, NO_BASE = "name_taken", "no_base"
+NAME_TAKEN = "name_taken"
+NO_BASE = "no_base"
 """The values of `StartRowResult.cause`."""
 NO_GITHUB_REMOTE = "no_github_remote"
 """The value of `PullRequestJobProgress.cause`."""
@@ -51,13 +52,18 @@ def read_merge_digest(facts: tuple[tuple[str, str], ...]) -> dict[str, Any]:
     def find(*labels: str) -> tuple[int, ...]:
         return tuple(position for position, (label, _) in enumerate(facts) if label in labels)
 
-    texts, routine = dict(facts), ["", "Adds", "Ends", "Removes", "Keeps", "Saves"]
+    texts = dict(facts)
+    routine = ["", "Adds", "Ends", "Removes", "Keeps", "Saves"]
     if texts.get("Conflicts") in {"None", "None, not counting the uncommitted files"}:
         routine.append("Conflicts")
     if not texts.get("Updates", "").endswith("an interrupted merge"):
         routine.append("Updates")
+    added = None
+    if "Adds" in texts:
+        commits, _, size = texts["Adds"].partition(", ")
+        added = (commits, size)
     return {
-        "added": texts["Adds"].partition(", ")[::2] if "Adds" in texts else None,
+        "added": added,
         "ends": texts.get("Ends", ""),
         "is_in_place": not find("Keeps", "Removes"),
         "routine": find(*routine),

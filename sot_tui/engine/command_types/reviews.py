@@ -22,6 +22,7 @@ class SavedCodeReview(ResultWithErrorField):
 
     comments: tuple[ReviewComment, ...] = ()
     seen: ReviewedVersion = ReviewedVersion()
+    """The version of the files that the user last marked as reviewed."""
     viewed: tuple[str, ...] = ()
     """The fingerprints of the file changes that are marked as viewed."""
     fault: str = ""
@@ -41,7 +42,7 @@ class DiffResult(ResultWithErrorField):
 
     status: GitStatus = GitStatus()
     shown: ReviewedVersion = ReviewedVersion()
-    """The version that the diff leads to, for `MarkChangesReviewed`."""
+    """The version on the new side of the diff. Pass it to `MarkChangesReviewed` once the user has read the diff."""
     diff: ReviewDiff | None = None
     """None after a failure, or if the caller has this version already."""
     fault: str = ""
@@ -92,7 +93,7 @@ class SaveReviewComment(Command[CommandOutcome], name="save_review_comment", acc
 
 @frozen
 class MarkChangesReviewed(Command[CommandOutcome], name="mark_changes_seen", access=WRITES):
-    """Record which version of a folder's files the user has reviewed."""
+    """Record which version of a folder's files the user has reviewed. `LoadReview` returns it as `seen`."""
 
     folder: str
     version: ReviewedVersion
@@ -111,7 +112,10 @@ class MarkFileViewed(Command[CommandOutcome], name="mark_file_viewed", access=WR
 class RequestReview(
     UsesCallerEnvironment, Command[CommandOutcome], name="request_review", access=USER_ONLY, if_refused=""
 ):
-    """Have Claude Code or Codex review a folder's changes. Its findings become draft comments."""
+    """Have Claude Code or Codex review a folder's changes. Its findings become draft comments.
+
+    `if_refused` is empty so that a refusal gives only its reason, without the usual "nothing was written".
+    """
 
     folder: str
     reviewer: str = ""

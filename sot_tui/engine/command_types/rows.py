@@ -22,6 +22,8 @@ from sot_tui.engine.command_types.frozen_dataclass import frozen
 
 @frozen
 class StartRowResult(CommandResult):
+    """The result of starting a terminal: whether that worked (`good`), a message for the user, and the details."""
+
     good: bool
     sentence: str
     row: str = ""

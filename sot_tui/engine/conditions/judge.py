@@ -1,4 +1,7 @@
-"""Resolves and judges start conditions, for planned tasks and waiting prompts alike."""
+"""Resolves and judges start conditions, for planned tasks and waiting prompts alike.
+
+A *predecessor* is the agent or planned task that a condition waits for.
+"""
 
 from __future__ import annotations
 
@@ -9,12 +12,15 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.engine.checks.store import CheckStore
+from sot_tui.engine.terminals.places import Places
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import get_current_check, has_local_work
+from sot_tui.fleet.lifecycle.phases import Phase
+from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.planned.conditions import AFTER, AT, IN_TURN, KINDS, MERGED, NEXT_TURN, RESET, ConditionVerdict
+from sot_tui.fleet.planned.followers import judge_follower
 from sot_tui.fleet.queries.agent_names import resolve_agent_or_task
-from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.stopped_agents import find_usage_plan
 from sot_tui.fleet.usage import find_highest_usage_window_per_plan
 from sot_tui.fleet.user_marks import UserPreferencesFile
@@ -35,22 +41,31 @@ _FORGET_SECS = 600.0
 
 @dataclass
 class _Predecessor:
+    """What git last said about the work that a condition waits for."""
+
     reader: AwaitedWorkReader
     since: float
     work: AwaitedWork | None = None
     error: str = ""
     stamp: object = None
+    """The agent's state and checked commit at the last read. When they change, `work` is out of date."""
     read_at: float = 0.0
     reading: asyncio.Task[None] | None = None
 
 
 class ConditionJudge:
+    """Decides whether work may start: whether its time has come, its predecessor is done, and a place is free.
+
+    It keeps what git last said about each predecessor, and since when each condition has needed the user. Neither is
+    stored.
+    """
+
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._clock = core, core.home.clock
+        self._core = core
+        self._clock = core.home.clock
         self._predecessors: dict[str, _Predecessor] = {}
+        """By the predecessor's work folder."""
         self._stuck_since: dict[StartCondition, float] = {}
-        self._expected: dict[str, float] = {}
-        """Until when each agent keeps its place although it does not look busy."""
 
     def close(self) -> None:
         for predecessor in self._predecessors.values():
@@ -60,8 +75,14 @@ class ConditionJudge:
     async def resolve(
         self, condition: StartCondition, waiter: str = "", plan: UsagePlan | None = None, *, preview: bool = False
     ) -> StartCondition:
-        """Return the condition to store for the work in the folder `waiter`. Raises RefusedError."""
-        core, now = self._core, self._clock.now()
+        """Turn a condition as the user gave it into the one to store. Raises RefusedError.
+
+        A reset becomes a time, and a predecessor's name becomes its work folder, which identifies it before it starts
+        and after it is removed. `waiter` is the folder of the work that will wait, and `plan` is its usage plan. With
+        `preview`, no check of the predecessor is requested.
+        """
+        core = self._core
+        now = self._clock.now()
         if condition.kind not in KINDS or not 0 <= condition.at < now + _MAX_AHEAD_SECS:
             raise RefusedError("that start condition is unknown here, or more than a year away")
         if condition.kind == RESET:
@@ -70,25 +91,40 @@ class ConditionJudge:
             return condition
         marks = await core.pool.run(UserPreferencesFile(core.home, core.environ).read)
         agent = resolve_agent_or_task(core.fleet, marks, condition.name)
-        name, task = labels.display_name(core.fleet, agent), agent.planned
+        name = labels.display_name(core.fleet, agent)
+        task = agent.planned
         since = condition.at if condition.kind == NEXT_TURN else now
         condition = condition._replace(at=since, name=name, folder=task.folder if task else agent.work_folder)
         if readiness.would_wait_for_itself(core.fleet, waiter, condition.folder):
             raise RefusedError(f"waiting for {name} would make a cycle, in which nothing starts")
-        if not (task.has_worktree if task else has_local_work(agent) and await self._has_base_branch(condition, agent)):
+        if task:
+            has_worktree = task.has_worktree
+        else:
+            has_worktree = has_local_work(agent) and await self._has_base_branch(condition, agent)
+        if not has_worktree:
             raise RefusedError(f"{name} has no worktree on this machine, so there is no check or merge to wait for")
         if condition.kind == AFTER and not (task or preview):
             await core.get(CheckStore).request_checks(condition.folder)
         return condition
 
     def _find_next_reset(self, waiter: str, plan: UsagePlan | None) -> float:
-        fleet, now = self._core.fleet, self._clock.now()
-        if plan is None and (agent := readiness.find_agent_in_folder(fleet, waiter)):
-            plan = find_usage_plan(agent)
-        if plan and (reset := readiness.find_limit_reset(fleet, plan, now)):
-            return 0.0 if reset == readiness.UNKNOWN_RESET else reset
-        if plan and (window := find_highest_usage_window_per_plan(fleet, now).get(plan)) and window.resets:
-            return window.resets
+        """Return when the usage limit of `plan`, or of the agent in `waiter`, resets. Raises RefusedError.
+
+        The result is 0 if an agent is stopped by the limit but has not said until when.
+        """
+        fleet = self._core.fleet
+        now = self._clock.now()
+        if plan is None:
+            agent = readiness.find_agent_in_folder(fleet, waiter)
+            plan = find_usage_plan(agent) if agent else None
+        if plan:
+            reset = readiness.find_limit_reset(fleet, plan, now)
+            if reset:
+                return 0.0 if reset == readiness.UNKNOWN_RESET else reset
+            # No agent is stopped by the limit, so the window that is closest to being used up decides.
+            window = find_highest_usage_window_per_plan(fleet, now).get(plan)
+            if window and window.resets:
+                return window.resets
         raise RefusedError("no agent of this account has reported when its limit resets; give a time, as in: at 02:00")
 
     async def _has_base_branch(self, condition: StartCondition, agent: AgentView) -> bool:
@@ -99,39 +135,24 @@ class ConditionJudge:
             raise RefusedError(f"{condition.name}: {predecessor.error}")
         return bool(predecessor.work and predecessor.work.base)
 
-    # -- places --------------------------------------------------------------------------------------------------------
-
-    def expect_turn(self, agent_id: str) -> None:
-        """Keep an agent's place until the prompt that it was just given shows in its state."""
-        self._expected[agent_id] = self._clock.monotonic() + SETTLE_SECS
-
-    def count_free_places(self, *, without: str = "") -> int:
-        now, mono, roster = self._clock.now(), self._clock.monotonic(), get_roster(self._core.fleet)
-        busy = {agent.id for agent in roster if readiness.takes_a_place(agent, now)}
-        for key in {*busy, *self._expected}:
-            agent, deadline = roster.find(key), self._expected.get(key, float("-inf"))
-            if agent and key in busy and agent.queue.due_prompts:
-                self.expect_turn(key)
-            elif mono > deadline or (agent and (agent.status(now).is_mid_turn or self._has_just_finished(agent))):
-                self._expected.pop(key, None)
-        return int(self._core.settings.config.values["max_working"]) - len({*busy, *self._expected} - {without})
-
-    def _has_just_finished(self, agent: AgentView) -> bool:
-        waited = self._clock.monotonic() - self._expected[agent.id] + SETTLE_SECS
-        return agent.evidence.session.finished > self._clock.now() - waited
-
     # -- judging -------------------------------------------------------------------------------------------------------
 
     async def judge(self, condition: StartCondition, agent: AgentView) -> ConditionVerdict:
         """Judge the condition of a prompt for `agent`, which is sent at once if it is met."""
         if condition.kind == IN_TURN:
-            if is_free := self.count_free_places(without=agent.id) > 0:
-                self.expect_turn(agent.id)
+            places = self._core.get(Places)
+            is_free = places.count_free_places(without=agent.id) > 0
+            if is_free:
+                places.expect_turn(agent.id)
             return ConditionVerdict(is_free)
         now = self._clock.now()
         if condition.kind == RESET and readiness.find_limit_reset(self._core.fleet, find_usage_plan(agent), now):
             return ConditionVerdict()
         return self.judge_time_or_predecessor(condition)
+
+    def keep_reporting_obstacle(self, condition: StartCondition) -> None:
+        """Note that a condition needed the user before this engine started, so that it does not settle again."""
+        self._stuck_since[condition] = float("-inf")
 
     def judge_time_or_predecessor(self, condition: StartCondition) -> ConditionVerdict:
         """Judge a condition without regard to free places and usage limits. It never waits for git, so poll it."""
@@ -139,15 +160,24 @@ class ConditionJudge:
             return ConditionVerdict(obstacle="a newer version planned it", needs_user=True)
         if condition.kind not in {AFTER, MERGED, NEXT_TURN}:
             return ConditionVerdict(condition.kind not in {AT, RESET} or self._clock.now() >= condition.at)
-        verdict, mono = self._judge_predecessor(condition), self._clock.monotonic()
+        # An obstacle is reported as needing the user only once it has lasted for `SETTLE_SECS`.
+        verdict = self._judge_predecessor(condition)
+        mono = self._clock.monotonic()
         if not verdict.needs_user:
             self._stuck_since.pop(condition, None)
         elif mono < self._stuck_since.setdefault(condition, mono) + SETTLE_SECS:
-            return ConditionVerdict()
+            return ConditionVerdict()  # it may only be between two steps, so the user is not called yet
         return verdict
 
     def _judge_predecessor(self, condition: StartCondition) -> ConditionVerdict:
-        fleet, now, name = self._core.fleet, self._clock.now(), condition.name
+        """Judge a condition that waits for another task or agent.
+
+        Git is consulted before the agent's state, because a merged predecessor has often lost its agent and worktree.
+        """
+        fleet = self._core.fleet
+        now = self._clock.now()
+        name = condition.name
+        # The predecessor has not started yet.
         if any(task.folder == condition.folder for task in fleet.planned.values()):
             return ConditionVerdict()
         agent = readiness.find_agent_in_folder(fleet, condition.folder)
@@ -155,39 +185,50 @@ class ConditionJudge:
         work = predecessor.work
         if predecessor.error:
             return ConditionVerdict(obstacle=f"{name} cannot be read: {predecessor.error}", needs_user=True)
-        if work and work.is_merged and not (agent and readiness.has_work_ahead(agent, now)):
+        is_working = agent is not None and decide_agent_phase(fleet, agent, now).phase is Phase.WORKING
+        if work and work.is_merged and not is_working:
             return ConditionVerdict(is_met=True, repository=work.repository, base=work.base)
         if work and work.is_gone:
             return ConditionVerdict(obstacle=f"{name} was removed, and no merge of it was found", needs_user=True)
         if agent:
-            return readiness.judge_predecessor(fleet, condition, agent, now)
-        is_stuck = condition.kind != MERGED
-        return ConditionVerdict(obstacle=f"{name} has no agent" * is_stuck, needs_user=is_stuck)
+            return judge_follower(fleet, condition, agent, now)
+        if condition.kind == MERGED:  # work can be merged without its agent
+            return ConditionVerdict()
+        return ConditionVerdict(obstacle=f"{name} has no agent", needs_user=True)
 
     def _follow(self, condition: StartCondition, agent: AgentView | None) -> _Predecessor:
         """Return what git last said about a predecessor, and ask again in the background when that is due."""
         from sot_tui.work.awaited import AwaitedWorkReader  # noqa: PLC0415  (not needed to draw the first list)
 
-        core, now, mono = self._core, self._clock.now(), self._clock.monotonic()
-        known = self._predecessors.get(condition.folder)
-        if known is None or known.since < condition.at:
+        core = self._core
+        now = self._clock.now()
+        mono = self._clock.monotonic()
+        predecessor = self._predecessors.get(condition.folder)
+        if predecessor is None or predecessor.since < condition.at:
             self._predecessors = {
-                key: one for key, one in self._predecessors.items() if mono < one.read_at + _FORGET_SECS
+                folder: other for folder, other in self._predecessors.items() if mono < other.read_at + _FORGET_SECS
             }
             reader = AwaitedWorkReader(core.home, core.environ, condition.folder, condition.at)
-            known = self._predecessors[condition.folder] = _Predecessor(reader, condition.at, read_at=mono)
-        check = agent and get_current_check(agent, now)
-        stamp = (agent and agent.status(now).reported, check.commit if check else "")
-        if stamp != known.stamp:
-            known.work = None  # a turn may have added work that is not merged
-        if not known.reading and (stamp != known.stamp or mono >= known.read_at + POLL_SECS / 2):
-            known.stamp, known.reading = stamp, asyncio.create_task(self._read(known, *stamp))
-        return known
+            predecessor = _Predecessor(reader, condition.at, read_at=mono)
+            self._predecessors[condition.folder] = predecessor
+        check = get_current_check(agent, now) if agent else None
+        state = agent.status(now).reported if agent else None
+        commit = check.commit if check else ""
+        stamp = (state, commit)
+        if stamp != predecessor.stamp:
+            predecessor.work = None  # a turn may have added work that is not merged
+        is_read_due = stamp != predecessor.stamp or mono >= predecessor.read_at + POLL_SECS / 2
+        if is_read_due and not predecessor.reading:
+            predecessor.stamp = stamp
+            predecessor.reading = asyncio.create_task(self._read(predecessor, state, commit))
+        return predecessor
 
-    async def _read(self, known: _Predecessor, stamp: object, commit: str) -> None:
+    async def _read(self, predecessor: _Predecessor, stamp: object, commit: str) -> None:
         try:
-            known.work, known.error = await self._core.pool.run(partial(known.reader.read, stamp, commit)), ""
+            predecessor.work = await self._core.pool.run(partial(predecessor.reader.read, stamp, commit))
+            predecessor.error = ""
         except (SotError, OSError) as error:
-            known.error = describe_error(error)
+            predecessor.error = describe_error(error)
         finally:
-            known.read_at, known.reading = self._clock.monotonic(), None
+            predecessor.read_at = self._clock.monotonic()
+            predecessor.reading = None

@@ -36,7 +36,8 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import Command
     from sot_tui.engine.core import EngineCore
 
-JOIN_SECS, POLL_SECS = 90.0, 0.2
+JOIN_SECS = 90.0
+POLL_SECS = 0.2
 SESSION_SECS = 5.0
 """How long to wait for a user-defined agent to show that it accepts prompts, before falling back to mail."""
 
@@ -64,7 +65,9 @@ class FirstTaskSender:
     """Sends new agents their first task. A task that cannot be queued at once is stored as a draft until it is sent."""
 
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._do, self._dispatcher = core, CommandContext(core).run_command, core.get(PromptDispatcher)
+        self._core = core
+        self._run_command = CommandContext(core).run_command
+        self._dispatcher = core.get(PromptDispatcher)
         self._waiting: dict[str, asyncio.Task[None]] = {}
 
     def close(self) -> None:
@@ -83,8 +86,10 @@ class FirstTaskSender:
         if outcome.good:
             return SendPromptResult(good=True, sentence=outcome.sentence, id=prompt.id)
         row = self._core.fleet.rows.get(parse_terminal_id(command.to))
-        draft = SavedDraft(UNSENT_PROMPT + prompt.id, "", prompt.text, "First task", outcome.sentence)
-        draft_outcome = await self._do(SaveDraft(draft))
+        draft = SavedDraft(
+            UNSENT_PROMPT + prompt.id, to="", text=prompt.text, about="First task", refused=outcome.sentence
+        )
+        draft_outcome = await self._run_command(SaveDraft(draft))
         if row is None or not row.is_agent or self._can_agent_accept_prompts(prompt.to):
             return self._report_failure(outcome.sentence, draft_outcome)
         if prompt.id not in self._waiting:
@@ -98,19 +103,28 @@ class FirstTaskSender:
     async def _send_once_agent_registers(
         self, row: str, prompt: SendPrompt, slot: str, draft_outcome: CommandOutcome
     ) -> None:
+        """Send a first task as soon as the new agent accepts prompts or has a mail address.
+
+        A prompt is preferred, so mail is considered only after `SESSION_SECS`. The draft in `slot` is deleted once the
+        task is sent, and kept if that fails.
+        """
         clock = self._core.home.clock
-        began, handle = clock.monotonic(), ""
-        while not self._can_agent_accept_prompts(prompt.to) and (waited := clock.monotonic() - began) < JOIN_SECS:
-            if waited > SESSION_SECS and (
-                handle := get_roster(self._core.fleet).find_live_address_in_terminal(row, clock.now())
-            ):
+        began = clock.monotonic()
+        handle = ""
+        while not self._can_agent_accept_prompts(prompt.to):
+            waited = clock.monotonic() - began
+            if waited >= JOIN_SECS:
                 break
+            if waited > SESSION_SECS:
+                handle = get_roster(self._core.fleet).find_live_address_in_terminal(row, clock.now())
+                if handle:
+                    break
             await asyncio.sleep(POLL_SECS)
         mail = SendMessage(handle, open_attachment_store(self._core).expand(prompt.text).texts[0])
         command: Command[Any] = mail if handle else replace(prompt, first_task=False, attach=True)
-        outcome = await self._do(command)
+        outcome = await self._run_command(command)
         if outcome.good:
-            await self._do(DeleteDraft(slot))
+            await self._run_command(DeleteDraft(slot))
         else:
             self._report_failure(outcome.sentence, draft_outcome)
 

@@ -11,9 +11,9 @@ from sot_tui.engine.conditions.judge import POLL_SECS, ConditionJudge
 from sot_tui.engine.features import add_service
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.fleet.planned.conditions import IN_TURN
+from sot_tui.fleet.planned.readiness import can_take_prompt
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.stopped_agents import find_usage_plan
-from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -62,19 +62,15 @@ async def _judge_waiting_prompts(core: EngineCore, queues: PromptQueueStore) -> 
     for listed in sorted(waiting, key=lambda agent: waiting[agent][0].queued_at):
         has_released = False
         for prompt in waiting[listed]:
-            agent = get_roster(core.fleet).refresh(listed)
-            if prompt.when.kind == IN_TURN and (has_released or not _can_start_now(agent, core.home.clock.now())):
+            agent = get_roster(core.fleet).refresh(listed)  # the fleet may have changed during an await
+            # Judging this condition reserves a place, so it is judged only if the prompt could be sent at once.
+            if prompt.when.kind == IN_TURN and (has_released or not can_take_prompt(agent, core.home.clock.now())):
                 continue
             verdict = await core.get(ConditionJudge).judge(prompt.when, agent)
-            has_released |= verdict.is_met
+            if verdict.is_met:
+                has_released = True
             await queues.record_verdict(prompt.id, prompt.when, verdict)
     return True
-
-
-def _can_start_now(agent: AgentView, now: float) -> bool:
-    status, queue = agent.status(now), agent.queue
-    is_limited = status.state is State.LIMITED and now < status.until
-    return not (status.is_mid_turn or is_limited or queue.paused or queue.due_prompts)
 
 
 add_service("waiting prompts", release_waiting_prompts)

@@ -30,8 +30,12 @@ class FileChangeBroadcaster:
         in_thread: ThreadRunner,
         broadcast: Callable[[str, Mapping[str, object]], None],
     ) -> None:
-        self._home, self._environ, self._in_thread, self._broadcast = home, environ, in_thread, broadcast
-        self._registry, self._hosts_hash = _RegistryChangeDetector(home), ""
+        self._home = home
+        self._environ = environ
+        self._in_thread = in_thread
+        self._broadcast = broadcast
+        self._registry = _RegistryChangeDetector(home)
+        self._hosts_hash = ""
 
     def read_initial_contents(self) -> None:
         """Read both files before any client connects, so that only changes are broadcast. Call it in a thread."""
@@ -73,7 +77,8 @@ class _RegistryChangeDetector:
         parsed = registry.parse_registry(data)
         if parsed is None:
             return False
-        previous, self._data = self._seen, data
+        previous = self._seen
+        self._data = data
         entries = {handle: parsed.entry(handle) or {} for handle in parsed.entries_by_handle}
         self._seen = {handle: tuple(entry.get(key) for key in _DISPLAYED_KEYS) for handle, entry in entries.items()}
         return previous is not None and previous != self._seen

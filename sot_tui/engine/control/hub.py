@@ -68,8 +68,11 @@ class MailHub:
         log: Callable[[str, bool], None],
     ) -> None:
         """`host` is this machine's configured name. `log` takes a log line and whether it reports a success."""
-        self._home, self._environ, self._host = home, environ, host
-        self._in_thread, self._log = in_thread, log
+        self._home = home
+        self._environ = environ
+        self._host = host
+        self._in_thread = in_thread
+        self._log = log
         self._links: dict[str, _ConnectedMachine] = {}
         self._pending_offers: dict[int, _PendingRemoteDelivery] = {}
         self._numbers = count(1)
@@ -79,7 +82,8 @@ class MailHub:
     def add_link(self, connection: PeerConnection) -> None:
         """Register a machine's connection. An older connection from the same machine is closed."""
         link = _ConnectedMachine(connection)
-        older, self._links[link.host.lower()] = self._links.get(link.host.lower()), link
+        older = self._links.get(link.host.lower())
+        self._links[link.host.lower()] = link
         if older is not None:
             self._cancel_pending_deliveries(older)
             older.connection.abort_connection("a newer link of its box took its place")
@@ -145,11 +149,9 @@ class MailHub:
         result = links.combine_link_responses(
             request.to, answers, seconds, await self.list_disconnected_machines(responded)
         )
-        return (
-            InboxDeliverySuccess()
-            if isinstance(result, MessageDeliveredOverLink)
-            else InboxDeliveryFailure(result.code, result.sentence)
-        )
+        if isinstance(result, MessageDeliveredOverLink):
+            return InboxDeliverySuccess()
+        return InboxDeliveryFailure(result.code, result.sentence)
 
     async def _offer_message_to_machine(
         self, link: _ConnectedMachine, payload: Mapping[str, object], seconds: float
@@ -162,11 +164,13 @@ class MailHub:
         """
         number = next(self._numbers)
         loop = asyncio.get_running_loop()
-        offer = self._pending_offers[number] = _PendingRemoteDelivery(link, loop.create_future())
+        offer = _PendingRemoteDelivery(link, loop.create_future())
+        self._pending_offers[number] = offer
         sent: asyncio.Future[bool] | None = None
         unsent = True
         try:
             async with asyncio.timeout(seconds), link.offer_slots:
+                # The link may have ended while this offer waited for a slot.
                 if not offer.answer.done():
                     sent = link.connection.send(wire.encode_frame(number, "req", OP, payload))
                 answer: (
@@ -176,8 +180,10 @@ class MailHub:
             return link.host, LinkDeliveryTimedOut(link.host)
         finally:
             del self._pending_offers[number]
-            if sent is not None:
-                unsent = not sent.result() if sent.done() else link.connection.cancel_queued_frame(sent)
+            if sent is not None and sent.done():
+                unsent = not sent.result()
+            elif sent is not None:
+                unsent = link.connection.cancel_queued_frame(sent)
         if answer is None and not unsent:
             answer = LinkDeliveryTimedOut(link.host)
         return link.host, answer

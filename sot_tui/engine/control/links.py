@@ -61,14 +61,19 @@ class HubLink:
         on_failure: Callable[[str], None],
     ) -> None:
         """`log` takes a log line and whether it reports a success. `on_failure` gets the reason for each disconnect."""
-        self._home, self._environ, self._host = home, environ, host
-        self._log, self._on_failure = log, on_failure
+        self._home = home
+        self._environ = environ
+        self._host = host
+        self._log = log
+        self._on_failure = on_failure
         self._pool = GrowingThreadPool("link", PENDING_LIMIT)
         self._filer = InboxDeliverer(home, environ, host, self._pool.run, log)
         self._hub: SshEndpoint | None = None
         self._decided = False
-        self._up, self._failure_reason = False, ""
-        self._since = self._next_try = home.clock.monotonic()
+        self._up = False
+        self._failure_reason = ""
+        self._since = home.clock.monotonic()
+        self._next_try = self._since
         self._filing: set[asyncio.Task[None]] = set()
         self._request_slots = asyncio.Semaphore(PENDING_LIMIT)
 
@@ -83,9 +88,10 @@ class HubLink:
         """Keep the link connected until cancelled. `mark_healthy` is called after each successful connection."""
         if not self._decided:
             hosts_config = await self._pool.run(lambda: topology.read_topology(self._environ, self._home.disk))
-            self._hub, self._decided = links.find_hub_link_endpoint(hosts_config, self._host), True
+            self._hub = links.find_hub_link_endpoint(hosts_config, self._host)
+            self._decided = True
         if self._hub is None:
-            await asyncio.Event().wait()
+            await asyncio.Event().wait()  # forever, because a service that returns is reported as failed
         pause = 0.0
         while True:
             reason = await self._run_ssh_connection(mark_healthy)
@@ -100,15 +106,18 @@ class HubLink:
 
     def _mark_link_disconnected(self, reason: str, pause: float) -> None:
         now = self._home.clock.monotonic()
+        # Repeated failures keep the time of the first.
         if self._up or not self._failure_reason:
             self._since = now
-        self._up, self._failure_reason = False, sanitize_line(reason, links.MAX_REASON_CHARS)
+        self._up = False
+        self._failure_reason = sanitize_line(reason, links.MAX_REASON_CHARS)
         self._next_try = now + pause
         hub = self._hub.target if self._hub is not None else ""
         self._on_failure(f"the link to {hub} failed: {self._failure_reason}")
 
     def _mark_link_connected(self, mark_healthy: Callable[[], None]) -> None:
-        self._up, self._failure_reason = True, ""
+        self._up = True
+        self._failure_reason = ""
         self._since = self._home.clock.monotonic()
         hub = self._hub.target if self._hub is not None else ""
         mark_healthy()
@@ -264,7 +273,8 @@ class _LinkPinger:
     def __init__(self, connection: PeerConnection) -> None:
         self._connection = connection
         self._began = asyncio.Event()
-        self._sent = self._answered = _HELLO_ID
+        self._sent = _HELLO_ID
+        self._answered = _HELLO_ID
 
     def start(self) -> None:
         """Start pinging. Called once the hub has accepted the handshake."""

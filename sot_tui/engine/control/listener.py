@@ -75,8 +75,9 @@ def probe_socket(home: CommHome, path: str) -> ControlSocketState:
 def open_control_socket(home: CommHome, path: str) -> ControlSocketListener:
     """Bind and listen at a path; raises RefusedError on failure. The caller must hold the daemon lock."""
     folder = os.path.dirname(path)
-    for parent in (os.path.dirname(folder), folder) if _is_in_default_socket_folder(path) else (folder,):
-        _make_private_folder(home, parent)
+    if _is_in_default_socket_folder(path):
+        _make_private_folder(home, os.path.dirname(folder))
+    _make_private_folder(home, folder)
     state = probe_socket(home, path)
     if state is ControlSocketState.LIVE:
         raise RefusedError(format_in_use_error(path))
@@ -113,7 +114,8 @@ async def await_listener_or_close_on_cancel(
 
 async def accept_connection(listener: socket.socket) -> socket.socket:
     """Accept the next connection. Replaces asyncio's `sock_accept`, which can lose a connection when cancelled."""
-    loop, readable = asyncio.get_running_loop(), asyncio.Event()
+    loop = asyncio.get_running_loop()
+    readable = asyncio.Event()
     while True:
         with suppress(BlockingIOError):
             return listener.accept()[0]

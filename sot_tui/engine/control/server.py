@@ -16,7 +16,7 @@ import socket
 from collections import deque
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 from weakref import WeakValueDictionary
 
 from sot_tui.base import paths, peers, processes
@@ -90,12 +90,19 @@ class ControlServerConfig:
     label: str = endpoints.DEFAULT_LABEL
 
 
+class _AcceptedSocket(NamedTuple):
+    """A client's socket, and the id of the process at its other end."""
+
+    pid: int
+    socket: socket.socket
+
+
 class ControlServer:
     """Serves one daemon's control socket. Request handlers use it through the `ConnectedClientRegistry` protocol."""
 
     def __init__(  # noqa: PLR0913  (dependencies, and overrides for tests)
         self,
-        site: ControlServerConfig,
+        config: ControlServerConfig,
         rows: RowManager,
         client: LocalEngine,
         log: Callable[[str, bool], None],
@@ -116,44 +123,54 @@ class ControlServer:
         dashboard that this daemon runs in, and `show_notice` shows a notice in all dashboards. Tests can pass `offers`
         to replace mail delivery to other machines.
         """
-        self.config = site
+        self.config = config
         self.ready = asyncio.Event()
         """Set while the server is listening."""
-        self._home, self._log, self._on_window_count, self._link = site.home, log, on_window_count, link
-        self._rows, self._client = rows, client
+        self._home = config.home
+        self._log = log
+        self._on_window_count = on_window_count
+        self._link = link
+        self._rows = rows
+        self._client = client
         self._session = secrets.token_hex(16)
+        """A random id of this server's run. It tells a reconnecting client whether its event numbers still apply."""
         self._pool = GrowingThreadPool("wire", THREADS_LIMIT)
-        self._admission = HandshakeValidator(site.version, site.host, site.home.path)
-        self._hub = MailHub(site.home, site.environ, site.host, self._pool.run, log)
+        self._admission = HandshakeValidator(config.version, config.host, config.home.path)
+        self._hub = MailHub(config.home, config.environ, config.host, self._pool.run, log)
         self._ops = build_op_table()
         self._connections: dict[PeerConnection, None] = {}
-        self._connection_tasks: dict[asyncio.Task[None], tuple[int, socket.socket]] = {}
+        """All open connections, with or without a hello, as an ordered set."""
+        self._connection_tasks: dict[asyncio.Task[None], _AcceptedSocket] = {}
         """One task per connection, recorded on accept so that a burst cannot exceed the limit."""
         self._unstarted_sockets: set[socket.socket] = set()
         """Sockets whose task has not started. A task that is cancelled before it starts does not close its socket."""
         self._admitted: dict[PeerConnection, None] = {}
+        """The connections whose hello was accepted, as an ordered set."""
         self._has_clients = asyncio.Event()
         self._disconnected: deque[tuple[str, float]] = deque(maxlen=DISCONNECTED_LIMIT)
+        """The names of the long-lived clients that left last, each with the time at which it left."""
         self._replay = EventReplayBuffer()
         self._in_flight: set[asyncio.Task[None]] = set()
         self._process_slots: WeakValueDictionary[int, asyncio.Semaphore] = WeakValueDictionary()
+        """By pid, the limit on a process's concurrent requests. An entry disappears with the last of them."""
         self._draining = False
         self._last_logged: dict[str, float] = {}
+        """When each message about a rejected client was last logged."""
         self._listener: listeners.ControlSocketListener | None = None
         self._accepting: asyncio.Task[None] | None = None
         self._group: asyncio.TaskGroup | None = None
         self._unsubscribe_rows: Callable[[], None] = lambda: None
         self._op_context = OpContext(
-            home=site.home,
-            environ=site.environ,
-            host=site.host,
-            version=site.version,
+            home=config.home,
+            environ=config.environ,
+            host=config.host,
+            version=config.version,
             rows=rows,
-            filer=InboxDeliverer(site.home, site.environ, site.host, self._pool.run, log, offers or self._hub),
+            filer=InboxDeliverer(config.home, config.environ, config.host, self._pool.run, log, offers or self._hub),
             client=client,
             in_thread=self._pool.run,
             roster=self,
-            started_at=site.home.clock.monotonic(),
+            started_at=config.home.clock.monotonic(),
             why_not_user=why_not_user,
             own_window=own_window,
             show_notice=show_notice,
@@ -167,9 +184,8 @@ class ControlServer:
 
         Raises RefusedError if it cannot listen.
         """
-        self._listener = await listeners.await_listener_or_close_on_cancel(
-            self._home, self._pool.run(lambda: listeners.open_control_socket(self._home, self.config.path))
-        )
+        opening = self._pool.run(lambda: listeners.open_control_socket(self._home, self.config.path))
+        self._listener = await listeners.await_listener_or_close_on_cancel(self._home, opening)
         self._unsubscribe_rows = self._rows.subscribe_to_changes(self._publish_row_change)
         unsubscribe_fleet = self._client.subscribe_to_changes(self.notify_fleet_changed)
         try:
@@ -185,6 +201,7 @@ class ControlServer:
                     await wait_for_next_poll(SOCKET_CHECK_SECS)
                 raise UnreadableError(f"{self.config.path} is not this daemon's socket any more")
         except BaseExceptionGroup as errors:
+            # The task group wraps every error. An expected one is unwrapped, so that the user sees its message.
             expected, others = errors.split(SotError)
             if others is not None or expected is None:
                 raise
@@ -213,7 +230,8 @@ class ControlServer:
     def switch_to_new_terminal_manager(self, rows: RowManager) -> None:
         """Send terminal requests to `rows` from now on. Called when the service that runs agent terminals restarts."""
         self._unsubscribe_rows()
-        self._rows, self._op_context = rows, replace(self._op_context, rows=rows)
+        self._rows = rows
+        self._op_context = replace(self._op_context, rows=rows)
         self._unsubscribe_rows = rows.subscribe_to_changes(self._publish_row_change)
 
     def close(self) -> None:
@@ -225,7 +243,8 @@ class ControlServer:
 
     async def _stop_listening(self) -> None:
         """Close the listener. Accepting stops first, so that the loop never watches a reused file descriptor."""
-        listener, self._listener = self._listener, None
+        listener = self._listener
+        self._listener = None
         if listener is None:
             return
         if self._accepting is not None:
@@ -247,34 +266,42 @@ class ControlServer:
     def _start_serving_connection(self, accepted: socket.socket) -> None:
         """Start serving an accepted socket, unless its peer is another account or there are too many connections."""
         try:
-            is_own_account, pid = peers.is_peer_same_user(accepted), peers.get_peer_pid(accepted)
+            is_own_account = peers.is_peer_same_user(accepted)
+            pid = peers.get_peer_pid(accepted)
         except OSError:
             accepted.close()
             return
         if not is_own_account:
             self._log_rejection("a process of another account was turned away from the control socket")
-        elif len(self._connection_tasks) >= CONNECTIONS_LIMIT and not self._evict_connection_of_busiest_client(pid):
-            self._log_rejection(f"there are {CONNECTIONS_LIMIT} connections; one more was turned away")
-        elif self._group is not None and not self._draining:
-            task = self._group.create_task(self._run_connection(accepted, pid), name="sot-connection")
-            self._connection_tasks[task] = (pid, accepted)
-            self._unstarted_sockets.add(accepted)
-            task.add_done_callback(lambda done: self._connection_tasks.pop(done, None))
+            accepted.close()
             return
-        accepted.close()
+        is_full = len(self._connection_tasks) >= CONNECTIONS_LIMIT
+        if is_full and not self._evict_connection_of_busiest_client(pid):
+            self._log_rejection(f"there are {CONNECTIONS_LIMIT} connections; one more was turned away")
+            accepted.close()
+            return
+        if self._group is None or self._draining:
+            accepted.close()
+            return
+        task = self._group.create_task(self._run_connection(accepted, pid), name="sot-connection")
+        self._connection_tasks[task] = _AcceptedSocket(pid, accepted)
+        self._unstarted_sockets.add(accepted)
+        task.add_done_callback(lambda done: self._connection_tasks.pop(done, None))
 
     def _evict_connection_of_busiest_client(self, pid: int) -> bool:
         """Close one connection to make room for a new one from process `pid`. Return whether one was closed.
 
         Only a connection of a process that has too many open is closed.
         """
-        index = processes.choose_connection_to_evict([holder for holder, _ in self._connection_tasks.values()], pid)
+        connected_pids = [accepted.pid for accepted in self._connection_tasks.values()]
+        index = processes.choose_connection_to_evict(connected_pids, pid)
         if index is None:
             return False
-        holder, victim = self._connection_tasks.pop(list(self._connection_tasks)[index])
+        task = list(self._connection_tasks)[index]
+        evicted = self._connection_tasks.pop(task)
         with suppress(OSError):
-            victim.shutdown(socket.SHUT_RDWR)
-        self._log_rejection("a connection was closed to make room", f": process {holder} holds too many")
+            evicted.socket.shutdown(socket.SHUT_RDWR)
+        self._log_rejection("a connection was closed to make room", f": process {evicted.pid} holds too many")
         return True
 
     def _log_rejection(self, message: str, details: str = "") -> None:
@@ -310,7 +337,9 @@ class ControlServer:
             self._log(f"a connection ended by a fault: {type(error).__name__}: {error}", False)
         finally:
             self._remove_connection(connection)
-            while connection.write_pauses:  # the window's recovery dialogs closed with it, so end their write pauses
+            # A dashboard pauses registry writes while a recovery dialog is open. Once it has disconnected, it can no
+            # longer end those pauses itself.
+            while connection.write_pauses:
                 connection.write_pauses -= 1
                 await self._client.run_command(PauseRegistryWrites(rest=False))
             writing.cancel()
@@ -319,18 +348,12 @@ class ControlServer:
             await connection.close()
 
     async def _serve_requests(self, connection: PeerConnection) -> None:
+        """Accept or reject a client's hello, then serve it until all its requests are answered."""
         async with asyncio.timeout(HELLO_SECS):
             first = await connection.read_frame()
         if first is None:
             return
-        hello = self._admission.validate(first)
-        if isinstance(hello, ClientHello) and hello.role is ClientRole.LINK and connection.pid:
-            reason = await self._pool.run(lambda: self._op_context.why_not_user(self._home, connection.pid))
-            hello = (
-                HandshakeRejection("not_a_person", f"this process is no link of another machine: {reason}")
-                if reason
-                else hello
-            )
+        hello = await self._validate_hello(connection, first)
         if isinstance(hello, HandshakeRejection):
             self._log_rejection(
                 f"a hello was refused ({hello.code})", f", of process {connection.pid}: {hello.message}"
@@ -341,30 +364,52 @@ class ControlServer:
             await self._reject_unsupported_handoff_role(connection, first)
             return
         self._admit_client(connection, hello, first)
-        pings = False
-        while True:
-            must_speak = pings and hello.role in _LONG_LIVED_ROLES
-            async with asyncio.timeout(SILENCE_SECS if must_speak else None):
-                frame = await connection.read_frame()
-                if frame is None:
-                    break
-                await connection.skip_frame_blob(frame.blob_size)
-            if frame.kind == "res" and hello.role is ClientRole.LINK:
-                self._hub.handle_response(connection, frame)
-            if frame.kind == "evt" and frame.op == "tui.terminal":  # no task, so that keys keep their order
-                with suppress(InvalidRequestPayload):
-                    terminal_relay.handle_terminal_event(OpRequest(frame.op, frame.payload, connection))
-            if frame.kind != "req":
-                continue
-            if frame.op == "hello":
-                raise ConnectionDropped("it said hello twice")
-            pings = pings or frame.op == "ping"
-            await connection.pending.acquire()
-            self._start_request_task(connection, frame)
-        # A client that has finished sending may still be reading.
+        await self._dispatch_frames(connection, hello.role)
+        # A client that has finished sending may still be waiting for responses.
         if connection.in_flight:
             await asyncio.wait(connection.in_flight)
         await connection.flush()
+
+    async def _dispatch_frames(self, connection: PeerConnection, role: ClientRole) -> None:
+        """Read an admitted client's frames until it has finished sending.
+
+        Each request gets its own task. Reading pauses while the connection has `PENDING_LIMIT` requests open.
+        """
+        has_pinged = False
+        while True:
+            # Silence is a sign of a dead peer only if the client has shown that it sends pings.
+            expects_pings = has_pinged and role in _LONG_LIVED_ROLES
+            silence_limit = SILENCE_SECS if expects_pings else None
+            async with asyncio.timeout(silence_limit):
+                frame = await connection.read_frame()
+                if frame is None:
+                    return
+                await connection.skip_frame_blob(frame.blob_size)
+            if frame.kind == "res" and role is ClientRole.LINK:
+                self._hub.handle_response(connection, frame)
+            elif frame.kind == "evt" and frame.op == "tui.terminal":
+                # Terminal input is handled here and not in a task, so that keys keep their order.
+                with suppress(InvalidRequestPayload):
+                    terminal_relay.handle_terminal_event(OpRequest(frame.op, frame.payload, connection))
+            elif frame.kind == "req":
+                if frame.op == "hello":
+                    raise ConnectionDropped("it said hello twice")
+                if frame.op == "ping":
+                    has_pinged = True
+                await connection.pending.acquire()
+                self._start_request_task(connection, frame)
+
+    async def _validate_hello(
+        self, connection: PeerConnection, first: wire.DaemonFrame
+    ) -> ClientHello | HandshakeRejection:
+        """Check a client's first frame. A link is offered other agents' mail, so no agent may open one."""
+        hello = self._admission.validate(first)
+        claims_to_be_link = isinstance(hello, ClientHello) and hello.role is ClientRole.LINK
+        if claims_to_be_link and connection.pid:
+            reason = await self._pool.run(lambda: self._op_context.why_not_user(self._home, connection.pid))
+            if reason:
+                return HandshakeRejection("not_a_person", f"this process is no link of another machine: {reason}")
+        return hello
 
     def _admit_client(self, connection: PeerConnection, hello: ClientHello, first: wire.DaemonFrame) -> None:
         """Answer a client's handshake, replay the events that it missed, and subscribe it to new ones."""
@@ -372,21 +417,21 @@ class ControlServer:
         self._admitted[connection] = None
         self._has_clients.set()
         missed = self._list_events_missed_by_client(hello)
-        connection.send_event(self._build_hello_response(first, pending=missed is None))
+        connection.send_event(self._build_hello_response(first, has_lost_events=missed is None))
         for data in missed or ():
             connection.send_event(data)
         if hello.role is ClientRole.LINK:
             self._hub.add_link(connection)
 
-    def _build_hello_response(self, first: wire.DaemonFrame, *, pending: bool) -> bytes:
+    def _build_hello_response(self, first: wire.DaemonFrame, *, has_lost_events: bool) -> bytes:
         """Return the response to a client's handshake.
 
-        `pending` tells a reconnecting client that some of the events it missed are no longer available.
+        `has_lost_events` tells a reconnecting client that some of the events it missed are no longer available.
         """
         payload = {
             "session_id": self._session,
             "revision": self.latest_event_number,
-            "snapshot_pending": pending,
+            "snapshot_pending": has_lost_events,
             "host": self.config.host,
             "project_root": paths.home_folder(self.config.environ),
             "label": self.config.label,
@@ -395,27 +440,29 @@ class ControlServer:
             "app_version": self.config.version,
             "proxy": False,
             "comm_home": self._home.path,
-            **({"remote_protocol": REMOTE_PROTOCOL} if first.payload.get("remote") is True else {}),
         }
+        if first.payload.get("remote") is True:
+            payload["remote_protocol"] = REMOTE_PROTOCOL
         return wire.encode_frame(first.number, "res", "hello", payload, self.latest_event_number)
 
     def _list_events_missed_by_client(self, hello: ClientHello) -> list[bytes] | None:
         """Return the events that a reconnecting peer has missed, or None if some are no longer available."""
-        if not hello.session_id:
+        if not hello.session_id:  # this is the client's first connection
             return []
-        if hello.session_id != self._session:
+        if hello.session_id != self._session:  # its event numbers are those of an earlier daemon
             return None
         return self._replay.list_events_after(hello.last_seen_revision)
 
     async def _reject_unsupported_handoff_role(self, connection: PeerConnection, first: wire.DaemonFrame) -> None:
         """Complete the handshake of a client with the unsupported `handoff` role, then refuse its first request."""
-        await connection.send(self._build_hello_response(first, pending=False))
+        await connection.send(self._build_hello_response(first, has_lost_events=False))
         async with asyncio.timeout(HELLO_SECS):
             frame = await connection.read_frame()
         if frame is None or frame.kind != "req":
             return
-        payload: dict[str, object] = {"error": f"unknown op: {frame.op}"}
-        if frame.op not in _HANDOFF_OPS:
+        if frame.op in _HANDOFF_OPS:
+            payload = {"error": f"unknown op: {frame.op}"}
+        else:
             payload = {"error": f"a handoff connection cannot ask for {frame.op}", "code": "bad_request"}
         await connection.send(wire.encode_frame(frame.number, "res", frame.op, payload))
 
@@ -449,25 +496,24 @@ class ControlServer:
             task.add_done_callback(tasks.discard)
 
     async def _handle_request(self, connection: PeerConnection, frame: wire.DaemonFrame) -> None:
+        """Run one request, send its response, and free the `pending` slot that was taken when it was read."""
         try:
-            async with self._process_slots.setdefault(connection.pid, asyncio.Semaphore(REQUESTS_PER_PROCESS)):
+            async with self._get_request_slots(connection.pid):
                 reply = await self._run_request_handler(connection, frame)
-            data = wire.encode_frame(frame.number, "res", frame.op, reply.payload, reply.rev)
-            if len(data) - 1 > wire.FRAME_LIMIT:
-                message = f"frame envelope is {len(data) - 1} bytes; cap is {wire.FRAME_LIMIT}"
-                data = wire.encode_frame(
-                    frame.number, "res", frame.op, {"error": message, "code": "envelope_too_large"}
-                )
-            await connection.send(data)
+            await connection.send(_encode_response(frame, reply))
         finally:
             connection.pending.release()
 
-    async def _run_request_handler(self, peer: PeerConnection, frame: wire.DaemonFrame) -> OpReply:
+    def _get_request_slots(self, pid: int) -> asyncio.Semaphore:
+        """Return the semaphore that all running requests of a process share, creating it for the first one."""
+        return self._process_slots.setdefault(pid, asyncio.Semaphore(REQUESTS_PER_PROCESS))
+
+    async def _run_request_handler(self, connection: PeerConnection, frame: wire.DaemonFrame) -> OpReply:
         op = self._ops.get(frame.op)
         if op is None:
             return OpReply({"error": f"unknown op: {frame.op}"})
         try:
-            return await op(self._op_context, OpRequest(frame.op, frame.payload, peer))
+            return await op(self._op_context, OpRequest(frame.op, frame.payload, connection))
         except InvalidRequestPayload as error:
             message = str(error)
         except SotError as exception:
@@ -523,6 +569,16 @@ class ControlServer:
             if connection.wants_changes:
                 connection.wants_changes = False
                 connection.send_event(wire.encode_frame(0, "evt", "tui.changed", {}))
+
+
+def _encode_response(request: wire.DaemonFrame, reply: OpReply) -> bytes:
+    """Encode the response to a request, or an error in its place if it exceeds the protocol's frame limit."""
+    data = wire.encode_frame(request.number, "res", request.op, reply.payload, reply.rev)
+    size = len(data) - 1  # the limit does not count the line break
+    if size <= wire.FRAME_LIMIT:
+        return data
+    message = f"frame envelope is {size} bytes; cap is {wire.FRAME_LIMIT}"
+    return wire.encode_frame(request.number, "res", request.op, {"error": message, "code": "envelope_too_large"})
 
 
 def _find_first_exception(group: BaseExceptionGroup[SotError]) -> BaseException:

@@ -6,6 +6,7 @@ import os
 from functools import partial
 
 from sot_tui.agents.definition import expand_home
+from sot_tui.base import paths
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.checks.service import CheckService
@@ -32,7 +33,7 @@ from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.git.reviewers import ReviewerService
 from sot_tui.engine.git.reviews import ReviewService
 from sot_tui.engine.git.status import GitStatusService
-from sot_tui.work.working_copy import question
+from sot_tui.work.working_copy import isolation, question
 
 
 @command_handler(RefreshGitStatus, rescan=False)
@@ -103,6 +104,7 @@ async def _read_project_question(context: CommandContext, command: ReadProjectQu
         asked = await context.in_thread(read)
     except (SotError, OSError) as error:
         return command.build_failure(describe_error(error))
+    # None means that the trial is running, and () that there was none.
     trial = context.get(BaseTrials).results.get(asked.folder, ())
     return ProjectQuestionResult(asked, is_on_trial=trial is None, trial=CommandOutcome(*trial) if trial else None)
 
@@ -113,6 +115,13 @@ async def _answer_project_question(context: CommandContext, command: AnswerProje
         return command.build_refusal("a project's folder must be an absolute path")
     try:
         before = await context.in_thread(question.read_question, command.folder, only_if_due=True)
+        if command.answer:
+            home = paths.home_folder(context.environ)
+            refusal = await context.in_thread(
+                isolation.predict_refusal, before.folder, command.answer.setup, command.answer.check, home
+            )
+            if refusal:
+                return command.build_refusal(refusal)
         warnings = await context.in_thread(
             question.save_answer,
             command.folder,

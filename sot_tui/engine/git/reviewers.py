@@ -45,21 +45,31 @@ if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
 
-MAX_RUNNING, MAX_TASK_CHARS = 3, 40_000
-SCAN_SECS, _LOAD_SECS = 1.0, 10.0
+MAX_RUNNING = 3
+MAX_TASK_CHARS = 40_000
+SCAN_SECS = 1.0
+_LOAD_SECS = 10.0
 
 
 class ReviewerService:
-    """Owns `Fleet.reviews`. Its public methods raise RefusedError."""
+    """Keeps one review for each work folder, runs those that are due, and publishes them as `Fleet.reviews`.
+
+    The *author* is the agent whose work is reviewed. The public methods raise RefusedError.
+    """
 
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._comments, self._in_thread = core, core.get(ReviewService), core.pool.run
-        self._workers, self._jobs = WorkerLauncher(core, "sot_tui.engine.git.reviewer_worker"), JobRunner(MAX_RUNNING)
+        self._core = core
+        self._comments = core.get(ReviewService)
+        self._in_thread = core.pool.run
+        self._workers = WorkerLauncher(core, "sot_tui.engine.git.reviewer_worker")
+        self._jobs = JobRunner(MAX_RUNNING)
         self._scratch = f"{paths.tui_state_folder(core.environ)}/{REVIEW_COPIES}"
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._environments: dict[str, Mapping[str, str]] = {}
         """The environment of each request's sender, by folder. It is never stored, since it may hold secrets."""
-        self._loaded, self._changed, self._lock = asyncio.Event(), asyncio.Event(), asyncio.Lock()
+        self._loaded = asyncio.Event()
+        self._changed = asyncio.Event()
+        self._lock = asyncio.Lock()
 
     async def request(
         self, folder: str, reviewer: str = "", *, after_check: bool = False, caller_pid: int = 0
@@ -75,7 +85,8 @@ class ReviewerService:
         if after_check:
             await self._core.get(CheckStore).request_checks(folder)
         async with self._lock:
-            if (earlier := self._get(folder)).state == RUNNING:
+            earlier = self._get(folder)
+            if earlier.state == RUNNING:
                 raise RefusedError(f"{earlier.reviewer_name} is already reviewing this work")
             store = ReviewStore(self._core.environ, folder)
             review = AgentReview(
@@ -94,13 +105,15 @@ class ReviewerService:
         folder = await self._resolve_folder(folder)
         await self._wait_until_loaded()
         async with self._lock:
-            if (review := self._get(folder)).is_pending:
+            review = self._get(folder)
+            if review.is_pending:
                 await self._withdraw(folder, review._replace(state="") if review.open_findings else None)
             return review.is_pending
 
     async def recount_findings(self, folder: str) -> None:
         async with self._lock:
-            if review := self._core.fleet.reviews.get(folder):
+            review = self._core.fleet.reviews.get(folder)
+            if review:
                 count = await self._in_thread(ReviewStore(self._core.environ, folder).count_open_findings)
                 await self._save(folder, review._replace(open_findings=count))
 
@@ -143,11 +156,13 @@ class ReviewerService:
         return check is not None and check.state is CheckState.PASSED
 
     async def _forget_removed_worktrees(self) -> None:
-        known, environ = self._core.fleet.reviews, self._core.environ
+        known = self._core.fleet.reviews
+        environ = self._core.environ
         ids = await self._in_thread(lambda: [ReviewStore(environ, folder).read_worktree_id() for folder in known])
         for (folder, review), current in zip(known.items(), ids, strict=True):
             if current is None or current == review.worktree:
                 continue
+            # The worktree is gone, or another has taken its path. A review that knows none yet adopts the new one.
             if review.worktree:
                 await self._withdraw(folder, None)
             else:
@@ -156,6 +171,7 @@ class ReviewerService:
     # -- one review ----------------------------------------------------------------------------------------------------
 
     async def _review(self, folder: str) -> None:
+        """Run a folder's review, store its findings as draft comments, and tell the user how it ended."""
         try:
             result = await self._run_worker(folder)
         except (SotError, OSError) as error:
@@ -179,7 +195,9 @@ class ReviewerService:
         self._core.log_event(EventTopic.NOTICE, f"{name}: {review.describe()}", good=not review.error)
 
     async def _run_worker(self, folder: str) -> ReviewResult:
-        rows, agent = await self._core.get(TerminalServices).wait_for_rows(), self._find_author(folder)
+        """Choose the reviewer and its environment, and run it in a worker process with the author's prompts."""
+        rows = await self._core.get(TerminalServices).wait_for_rows()
+        agent = self._find_author(folder)
         row = rows.find_terminal(agent.row.id) if agent and agent.row else None
         author_env = rows.get_start_environment(row.id) if row and agent and row.agent == agent.kind else {}
         if not author_env and agent and agent.session and agent.session.pid:
@@ -188,7 +206,8 @@ class ReviewerService:
         reviewer = await self._choose_reviewer(folder, self._get(folder).reviewer, sender_env)
         async with self._lock:
             await self._save(folder, self._get(folder)._replace(reviewer=reviewer))
-        prompts = await self._in_thread(self._read_prompts, agent, row.task if row else "") if agent else ""
+        first_task = row.task if row else ""
+        prompts = await self._in_thread(self._read_prompts, agent, first_task) if agent else ""
         task = ReviewTask(folder, reviewer, "", prompts, f"{self._scratch}/{os.urandom(8).hex()}")
         plan = partial(reviewer_start.plan_start, self._core.home, task, agent, row, author_env, sender_env)
         task, environ = await self._in_thread(plan)
@@ -206,7 +225,8 @@ class ReviewerService:
             tables = custom_agents.load_agent_definitions(self._core.home.disk, environ).tables
             return [key for key in REVIEWERS if launch.find_installed_program(tables[key], environ)]
 
-        programs, agent = await self._in_thread(find_programs), self._find_author(folder)
+        programs = await self._in_thread(find_programs)
+        agent = self._find_author(folder)
         if not programs:
             raise RefusedError(NO_REVIEWER)
         key = wanted or rank_reviewers(agent.kind if agent else "", programs)[0]
@@ -221,6 +241,7 @@ class ReviewerService:
         return folder if self._find_author(folder) else await self._in_thread(os.path.realpath, folder)
 
     def _find_author(self, folder: str) -> AgentView | None:
+        """Return the agent that works in a folder. Of several, one with a session is preferred."""
         agents = (agent for agent in get_roster(self._core.fleet) if agent.is_local and agent.work_folder == folder)
         return max(agents, key=lambda agent: (bool(agent.session), bool(agent.kind)), default=None)
 
@@ -236,7 +257,8 @@ class ReviewerService:
     async def _withdraw(self, folder: str, remainder: AgentReview | None) -> None:
         await self._save(folder, remainder)
         self._environments.pop(folder, None)
-        if task := self._tasks.pop(folder, None):
+        task = self._tasks.pop(folder, None)
+        if task:
             task.cancel()
 
     async def _save(self, folder: str, review: AgentReview | None) -> None:

@@ -19,7 +19,6 @@ from sot_tui.engine.features import add_service
 from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.engine.window_state_store import open_window_store
-from sot_tui.fleet.values import EngineRole
 from sot_tui.work import checkout
 from sot_tui.work.review.comments import format_comments
 from sot_tui.work.review.objects import ReviewDiffReader
@@ -45,7 +44,9 @@ class ReviewService:
     """Reads diffs, and stores review comments and "viewed" marks, on behalf of all connected dashboards."""
 
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._git, self._drafts = core, core.get(GitStatusService), core.get(open_window_store)
+        self._core = core
+        self._git = core.get(GitStatusService)
+        self._drafts = core.get(open_window_store)
         self._readers = {writes: ReviewDiffReader(core.environ, writes=writes) for writes in (False, True)}
         self._store_thread = GrowingThreadPool("reviews", 1)
         self._ending_lock = asyncio.Lock()
@@ -61,15 +62,17 @@ class ReviewService:
 
     @property
     def _can_save_reviews(self) -> bool:
-        return self._core.fleet.stance is EngineRole.HOST
+        return self._core.fleet.is_host
 
     # -- diffs ---------------------------------------------------------------------------------------------------------
 
     async def read_diff(self, command: ReadDiff) -> DiffResult:
         """Return the requested diff of a folder's changes. Also updates the git status that dashboards show for it."""
-        reader, folder = self._readers[self._can_save_reviews], command.folder
+        reader = self._readers[self._can_save_reviews]
+        folder = command.folder
         last = self._git.snapshots.get(folder)
         snapshot: GitSnapshot | None = None
+        # In a large repository, a quick diff reads only the files that the last snapshot listed.
         if command.quick and last and last.files and last.status_secs > _SLOW_STATUS_SECS:
             snapshot = await self._run_git(partial(reader.take_snapshot, folder, last))
         if snapshot is None or not snapshot.files:
@@ -86,12 +89,15 @@ class ReviewService:
         return DiffResult(status, shown, diff)
 
     async def read_file_lines(self, command: ReadFileLinesForDiff) -> FileLinesResult:
-        reader, last = self._readers[self._can_save_reviews], self._git.snapshots.get(command.folder)
+        reader = self._readers[self._can_save_reviews]
+        last = self._git.snapshots.get(command.folder)
 
         def read_blob_line_range() -> FileLinesResult:
             work_tree = last.work_tree if last and last.work_tree.top else checkout.find_checkout(command.folder)
             lines = reader.read_blob_lines(work_tree, command.blob)
-            return FileLinesResult(tuple(lines[max(0, command.start) :][: max(0, command.count) or None]))
+            start = max(0, command.start)
+            end = start + command.count if command.count > 0 else None
+            return FileLinesResult(tuple(lines[start:end]))
 
         return await self._run_git(read_blob_line_range)
 
@@ -113,8 +119,9 @@ class ReviewService:
 
         def load_stored_review() -> SavedCodeReview:
             comments, damaged_paths = store.load_comments()
+            first_damaged = damaged_paths[0] if damaged_paths else ""
             return SavedCodeReview(
-                comments, store.load_last_reviewed_version(), store.load_viewed_marks(), "".join(damaged_paths[:1])
+                comments, store.load_last_reviewed_version(), store.load_viewed_marks(), fault=first_damaged
             )
 
         return await self._run_in_store_thread(load_stored_review)
@@ -133,10 +140,14 @@ class ReviewService:
 
     async def end_reviews_of_removed_worktrees(self, mark_healthy: Callable[[], None]) -> None:
         """While a dashboard is open, end reviews whose worktree is gone, until cancelled. Runs no git."""
-        folder_vanished, expired_at = asyncio.Event(), 0.0
-        stop_listening = self._git.subscribe_to_snapshots(
-            lambda _, snapshot: None if snapshot.work_tree.top else folder_vanished.set()
-        )
+        folder_vanished = asyncio.Event()
+        expired_at = 0.0
+
+        def notice_vanished_folder(_folder: str, snapshot: GitSnapshot) -> None:
+            if not snapshot.work_tree.top:
+                folder_vanished.set()
+
+        stop_listening = self._git.subscribe_to_snapshots(notice_vanished_folder)
         try:
             while await self._git.watched.wait():
                 folder_vanished.clear()
@@ -154,6 +165,7 @@ class ReviewService:
     async def _end_review(self, store: ReviewStore) -> None:
         """Delete the review of a removed worktree, but only once its unsent comments are safe in a draft."""
         async with self._ending_lock:
+            # This is checked again under the lock, since another caller may have ended the review meanwhile.
             if not await self._run_in_store_thread(store.is_worktree_removed):
                 return
             stored = await self._run_in_store_thread(store.load_comments)
@@ -162,7 +174,8 @@ class ReviewService:
             if unsent:
                 slot = f"{UNSENT_PROMPT}review-{unsent[0].id}"
                 draft = SavedDraft(slot, "", format_comments(unsent), f"Comments on {name}", "its worktree was removed")
-                if error := await self._core.run_in_thread("desk", self._drafts.save_draft, draft):
+                error = await self._core.run_in_thread("storage", self._drafts.save_draft, draft)
+                if error:
                     raise RefusedError(f"the unsent comments on the earlier {name} could not be saved: {error}")
             await self._run_in_store_thread(store.delete_review)
         if unsent:

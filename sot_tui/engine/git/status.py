@@ -15,6 +15,8 @@ from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.features import add_service
 from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.service_supervisor import wait_for_next_poll
+from sot_tui.fleet.lifecycle.phases import Phase
+from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns import Turn
 from sot_tui.fleet.values import State
@@ -40,7 +42,11 @@ _MID_TURN = (State.WORKING, State.BLOCKED)
 
 
 class GitStatusService:
-    """Runs git for the folders of this machine's agents, and publishes the results as `Fleet.git`."""
+    """Runs git for the folders of this machine's agents, and publishes the results as `Fleet.git`.
+
+    While a dashboard is open, `run` keeps several loops going. Some notice which folders are out of date, two read
+    them, and one predicts the conflicts in each repository that has changed.
+    """
 
     def __init__(self, core: EngineCore) -> None:
         self._core = core
@@ -53,13 +59,19 @@ class GitStatusService:
         self._listeners: list[Callable[[str, changes.GitSnapshot], None]] = []
         self._folders: set[str] = set()
         self._pending_folders: dict[str, None] = {}
+        """The folders that wait to be read, as an ordered set."""
         self._unpublished: set[str] = set()
+        """The folders whose new snapshot is not in `Fleet.git` yet."""
         self._pending_repositories: set[str] = set()
+        self._rejected_folders: set[str] = set()
+        """Their work will not be merged, so it conflicts with nothing."""
         self._forecasters: dict[str, ConflictForecaster] = {}
         self._forecasts: dict[str, dict[str, ConflictForecast]] = {}
         """By the repository's git folder, and then by the checkout's top folder."""
-        self._selection_changed, self._refresh_needed = asyncio.Event(), asyncio.Event()
-        self._forecast_needed, self._agents_changed = asyncio.Event(), asyncio.Event()
+        self._selection_changed = asyncio.Event()
+        self._refresh_needed = asyncio.Event()
+        self._forecast_needed = asyncio.Event()
+        self._agents_changed = asyncio.Event()
 
     def close(self) -> None:
         self.pool.close()
@@ -74,7 +86,10 @@ class GitStatusService:
 
     def set_dashboard_open(self, *, watched: bool) -> None:
         """Start or stop running git, depending on whether a dashboard is open."""
-        (self.watched.set if watched else self.watched.clear)()
+        if watched:
+            self.watched.set()
+        else:
+            self.watched.clear()
         self._agents_changed.set()
 
     def prioritize_selected_folder(self, folder: str) -> None:
@@ -105,8 +120,11 @@ class GitStatusService:
                     for task in tasks:
                         task.cancel()
             finally:  # the next dashboard must not see an old status
-                self._folders, self._pending_folders = set(), {}
-                self.snapshots, self._forecasts, self._forecasters = {}, {}, {}
+                self._folders = set()
+                self._pending_folders = {}
+                self.snapshots = {}
+                self._forecasts = {}
+                self._forecasters = {}
                 self._core.update_fleet(git={})
 
     # -- deciding what to read -----------------------------------------------------------------------------------------
@@ -122,6 +140,7 @@ class GitStatusService:
                 if not self.watched.is_set():
                     return
                 self._update_folders()
+                self._update_rejected_folders()
                 mark_healthy()
 
     async def _refresh_after_turns(self) -> None:
@@ -133,7 +152,8 @@ class GitStatusService:
                 burst += [events.get_nowait() for _ in range(events.qsize())]
                 now = self._core.home.clock.now()
                 for event in burst:
-                    folder, is_new = event.agent.work_folder, event.previous is None
+                    folder = event.agent.work_folder
+                    is_new = event.previous is None
                     if event.agent.status(now).state is not State.WORKING and (folder in known or not is_new):
                         self.request_refresh(folder)
 
@@ -142,22 +162,38 @@ class GitStatusService:
 
     def _update_folders(self) -> None:
         folders = [agent.work_folder for agent in self._list_agents()]
-        known, self._folders = self._folders, set(folders)
+        known = self._folders
+        self._folders = set(folders)
         for folder in folders:
             if folder not in known:
                 self.request_refresh(folder)
-        if gone := self.snapshots.keys() - self._folders:
+        gone = self.snapshots.keys() - self._folders
+        if gone:
             for folder in gone:
                 self._request_conflict_forecast(self.snapshots.pop(folder))
             self._publish_statuses(gone)
+
+    def _update_rejected_folders(self) -> None:
+        fleet = self._core.fleet
+        now = self._core.home.clock.now()
+        rejected = set()
+        for agent in self._list_agents() if fleet.decisions else ():
+            was_rejected = agent.decision is not None and bool(agent.decision.rejected)
+            if was_rejected and decide_agent_phase(fleet, agent, now).phase is Phase.REJECTED:
+                rejected.add(agent.work_folder)
+        for folder in (rejected ^ self._rejected_folders) & self.snapshots.keys():
+            self._request_conflict_forecast(self.snapshots[folder])
+        self._rejected_folders = rejected
 
     async def _poll_git_folders(self) -> None:
         while True:
             await wait_for_next_poll(STAT_SECS)
             if self._unpublished:
                 self._publish_statuses()
-            if snapshots := {folder: snapshot for folder, snapshot in self.snapshots.items() if snapshot.fingerprints}:
+            snapshots = {folder: snapshot for folder, snapshot in self.snapshots.items() if snapshot.fingerprints}
+            if snapshots:
                 for folder in await self.pool.run(_list_folders_with_outdated_status, snapshots):
+                    # A snapshot that was replaced meanwhile needs no refresh.
                     if self.snapshots.get(folder) is snapshots[folder]:
                         self.request_refresh(folder)
 
@@ -167,6 +203,7 @@ class GitStatusService:
         while await self._selection_changed.wait():
             self._selection_changed.clear()
             await asyncio.sleep(_SELECT_DELAY_SECS)
+            # Otherwise the cursor has moved on, and the next round reads the new folder.
             if not self._selection_changed.is_set():
                 await self._read_folder_status(self.selected)
 
@@ -175,8 +212,12 @@ class GitStatusService:
             self._refresh_needed.clear()
             while pending := self._pending_folders:
                 began = monotonic()
-                await self._read_folder_status(self.selected if self.selected in pending else next(iter(pending)))
-                await asyncio.sleep(min(STAT_SECS, monotonic() - began))  # leave CPU time for the agents
+                folder = self.selected if self.selected in pending else next(iter(pending))
+                # Until its first status, a line of the list lacks its counts, so the user is waiting for it.
+                is_awaited = folder not in self.snapshots and len(self._folders) < _MANY_FOLDERS
+                await self._read_folder_status(folder)
+                if not is_awaited:
+                    await asyncio.sleep(min(STAT_SECS, monotonic() - began))  # leave CPU time for the agents
 
     async def _read_folder_status(self, folder: str) -> None:
         self._pending_folders.pop(folder, None)
@@ -186,11 +227,14 @@ class GitStatusService:
     def store_and_publish_git_status(self, folder: str, snapshot: changes.GitSnapshot) -> None:
         """Publish a folder's git state, unless a newer state is already known or no agent works in the folder."""
         previous = self.snapshots.get(folder)
+        # A stored time in the future means that the clock was set back, and must not block all later snapshots.
         if folder not in self._folders or (previous and snapshot.at < previous.at <= self._core.home.clock.now()):
             return
         self.snapshots[folder] = snapshot
         self._core.get(CheckService).note_possible_edits(folder)
-        self._request_conflict_forecast(snapshot if snapshot.work_tree.common else previous or snapshot)
+        # A folder that is no longer a repository still changes the forecast of the one that it was in.
+        is_gone = not snapshot.work_tree.common
+        self._request_conflict_forecast(previous if is_gone and previous else snapshot)
         self._unpublished.add(folder)
         if folder == self.selected or len(self._pending_folders) < _MANY_FOLDERS:
             self._publish_statuses()
@@ -203,16 +247,20 @@ class GitStatusService:
         Other folders whose stored status is still unpublished are included. A folder without a stored status is removed
         from `Fleet.git`.
         """
-        statuses, held_back, self._unpublished = dict(self._core.fleet.git), self._unpublished, set()
+        statuses = dict(self._core.fleet.git)
+        held_back = self._unpublished
+        self._unpublished = set()
         for folder in held_back.union(folders):
-            if (snapshot := self.snapshots.get(folder)) is None:
+            snapshot = self.snapshots.get(folder)
+            if snapshot is None:
                 statuses.pop(folder, None)
                 continue
             checkout = snapshot.work_tree
             forecast = self._forecasts.get(checkout.common, {}).get(checkout.top, ConflictForecast())
-            statuses[folder] = snapshot.to_git_status_summary()._replace(
-                conflicts=forecast.conflicts, conflicts_error=forecast.error
-            )
+            summary = snapshot.to_git_status_summary()
+            if snapshot.is_unreadable and folder in statuses:  # its note says that the counts may be old
+                summary = summary._replace(totals=statuses[folder].totals)
+            statuses[folder] = summary._replace(conflicts=forecast.conflicts, conflicts_error=forecast.error)
         self._core.update_fleet(git=statuses)
 
     # -- predicting conflicts ------------------------------------------------------------------------------------------
@@ -241,7 +289,8 @@ class GitStatusService:
         now = self._core.home.clock.now()
         mid_turn = {agent.work_folder for agent in self._list_agents() if agent.status(now).state in _MID_TURN}
         busy = {snapshots[folder].work_tree.top for folder in mid_turn & snapshots.keys()}
-        newest_last = sorted(snapshots.values(), key=lambda snapshot: snapshot.at)
+        wanted = [snapshot for folder, snapshot in snapshots.items() if folder not in self._rejected_folders]
+        newest_last = sorted(wanted, key=lambda snapshot: snapshot.at)
         forecaster = self._forecasters.setdefault(common, ConflictForecaster())
         self._forecasts[common] = await self.pool.run(forecaster.predict_conflicts, newest_last, busy)
         self._publish_statuses(snapshots)

@@ -44,13 +44,16 @@ if TYPE_CHECKING:
 
 ABANDONED_SECS = 10.0
 """A search is stopped when nobody has fetched its results for this long."""
-_CHECK_SECS, _LONGEST_WAIT_SECS = 0.02, 1.0
+_CHECK_SECS = 0.02
+_LONGEST_WAIT_SECS = 1.0
 """How often a waiting request looks for new results, and when it returns without any."""
 _RESULTS_PER_REPLY = 250
 _THREADS = 4
-ENOUGH_ENTRIES, ENOUGH_CHARS = 100, 64_000
+ENOUGH_ENTRIES = 100
+ENOUGH_CHARS = 64_000
 """A reply grows until it has this many entries or characters, since much of a log is never displayed."""
-READ_SECS, SEARCH_SECS = 0.05, 0.4
+READ_SECS = 0.05
+SEARCH_SECS = 0.4
 """After this time, a reply is sent with whatever it has."""
 
 
@@ -118,7 +121,8 @@ class HistoryService:
 
         Raises RefusedError if the search no longer exists.
         """
-        loop, running = asyncio.get_running_loop(), self._searches.get(search_id)
+        loop = asyncio.get_running_loop()
+        running = self._searches.get(search_id)
         if running is not None:
             if running.abandon_timer:
                 running.abandon_timer.cancel()
@@ -131,7 +135,7 @@ class HistoryService:
         if running is None or running.archive.stopped:
             raise RefusedError("the search was interrupted")
         batch = tuple(running.found[offset : offset + _RESULTS_PER_REPLY])
-        self._reported_logs.update((found.agent, found.path) for found in batch)
+        self._reported_logs.update((hit.agent, hit.path) for hit in batch)
         if not running.task.done() or offset + len(batch) < len(running.found):
             return ConversationSearchResults(batch, has_more=True)
         self._stop_search(search_id)
@@ -140,7 +144,8 @@ class HistoryService:
         return ConversationSearchResults(batch, hidden_headless=running.hidden_headless, warning=warning)
 
     def _stop_search(self, search_id: str) -> None:
-        if running := self._searches.pop(search_id, None):
+        running = self._searches.pop(search_id, None)
+        if running:
             running.archive.stopped = True
             running.task.cancel()
             if running.abandon_timer:
@@ -152,31 +157,50 @@ class HistoryService:
 
 
 def _convert_hit_to_found_conversation(hit: search.ConversationHit) -> ConversationSearchHit:
-    file, source = hit.file, hit.file.source
-    log = (source.format.table.key, file.id, file.path, source.folder, file.modified_at)
-    return ConversationSearchHit(*log, hit.folder, hit.title, hit.text, hit.line, hit.at)
+    file = hit.file
+    return ConversationSearchHit(
+        agent=file.source.format.table.key,
+        id=file.id,
+        path=file.path,
+        agent_folder=file.source.folder,
+        modified_at=file.modified_at,
+        folder=hit.folder,
+        title=hit.title,
+        text=hit.text,
+        line=hit.line,
+        at=hit.at,
+    )
 
 
 def _collect_finished_work(archive: TranscriptArchive, request: ListFinishedWork) -> FinishedTasksThisWeek:
     groups = finished.list_finished_turns(archive, period_starts=(request.today_start, request.week_start))
     files = {turn.hit.file.path: turn.hit.file for group in groups for turn in group.turns}
     headless = {path for path, file in files.items() if archive.is_headless_conversation(file)}
-    described, room = [], FINISHED_TASKS_LIMIT
+    described = []
+    room = FINISHED_TASKS_LIMIT
     for group in groups:
         turns = group.turns[: max(0, room)]
         room -= len(group.turns)
-        if tasks := tuple(
+        tasks = tuple(
             _convert_turn_to_finished_task(turn, is_headless=turn.hit.file.path in headless) for turn in turns
-        ):
+        )
+        if tasks:
             described.append(FinishedTaskGroup(group.period, group.period == finished.TODAY, group.project, tasks))
-    return FinishedTasksThisWeek(tuple(described), max(0, -room), archive.describe_skipped_files())
+    return FinishedTasksThisWeek(tuple(described), left_out=max(0, -room), warning=archive.describe_skipped_files())
 
 
 def _convert_turn_to_finished_task(turn: finished.FinishedTurn, *, is_headless: bool) -> FinishedTask:
-    is_saved = turn.state in {merge_status.MERGED, merge_status.COMMITTED}
-    work = (turn.answer, turn.ended, turn.secs, turn.branch, turn.files)
     return FinishedTask(
-        _convert_hit_to_found_conversation(turn.hit), *work, turn.state, is_saved, turn.summary, is_headless
+        conversation=_convert_hit_to_found_conversation(turn.hit),
+        answer=turn.answer,
+        ended=turn.ended,
+        secs=turn.secs,
+        branch=turn.branch,
+        files=turn.files,
+        merge_status=turn.state,
+        is_saved=turn.state in {merge_status.MERGED, merge_status.COMMITTED},
+        summary=turn.summary,
+        is_headless=is_headless,
     )
 
 
@@ -233,6 +257,7 @@ def read_conversation_page(request: ReadConversationPage) -> ConversationPage:
 
 
 def _read_until_page_is_full(log: TranscriptReader, request: ReadConversationPage) -> ConversationPage:
+    """Join pages of a log until there is enough to show, a query has matched, the log ends or time is up."""
     position = log.find_line_offset(request.line) if request.line else request.position
     is_forward = request.forward and position is not None
     deadline = monotonic() + (SEARCH_SECS if request.query else READ_SECS)
@@ -240,10 +265,13 @@ def _read_until_page_is_full(log: TranscriptReader, request: ReadConversationPag
     first = None
     while True:
         page = log.read_page_after(position or 0) if is_forward else log.read_page_before(position)
-        first, position = first or page, page.end if is_forward else page.start
+        first = first or page
+        position = page.end if is_forward else page.start
         wanted = [entry for entry in page.entries if not request.query or entry_matches_query(entry, request.query)]
         entries = entries + wanted if is_forward else wanted + entries
         is_full = len(entries) >= ENOUGH_ENTRIES or sum(len(entry.text) for entry in entries) >= ENOUGH_CHARS
-        if is_full or (request.query and entries) or not page.has_more or monotonic() > deadline:
-            start, end = (first.start, page.end) if is_forward else (page.start, first.end)
+        has_match = request.query and entries
+        if is_full or has_match or not page.has_more or monotonic() > deadline:
+            start = first.start if is_forward else page.start
+            end = page.end if is_forward else first.end
             return ConversationPage(tuple(entries), start, end, page.has_more, log.file_identity)

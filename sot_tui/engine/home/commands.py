@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.engine import operator
@@ -12,7 +13,9 @@ from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.fleet_events import RegistryLockInspected
 from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.mail.mail_service import create_mail_service
-from sot_tui.fleet.values import EngineRole, RegistryLockState
+
+if TYPE_CHECKING:
+    from sot_tui.fleet.values import RegistryLockState
 
 
 @command_handler(locks.InspectRegistryLock)
@@ -50,7 +53,8 @@ async def _recover_registry_lock(
 @command_handler(RemoveStaleAddress, log=EventTopic.REGISTRY)
 async def _remove_stale_registry_entry(context: CommandContext, command: RemoveStaleAddress) -> CommandOutcome:
     await context.core.wait_for_user_registration()
-    if (user := context.get(create_mail_service).user) is None:
+    user = context.get(create_mail_service).user
+    if user is None:
         return CommandOutcome.failure("you are not joined; nothing was removed")
     return await context.core.run_registry_write(
         "our own write (leave)",
@@ -60,5 +64,5 @@ async def _remove_stale_registry_entry(context: CommandContext, command: RemoveS
 
 @command_handler(ReadEventLog, rescan=False)
 async def _read_event_log(context: CommandContext, command: ReadEventLog) -> EventLogPage:
-    file = paths.events_log_path(context.environ) if context.core.fleet.stance is EngineRole.HOST else ""
+    file = paths.events_log_path(context.environ) if context.core.fleet.is_host else ""
     return EventLogPage(context.core.event_buffer.get_lines_after(command.after), file)

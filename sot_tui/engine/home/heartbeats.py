@@ -26,6 +26,8 @@ from sot_tui.engine.fleet_events import ServiceFailed
 from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
 from sot_tui.fleet import from_registry, notice_policy, scan
+from sot_tui.fleet.lifecycle.status import can_mail_resume
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import Fleet, RegistryReadStatus
 
 if TYPE_CHECKING:
@@ -62,7 +64,8 @@ class HeartbeatSchedule:
         self._clock = clock
         self._handles: tuple[str, ...] = ()
         self._unregistered: frozenset[str] = frozenset()
-        self._last_monotonic = self._last_wall_time = float("-inf")
+        self._last_monotonic = float("-inf")
+        self._last_wall_time = float("-inf")
 
     def is_due(self, handles: tuple[str, ...], unregistered: frozenset[str] = frozenset()) -> bool:
         """Return whether `last_seen` should be updated now for these agent addresses.
@@ -80,13 +83,20 @@ class HeartbeatSchedule:
 
         Call this after a failure too, so that the retry waits until the next update is due.
         """
-        self._handles, self._last_monotonic, self._last_wall_time = handles, self._clock.monotonic(), self._clock.now()
+        self._handles = handles
+        self._last_monotonic = self._clock.monotonic()
+        self._last_wall_time = self._clock.now()
         self._unregistered = unregistered
 
 
 def find_agents_awaiting_user_answer(fleet: Fleet) -> list[str]:
     """Return the addresses of running agents that were started outside sot-tui and wait for the user's answer."""
     return sorted({question.session for question in fleet.get_mail(fleet.operator).questions} & fleet.sessions.keys())
+
+
+def find_resting_tasks(fleet: Fleet, now: float) -> list[str]:
+    """Return the addresses of the tasks that were stopped only because they had finished, and that mail can resume."""
+    return [agent.address for agent in get_roster(fleet) if agent.address and can_mail_resume(fleet, agent, now)]
 
 
 def update_agents_last_seen(home: CommHome, handles: Sequence[str], host: str) -> str:
@@ -117,32 +127,42 @@ class RegistryHeartbeatSender:
     """Periodically updates `last_seen` in the registry for the user and for running agents, so they count as online."""
 
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._home, self._environ = core, core.home, core.environ
-        self._config, self._mailroom = core.settings.config, core.get(create_mail_service)
-        self._home_initialized, self._interval_s = core.home_ready, core.options.stamp_s
-        self._window = self._phone = self._has_just_joined = False
+        self._core = core
+        self._home = core.home
+        self._real_home = core.home.disk.real_path(core.home.path)
+        self._environ = core.environ
+        self._config = core.settings.config
+        self._mailroom = core.get(create_mail_service)
+        self._home_initialized = core.home_ready
+        self._interval_s = core.options.stamp_s
+        self._window = False
+        self._has_just_joined = False
         self._reachable = asyncio.Event()
-        self._readable, self._unlisted = asyncio.Event(), asyncio.Event()
+        """Set once the user needs an address on this machine."""
+        self._readable = asyncio.Event()
+        """Set while the registry can be read."""
+        self._unlisted = asyncio.Event()
+        """Set when the user's entry is missing from the registry, so that it is added again."""
 
     def set_dashboard_open(self, is_open: bool) -> None:
         self._window = is_open
-        self.set_phone_answers_enabled(self._phone)
+        if is_open:
+            self.keep_user_reachable()
 
-    def set_phone_answers_enabled(self, enabled: bool) -> None:
-        """Record whether the user can answer from their phone, in which case they count as online."""
-        self._phone = enabled
-        (self._reachable.set if self._window or enabled else self._reachable.clear)()
+    def keep_user_reachable(self) -> None:
+        """Keep the user's address live from now on, so that messages wait for them while they are away.
+
+        Until somebody needs it, a machine without a user, such as a hub, gets no such address.
+        """
+        self._reachable.set()
 
     def publish_configured_user_address(self) -> None:
         """Tell dashboards the user's configured mail address, without adding it to the registry.
 
-        Used while the user is absent.
+        Used until the user has joined.
         """
-        self._core.update_fleet(
-            operator=from_registry.get_user_mail_address(self._core.fleet.host, self._config)
-            if self._core.fleet.host
-            else ""
-        )
+        host = self._core.fleet.host
+        self._core.update_fleet(operator=from_registry.get_user_mail_address(host, self._config) if host else "")
 
     def on_registry_scanned(self) -> None:
         """Record whether the registry was readable, and register the user's address again if its entry is gone."""
@@ -150,9 +170,15 @@ class RegistryHeartbeatSender:
             self._readable.clear()
             return
         self._readable.set()
-        if self._core.fleet.operator and self._core.fleet.operator not in self._core.fleet.agents:
-            # The first scan to end after a join may have read the registry before it, so look once more.
-            (self._core.rescan_requested if self._has_just_joined else self._unlisted).set()
+        user = self._core.fleet.agents.get(self._core.fleet.operator)
+        if user and user.root == self._real_home:  # an agent may have taken the address while it was free
+            self.keep_user_reachable()
+        if self._core.fleet.operator and user is None:
+            if self._has_just_joined:
+                # The first scan to end after a join may have read the registry before it, so look once more.
+                self._core.rescan_requested.set()
+            else:
+                self._unlisted.set()
         self._has_just_joined = False
 
     async def send_user_heartbeats(self, mark_healthy: Callable[[], None]) -> None:
@@ -161,7 +187,6 @@ class RegistryHeartbeatSender:
         await _mark_healthy_and_wait_for_event(self._reachable, mark_healthy)
         user = operator.get_user_identity(self._home, self._environ, self._config.get_str("operator"))
         while True:
-            await _mark_healthy_and_wait_for_event(self._reachable, mark_healthy)
             await self._wait_until_registry_readable()
             await self._core.may_write.wait()
             join = partial(operator.register_user_address, self._home, self._environ, user)
@@ -175,10 +200,6 @@ class RegistryHeartbeatSender:
             self._core.rescan_requested.set()
             mark_healthy()
             while not await wait_for_event(self._unlisted, self._interval_s):
-                if not self._reachable.is_set():
-                    self._mailroom.user = None
-                    self.publish_configured_user_address()
-                    break
                 if await self._should_skip_heartbeat((user.handle,), self._interval_s):
                     continue
                 await self._core.may_write.wait()
@@ -191,23 +212,21 @@ class RegistryHeartbeatSender:
     async def send_agent_heartbeats(self, rows: RowManager, mark_healthy: Callable[[], None]) -> None:
         """Keep updating `last_seen` in the registry for running agents, so that they count as online.
 
-        This covers agents in sot-tui's terminals, and those elsewhere that can be notified of mail or await the user's
-        answer. It pauses while a lock recovery dialog is open.
+        This covers agents in sot-tui's terminals, resting tasks, and agents elsewhere that can be notified of mail or
+        await the user's answer. It pauses while a lock recovery dialog is open.
         """
-        passes = HeartbeatSchedule(self._home.clock)
+        schedule = HeartbeatSchedule(self._home.clock)
         while True:
-            outside = (
-                name
-                for name, target in notice_policy.find_sessions_notifiable_without_typing(self._core.fleet).items()
-                if not target.row
-            )
+            notifiable = notice_policy.find_sessions_notifiable_without_typing(self._core.fleet)
+            outside = [handle for handle, session in notifiable.items() if not session.row]
             handles = (
                 *await rows.addresses.read_running_agent_addresses(),
                 *outside,
+                *find_resting_tasks(self._core.fleet, self._home.clock.now()),
                 *find_agents_awaiting_user_answer(self._core.fleet),
             )
             unregistered = frozenset(handle for handle in handles if handle not in self._core.fleet.agents)
-            is_due = passes.is_due(handles, unregistered)
+            is_due = schedule.is_due(handles, unregistered)
             if is_due and not await self._should_skip_heartbeat(handles, TICK_SECS):
                 await self._core.may_write.wait()
                 host = self._core.fleet.host
@@ -215,7 +234,7 @@ class RegistryHeartbeatSender:
                 warning = await self._core.run_registry_write(
                     "our own write (the stamps of the rows)", write_heartbeats
                 )
-                passes.record_heartbeat_round(handles, unregistered)
+                schedule.record_heartbeat_round(handles, unregistered)
                 if warning:
                     self._core.log_event(EventTopic.ROW, warning, good=False)
             mark_healthy()
@@ -230,25 +249,26 @@ class RegistryHeartbeatSender:
         if not self._window or self._config.get_str("clear_dead_locks") == "auto":
             return False
         current_lock = await self._core.run_in_thread("look", scan.read_registry_lock_state, self._home)
-        clock, known_lock = self._home.clock, self._core.fleet.lock
+        clock = self._home.clock
+        known_lock = self._core.fleet.lock
         waited = clock.monotonic() - known_lock.first_mono if known_lock.record == current_lock.record else 0.0
         if not current_lock.dead or waited + next_s > DEAD_LOCK_SECS:
             return False
         # Skipping must never let a handle go stale, as it could after a suspend: messages to it would be refused.
         current_registry = await self._core.run_in_thread("look", registry.read_registry, self._home)
-        entries = (
-            ()
-            if isinstance(current_registry, registry.RegistryReadFailed)
-            else filter(None, map(current_registry.entry, handles))
-        )
+        if isinstance(current_registry, registry.RegistryReadFailed):
+            return True
+        entries = filter(None, map(current_registry.entry, handles))
         return all(registry.is_entry_recently_seen(entry, clock.now() + next_s + PASS_SECS) for entry in entries)
 
     async def _wait_until_registry_readable(self) -> None:
         """Wait until the registry is readable. An unreadable registry is never written to or replaced."""
-        if not await wait_for_event(self._readable, _READ_SECS):
-            message = "you are not joined while the registry cannot be read"
-            self._core.apply_event(ServiceFailed("operator", message, self._home.clock.now()))
-            await self._readable.wait()
+        while not await wait_for_event(self._readable, _READ_SECS):
+            # On a busy machine, the first read may still be under way.
+            if self._core.fleet.registry.reading is RegistryReadStatus.UNREADABLE:
+                message = "you are not joined while the registry cannot be read"
+                self._core.apply_event(ServiceFailed("operator", message, self._home.clock.now()))
+                await self._readable.wait()
 
 
 async def _mark_healthy_and_wait_for_event(event: asyncio.Event, mark_healthy: Callable[[], None]) -> None:

@@ -18,7 +18,7 @@ from sot_tui.engine.home.home_watch import MailboxChangeTracker, watch_mail_fold
 from sot_tui.engine.home.registry_observer import RegistryAndLockReader
 from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
-from sot_tui.fleet.values import EngineRole, RegistryLockPhase
+from sot_tui.fleet.values import RegistryLockPhase
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -35,12 +35,16 @@ class MessageFolderScanner:
     """Polls the agent registry, counts unread mail, and watches the mail folder for file changes."""
 
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._home, self._mailroom = core, core.home, core.get(create_mail_service)
-        self._home_ready, self._tick_s = core.home_ready, core.options.tick_s
+        self._core = core
+        self._home = core.home
+        self._mailroom = core.get(create_mail_service)
+        self._home_ready = core.home_ready
+        self._tick_s = core.options.tick_s
         self.observer = RegistryAndLockReader(core.home)
         self.after_scan: list[Callable[[], Awaitable[None]]] = []
         """Each is awaited after every read of the registry."""
-        self._mail_hint, self._mailboxes = asyncio.Event(), MailboxChangeTracker()
+        self._mail_hint = asyncio.Event()
+        self._mailboxes = MailboxChangeTracker()
         self.first_scan_done = asyncio.Event()
         self.mail_changed = asyncio.Event()
         """Set whenever an inbox has been counted again."""
@@ -74,7 +78,8 @@ class MessageFolderScanner:
         while True:
             await self._mail_hint.wait()
             self._mail_hint.clear()
-            handles, operator = self._core.fleet.agents, self._core.fleet.operator
+            handles = self._core.fleet.agents
+            operator = self._core.fleet.operator
             count = partial(
                 self._mailroom.count_mail_in_changed_inboxes,
                 handles,
@@ -91,7 +96,7 @@ class MessageFolderScanner:
         """Trigger a reread of the registry and inboxes after each file change. A replaced folder is watched again."""
         await self.first_scan_done.wait()
         while True:
-            if self._core.fleet.stance is not EngineRole.HOST:
+            if not self._core.fleet.is_host:
                 await self._wait_for_mail_folder(mark_healthy)
             await watch_mail_folder(
                 self._home,

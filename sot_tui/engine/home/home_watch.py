@@ -46,7 +46,8 @@ def can_path_affect_dashboard(home: CommHome, path: str) -> bool:
     folder, name = os.path.split(path)
     if folder == home.path:
         return name in _WATCHED_NAMES
-    return name.endswith(_WATCHED_SUFFIXES.get(os.path.basename(folder), "/"))
+    suffix = _WATCHED_SUFFIXES.get(os.path.basename(folder))
+    return suffix is not None and name.endswith(suffix)
 
 
 class MailboxChangeTracker:
@@ -62,7 +63,8 @@ class MailboxChangeTracker:
 
     def mark_all_mailboxes_changed(self, *, reliable: bool) -> None:
         """Make the next scan check all mailboxes. `reliable` says whether file events can be trusted from now on."""
-        self._events_reliable, self._unchanged = reliable, set()
+        self._events_reliable = reliable
+        self._unchanged = set()
 
     def mark_mailboxes_changed(self, paths: Collection[str]) -> None:
         """Make the next scan check the mailboxes that these files belong to."""
@@ -70,11 +72,9 @@ class MailboxChangeTracker:
 
     def take_mailboxes_to_check(self, handles: Collection[str]) -> set[str]:
         """Return the addresses (handles) whose mailboxes must be checked now, and mark them as checked."""
-        self._rotation_offset = (
-            self._rotation_offset + MAILBOXES_PER_SCAN
-            if self._rotation_offset + MAILBOXES_PER_SCAN < len(handles)
-            else 0
-        )
+        self._rotation_offset += MAILBOXES_PER_SCAN
+        if self._rotation_offset >= len(handles):
+            self._rotation_offset = 0
         all_handles = set(handles)
         due = (all_handles - self._unchanged).union(
             list(handles)[self._rotation_offset : self._rotation_offset + MAILBOXES_PER_SCAN]
@@ -110,6 +110,7 @@ async def watch_mail_folder(
     try:
         async with aclosing(batches):
             async for paths in batches:
+                # The watch is certainly in place once it yields. Changes before that had no event.
                 if not started:
                     started = True
                     mailboxes.mark_all_mailboxes_changed(reliable=local)
@@ -121,9 +122,8 @@ async def watch_mail_folder(
                 if paths.intersection(folders) or await disk.run(lambda: _read_folder_inodes(folders)) != folder_ids:
                     break
                 mark_healthy()
-        await disk.run(
-            _read_folder_inodes, folders
-        )  # raises if a folder is gone, which is an error, unlike a replaced one
+        # This raises if a folder is gone, which is an error, unlike a replaced one.
+        await disk.run(_read_folder_inodes, folders)
     finally:
         mailboxes.mark_all_mailboxes_changed(reliable=False)
         changed()

@@ -27,25 +27,27 @@ class MailFolderInitializer:
     """Keeps the mail folder (comm home) set up. Sets `initialized` after the first attempt, even a failed one."""
 
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._home, self._environ = core, core.home, core.environ
-        self._store, self._initialized, self._tick_s = core.get(open_window_store), core.home_ready, core.options.tick_s
+        self._core = core
+        self._home = core.home
+        self._environ = core.environ
+        self._store = core.get(open_window_store)
+        self._initialized = core.home_ready
+        self._tick_s = core.options.tick_s
 
     def recover_after_folder_move(self) -> list[FleetFieldsUpdated | ServiceFailed]:
         """Move drafts, snoozes and unopened-message flags that were saved under the mail folder's old path.
 
         Return the events to apply, including a warning for any other data left at the old path.
         """
-        home, environ, now = self._home, self._environ, self._home.clock.now()
+        home = self._home
+        environ = self._environ
+        now = self._home.clock.now()
         events: list[FleetFieldsUpdated | ServiceFailed] = []
         try:
-            for number, leftover in enumerate(
-                former_names.find_data_under_old_host_or_path(home, environ, self._core.fleet.host), 1
-            ):
-                events.append(
-                    ServiceFailed(
-                        f"{former_names.FINDING_LABEL} {number} (see sot-tui doctor)", ": ".join(leftover), now
-                    )
-                )
+            leftovers = former_names.find_data_under_old_host_or_path(home, environ, self._core.fleet.host)
+            for number, (problem, command) in enumerate(leftovers, 1):
+                label = f"{former_names.FINDING_LABEL} {number} (see sot-tui doctor)"
+                events.append(ServiceFailed(label, f"{problem}: {command}", now))
             self._store.migrate_from_old_paths()
             if former_names.migrate_snoozes_and_unopened_mail(home, environ):
                 events.append(FleetFieldsUpdated({"aside": snoozes.read_snoozes(home, environ).by_handle}))
@@ -70,7 +72,8 @@ class MailFolderInitializer:
             if error:
                 raise UnreadableError(error)
             mark_healthy()
-            initial = current = await self._core.run_in_thread("look", self._read_mail_folder_fingerprint)
+            initial = await self._core.run_in_thread("look", self._read_mail_folder_fingerprint)
+            current = initial
             while current is None or current == initial:
                 await wait_for_next_poll(self._tick_s)
                 current = await self._core.run_in_thread("look", self._read_mail_folder_fingerprint)

@@ -27,9 +27,10 @@ class RegistryAndLockReader:
     def __init__(self, home: CommHome) -> None:
         self._home = home
         self._last_read: tuple[bytes, RegistryLoaded] | None = None
-        self._named = from_registry.ParsedRegistryAgents()
+        self._parsed = from_registry.ParsedRegistryAgents()
         self._inboxes = proc_locks.InboxLockScan()
         self._dead_holder: ProcessRecord | None = None
+        """The holder of the registry lock, if it was proved dead. It is kept to report who clears its lock."""
         self._recovering = ""
 
     def read_registry(self) -> RegistryLoaded | RegistryLoadFailed:
@@ -44,8 +45,8 @@ class RegistryAndLockReader:
         contents = registry_file.parse_registry(data)
         if contents is None:
             return RegistryLoadFailed(missing=False, reason="it is not one JSON document with an object .agents")
-        self._named = from_registry.parse_registry_agents(contents, self._named)
-        event = RegistryLoaded(self._named.agents, contents.protocol_version, now)
+        self._parsed = from_registry.parse_registry_agents(contents, self._parsed)
+        event = RegistryLoaded(self._parsed.agents, contents.protocol_version, now)
         self._last_read = (data, event)
         return event
 
@@ -71,13 +72,13 @@ class RegistryAndLockReader:
         )
 
     def inspect_registry_lock(self) -> RegistryLockInspected:
-        inspection, cleared = lock_inspection.inspect_lock(self._home), None
-        if (
-            self._dead_holder
-            and inspection.record != self._dead_holder
-            and (inspection.record or inspection.state is LockFileState.FREE)
-        ):
-            cleared, self._dead_holder = self._find_who_cleared_lock(self._dead_holder), None
+        inspection = lock_inspection.inspect_lock(self._home)
+        cleared = None
+        # A file that cannot be read or parsed does not prove that the dead holder's lock has gone.
+        is_conclusive = inspection.record or inspection.state is LockFileState.FREE
+        if self._dead_holder and inspection.record != self._dead_holder and is_conclusive:
+            cleared = self._find_who_cleared_lock(self._dead_holder)
+            self._dead_holder = None
         if inspection.provable:
             self._dead_holder = inspection.record
         return RegistryLockInspected(
@@ -92,9 +93,12 @@ class RegistryAndLockReader:
         """
         chain = lock_inspection.inspect_reclaim_markers(self._home, dead).chain
         record = dead.serialized_lock_file_line.rstrip("\n")
+        who = chain[-1].by if chain else None
         if not chain:
-            by = "hand"
-        elif (who := chain[-1].by) is None:
+            # This process takes back a lock of its own without a marker.
+            is_own = (str(dead.pid), dead.boot) == (str(self._home.procs.pid()), self._home.procs.boot_id())
+            by = "sot-tui" if is_own else "hand"
+        elif who is None:
             by = "another process"
         elif (str(who.pid), who.boot) == (str(self._home.procs.pid()), self._home.procs.boot_id()):
             by = "you" if record == self._recovering else "sot-tui"

@@ -21,7 +21,10 @@ class _Job(NamedTuple):
 
 
 class JobRunner:
-    """One feature's waiting and running jobs, by id. At most `per_lane` run at a time in each lane."""
+    """One feature's waiting and running jobs, by id.
+
+    A *lane* is a named group of jobs, such as those of one repository. At most `per_lane` jobs run at a time in each.
+    """
 
     def __init__(self, per_lane: int = 1) -> None:
         self._per_lane = per_lane
@@ -43,7 +46,7 @@ class JobRunner:
                 return await work()
 
         def forget(_: object) -> None:
-            if job_id not in self:
+            if job_id not in self:  # the id may already belong to a new job
                 self._jobs.pop(job_id, None)
             if not self.count(lane):
                 self._lanes.pop(lane, None)

@@ -27,7 +27,8 @@ class WorkerConnection:
     """The worker's end of its socket to the engine. Every call waits for the engine's reply."""
 
     def __init__(self, connection: socket.socket) -> None:
-        self._connection, self._replies = connection, connection.makefile("rb")
+        self._connection = connection
+        self._replies = connection.makefile("rb")
 
     def send(self, message: dict[str, object]) -> None:
         with suppress(OSError):  # the next read finds out that the engine is gone
@@ -63,13 +64,16 @@ class ProgressReporter:
 
     def __init__(self, engine: WorkerConnection) -> None:
         self._engine = engine
-        self._step, self._output = "Starting", b""
-        self._is_output_new = self._is_cancelled = False
+        self._step = "Starting"
+        self._output = b""
+        self._is_output_new = False
+        self._is_cancelled = False
         self._reported_at = float("-inf")
 
     def add_output(self, data: bytes) -> None:
         if data:
-            self._output, self._is_output_new = (self._output + data)[-project.KEPT_OUTPUT_BYTES :], True
+            self._output = (self._output + data)[-project.KEPT_OUTPUT_BYTES :]
+            self._is_output_new = True
 
     def set_stage(self, stage: MergeStage) -> None:
         self._step = stage.value.capitalize()
@@ -81,10 +85,11 @@ class ProgressReporter:
         return self._is_cancelled
 
     def send_progress_to_engine(self) -> None:
-        lines = (
-            project.split_output_into_lines(self._output)[-project.KEPT_OUTPUT_LINES :] if self._is_output_new else None
-        )
-        self._is_output_new, self._reported_at = False, time.monotonic()
+        lines = None  # tells the engine to keep the output that it has
+        if self._is_output_new:
+            lines = project.split_output_into_lines(self._output)[-project.KEPT_OUTPUT_LINES :]
+        self._is_output_new = False
+        self._reported_at = time.monotonic()
         try:
             self._engine.call_engine_function("progress", {"step": self._step, "output": lines})
         except RefusedError:

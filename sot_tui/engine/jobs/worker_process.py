@@ -19,7 +19,7 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.json_values import decode_value, encode_value
 from sot_tui.engine.client import StopAgentTerminal
 from sot_tui.engine.commands import CommandContext
-from sot_tui.engine.rows import environment_origin
+from sot_tui.engine.rows.environment import environment_origin
 from sot_tui.fleet import labels, occupants
 from sot_tui.fleet.values import RegistryReadStatus
 
@@ -43,7 +43,8 @@ class WorkerLauncher:
     """Runs tasks in new processes of one module, whose `python -m` path never changes after a release."""
 
     def __init__(self, core: EngineCore, module: str) -> None:
-        self._core, self._module = core, module
+        self._core = core
+        self._module = module
 
     async def read_environment(self, caller_pid: int) -> Mapping[str, str]:
         """Return the environment for git and the project's commands, taken from the requesting dashboard."""
@@ -79,7 +80,8 @@ class WorkerLauncher:
         )
 
     async def _remove_agent(self, row: str) -> None:
-        if not (outcome := await CommandContext(self._core).run_command(StopAgentTerminal(row, remove=True))).good:
+        outcome = await CommandContext(self._core).run_command(StopAgentTerminal(row, remove=True))
+        if not outcome.good:
             raise RefusedError(outcome.sentence)
 
 
@@ -90,10 +92,13 @@ async def _talk_to_worker(
     handlers: Mapping[str, Callable[[Any], Awaitable[object]]],
     module: str,
 ) -> Any:
+    """Start a worker, send it `request`, and answer its calls with `handlers` until it sends its result.
+
+    Raises RefusedError if the worker reports an error, and WorkerDiedError if it exits without a result.
+    """
     ours, theirs = socket.socketpair()
     with ours:
-        with theirs:
-            await in_thread(lambda: _start_worker_process(theirs, environ, module))
+        await in_thread(_start_worker_process, theirs, environ, module)
         reader, writer = await asyncio.open_unix_connection(sock=ours, limit=_MAX_LINE_BYTES)
         try:
             reply: Mapping[str, object] = request
@@ -115,6 +120,11 @@ async def _talk_to_worker(
 
 
 def _start_worker_process(connection: socket.socket, environ: Mapping[str, str], module: str) -> None:
+    """Start a worker with `connection` as its standard input, and close that here.
+
+    The caller must not close it. If the caller is cancelled, this thread runs on, and a closed descriptor's number
+    could by then belong to another job's socket.
+    """
     # -E and -P keep the user's environment and folder from influencing what the worker imports.
     command = [sys.executable, "-E", "-P", "-m", module]
     try:
@@ -124,4 +134,7 @@ def _start_worker_process(connection: socket.socket, environ: Mapping[str, str],
         )  # fmt: skip
     except OSError as error:
         raise RefusedError(f"The process that runs git could not be started: {describe_error(error)}") from error
+    finally:
+        connection.close()
+    # Nothing else waits for the worker, which would otherwise remain as a zombie.
     threading.Thread(target=process.wait, name="sot-merge-reaper", daemon=True).start()

@@ -25,7 +25,8 @@ if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
 
-FIRST_RETRY_SECS, MAX_RETRIES = 15.0, 8
+FIRST_RETRY_SECS = 15.0
+MAX_RETRIES = 8
 """The wait doubles each time, so the retries span about an hour."""
 RECENT_SECS = 86400.0
 """An agent that could have continued this long ago is left alone."""
@@ -33,9 +34,18 @@ SCAN_SECS = 0.25
 
 
 class AutoContinuer:
+    """Watches the agents for temporary stops, and queues one "continue" for each stop.
+
+    It covers every agent if `auto_continue` is set, and otherwise those that have a `ContinueRecord`. The record counts
+    the retries and marks the stops that were dealt with, so both survive a restart.
+    """
+
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._clock, self._prompts = core, core.home.clock, core.get(PromptDispatcher)
-        self._records, self._changed = core.get(ContinueRecords), asyncio.Event()
+        self._core = core
+        self._clock = core.home.clock
+        self._prompts = core.get(PromptDispatcher)
+        self._records = core.get(ContinueRecords)
+        self._changed = asyncio.Event()
         self._refused: set[str] = set()
         """The agents whose "continue" could not be queued in the last round."""
 
@@ -67,12 +77,16 @@ class AutoContinuer:
                 await (wait_for_event(self._changed, FIRST_RETRY_SECS) if self._refused else self._changed.wait())
 
     async def _review_agents(self) -> None:
-        is_rule = self._core.settings.config.get_bool("auto_continue")
-        reported, self._refused = self._refused, set()
-        for agent in get_roster(self._core.fleet) if is_rule or not await self._records.is_empty() else ():
-            if agent.accepts_prompts and ((record := await self._records.find(agent)) or is_rule):
+        is_on_for_all = self._core.settings.config.get_bool("auto_continue")
+        already_reported = self._refused
+        self._refused = set()
+        if not is_on_for_all and await self._records.is_empty():
+            return
+        for agent in get_roster(self._core.fleet):
+            record = await self._records.find(agent)
+            if agent.accepts_prompts and (record or is_on_for_all):
                 problem = await self._review(get_roster(self._core.fleet).refresh(agent), record)
-                if problem and agent.id not in reported:
+                if problem and agent.id not in already_reported:
                     name = labels.display_name(self._core.fleet, agent)
                     self._core.log_event(EventTopic.NOTICE, f"{name} {problem}", good=False)
 
@@ -83,9 +97,10 @@ class AutoContinuer:
         status = agent.status(now)
         # A turn can fail again so quickly that the state is never seen to change.
         changed_at = max(status.since or 0.0, agent.evidence.session.turn_started)
-        is_unreachable = agent.stuck_queue and agent.queue.due_prompts
+        is_unreachable = bool(agent.stuck_queue and agent.queue.due_prompts)
         if agent.queue.continuation or is_unreachable or changed_at <= record.handled_at:
             return ""
+        # A finished turn ends the series of retries. Only the choice to always continue is kept.
         if status.state is State.DONE or agent.evidence.session.finished > record.handled_at:
             if stored and (stored.handled_at or stored.retries or not stored.always):
                 await self._records.save(agent, ContinueRecord(always=True) if record.always else None)
@@ -93,19 +108,23 @@ class AutoContinuer:
             if record.retries >= MAX_RETRIES and status.until <= now:
                 await self._records.save(agent, record._replace(handled_at=now))
                 return f"still fails after {MAX_RETRIES} retries"
-            if not (outcome := await self._queue_continue(agent, record)).good:
+            outcome = await self._queue_continue(agent, record)
+            if not outcome.good:
                 self._refused.add(agent.id)
                 return f"is not continued: {outcome.reason}"
         return ""
 
     async def _queue_continue(self, agent: AgentView, record: ContinueRecord) -> SendPromptResult:
-        now, session = self._clock.now(), agent.evidence.session.id
+        """Queue "continue" for the limit's reset or, if none lies ahead, after a delay that doubles with each retry."""
+        now = self._clock.now()
+        session_id = agent.evidence.session.id
         status = agent.status(now)
+        # A reset time that has passed is believed once. If the agent is still limited then, retries take over.
         if status.until > now or (status.until and not record.handled_at):
-            continuation = Continuation(status.until + RESET_MARGIN_SECS, session)
+            continuation = Continuation(status.until + RESET_MARGIN_SECS, session_id)
         else:
             delay = FIRST_RETRY_SECS * 2**record.retries
-            continuation = Continuation(now + delay, session, record.retries + 1, MAX_RETRIES)
+            continuation = Continuation(now + delay, session_id, record.retries + 1, MAX_RETRIES)
         outcome = await self._prompts.send_continue(agent.id, continuation)
         if outcome.good:
             # While an earlier "continue" is being sent, no other is queued. That one may have led to this stop.

@@ -1,4 +1,4 @@
-"""Sends the prompt "continue" to agents that a usage limit, a reboot or a killed process has interrupted.
+"""Sends the prompt "continue" to agents that a usage limit, an expired login, a reboot or a kill has stopped.
 
 An agent gets this prompt at most once per interruption. It can also be moved to another account, or handed over.
 
@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import catalog, conversations
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import (
     ChangeAccount,
     CommandOutcome,
@@ -31,15 +32,19 @@ from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.limits.auto_continue import AutoContinuer
 from sot_tui.engine.limits.successors import HandOverService
 from sot_tui.engine.prompts import keyboard
-from sot_tui.engine.prompts.dispatcher import CONTINUE_PROMPT, PromptDispatcher
-from sot_tui.engine.rows import launch
+from sot_tui.engine.prompts.dispatcher import PromptDispatcher
+from sot_tui.engine.rows.environment import agent_accounts
 from sot_tui.engine.rows.row import Row, TerminalRequestRefused
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents, list_local_usage_limited_agents
-from sot_tui.fleet.values import Continuation, State
+from sot_tui.fleet.status.stopped_agents import (
+    list_local_interrupted_agents,
+    list_local_logged_out_agents,
+    list_local_usage_limited_agents,
+)
+from sot_tui.fleet.values import CONTINUE_PROMPT, Continuation, State
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -54,21 +59,29 @@ class UsageLimitHandler:
     """Handles the user's commands for agents that hit a usage limit: tell them to continue, or switch their account."""
 
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._prompts, self._blocking = core, core.get(PromptDispatcher), core.pool.run
+        self._core = core
+        self._prompts = core.get(PromptDispatcher)
+        self._blocking = core.pool.run
         self._continued: dict[str, float | None] = {}
         """For each agent that was told to continue, the time at which it had stopped."""
 
     async def continue_stopped_agents(self, rows: RowManager, command: ContinueStoppedAgents) -> CommandOutcome:
         """Send "continue" to the stopped agents that the command selects."""
-        fleet, now = self._core.fleet, self._core.home.clock.now()
-        stopped = [*list_local_usage_limited_agents(fleet, now), *list_local_interrupted_agents(fleet, now)]
-        if (chosen := get_roster(fleet).find(command.only)) and chosen.status(now).is_temporary_stop:
+        fleet = self._core.fleet
+        now = self._core.home.clock.now()
+        stopped = [
+            *list_local_usage_limited_agents(fleet, now),
+            *list_local_logged_out_agents(fleet, now),
+            *list_local_interrupted_agents(fleet, now),
+        ]
+        chosen = get_roster(fleet).find(command.only)
+        if chosen and chosen.status(now).is_temporary_stop:
             stopped.append(chosen)
+        includes_limited = command.early or command.at_reset
         due = {
             agent: max(agent.status(now).since or 0.0, agent.evidence.session.turn_started)
             for agent in stopped
-            if (command.early or command.at_reset or agent.status(now).until <= now)
-            and command.only in {"", agent.address, agent.id}
+            if (includes_limited or agent.status(now).until <= now) and command.only in {"", agent.address, agent.id}
         }
         due = {agent: since for agent, since in due.items() if not self._was_told(agent, since)}
         if not due:
@@ -88,11 +101,16 @@ class UsageLimitHandler:
             if not outcome.good:
                 self._continued.pop(agent.id, None)
                 failures.append(f"{labels.display_name(fleet, agent)} ({outcome.sentence})")
-        count = f"{len(due) - len(failures)} of " * bool(failures) + f"{len(due)} agent{'s' * (len(due) > 1)}"
+        count = pluralize(len(due), "agent")
+        if failures:
+            count = f"{len(due) - len(failures)} of {count}"
         sentence = f"{count} will continue when the limit resets" if later else f"Told {count} to continue"
-        return CommandOutcome(not failures, sentence + f". Not told: {', '.join(failures)}" * bool(failures))
+        if failures:
+            sentence += f". Not told: {', '.join(failures)}"
+        return CommandOutcome(not failures, sentence)
 
     def _was_told(self, agent: AgentView, stopped_at: float) -> bool:
+        """Return whether an agent has already been sent "continue" for this stop, or has one queued that will stay."""
         is_queued = any(prompt.text == CONTINUE_PROMPT for prompt in agent.queue.prompts[:1])
         is_replaced = agent.status(self._core.home.clock.now()).is_temporary_stop
         return self._continued.get(agent.id) == stopped_at or (is_queued and not is_replaced)
@@ -104,6 +122,7 @@ class UsageLimitHandler:
     async def _resume_and_send_continue_prompt(
         self, rows: RowManager, agent: AgentView, caller_pid: int
     ) -> CommandOutcome:
+        """Restart an agent that has ended, or close its limit's dialog, and then send it "continue"."""
         row = agent.row
         if row and agent.ended:
             resumed = await rows.restarts.restart_agent(row.id, caller_pid)
@@ -114,9 +133,11 @@ class UsageLimitHandler:
                 return CommandOutcome(good=True)
         elif row:
             await keyboard.close_usage_limit_dialog(rows, row.id)
-        now, session = self._core.home.clock.now(), agent.evidence.session
+        now = self._core.home.clock.now()
+        session = agent.evidence.session
         plugin = self._prompts.plugins.get_route_for_pid(session.pid)
-        would_be_told_twice = plugin and not plugin.controls_turns and agent.continues_by_itself(now)
+        # An older plugin cannot cancel Claude Code's own timer, so our prompt lets that go first.
+        would_be_told_twice = plugin is not None and not plugin.controls_turns and agent.continues_by_itself(now)
         outcome = await self._prompts.send_continue(
             agent.id,
             Continuation(now, session.id) if agent.status(now).is_temporary_stop else None,
@@ -127,7 +148,8 @@ class UsageLimitHandler:
 
     async def change_account(self, rows: RowManager, command: ChangeAccount) -> CommandOutcome:
         """Restart an agent under another account, and tell it to continue if a usage limit had stopped it."""
-        core, row = self._core, rows.find_terminal(command.row)
+        core = self._core
+        row = rows.find_terminal(command.row)
         if row is None:
             return CommandOutcome(good=False, sentence="That agent is gone")
         environ = rows.get_start_environment(row.id) or core.environ
@@ -174,7 +196,8 @@ async def _hand_over_work(context: CommandContext, command: HandOverWork) -> Com
 
 
 def _require_row_manager(context: CommandContext) -> RowManager:
-    if (rows := context.get(TerminalServices).rows) is None:
+    rows = context.get(TerminalServices).rows
+    if rows is None:
         raise RefusedError("The agents are not known yet; try again in a moment")
     return rows
 
@@ -183,33 +206,36 @@ def explain_account_change_refusal(home: CommHome, row: Row, account: str, envir
     """Return why an agent cannot switch to an account, or "" if it can."""
     if not catalog.get_agent_definition(row.agent).accounts:
         return f"Only {catalog.DEFAULT.name} can change its account here"
-    if account not in dict(launch.list_accounts(environ)):
+    if account not in dict(agent_accounts.list_accounts(environ)):
         return f"There is no account '{account}'"
     with suppress(OSError):  # copying reports it
-        current, wanted = _find_current_folder(home, row, environ), launch.get_account_config_folder(environ, account)
+        current = _find_current_folder(home, row, environ)
+        wanted = agent_accounts.get_account_config_folder(environ, account)
         if os.path.realpath(current) == os.path.realpath(wanted):
             return f"{row.label} already uses the account {account}"
     return ""
 
 
 def _find_current_folder(home: CommHome, row: Row, environ: Mapping[str, str]) -> str:
-    table = catalog.get_agent_definition(row.agent)
+    definition = catalog.get_agent_definition(row.agent)
     reported = conversations.read_stored_agent_config_folder(home, paths.row_folder(environ, row.id), row.agent)
-    return reported or table.config_folder(launch.choose_account(table, environ, row.account))
+    return reported or definition.config_folder(agent_accounts.choose_account(definition, environ, row.account))
 
 
 def copy_conversation_to_account(home: CommHome, row: Row, account: str, environ: Mapping[str, str]) -> None:
     """Copy a stopped agent's conversation, with its sub-agents and checkpoints, to another account. Raises OSError."""
-    table, row_folder = catalog.get_agent_definition(row.agent), paths.row_folder(environ, row.id)
-    folders = dict(launch.list_accounts(environ))
+    definition = catalog.get_agent_definition(row.agent)
+    row_folder = paths.row_folder(environ, row.id)
+    folders = dict(agent_accounts.list_accounts(environ))
     if account not in folders:
         raise FileNotFoundError(errno.ENOENT, "that account is gone")
-    source, target = _find_current_folder(home, row, environ), folders[account]
+    source = _find_current_folder(home, row, environ)
+    target = folders[account]
     conversation_id = conversations.read_conversation_id(home, row_folder, row.agent)
     if conversation_id is None:
-        conversation_id = conversations.find_conversation_for_legacy_row(table, source, row.root, row.created)
-    files = conversations.find_transcript_files(table, source, conversation_id) if conversation_id else []
-    if not files and conversations.can_resume_conversation(table, source, conversation_id):
+        conversation_id = conversations.find_conversation_for_legacy_row(definition, source, row.root, row.created)
+    files = conversations.find_transcript_files(definition, source, conversation_id) if conversation_id else []
+    if not files and conversations.can_resume_conversation(definition, source, conversation_id):
         raise PermissionError(errno.EACCES, f"{source} cannot be read")
     related_folders = [
         related for file in files for related in (os.path.splitext(file)[0], f"{source}/file-history/{conversation_id}")
@@ -223,10 +249,12 @@ def copy_conversation_to_account(home: CommHome, row: Row, account: str, environ
 
 
 def _copy_with_backup(home: CommHome, source: str, target: str) -> None:
+    """Copy a file atomically. An existing target is backed up first, unless the source merely extends it."""
     if os.path.exists(target) and os.path.samefile(source, target):  # accounts may share a folder through a symlink
         return
     paths.make_folder(home.disk, os.path.dirname(target))
-    shutil.copy2(source, temp_path := f"{target}.sot-tui.tmp")
+    temp_path = f"{target}.sot-tui.tmp"
+    shutil.copy2(source, temp_path)
     if os.path.exists(target) and not _file_starts_with(source, target):
         home.disk.rename(target, f"{target}.{home.clock.now():.6f}.bak")
     home.disk.rename(temp_path, target)

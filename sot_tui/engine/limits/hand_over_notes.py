@@ -22,24 +22,32 @@ if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
 
-MAX_CONVERSATION_CHARS, MAX_FILES = 60_000, 200
+MAX_CONVERSATION_CHARS = 60_000
+MAX_FILES = 200
 _CALL_CHARS = 200
 _SPEAKERS = {PROMPT: "The user", ANSWER: "The agent", MAIL: "A message from someone else", NOTE: "Notice"}
 
 
 def build_first_prompt(agent: AgentView, notes: str) -> str:
-    """It begins with the work's title, because the line, commits and pull requests are named after a first prompt."""
+    """Return the successor's first prompt, which points to the file `notes`.
+
+    It begins with the work's title, because the line, commits and pull requests are named after a first prompt.
+    """
     opening = format_hand_over_opening(sanitize_line("".join(labels.list_topics(agent)[-1:])))
     return f"{opening} from another agent. First read {notes} for the task and what has happened, then go on."
 
 
 def write_notes(core: EngineCore, agent: AgentView, path: str, first: AgentInProject, successor: AgentInProject) -> str:
-    """Return the denied file for which the agent's own words were left out, or "". Raises OSError and SotError."""
+    """Write the notes to `path`, and the task beside them. Raises OSError and SotError.
+
+    If the first agent may have read a file that the successor must not, its answers are left out, since they could
+    quote it. Return that file's name, or "" if nothing was left out.
+    """
     excerpt = read_agent_conversation(core, agent, {*_SPEAKERS, CALL}, MAX_CONVERSATION_CHARS)
     if denied := _find_denied_file(excerpt, first, successor):
         excerpt = excerpt._replace(newest=tuple(entry for entry in excerpt.newest if entry.kind == PROMPT))
     task = excerpt.first_prompt or (agent.row.task if agent.row else "")
-    parts = (
+    parts = [
         f"# Work taken over from {catalog.get_agent_definition(agent.kind).name}",
         "Only the task and the parts headed 'The user' are the user's words. Verify the rest before you rely on it.",
         "## The task",
@@ -47,9 +55,10 @@ def write_notes(core: EngineCore, agent: AgentView, path: str, first: AgentInPro
         "## The state of the work",
         _describe_work(agent, has_output=not denied),
         "## The conversation after the task",
-        *["The agent's answers are left out, as they may quote files that you may not read."] * bool(denied),
-        *_format_conversation(excerpt),
-    )
+    ]
+    if denied:
+        parts.append("The agent's answers are left out, as they may quote files that you may not read.")
+    parts += _format_conversation(excerpt)
     folder = os.path.dirname(path)
     paths.make_folder(core.home.disk, folder)
     for target, text in ((f"{folder}/{TASK_FILE}", task), (path, "\n\n".join(parts) + "\n")):
@@ -59,7 +68,8 @@ def write_notes(core: EngineCore, agent: AgentView, path: str, first: AgentInPro
 
 def _find_denied_file(excerpt: ConversationExcerpt, first: AgentInProject, successor: AgentInProject) -> str:
     """Return a file that the successor may not read, and that the first agent has named or was free to read."""
-    denied, was_denied = DeniedFiles(successor), DeniedFiles(first, only_own=True)
+    denied = DeniedFiles(successor)
+    was_denied = DeniedFiles(first, only_own=True)
     calls = (entry.text for entry in excerpt.newest if entry.kind == CALL and entry.verb not in {TRIED, REFUSED})
     words = (expand_home(word, first.environ) for word in re.findall(r"[\w~./-]+", " ".join(calls)))
     named = (os.path.normpath(os.path.join(first.folders[-1], word)) for word in words)
@@ -75,7 +85,7 @@ def _quote(text: str) -> str:
 
 
 def _format_conversation(excerpt: ConversationExcerpt) -> list[str]:
-    parts = ["Older turns are left out."] * excerpt.has_gap
+    parts = ["Older turns are left out."] if excerpt.has_gap else []
     for entry in excerpt.newest:
         if entry.kind == CALL:
             parts.append(f"- {entry.verb} {sanitize_line(entry.text, _CALL_CHARS)}")
@@ -92,7 +102,8 @@ def _describe_work(agent: AgentView, *, has_output: bool) -> str:
         "Git: " + ", ".join(summary.build_git_summary_parts(snapshot.to_git_status_summary(), snapshot.at)),
     ]
     if agent.check and agent.check.is_final:
-        lines.append(f"Last check: {agent.check.state.value} {agent.check.summary * has_output}")
+        output = agent.check.summary if has_output else ""
+        lines.append(f"Last check: {agent.check.state.value} {output}")
     lines += (f"- {file.path} ({file.status})" for file in files[:MAX_FILES])
     if len(files) > MAX_FILES:
         lines.append(f"- and {len(files) - MAX_FILES} more")

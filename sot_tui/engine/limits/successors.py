@@ -13,6 +13,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import arguments, catalog, conversations, custom_agents
+from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.race_points import notify_test_of_race_point
@@ -21,7 +22,8 @@ from sot_tui.engine.client import UNSENT_PROMPT, EventTopic, HandOverPlan, HandO
 from sot_tui.engine.features import add_service
 from sot_tui.engine.limits import hand_over_notes
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher, validate_prompt_text
-from sot_tui.engine.rows import agent_shell, environment_origin, launch, run_folder
+from sot_tui.engine.rows import launch, run_folder
+from sot_tui.engine.rows.environment import agent_accounts, agent_shell, environment_origin
 from sot_tui.engine.rows.resume import resuming
 from sot_tui.engine.rows.row import FINAL_PHASES, Row, TerminalRequestRefused
 from sot_tui.engine.sessions.session_watch import create_session_watcher
@@ -61,10 +63,19 @@ class TerminalGoneError(RefusedError):
 
 
 class HandOverService:
+    """Plans and accepts hand-overs, and takes each one through its steps in a task of its own.
+
+    The progress is kept in `HandOverJournal`. Only the requesting dashboard's pid is held in memory.
+    """
+
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._in_thread, self._journal = core, core.pool.run, core.get(HandOverJournal)
-        self._terminals, self._prompts = core.get(TerminalServices), core.get(PromptDispatcher)
-        self._requested, self._request_lock = asyncio.Event(), asyncio.Lock()
+        self._core = core
+        self._in_thread = core.pool.run
+        self._journal = core.get(HandOverJournal)
+        self._terminals = core.get(TerminalServices)
+        self._prompts = core.get(PromptDispatcher)
+        self._requested = asyncio.Event()
+        self._request_lock = asyncio.Lock()
         self._callers: dict[str, int] = {}
         """The pid of the dashboard whose environment the successor gets, by terminal."""
 
@@ -91,7 +102,8 @@ class HandOverService:
                 raise RefusedError(f"'{command.agent}' is not installed, or cannot be prompted")
             if command.notes not in {"", plan.notes}:
                 raise RefusedError("The agent was restarted meanwhile; nothing was changed")
-            prompt, (row, agent) = validate_prompt_text(command.prompt or plan.prompt), self._find(command.row)
+            prompt = validate_prompt_text(command.prompt or plan.prompt)
+            (row, agent) = self._find(command.row)
             first = AgentLaunch(row.agent, row.account, row.arguments, row.program)
             successor = _plan_successor(first, command.agent, os.path.dirname(plan.notes))
             try:
@@ -99,12 +111,19 @@ class HandOverService:
             except (OSError, SotError) as error:
                 raise RefusedError(f"Its conversation could not be passed on: {describe_error(error)}") from error
             hand_over = HandOver(
-                row.id, first, successor, os.urandom(16).hex(), prompt, plan.prompt, plan.notes, not agent.ended
+                row=row.id,
+                first=first,
+                successor=successor,
+                prompt_id=os.urandom(16).hex(),
+                prompt=prompt,
+                suggested_prompt=plan.prompt,
+                notes=plan.notes,
+                resumes_first=not agent.ended,
             )
             self._callers[row.id] = command.asker
             await self._journal.save(row.id, hand_over)
         self._requested.set()
-        left_out = f", without the answers so far, as it may not read {sanitize_line(denied)}" * bool(denied)
+        left_out = f", without the answers so far, as it may not read {sanitize_line(denied)}" if denied else ""
         return f"Handing {self._name(row.id)} over to {_agent_name(successor)}{left_out}"
 
     async def _write_notes(self, row: Row, agent: AgentView, successor: AgentLaunch, path: str, caller_pid: int) -> str:
@@ -113,7 +132,7 @@ class HandOverService:
 
         def locate(who: Row | AgentLaunch) -> AgentInProject:
             call = agent_shell.read_agent_shell(self._core.home, environ, row.cwd, who.agent, who.program).call
-            chosen = launch.choose_account(catalog.get_agent_definition(who.agent), call.environ, who.account)
+            chosen = agent_accounts.choose_account(catalog.get_agent_definition(who.agent), call.environ, who.account)
             return locate_agent(who.agent, chosen, (*call.arguments, *who.arguments), row.cwd)
 
         write = partial(hand_over_notes.write_notes, self._core, agent, path)
@@ -168,7 +187,9 @@ class HandOverService:
         return hand_over._replace(step=STARTING, run=row.run, conversation=conversation)
 
     async def _start(self, hand_over: HandOver) -> HandOver:
-        rows, (row, _) = self._terminals.require_rows(), self._find(hand_over.row)
+        rows = self._terminals.require_rows()
+        (row, _) = self._find(hand_over.row)
+        # An engine that was killed during this step may have started the successor already.
         if row.run == hand_over.run or row.agent != hand_over.successor.agent:
             changes = {**hand_over.successor._asdict(), "agent_name": rows.addresses.get_mail_address(row)}
             if refused := await rows.restarts.replace_agent(
@@ -178,12 +199,18 @@ class HandOverService:
         return hand_over._replace(step=PROMPTING)
 
     async def _prompt(self, hand_over: HandOver) -> HandOver | None:
+        """Queue the successor's first prompt, and wait until it is taken.
+
+        Give up if the successor ends or is silent.
+        """
         queues = await self._wait_for_delivery(hand_over.row)
         await queues.put_task_first(hand_over.row, hand_over.prompt, hand_over.prompt_id, self._name(hand_over.row))
         notify_test_of_race_point("hand-over.queued")
-        clock, silent_secs = self._core.home.clock, 0.0
+        clock = self._core.home.clock
+        silent_secs = 0.0
         while True:
-            (row, agent), prompt = self._find(hand_over.row), queues.read_text(hand_over.prompt_id)
+            (row, agent) = self._find(hand_over.row)
+            prompt = queues.read_text(hand_over.prompt_id)
             if prompt and row.phase in FINAL_PHASES:
                 resumes = hand_over.resumes_first and not await self._in_thread(self._was_ended_by_user, row)
                 return self._give_up(hand_over._replace(resumes_first=resumes), row.ended or row.activation_error)
@@ -204,29 +231,40 @@ class HandOverService:
         return hand_over._replace(step=RETURNING, run=self._find(hand_over.row)[0].run, failure=failure)
 
     async def _return(self, hand_over: HandOver) -> HandOver | None:
+        """After a failed hand-over, give the terminal back to the first agent, and tell the user."""
         row, _ = self._find(hand_over.row)
         await self._withdraw_prompt(hand_over, hand_over.failure)
         async with self._prompts.open_queues_for_editing() as queues:
             await queues.hold_until_prompted(row.id, "the hand-over failed")
         is_restored = row.run != hand_over.run and row.agent == hand_over.first.agent
         refused = None if is_restored else await self._restore_first(hand_over)
-        outcome = f". {_agent_name(hand_over.first)} was resumed" * hand_over.resumes_first
-        outcome = f". {_agent_name(hand_over.first)} was not resumed: {refused.sentence}" if refused else outcome
+        outcome = ""
+        if refused:
+            outcome = f". {_agent_name(hand_over.first)} was not resumed: {refused.sentence}"
+        elif hand_over.resumes_first:
+            outcome = f". {_agent_name(hand_over.first)} was resumed"
         self._report(hand_over, f"was not handed over: {hand_over.failure}{outcome}", good=False)
         return None
 
     async def _restore_first(self, hand_over: HandOver) -> TerminalRequestRefused | None:
-        rows, core, first = self._terminals.require_rows(), self._core, hand_over.first
+        rows = self._terminals.require_rows()
+        core = self._core
+        first = hand_over.first
         stopped = await rows.stop_agent(hand_over.row, "it did not start", keeps_shells=True)
         if isinstance(stopped, TerminalRequestRefused):
             return stopped
-        folder, table = paths.row_folder(core.environ, hand_over.row), catalog.get_agent_definition(first.agent)
+        folder = paths.row_folder(core.environ, hand_over.row)
+        definition = catalog.get_agent_definition(first.agent)
         await self._in_thread(
             conversations.store_conversation_id, core.home, folder, first.agent, hand_over.conversation
         )
         changes = first._asdict()
-        if table.farewell and hand_over.conversation:  # it would be looked up in the last run, which is the successor's
-            changes["past"] = conversations.PastConversation(hand_over.conversation, table.config_folder(core.environ))
+        if (
+            definition.farewell and hand_over.conversation
+        ):  # it would be looked up in the last run, which is the successor's
+            changes["past"] = conversations.PastConversation(
+                hand_over.conversation, definition.config_folder(core.environ)
+            )
         if not hand_over.resumes_first:
             return await rows.change_launch_settings(hand_over.row, **changes)
         return await rows.restarts.replace_agent(
@@ -250,7 +288,7 @@ class HandOverService:
         if text != hand_over.suggested_prompt:
             draft = SavedDraft(UNSENT_PROMPT + hand_over.prompt_id, "", text, "Prompt for a hand-over", reason)
             save = partial(self._core.get(open_window_store).save_draft, draft)
-            if error := await self._core.run_in_thread("desk", save):
+            if error := await self._core.run_in_thread("storage", save):
                 raise RefusedError(error)
         await queues.withdraw(hand_over.prompt_id)
 
@@ -273,10 +311,12 @@ class HandOverService:
         return environment_origin.resolve_agent_environment(self._core.home, self._core.environ, caller_pid)
 
     def _find_conversation(self, row: Row) -> str:
-        home, environ = self._core.home, self._read_environment(self._callers.get(row.id, 0))
-        table, folder = catalog.get_agent_definition(row.agent), paths.row_folder(self._core.environ, row.id)
-        stored = None if table.farewell else conversations.read_conversation_id(home, folder, row.agent)
-        return stored or resuming.find_latest_conversation_id(home, row, table, dict(environ), folder)
+        home = self._core.home
+        environ = self._read_environment(self._callers.get(row.id, 0))
+        definition = catalog.get_agent_definition(row.agent)
+        folder = paths.row_folder(self._core.environ, row.id)
+        stored = None if definition.farewell else conversations.read_conversation_id(home, folder, row.agent)
+        return stored or resuming.find_latest_conversation_id(home, row, definition, dict(environ), folder)
 
     def _was_ended_by_user(self, row: Row) -> bool:
         record = run_folder.read_run_record(self._core.home.disk, paths.row_folder(self._core.environ, row.id), row.run)
@@ -285,10 +325,14 @@ class HandOverService:
 
 def _plan_successor(first: AgentLaunch, agent: str, notes_folder: str) -> AgentLaunch:
     """The same agent keeps its account and options. Another would not understand them, and gets its defaults."""
-    table = catalog.get_agent_definition(agent)
+    definition = catalog.get_agent_definition(agent)
     successor = first if agent == first.agent else AgentLaunch(agent)
-    kept = arguments.select_arguments_for_restart(table, successor.arguments)
-    reading = tuple(word.replace("{folder}", notes_folder) for word in table.allow_reading)
+    first_sandbox = get_adapter(first.agent).load_sandbox()
+    sandbox = get_adapter(agent).load_sandbox()
+    if successor is not first and sandbox and first_sandbox and first_sandbox.is_in(first.arguments):
+        successor = successor._replace(arguments=sandbox.apply(()))  # work that was confined stays so
+    kept = arguments.select_arguments_for_restart(definition, successor.arguments)
+    reading = tuple(word.replace("{folder}", notes_folder) for word in definition.allow_reading)
     return successor._replace(arguments=kept if set(reading) <= set(kept) else (*kept, *reading))
 
 

@@ -10,7 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.definition import expand_home
-from sot_tui.engine.rows import agent_shell, environment_origin
+from sot_tui.engine.rows.environment import agent_shell, environment_origin
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -18,7 +18,8 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import CommandOrigin
     from sot_tui.engine.core import EngineCore
 
-KEPT_SECS, SHELL_KEPT_SECS = 60.0, 10.0
+KEPT_SECS = 60.0
+SHELL_KEPT_SECS = 10.0
 
 
 class CallerEnvironmentResolver:
@@ -29,12 +30,17 @@ class CallerEnvironmentResolver:
     """
 
     def __init__(self, core: EngineCore) -> None:
-        self._home, self._engine_environ, self._in_thread = core.home, core.environ, core.pool.run
+        self._home = core.home
+        self._engine_environ = core.environ
+        self._in_thread = core.pool.run
         self._by_pid: dict[int, asyncio.Task[dict[str, str]]] = {}
         self._shells: dict[tuple[int, str, str], asyncio.Task[agent_shell.AgentShell]] = {}
 
     async def read_shell(self, caller_pid: int, folder: str, agent: str, *, preview: bool) -> agent_shell.AgentShell:
-        """Return what an agent would get in a folder. Previews come with each key, so they share one answer."""
+        """Return the variables, and any alias, that the user's shell would give an agent in `folder`.
+
+        A form asks for a preview at each key press, so previews share one result for `SHELL_KEPT_SECS`.
+        """
 
         def read() -> agent_shell.AgentShell:
             environ = environment_origin.resolve_agent_environment(self._home, self._engine_environ, caller_pid)
@@ -42,9 +48,11 @@ class CallerEnvironmentResolver:
 
         if not preview:
             return await self._in_thread(read)
-        if (key := (caller_pid, folder, agent)) not in self._shells:
+        key = (caller_pid, folder, agent)
+        if key not in self._shells:
             self._shells[key] = asyncio.create_task(self._in_thread(read), name="sot-project-shell")
             asyncio.get_running_loop().call_later(SHELL_KEPT_SECS, self._shells.pop, key)
+        # The task is shared, so a caller that gives up must not cancel it.
         return await asyncio.shield(self._shells[key])
 
     async def get_environment(self, origin: CommandOrigin, caller_pid: int) -> Mapping[str, str]:

@@ -71,6 +71,7 @@ class _CommandWithLostReply(NamedTuple):
     id: str
     sent_at: float
     session: str
+    """The id of the daemon's run when the command was sent. A later run knows nothing about it."""
 
 
 class RemoteEngineClient:
@@ -86,16 +87,21 @@ class RemoteEngineClient:
         why_not_user: Callable[[CommHome, int], str] | None = None,
     ) -> None:
         """`why_not_user` lets tests replace the check that the user, and not an agent, started this process."""
-        self._home, self._environ, self._readonly, self._why_not_user = home, environ, readonly, why_not_user
+        self._home = home
+        self._environ = environ
+        self._readonly = readonly
+        self._why_not_user = why_not_user
         self.machine = machine
         self.status = MachineStatus(ConnectionState.CONNECTING, home.clock.now())
         self.fleet = Fleet(stance=EngineRole.VIEWER, stance_why=self._explain_why_not_connected())
         """The last known state. It is read-only while the machine is not connected, and says why."""
         self._received = Fleet()
+        """The fleet as the daemon sent it, before its role and revision are adjusted for `fleet`."""
         self._clock_offset = 0.0
         self._connection: SshDaemonConnection | None = None
         self._daemon = handshake.RemoteDaemonInfo("", "", "")
-        self._connected, self._retry_now = asyncio.Event(), asyncio.Event()
+        self._connected = asyncio.Event()
+        self._retry_now = asyncio.Event()
         self._first_attempt_ended = asyncio.Event()
         self._terminals: dict[int, RemoteTerminal] = {}
         self._last_channel = 0
@@ -156,7 +162,9 @@ class RemoteEngineClient:
         return lambda: self._notice_listeners.remove(show)
 
     async def _stay_connected(self) -> None:
-        clock, failures = self._home.clock, 0
+        """Connect again after every loss, with growing pauses, and much longer ones if retrying cannot help."""
+        clock = self._home.clock
+        failures = 0
         while True:
             began = clock.monotonic()
             self._retry_now.clear()
@@ -165,7 +173,10 @@ class RemoteEngineClient:
             state = ConnectionState.NEEDS_UPGRADE if isinstance(error, MachineNeedsUpgrade) else ConnectionState.LOST
             since = heard_at if was_connected else self.status.since
             self._set_connection_status(MachineStatus(state, since, error.message, self._daemon.version))
-            failures = 0 if was_connected and clock.monotonic() - began > STABLE_SECS else failures + 1
+            if was_connected and clock.monotonic() - began > STABLE_SECS:
+                failures = 0
+            else:
+                failures += 1
             is_hopeless = isinstance(error, MachineNeedsUpgrade | LoginFailed)
             pause = RECONNECT_PAUSES[min(max(0, failures - 1), len(RECONNECT_PAUSES) - 1)]
             await wait_for_event(self._retry_now, SLOW_RECONNECT_SECS if is_hopeless and failures > 1 else pause)
@@ -203,6 +214,7 @@ class RemoteEngineClient:
     async def _handshake_and_subscribe(self, connection: SshDaemonConnection, own_host: str) -> None:
         """Send the handshake, subscribe to the agents' state and wait for its first copy. Raises MachineUnreachable."""
         is_user = not self._readonly and not await self._pool.run(self._explain_why_read_only)
+        # All requests are sent before the first reply is read, which saves round trips.
         welcome = connection.send_request("hello", handshake.build_hello(own_host, is_dashboard=True))
         if is_user:
             connection.send_request("tui.window", {})  # the user counts as present there
@@ -229,7 +241,9 @@ class RemoteEngineClient:
     # -- the agents' state ---------------------------------------------------------------------------------------------
 
     def _receive_fleet(self, fleet: Fleet, clock_offset: float) -> None:
-        before, self._received, self._clock_offset = self._received, fleet, clock_offset
+        before = self._received
+        self._received = fleet
+        self._clock_offset = clock_offset
         if self.status.is_connected:
             self._publish_fleet(notify=self._received.revision != before.revision)
 
@@ -243,7 +257,8 @@ class RemoteEngineClient:
             fleet = self.fleet._replace(stance=EngineRole.VIEWER, stance_why=self._explain_why_not_connected())
         elif self._readonly:
             fleet = fleet._replace(stance=EngineRole.READ_ONLY, stance_why=_READ_ONLY)
-        self.fleet = fleet._replace(revision=self.fleet.revision + notify)
+        revision = self.fleet.revision + 1 if notify else self.fleet.revision
+        self.fleet = fleet._replace(revision=revision)
         if notify:
             for changed in tuple(self._listeners):
                 changed()
@@ -255,9 +270,11 @@ class RemoteEngineClient:
         writes = command.needs_write_access()
         if writes and self._connection is not None:
             check = partial(self._explain_why_read_only, user_only=command.is_user_only())
-            if refusal := _READ_ONLY if self._readonly else await self._pool.run(check):
+            refusal = _READ_ONLY if self._readonly else await self._pool.run(check)
+            if refusal:
                 return command.build_refusal(refusal)
-        if (connection := self._connection) is None:
+        connection = self._connection
+        if connection is None:
             return command.build_refusal(self._explain_why_not_connected())
         sent = _CommandWithLostReply(command, secrets.token_hex(12), self._home.clock.now(), self._daemon.session)
         try:
@@ -326,8 +343,10 @@ class RemoteEngineClient:
 
         Return (whether the command ran, its result). The first item is None if that is unknown.
         """
-        name, command = self.machine.name, sent.command
+        name = self.machine.name
+        command = sent.command
         connection, reply = await self._ask_daemon_whether_command_ran(sent)
+        # A daemon keeps its receipts in memory, so after a restart its answer means nothing.
         fate = reply.response.payload.get("fate") if self._daemon.session == sent.session else None
         self._log_command(command, command_log.describe_lost_command_outcome(fate))
         if fate == "ran":
@@ -344,7 +363,8 @@ class RemoteEngineClient:
         while True:
             await self._connected.wait()
             with suppress(MachineUnreachable):
-                if (connection := self._connection) is not None:
+                connection = self._connection
+                if connection is not None:
                     request = {"once": sent.id, "age": self._home.clock.now() - sent.sent_at}
                     return connection, await connection.request_and_collect_reply("tui.fate", request)
             await asyncio.sleep(RECONNECT_PAUSES[0])
@@ -354,7 +374,10 @@ class RemoteEngineClient:
     ) -> None:
         if asking.cancelled():
             return
-        ran, result = (None, None) if asking.exception() else asking.result()
+        ran = None
+        result = None
+        if not asking.exception():
+            ran, result = asking.result()
         subject = f"{self.machine.name} is back. Your {command_log.describe_command(command.spec.name)}"
         if ran:
             details = getattr(result, "sentence", "") or getattr(result, "fault", "")
@@ -378,10 +401,13 @@ class RemoteEngineClient:
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
         """Open a live view of an agent's terminal on the other machine."""
         refusal = _READ_ONLY if self._readonly else await self._pool.run(self._explain_why_read_only)
-        if (connection := self._connection) is None:
+        connection = self._connection
+        if connection is None:
             return TerminalUnavailable(self._explain_why_not_connected())
-        channel = self._last_channel = self._last_channel + 1
-        terminal = self._terminals[channel] = RemoteTerminal(connection, channel, refusal)
+        self._last_channel += 1
+        channel = self._last_channel
+        terminal = RemoteTerminal(connection, channel, refusal)
+        self._terminals[channel] = terminal
         terminal.on_closed(partial(self._forget_terminal, channel))
         # Shielded, so that a channel that is opened after the caller has given up can still be closed.
         request = {"row": row, "channel": channel, "data": OPENING_REQUESTS}
@@ -400,7 +426,8 @@ class RemoteEngineClient:
         return await self._pool.run(decoding.decode_stopped_terminal, reply)
 
     def _forward_terminal_event(self, payload: dict[str, Any]) -> None:
-        if terminal := self._terminals.get(payload.get("channel", 0)):
+        terminal = self._terminals.get(payload.get("channel", 0))
+        if terminal:
             terminal.handle_daemon_event(payload)
 
     def _forget_terminal(self, channel: int) -> None:

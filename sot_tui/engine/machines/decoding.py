@@ -29,13 +29,13 @@ def restrict_remote_fleet(before: Fleet, fleet: Fleet) -> Fleet:
     if any(len(part) > ENTRIES_LIMIT for part in fleet if isinstance(part, MappingProxyType | tuple)):
         raise ValueError(f"it lists more than {ENTRIES_LIMIT} entries")
     if fleet.sessions is not before.sessions:
-        sessions = {key: _drop_local_parts(one) for key, one in fleet.sessions.items()}
+        sessions = {key: _drop_local_parts(session) for key, session in fleet.sessions.items()}
         fleet = fleet._replace(sessions=MappingProxyType(sessions))
-    resting = {
-        key: row._replace(last_session=safe)
-        for key, row in fleet.rows.items()
-        if row.last_session and (safe := _drop_local_parts(row.last_session)) != row.last_session
-    }
+    resting = {}
+    for key, row in fleet.rows.items():
+        safe_session = _drop_local_parts(row.last_session) if row.last_session else None
+        if safe_session != row.last_session:
+            resting[key] = row._replace(last_session=safe_session)
     return fleet._replace(rows=MappingProxyType({**fleet.rows, **resting})) if resting else fleet
 
 
@@ -55,9 +55,11 @@ def decode_stopped_terminal(reply: CollectedReply) -> TerminalUnavailable:
             float | None, untrusted.sanitize_json_value(payload.get("ended")), lenient=True
         )
         saved = untrusted.parse_untrusted_json(reply.text) if 0 < len(reply.text) <= last_screen.LIMIT else None
-        for part in saved["parts"] if saved else ():
-            remove_file_links(part)
-        screen = last_screen.decode_saved_screen(saved) if saved else None
+        screen = None
+        if saved:
+            for part in saved["parts"]:
+                remove_file_links(part)
+            screen = last_screen.decode_saved_screen(saved)
     except (SotError, LookupError, TypeError, ValueError, AttributeError):
         return TerminalUnavailable(reason)
     return TerminalUnavailable(reason, screen, ended)

@@ -42,7 +42,8 @@ class _ChannelWriter:
     """The part of `asyncio.StreamWriter` that `CapsuleClient` uses, writing to a channel instead of a socket."""
 
     def __init__(self, connection: SshDaemonConnection, channel: int) -> None:
-        self._connection, self._channel = connection, channel
+        self._connection = connection
+        self._channel = channel
         self.transport = self
 
     def send_channel_event(self, **fields: object) -> None:
@@ -75,6 +76,7 @@ class RemoteTerminal(CapsuleClient):
         self._has_screen = asyncio.Event()
         self._unacknowledged = 0
         self._unawaited: set[int] = set()
+        """The ids of the input requests whose responses nobody waits for."""
         self._late_error = ""
         self.on_closed(self._has_screen.set)
 
@@ -82,7 +84,8 @@ class RemoteTerminal(CapsuleClient):
         """Handle an event that the remote daemon sent for this terminal."""
         if self.closed.is_set() or self._reader.at_eof():
             return
-        if isinstance(data := event.get("data"), str):
+        data = event.get("data")
+        if isinstance(data, str):
             self._reader.feed_data(data.encode("utf-8", "replace"))
         if event.get("closed"):
             self._reader.feed_eof()
@@ -96,6 +99,7 @@ class RemoteTerminal(CapsuleClient):
         await self._has_screen.wait()
         if self._newest is None or self.closed.is_set():
             raise CapsuleUnreachable(f"the terminal is gone: {self.close_reason}")
+        # Screens are acknowledged in batches, well before the daemon would have to wait.
         if self._unacknowledged >= UNACKNOWLEDGED_SCREENS // 4:
             self._channel_writer.send_channel_event(shown=self._unacknowledged)
             self._unacknowledged = 0
@@ -113,7 +117,8 @@ class RemoteTerminal(CapsuleClient):
         if self._input_refusal:
             return self._input_refusal
         self._unawaited.add(self._write_request(op, **fields))
-        error, self._late_error = self._late_error, ""
+        error = self._late_error
+        self._late_error = ""
         return error
 
     async def _send_request(self, op: str, **fields: object) -> list[dict[str, Any]]:
@@ -147,7 +152,8 @@ class RemoteTerminal(CapsuleClient):
         if len(self._screen_parts) > _MAX_PARTS or self._unacknowledged >= UNACKNOWLEDGED_SCREENS:
             raise ValueError("it sends more than was asked for")
         if message.get("more") is not True:
-            parts, self._screen_parts = self._screen_parts, []
+            parts = self._screen_parts
+            self._screen_parts = []
             self._newest = self._decode_snapshot(parts)
             self._unacknowledged += 1
             self._has_screen.set()

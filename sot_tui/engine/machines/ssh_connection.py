@@ -42,7 +42,7 @@ _EXIT_SECS = 1.0
 
 
 class MachineListeners(NamedTuple):
-    """Who is told what another machine pushes."""
+    """The callbacks for the events that another machine's daemon sends."""
 
     on_fleet: Callable[[Fleet, float], None]
     """Also gets the seconds by which that machine's clock is ahead."""
@@ -66,15 +66,19 @@ class SshDaemonConnection(WindowClient):
     ) -> None:
         super().__init__()
         self._max_reply_chars = untrusted.REPLY_CHARS
-        self._home, self._machine, self._process = home, machine, process
-        self._listeners, self._in_thread = listeners, in_thread
+        self._home = home
+        self._machine = machine
+        self._process = process
+        self._listeners = listeners
+        self._in_thread = in_thread
         self.heard_at = home.clock.now()
         """When the last byte arrived, on this machine's clock."""
         self._reader = asyncio.StreamReader()
         self._input: asyncio.WriteTransport | None = None
         self._transports: list[asyncio.BaseTransport] = []
         self._stderr = _StderrTail()
-        self._silent_checks = self._banner_bytes = 0
+        self._silent_checks = 0
+        self._banner_bytes = 0
         self._clock_offset = 0.0
         self._login_secs = FIRST_FRAME_SECS
         self._tasks: list[asyncio.Task[None]] = []
@@ -97,6 +101,7 @@ class SshDaemonConnection(WindowClient):
         try:
             connection = cls(home, machine, await asyncio.shield(starting), listeners, in_thread)
         except asyncio.CancelledError:
+            # The thread starts ssh even though the caller has gone, so that process must be ended here.
             with suppress(MachineUnreachable):
                 await cls(home, machine, await starting, listeners, in_thread).close()
             raise
@@ -109,7 +114,8 @@ class SshDaemonConnection(WindowClient):
         return connection
 
     async def _attach_pipes(self) -> None:
-        loop, process = asyncio.get_running_loop(), self._process
+        loop = asyncio.get_running_loop()
+        process = self._process
         self._input, _ = await loop.connect_write_pipe(asyncio.Protocol, process.stdin)
         for protocol, pipe in (
             (asyncio.StreamReaderProtocol(self._reader), process.stdout),
@@ -162,9 +168,11 @@ class SshDaemonConnection(WindowClient):
             self.abort(ssh.build_ssh_exit_error(self._machine, code, self._stderr.data))
 
     def _on_bytes(self) -> None:
-        self.heard_at, self._silent_checks = self._home.clock.now(), 0
+        self.heard_at = self._home.clock.now()
+        self._silent_checks = 0
 
     def _on_stray_line(self, size: int) -> None:
+        # A login may print a banner before the daemon's first frame.
         self._banner_bytes += size
         if self._has_answered or self._banner_bytes > untrusted.BANNER_BYTES:
             raise ValueError("a line is not a frame")
@@ -172,8 +180,10 @@ class SshDaemonConnection(WindowClient):
     def _on_event(self, op: str, payload: dict[str, Any]) -> None:
         if op == "tui.terminal":
             self._listeners.on_terminal_event(payload)
-        elif op == "tui.delta" and (now := untrusted.sanitize_json_value(payload.get("now"))) is not None:
-            self._clock_offset = json_values.decode_value(float, now, lenient=True) - self._home.clock.now()
+        elif op == "tui.delta":
+            now = untrusted.sanitize_json_value(payload.get("now"))
+            if now is not None:
+                self._clock_offset = json_values.decode_value(float, now, lenient=True) - self._home.clock.now()
 
     def _on_fleet(self) -> None:
         self._listeners.on_fleet(self._received, self._clock_offset)
@@ -193,9 +203,11 @@ class SshDaemonConnection(WindowClient):
         The timeout counts loop iterations rather than clock time, so that time this process spends suspended is
         ignored.
         """
-        pause, checks = SILENCE_SECS / _SILENCE_CHECKS, 0
+        pause = SILENCE_SECS / _SILENCE_CHECKS
+        checks = 0
         while not await wait_for_event(self.lost, pause):
-            self._silent_checks, checks = self._silent_checks + 1, checks + 1
+            self._silent_checks += 1
+            checks += 1
             limit = SILENCE_SECS if self._has_answered else self._login_secs
             if self._silent_checks * pause >= limit:
                 self.abort(f"no answer for {limit:g} s")

@@ -123,8 +123,11 @@ class InboxDeliverer:
         offers: OfferToLinks = refuse_remote_delivery,
     ) -> None:
         """`in_thread` runs each batch in its own thread. `log` takes a log line and whether it reports a success."""
-        self._home, self._environ, self._host = home, environ, host
-        self._in_thread, self._log = in_thread, log
+        self._home = home
+        self._environ = environ
+        self._host = host
+        self._in_thread = in_thread
+        self._log = log
         self.offers = offers
         self._waiting: dict[DeliveryRequest, list[_PendingInboxDelivery]] = {}
         """The queued messages for each route with a batch in progress. The key is the request without its content."""
@@ -219,11 +222,9 @@ class InboxDeliverer:
                 f"the inbox lock record at {home.lock_manager_file_path} could not be read: {error.strerror}"
             )
         if record is None or record.manager != own_manager or own_manager == mounts.NO_MANAGER:
-            return (
-                _build_delivery_failure(mounts.format_lock_manager_mismatch(home, record, own_manager))
-                if is_hub
-                else _ForwardToHubRoute(wait_s)
-            )
+            if is_hub:
+                return _build_delivery_failure(mounts.format_lock_manager_mismatch(home, record, own_manager))
+            return _ForwardToHubRoute(wait_s)
         refused = self._check_recipient(request.to)
         if refused == _UNLISTED:
             return _RecipientNotInRegistry(may_offer=is_hub)
@@ -264,7 +265,9 @@ class InboxDeliverer:
             return _build_delivery_failure(f"the registry could not be read, so @{to} is unverified; nothing was filed")
         entry = entries.entry(to)
         host = entry.get("host") if entry is not None else None
-        if not isinstance(host, str) or not host or (local_only and host.lower() != self._host.lower()):
+        if not isinstance(host, str) or not host:
+            return _UNLISTED
+        if local_only and host.lower() != self._host.lower():
             return _UNLISTED
         if not registry.is_entry_recently_seen(entry, self._home.clock.now()):
             return InboxDeliveryFailure("no_live_session", f"no live session holds @{to}")
@@ -274,7 +277,8 @@ class InboxDeliverer:
         self, requests: Sequence[DeliveryRequest], route: _LocalAppendRoute, notes: list[str]
     ) -> InboxDeliverySuccess | InboxDeliveryFailure:
         """Append messages to one inbox, either all of them or none."""
-        home, to = self._home, requests[0].to
+        home = self._home
+        to = requests[0].to
         now = format_timestamp(home.clock.now())
         lines = [
             frames.encode_frame(request.sender, "" if request.broadcast else to, REPO, request.text, now)
@@ -284,11 +288,9 @@ class InboxDeliverer:
         if outcome.cut_bytes:
             path = home.inbox_path(to)
             notes.append(f"cut {outcome.cut_bytes} bytes of an unterminated line a dead writer left in {path}")
-        return (
-            _build_delivery_failure(outcome.reason)
-            if isinstance(outcome, inbox.AppendFailed)
-            else InboxDeliverySuccess()
-        )
+        if isinstance(outcome, inbox.AppendFailed):
+            return _build_delivery_failure(outcome.reason)
+        return InboxDeliverySuccess()
 
     def _forward_to_hub(
         self, request: DeliveryRequest, started_at: float, wait_s: float

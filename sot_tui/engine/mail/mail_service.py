@@ -57,8 +57,12 @@ class MailService:
         self.read_only = False
         """If set, no file may be created, not even a lock file."""
         self._fingerprints: dict[str, tuple[object, ...]] = {}
+        """By address, the state of its files at the last reliable count. An unchanged inbox is not counted again."""
         self._unopened: dict[str, tuple[unopened_mail.UnopenedMessage, ...]] = {}
+        self._asked: set[str] = set()
+        """The agents that have open questions."""
         self._batches: dict[int, tuple[str, inbox.UnreadMessageBatch]] = {}
+        """The newest batch of messages that was read for a dashboard, with its address, until it is marked as read."""
         # Start at a random number, so that a batch id from a window's previous engine cannot move a cursor here.
         self._last_batch = int.from_bytes(os.urandom(5))
 
@@ -68,21 +72,25 @@ class MailService:
         """Return the message counts of the inboxes whose contents or read position changed since the last call.
 
         To save disk reads, only these inboxes are checked: the user's, those of the addresses in `due`, those without a
-        reliable count yet, and those with unopened messages.
+        reliable count yet, and those with unopened messages or open questions.
         """
         from sot_tui.fleet import open_questions  # noqa: PLC0415  (keeps it out of startup time)
+        from sot_tui.fleet.status import peer_mail  # noqa: PLC0415  (as above)
 
         counts: dict[str, InboxSummary] = {}
         everyone = set(handles)
         previous_unopened = self._unopened
         self._unopened = self._store.get_all_unopened_messages()
         wanted = everyone.difference(self._fingerprints).union(due, previous_unopened, self._unopened, [user_handle])
+        wanted |= self._asked  # an answer changes only the asker's inbox
         for handle in filter(names.is_file_safe_handle, sorted(wanted & everyone)):
             # Take the fingerprint before counting, so that a line arriving in between is noticed next time.
             unopened = self._unopened.get(handle, ())
             fingerprint = (*inbox.read_inbox_and_cursor_fingerprint(self._home, handle), unopened)
             if handle == user_handle:
                 fingerprint += (open_questions.read_reply_log_size(self._home, user_handle), everyone)
+            elif handle in self._asked:
+                fingerprint += (open_questions.read_reply_log_size(self._home, handle),)
             if self._fingerprints.get(handle) == fingerprint:
                 continue
             counts[handle] = unopened_mail.with_unopened_message_count(
@@ -92,11 +100,16 @@ class MailService:
                 counts[handle] = open_questions.with_unanswered_mail_questions(
                     self._home, user_handle, counts[handle], unopened, handles
                 )
+            else:
+                counts[handle] = peer_mail.read_peer_mail(self._home, handle, counts[handle])
+            # An inbox without a fingerprint is counted next time, so a failed count is retried.
             self._fingerprints.pop(handle, None)
             if counts[handle].trust is MailCountStatus.COUNTED:
                 self._fingerprints[handle] = fingerprint
         for gone in self._fingerprints.keys() - everyone:
             del self._fingerprints[gone]
+        self._asked = (self._asked - counts.keys()) & everyone
+        self._asked |= {handle for handle, summary in counts.items() if summary.asked}
         return counts
 
     def send(self, to: str, text: str) -> CommandOutcome:
@@ -200,8 +213,9 @@ class MailService:
             old = () if isinstance(before, inbox.InboxReadFailed) else self._parse_messages(handle, before)
         number = 0
         if batch.lines:
-            number = self._last_batch = self._last_batch + 1
-            self._batches = {number: (handle, batch)}
+            self._last_batch += 1
+            number = self._last_batch
+            self._batches = {number: (handle, batch)}  # only the newest batch can still be marked as read
         notes = tuple(note for note in (batch.warning, batch.note) if note)
         stale = _find_stale_unopened_flags(self._store.get_unopened_messages(handle), (*old, *fresh), batch.total)
         if stale:
@@ -226,6 +240,7 @@ class MailService:
         Messages addressed to the user are first recorded as unopened, so that they stay flagged until the user opens
         them.
         """
+        # An unknown or repeated batch is treated as an empty one.
         handle, read = self._batches.pop(batch, ("", inbox.UnreadMessageBatch([])))
         before = self._store.get_unopened_messages(handle)
         numbered = enumerate(read.lines, read.start + 1)
@@ -266,11 +281,11 @@ class MailService:
 
 
 def _find_stale_unopened_flags(
-    waits: Sequence[unopened_mail.UnopenedMessage], messages: Sequence[InboxMessage], total: int
+    unopened: Sequence[unopened_mail.UnopenedMessage], messages: Sequence[InboxMessage], total: int
 ) -> list[unopened_mail.UnopenedMessage]:
     """Return the saved records of unopened messages whose line in the inbox is now gone or different."""
     marks = {message.line: message.mark for message in messages}
-    return [entry for entry in waits if entry.line > total or marks.get(entry.line, entry.mark) != entry.mark]
+    return [entry for entry in unopened if entry.line > total or marks.get(entry.line, entry.mark) != entry.mark]
 
 
 def create_mail_service(core: EngineCore) -> MailService:
@@ -284,7 +299,11 @@ def parse_message(store: WindowStateStore, inbox: str, number: int, line: bytes,
     opened = store.is_message_opened(inbox, number, line_hash)
     if frame is None:
         text = line.decode("utf-8", "replace")
-        kind, sender, to, repo, timestamp = MessageKind.UNPARSED, "", "", "", ""
+        kind = MessageKind.UNPARSED
+        sender = ""
+        to = ""
+        repo = ""
+        timestamp = ""
     else:
         text = frame.msg
         kind = classify_message(frame, inbox)
@@ -293,7 +312,18 @@ def parse_message(store: WindowStateStore, inbox: str, number: int, line: bytes,
         repo = frame.repo
         timestamp = frame.ts
     return InboxMessage(
-        number, kind, sender, to, repo, text[:HEAD_CHARS], timestamp, read, inbox, line_hash, len(text), opened=opened
+        line=number,
+        kind=kind,
+        sender=sender,
+        to=to,
+        repo=repo,
+        text=text[:HEAD_CHARS],
+        at=timestamp,
+        read=read,
+        inbox=inbox,
+        mark=line_hash,
+        chars=len(text),
+        opened=opened,
     )
 
 

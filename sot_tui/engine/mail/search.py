@@ -39,29 +39,35 @@ def search_next_mail_chunk(home: CommHome, store: WindowStateStore, command: Sea
             return MailSearchResult(notes=(f"the folder of the inboxes could not be read: {error.strerror}",))
     hits: list[InboxMessage] = []
     notes: list[str] = []
-    bytes_left, inboxes_left = PART_BYTES, PART_INBOXES
+    bytes_left = PART_BYTES
+    inboxes_left = PART_INBOXES
     while position.left and bytes_left > 0 and inboxes_left:
-        handle, rest = position.left[0], MailSearchPosition(position.left[1:], seen=position.seen + 1)
+        handle = position.left[0]
+        rest = MailSearchPosition(position.left[1:], seen=position.seen + 1)
         scanned = inbox_pages.search_inbox_backwards(
             home, handle, position.end, bytes_left, _build_line_filter(command, handle)
         )
         if isinstance(scanned, InboxReadFailed):
             notes.append(f"the inbox of @{handle} could not be read: {scanned.why}")
-            position, inboxes_left = rest, inboxes_left - 1
+            position = rest
+            inboxes_left -= 1
             continue
-        lines = scanned.lines[max(0, len(scanned.lines) - (MAX_HITS_PER_INBOX - position.hits)) :]
+        room = MAX_HITS_PER_INBOX - position.hits
+        lines = scanned.lines[max(0, len(scanned.lines) - room) :]
         hits += [parse_message(store, handle, line.number, line.line, read=line.read) for line in reversed(lines)]
-        if position.hits + len(scanned.lines) >= MAX_HITS_PER_INBOX and (
-            scanned.start or len(lines) < len(scanned.lines)
-        ):
+        may_have_more = scanned.start > 0 or len(lines) < len(scanned.lines)
+        if len(scanned.lines) >= room and may_have_more:
             notes.append(f"@{handle}: only the newest {MAX_HITS_PER_INBOX} are shown")
-            position, inboxes_left = rest, inboxes_left - 1
-        elif scanned.start:
+            position = rest
+            inboxes_left -= 1
+        elif scanned.start:  # the bytes ran out before the start of this inbox
             position = MailSearchPosition(position.left, scanned.start, position.seen, position.hits + len(lines))
             bytes_left = 0
         else:
-            position, inboxes_left = rest, inboxes_left - 1
-            bytes_left -= _inbox_size(home, handle) if position.left else 0
+            position = rest
+            inboxes_left -= 1
+            if position.left:
+                bytes_left -= _inbox_size(home, handle)
     return MailSearchResult(tuple(hits), position if position.left else None, tuple(notes))
 
 
@@ -81,7 +87,9 @@ def list_inboxes(home: CommHome, first: str) -> list[str]:
 def _build_line_filter(command: SearchMail, inbox: str) -> Callable[[bytes], bool]:
     """Return a predicate that tests whether an inbox line matches the search."""
     words = [word.lower() for word in command.words]
-    sender = command.sender or (command.owner if command.owner != inbox else "")
+    sender = command.sender
+    if not sender and command.owner != inbox:
+        sender = command.owner  # in the other inboxes, only what the owner has sent is wanted
     needles = [word.encode() for word in words if _appears_literally_in_json(word)]
 
     def line_matches_query(line: bytes) -> bool:
@@ -104,9 +112,9 @@ def _build_line_filter(command: SearchMail, inbox: str) -> Callable[[bytes], boo
 
 def _matches_search_term(word: str, frame: frames.ParsedInboxMessage, inbox: str, text: str) -> bool:
     if word.startswith("from:"):
-        return word[5:].removeprefix("@") in frame.sender.lower()
+        return word.removeprefix("from:").removeprefix("@") in frame.sender.lower()
     if word.startswith("to:"):
-        return word[3:].removeprefix("@") in (frame.to or inbox).lower()
+        return word.removeprefix("to:").removeprefix("@") in (frame.to or inbox).lower()
     return word in text
 
 

@@ -7,10 +7,9 @@ from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.git.check import CheckState
 from sot_tui.base.git.landing import RESUME_HINT, RESUMES_LABEL
 from sot_tui.engine import event_log
-from sot_tui.engine.checks import merged_tasks
+from sot_tui.engine.checks.merged_tasks import MergedTaskTracker
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import (
     CancelMerges,
@@ -31,14 +30,20 @@ from sot_tui.engine.client import (
     UndoMerge,
 )
 from sot_tui.engine.commands import CommandContext, command_handler
+from sot_tui.engine.merges import undone_tasks
+from sot_tui.engine.merges.combined_requests import publish_request_end
 from sot_tui.engine.merges.queue import MergeQueue
 from sot_tui.fleet import labels
-from sot_tui.fleet.checks.current import get_current_check
+from sot_tui.fleet.checks.merge_warnings import list_merge_warnings
 from sot_tui.fleet.merges import MergeState
+from sot_tui.fleet.planned.task_folders import read_task_folders
 from sot_tui.fleet.roster import get_roster
+from sot_tui.github.cache import PullRequestCache
+from sot_tui.github.values import RequestEnd
 from sot_tui.history.agent_task import read_task
-from sot_tui.work import discard_worktree, git
+from sot_tui.work import discard_worktree, git, worktrees
 from sot_tui.work.merge.context import MergeFailureReason
+from sot_tui.work.pulls import description
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -47,6 +52,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
+_MAX_ANSWER_CHARS = 20_000
 _FAILED_COMMAND = frozenset({MergeFailureReason.SETUP, MergeFailureReason.CHECK, MergeFailureReason.PROJECT})
 
 
@@ -57,7 +63,11 @@ async def _run_task_in_worker(context: CommandContext, result_type: type[T], cal
 
 @command_handler(PreviewMerges, rescan=False)
 async def _plan_merges(context: CommandContext, command: PreviewMerges) -> MergePreviews:
+    """Plan the merges in a worker, then add what only the engine knows: answers, check results and doubts."""
     agents = [_describe_agent_for_worker(context.core.fleet, key) for key in command.agents]
+    task_titles: dict[str, str] | None = {}
+    if not command.into and _is_landing(context.core.fleet, command.agents):
+        task_titles = await context.in_thread(read_task_folders, context.home, context.core.environ, context.core.fleet)
     previews = await _run_task_in_worker(
         context,
         tuple[MergePreview, ...],
@@ -68,7 +78,11 @@ async def _plan_merges(context: CommandContext, command: PreviewMerges) -> Merge
         into=command.into,
         delete_ignored=command.delete_ignored,
         files=command.files,
+        for_request=command.for_request,
+        task_titles=task_titles,
     )
+    if command.for_request:
+        previews = await context.in_thread(_add_answers, context.core.fleet, previews)
     annotated = [
         replace(
             preview,
@@ -81,36 +95,56 @@ async def _plan_merges(context: CommandContext, command: PreviewMerges) -> Merge
     return MergePreviews(tuple(annotated))
 
 
+def _is_landing(fleet: Fleet, keys: Sequence[str]) -> bool:
+    """Return whether these tasks are meant for the project's base, unlike one worktree that was picked by itself.
+
+    A single task is if the user has accepted it, or if it has stayed behind in a landing on that base.
+    """
+    agents = list(filter(None, map(get_roster(fleet).find, keys)))
+    if len(agents) != 1:
+        return True
+    (agent,) = agents
+    targets = (merge.target for merge in fleet.merges.values() if merge.agent == agent.id)
+    has_stayed = any(not target.startswith(worktrees.BRANCH_PREFIX) for target in targets)
+    return has_stayed or bool(agent.decision and agent.decision.accepted)
+
+
 def _read_tasks(context: CommandContext, keys: Sequence[str]) -> dict[str, str]:
     agents = filter(None, map(get_roster(context.core.fleet).find, keys))
     return {agent.id: read_task(context.home, context.core.environ, agent) for agent in agents}
 
 
+def _add_answers(fleet: Fleet, previews: Sequence[MergePreview]) -> tuple[MergePreview, ...]:
+    def add_answer(preview: MergePreview) -> MergePreview:
+        agent = get_roster(fleet).find(preview.agent)
+        if not (agent and preview.shown):
+            return preview
+        answer = description.read_session_title_and_last_answer(agent.session).last_answer
+        return replace(preview, shown=replace(preview.shown, answer=answer[:_MAX_ANSWER_CHARS]))
+
+    return tuple(map(add_answer, previews))
+
+
 def _describe_doubts(context: CommandContext, preview: MergePreview) -> str:
-    fleet, doubts = context.core.fleet, []
-    if agent := get_roster(fleet).find(preview.agent):
-        check, review = get_current_check(agent, context.home.clock.now()), fleet.reviews.get(agent.work_folder)
-        if check and check.state in {CheckState.FAILED, CheckState.BASE_FAILS}:
-            doubts.append("Its last check failed")
-        elif check and check.held:
-            doubts.append(f"It {check.held}")
-        elif check and check.has_doubtful_tests:
-            doubts.append("It passed with changed tests")
-        if count := review and review.open_findings:
-            doubts.append(f"Its review has {count} open finding{'s' * (count > 1)}")
-    return ". ".join(doubts)
+    fleet = context.core.fleet
+    agent = get_roster(fleet).find(preview.agent)
+    return ". ".join(list_merge_warnings(fleet, agent, context.home.clock.now())) if agent else ""
 
 
 def _has_passed_with_uncommitted_files(context: CommandContext, preview: MergePreview) -> bool:
-    agent, shown = get_roster(context.core.fleet).find(preview.agent), preview.shown
+    agent = get_roster(context.core.fleet).find(preview.agent)
+    shown = preview.shown
     record = context.get(CheckStore).records.get(agent.id) if agent else None
+    if not record or not shown:
+        return False
     # While it is checked again on a newer base, the details are still those of the pass.
-    return bool(record and shown and record.details.has_passed and record.details.inputs.files == shown.uncommitted)
+    return bool(record.details.has_passed and record.details.inputs.files == shown.uncommitted)
 
 
 async def _has_edits_since_failed_check(context: CommandContext, preview: MergePreview) -> bool:
     """Return whether the last check or set-up failed on the branch's current commit, and files were edited since."""
-    if not (current := preview.shown) or not current.uncommitted:
+    current = preview.shown
+    if not current or not current.uncommitted:
         return False
     job = context.get(MergeQueue).find_last_job_in_folder(current.folder)
     if job is None or job.failure not in _FAILED_COMMAND:
@@ -124,7 +158,7 @@ async def _has_edits_since_failed_check(context: CommandContext, preview: MergeP
 
 
 def _describe_agent_for_worker(fleet: Fleet, key: str) -> tuple[str, ...]:
-    """Look up an agent, and return (its permanent id, its display name, its working folder, *its task and title).
+    """Return an agent's id, display name and working folder, followed by its titles and the first line of its task.
 
     The folder is "" if the agent has none on this machine. An unknown agent gives `(key, key, "")`.
     """
@@ -147,10 +181,13 @@ async def _queue_merges(context: CommandContext, command: QueueMerges) -> Comman
 
 @command_handler(CancelMerges, log=EventTopic.MERGE, rescan=False)
 async def _cancel_merges(context: CommandContext, command: CancelMerges) -> CommandOutcome:
-    if not (cancelled := await context.get(MergeQueue).cancel_merges(command.ids)):
+    queue = context.get(MergeQueue)
+    cancelled = await queue.cancel_merges(command.ids)
+    if not cancelled:
         raise RefusedError("Too late to cancel: that merge has finished")
     verb = "Stopping" if any(merge.state is MergeState.RUNNING for merge in cancelled) else "Cancelled"
-    return CommandOutcome(good=True, sentence=f"{verb} the merge of {', '.join(merge.branch for merge in cancelled)}")
+    names = ", ".join(queue.name_tasks_in(merge.branch, merge.repository) for merge in cancelled)
+    return CommandOutcome(good=True, sentence=f"{verb} the merge of {names}")
 
 
 @command_handler(DismissFinishedMerge, rescan=False)
@@ -174,27 +211,50 @@ async def _read_merge_output(context: CommandContext, command: ReadMergeOutput) 
 @command_handler(PlanMergeUndo, rescan=False)
 async def _plan_merge_undo(context: CommandContext, command: PlanMergeUndo) -> MergeUndoPreview:
     plan = await _run_task_in_worker(context, MergeUndoPreview, command.asker, task="plan undo", folder=command.folder)
-    if not (count := len(merged_tasks.list_resumable_tasks(context.core.fleet, plan.commit))):
+    name_tasks = partial(context.get(MergeQueue).name_tasks_in, repository=plan.repository)
+    facts = tuple((label, name_tasks(text)) for label, text in plan.facts)
+    plan = replace(plan, title=name_tasks(plan.title), facts=facts, fault=name_tasks(plan.fault))
+    await context.get(MergedTaskTracker).update()
+    count = len(undone_tasks.list_resumable_tasks(context.core.fleet, plan.commit))
+    if not count:
         return plan
-    resumes = (RESUMES_LABEL, f"{count} agent{'s' * (count > 1)}, with no prompt")
+    agents = "agents" if count > 1 else "agent"
+    resumes = (RESUMES_LABEL, f"{count} {agents}, with no prompt")
     return replace(plan, facts=tuple(resumes if text == RESUME_HINT else (label, text) for label, text in plan.facts))
 
 
 @command_handler(UndoMerge, log=EventTopic.MERGE, rescan=False)
 async def _undo_merge(context: CommandContext, command: UndoMerge) -> CommandOutcome:
+    """Undo the landing that made `command.commit`, or withdraw the combined pull request that offers it."""
     queue = context.get(MergeQueue)
     if queue.has_pending_merge(command.repository):
         raise RefusedError("Other merges are queued in this project. Wait for them, or cancel them first")
-    message = await _run_task_in_worker(context, str, command.asker, task="undo", command=command)
-    # Only where worktrees were restored has the plan said that agents are resumed.
-    if RESUME_HINT in message and (
-        count := await merged_tasks.resume_undone_tasks(context, command.commit, command.asker)
-    ):
-        landed = sum(merge.commit == command.commit for merge in context.core.fleet.merges.values())
-        listed = f"{count} task{'s are' if count > 1 else ' is'} listed again"
-        message = message.replace(RESUME_HINT, listed + "; resume any other from the history" * (count < landed))
-    await queue.mark_merge_undone(command.commit, message)
+    pull_requests = await context.in_thread(PullRequestCache(context.home, context.core.environ).read)
+    for _, request in pull_requests.list_combined_requests():
+        if (request.repository, request.commit) == (command.repository, command.commit):
+            end = await _run_task_in_worker(context, RequestEnd, command.asker, task="withdraw", request=request)
+            await publish_request_end(context.core, end)
+            return CommandOutcome(good=True, sentence=end.summary)
+    await context.get(MergedTaskTracker).update()  # after the undo, their work no longer counts as merged
+    with queue.showing_undo(command.commit) as show_step:
+        message = await _run_task_in_worker(context, str, command.asker, task="undo", command=command)
+        # The plan announces that agents are resumed only if it restores worktrees, and nothing unannounced may start.
+        if RESUME_HINT in message:
+            show_step("the work is back; resuming the agents")
+            resumed = await undone_tasks.resume_undone_tasks(context, command.commit, command.asker)
+            if resumed:
+                landed = sum(merge.commit == command.commit for merge in context.core.fleet.merges.values())
+                message = message.replace(RESUME_HINT, _describe_resumed_tasks(resumed, landed))
+        message = queue.name_tasks_in(message, command.repository)
+        await queue.mark_merge_undone(command.commit, message)
     return CommandOutcome(good=True, sentence=message)
+
+
+def _describe_resumed_tasks(resumed: int, landed: int) -> str:
+    text = f"{resumed} tasks are listed again" if resumed > 1 else f"{resumed} task is listed again"
+    if resumed < landed:
+        text += "; resume any other from the history"
+    return text
 
 
 def _refuse_if_being_merged(context: CommandContext, folder: str) -> None:

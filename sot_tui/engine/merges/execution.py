@@ -12,9 +12,13 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.base.git.landing import NO_COMMITS
+from sot_tui.github.cache import PullRequestCache
 from sot_tui.work import git
 from sot_tui.work.merge import landing, locking, messages, plan as plans, records, steps, uncommitted, undo
 from sot_tui.work.merge.context import MergeContext, MergeResult, MergeStoppedError
+from sot_tui.work.merge.upstream import UpstreamFetcher
+from sot_tui.work.pulls.combined import sending
 from sot_tui.work.remove_worktree import RemovalConsent
 
 if TYPE_CHECKING:
@@ -36,44 +40,71 @@ def land_jobs(
     `store_leftovers` gets the git tree that committing each job's uncommitted files will make. It must save them to
     disk before it returns, so that a retry can recognise those commits.
     """
-    attempts, results, tasks = [_MergeAttempt(context, job) for job in jobs], {}, {}
+    fetcher = UpstreamFetcher()  # the plan may have been open for hours
+    attempts = [_MergeAttempt(context, job, fetcher) for job in jobs]
+    # Both are keyed by a job's position. A job gets a result at once if it has already landed or is refused, and
+    # otherwise a task that is landed below.
+    results = {}
+    tasks = {}
     for position, attempt in enumerate(attempts):
         try:
-            if jobs[position].has_started and (earlier_result := attempt.finish_interrupted_merge()):
+            earlier_result = attempt.finish_interrupted_merge() if jobs[position].has_started else None
+            if earlier_result:
                 results[position] = earlier_result
             else:
                 tasks[position] = attempt.replan_and_verify_unchanged()
         except (SotError, OSError) as error:
             results[position] = landing.describe_failure(error)
-    if trees := {job.id: attempt.leftovers for job, attempt in zip(jobs, attempts, strict=True) if attempt.leftovers}:
+    trees = {job.id: attempt.leftovers for job, attempt in zip(jobs, attempts, strict=True) if attempt.leftovers}
+    if trees:
         store_leftovers(trees)
-    results.update(zip(tasks, landing.land_tasks(context, list(tasks.values()), MAX_ATTEMPTS), strict=True))
+    # The engine is told now which jobs stay behind, because landing the others can take minutes.
+    refused = {jobs[position].request.shown.folder: result for position, result in results.items() if not result.ok}
+    if tasks:
+        context.on_staying(refused)
+    local = {position: task for position, task in tasks.items() if not task.plan.for_request}
+    results.update(zip(local, landing.land_tasks(context, list(local.values()), MAX_ATTEMPTS), strict=True))
+    sent = {position: task for position, task in tasks.items() if task.plan.for_request}
+    confirmed = {job.request.shown.request for job in jobs}
+    results.update(zip(sent, sending.send_tasks(context, list(sent.values()), confirmed), strict=True))
     return [results[position] for position in range(len(jobs))]
 
 
 class _MergeAttempt:
-    """One attempt to carry out a queued merge of an agent's branch."""
+    """One attempt to carry out a queued merge of an agent's branch.
 
-    def __init__(self, context: MergeContext, job: MergeJob) -> None:
-        self._context, self._job = context, job
-        self._shown, self._choices = job.request.shown, job.request.choices
+    It compares the repository with `shown`, the plan that the user confirmed, and recognises what an earlier attempt at
+    the same job has already done.
+    """
+
+    def __init__(self, context: MergeContext, job: MergeJob, fetcher: UpstreamFetcher | None = None) -> None:
+        self._context = context
+        self._fetcher = fetcher
+        self._job = job
+        self._shown = job.request.shown
+        self._choices = job.request.choices
+        self._is_for_request = self._choices.method == plans.PULL_REQUEST
         self.leftovers = ""
+        """The git tree that committing the agent's uncommitted files will make. Empty if none are committed."""
 
     def _replan_without_unconfirmed_cleanup(self) -> plans.MergePlan:
         """Plan the merge again, against the current state of the target branch.
 
         The new plan stops an agent or removes the worktree only if the plan that the user confirmed did too.
         """
-        context, shown = self._context, self._shown
+        context = self._context
+        shown = self._shown
         removes = self._choices.clean and self._choices.removal_shown
         plan = plans.plan_merge(
             context.home,
             shown.folder,
             context.list_occupants(),
             shown.target,
-            clean=self._choices.clean and not removes,  # the removal looks for itself, when the others have landed
+            clean=self._choices.clean and not removes,  # the removal checks again, after all have landed
             consent=RemovalConsent(shown.ignored),
             chosen=shown.files,
+            fetcher=self._fetcher,
+            for_request=self._is_for_request,
         )
         plan = plan._replace(rows=tuple(occupant for occupant in plan.rows if occupant.row in shown.rows))
         if removes:
@@ -84,25 +115,36 @@ class _MergeAttempt:
         )
 
     def replan_and_verify_unchanged(self) -> landing.MergeTask:
-        """Raises SotError if the plan differs from the one that the user confirmed."""
-        shown, choices = self._shown, self._choices
+        """Plan the merge again. Raises SotError if the plan differs from the one that the user confirmed."""
+        shown = self._shown
+        choices = self._choices
         own_commit = self._find_commit_from_earlier_attempt()
         plan = self._replan_without_unconfirmed_cleanup()
         commit_message = "" if own_commit else messages.add_task(choices.commit_message, shown.task)
         if (plan.source.branch, plan.source.head) != (shown.branch, own_commit or shown.head):
             raise steps.build_branch_changed_error(shown.branch)
-        if commit_message and plan.uncommitted_fingerprint * bool(plan.uncommitted_files) != shown.uncommitted:
+        fingerprint = plan.uncommitted_fingerprint if plan.uncommitted_files else ""
+        if commit_message and fingerprint != shown.uncommitted:
             raise RefusedError(f"The uncommitted files in {shown.branch} have changed since you looked. Look again")
         steps.raise_if_commands_changed(plan, shown.setup, shown.check)
         options = plans.MergeOptions(
-            choices.method, choices.clean, message=choices.message, commit_message=commit_message,
-            merge_id=self._job.id, subject=shown.subject, task=shown.task,
-        )  # fmt: skip
+            plans.SQUASH if self._is_for_request else choices.method,
+            choices.clean,
+            message=choices.message,
+            commit_message=commit_message,
+            merge_id=self._job.id,
+            subject=shown.subject,
+            task=shown.task,
+            answer=shown.answer,
+            agent_folder=shown.agent_folder,
+        )
         if plan.will_commit_uncommitted_files(options):
             tree = uncommitted.write_tree(plan.source.path, plan.uncommitted_files)
+            # The tree is what the user saw only if no file changed while it was written.
             if uncommitted.fingerprint_files(plan.source.path, plan.uncommitted_files) == shown.uncommitted:
                 self.leftovers = tree
-        return landing.MergeTask(plan, options, shown.commit_count + bool(own_commit))
+        commit_count = shown.commit_count + 1 if own_commit else shown.commit_count
+        return landing.MergeTask(plan, options, commit_count)
 
     def _find_commit_from_earlier_attempt(self) -> str:
         """Return the commit in which an earlier attempt at this merge saved the agent's uncommitted files.
@@ -112,8 +154,8 @@ class _MergeAttempt:
         if not self._job.leftovers_tree:
             return ""
         folder = self._shown.folder
-        head, *rest = git.read_output(folder, "rev-parse", "HEAD", "HEAD^{tree}", "HEAD^@").split()
-        if rest != [self._job.leftovers_tree, self._shown.head]:
+        head, *tree_and_parents = git.read_output(folder, "rev-parse", "HEAD", "HEAD^{tree}", "HEAD^@").split()
+        if tree_and_parents != [self._job.leftovers_tree, self._shown.head]:
             return ""
         names = git.read_nul_separated_output(folder, "diff-tree", "-r", "-z", "--name-only", self._shown.head, head)
         if uncommitted.write_tree(folder, names) == self._job.leftovers_tree:
@@ -125,25 +167,34 @@ class _MergeAttempt:
 
         Return that merge's result, or None if the merge has not been made yet.
         """
-        context, shown = self._context, self._shown
+        context = self._context
+        shown = self._shown
         common = git.find_common_git_folder(shown.repository)
         with suppress(MergeStoppedError), locking.lock_repository(context, common):
-            pass  # that worker may still be running
-        if shown.branch == shown.target and (commit := self._find_commit_from_earlier_attempt()):
-            return MergeResult(ok=True, message=f"Committed the files to {shown.target}", commit=commit)
+            pass  # only wait for the lock: the earlier attempt's worker may still be running
+        request = PullRequestCache(context.home, os.environ).read().find_combined_request(shown.folder)
+        if request and any(task.merge_id == self._job.id for task in request.tasks):
+            return MergeResult(ok=True, message=sending.describe_sent_request(request), request_branch=request.branch)
+        if shown.branch == shown.target:
+            commit = self._find_commit_from_earlier_attempt()
+            if commit:
+                return MergeResult(ok=True, message=f"Committed the files to {shown.target}", commit=commit)
         record = records.find_record_of_completed_merge(context.home, shown.repository, self._job.id)
         if record is None:
             self._refuse_if_merge_was_undone(common)
             return None
         summary = f"{_PAST_TENSE.get(record.method, 'Merged')} {shown.branch} into {shown.target}"
+        if record.method == records.CLEAN_UP:
+            summary = f"{shown.branch} {NO_COMMITS} into {shown.target}"
         message = f"{summary}. {self._clean_up_merged_worktree(record)}" if self._choices.clean else summary
         return MergeResult(ok=True, message=message, commit=record.new)
 
     def _refuse_if_merge_was_undone(self, common: str) -> None:
         shown = self._shown
-        if commits := {
-            item.new for item in records.read_merge_records(self._context.home, common) if item.id == self._job.id
-        }:
+        stored = records.read_merge_records(self._context.home, common)
+        commits = {record.new for record in stored if record.id == self._job.id}
+        if commits:
+            # A merge is recorded before its target moves, so only the reflog shows whether it ever landed.
             reflog = git.read_output(
                 shown.repository, "rev-list", "--walk-reflogs", git.to_full_ref_name(shown.target), "--"
             )
@@ -151,6 +202,7 @@ class _MergeAttempt:
                 raise RefusedError(f"{shown.branch} was merged, but {shown.target} has been moved back since")
 
     def _clean_up_merged_worktree(self, record: records.MergeRecord) -> str:
+        """Remove the worktree of a merge that has landed, if that is still safe. Return a sentence for the user."""
         shown = self._shown
         if not os.path.lexists(shown.folder):
             has_branch = plans.read_branch_tip(shown.repository, shown.branch)
@@ -161,6 +213,7 @@ class _MergeAttempt:
             return f"Its folder stays: {error.message}"
         if plan.commit_subjects or plan.source.head != record.tip:
             return f"Its folder stays: {shown.branch} has changed since"
+        # The merge has landed, so it is too late to cancel.
         context = self._context._replace(is_cancelled=lambda: False)
         return steps.clean_up_landed_merge(context, plan, plans.MergeOptions(record.method))
 
@@ -170,6 +223,7 @@ def undo_confirmed_merge(context: MergeContext, command: UndoMerge) -> str:
     plan = undo.plan_undo(context.home, command.repository, context.list_occupants())
     if plan.record.new != command.commit:
         raise RefusedError("The last merge is another one now. Look again")
-    if not (result := undo.execute_undo(context, plan)).ok:
+    result = undo.execute_undo(context, plan)
+    if not result.ok:
         raise RefusedError(result.message)
     return result.message

@@ -6,6 +6,7 @@ import os
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from itertools import product
+from types import MappingProxyType
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.errors import SotError
@@ -19,14 +20,19 @@ from sot_tui.engine.command_types.merges import (
     UncommittedFile,
     UserConfirmedMergePlan,
 )
+from sot_tui.fleet.queries.branch_titles import replace_branches
+from sot_tui.github.cache import PullRequestCache
 from sot_tui.work import gh, git
 from sot_tui.work.checks.inputs import find_unapproved_command
 from sot_tui.work.merge import cleanup, messages, order, passed_trees, plan as plans, undo, wording
+from sot_tui.work.merge.upstream import UpstreamFetcher
+from sot_tui.work.pulls.combined import following
+from sot_tui.work.pulls.combined.plan import group_by_target, plan_combined_request, uses_gh
 from sot_tui.work.remove_worktree import RemovalConsent
 from sot_tui.work.review.store import ReviewStore
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.comm.home import CommHome
@@ -40,24 +46,39 @@ class AgentToMerge(NamedTuple):
     name: str
     folder: str
     topics: tuple[str, ...] = ()
-    """Its titles and the first line of its task, for a commit's subject."""
+    """The agent's titles and the first line of its task, from which a commit's subject is made."""
     task: str = ""
 
 
 def preview_merges(
-    home: CommHome, agents: Sequence[AgentToMerge], occupants: Sequence[AgentOrShellInFolder], request: PreviewMerges
+    home: CommHome,
+    agents: Sequence[AgentToMerge],
+    occupants: Sequence[AgentOrShellInFolder],
+    request: PreviewMerges,
+    task_titles: Mapping[str, str] | None = MappingProxyType({}),
 ) -> list[MergePreview]:
-    """Plan each agent's merge, and return the plans in merge order.
+    """Plan each agent's merge, and return the previews in merge order.
 
-    That is the order given, except that a branch based on another listed branch comes after it.
+    The order is the one given, except that a branch based on another listed branch comes after it. Agents whose merge
+    cannot be planned come last, each with its error. `task_titles` has the title of each task by its folder, and no
+    follower may be merged into one of those. It is None if the tasks are unknown.
     """
+    fetcher = UpstreamFetcher()
 
     def get_plan_or_error(agent: AgentToMerge) -> MergePlan | str:
+        """Return the agent's plan, or the reason why there is none."""
         try:
             if agent.folder:
                 ignored = cleanup.list_ignored_files_to_lose(agent.folder) if request.delete_ignored else ()
                 return plans.plan_merge(
-                    home, agent.folder, occupants, request.into, consent=RemovalConsent(ignored), chosen=request.files
+                    home,
+                    agent.folder,
+                    occupants,
+                    request.into,
+                    consent=RemovalConsent(ignored),
+                    chosen=request.files,
+                    fetcher=fetcher,
+                    for_request=request.for_request,
                 )
         except SotError as error:
             return error.message
@@ -69,16 +90,67 @@ def preview_merges(
         for agent, plan in zip(agents, pool.map(get_plan_or_error, agents), strict=True):
             if isinstance(plan, str):
                 unplanned.append(_build_error_preview(agent, plan))
-            elif twins := [other for other, item in planned.items() if item.source.path == plan.source.path]:
-                unplanned.append(MergePreview(*agent[:3], error=f"It works on the same branch as {twins[0].name}"))
+                continue
+            twins = [other for other, item in planned.items() if item.source.path == plan.source.path]
+            if twins:
+                error = f"It works on the same branch as {twins[0].name}"
+                unplanned.append(MergePreview(agent.key, agent.name, agent.folder, error=error))
             else:
                 planned[agent] = plan
         given = list(planned)
         planned = {given[position]: plan for position, plan in order.order_plans(list(planned.values())).items()}
-        previews = pool.map(_build_merge_preview, planned, planned.values())
-        if len(agents) == 1:
-            return [*previews, *unplanned]
-        return [*_add_forecasts(list(previews), list(planned.values())), *unplanned]
+        previews = list(pool.map(_build_merge_preview, planned, planned.values()))
+    ordered = list(planned.values())
+    missing_bases = [_explain_missing_base(plan, ordered, task_titles) for plan in ordered]
+    if len(agents) > 1 or request.for_request:
+        previews = list(map(_leave_out, _add_forecasts(previews, ordered), missing_bases))
+    else:
+        previews = list(map(_block_local_merge, previews, missing_bases))
+    if request.for_request:
+        previews = _add_request_plans(previews, ordered)
+    elif len(agents) == 1 and ordered:
+        has_own_request = not ordered[0].combined_request and uses_gh(ordered[0].source.path)
+        previews = [replace(previews[0], uses_gh=has_own_request)]
+    return [*previews, *unplanned]
+
+
+def _explain_missing_base(plan: MergePlan, ordered: list[MergePlan], task_titles: Mapping[str, str] | None) -> str:
+    """Say that a task would only be merged into the task that it follows, or return ""."""
+    if not order.is_left_behind(plan, ordered, task_titles):
+        return ""
+    titles = (title for folder, title in (task_titles or {}).items() if order.is_target_in(plan, folder))
+    return replace_branches(order.describe_missing_base(plan, task_titles), {plan.target: next(titles, "")})
+
+
+def _leave_out(preview: MergePreview, reason: str) -> MergePreview:
+    if not reason:
+        return preview
+    return MergePreview(preview.agent, preview.name, preview.folder, error=reason, branches=preview.branches)
+
+
+def _block_local_merge(preview: MergePreview, reason: str) -> MergePreview:
+    """Keep the plan of a single task, since a pull request of its own is still possible."""
+    if not reason:
+        return preview
+    return replace(preview, descriptions=tuple(replace(variant, blocker=reason) for variant in preview.descriptions))
+
+
+def _add_request_plans(previews: list[MergePreview], ordered: list[MergePlan]) -> list[MergePreview]:
+    """Add to each task the plan of the combined request that it goes into."""
+    pairs = zip(previews, ordered, strict=True)
+    sendable = [(preview, preview.shown, plan) for preview, plan in pairs if preview.shown]
+    completed = {}
+    for positions in group_by_target([plan for _, _, plan in sendable]):
+        group = [sendable[position] for position in positions]
+        request = plan_combined_request([plan for _, _, plan in group], [shown.subject for _, shown, _ in group])
+        for preview, shown, _ in group:
+            completed[preview.agent] = replace(
+                preview,
+                shown=replace(shown, request=request.fingerprint, agent_folder=preview.folder),
+                request_facts=request.facts,
+                request_blocker=request.blocker,
+            )
+    return [completed.get(preview.agent, preview) for preview in previews]
 
 
 def _add_forecasts(previews: list[MergePreview], ordered: list[MergePlan]) -> list[MergePreview]:
@@ -89,18 +161,22 @@ def _add_forecasts(previews: list[MergePreview], ordered: list[MergePlan]) -> li
     if any(plan.uncommitted_files for plan in ordered):
         committed = order.forecast_landing(plans_by_key, commits_first=True)
 
-    def add_forecast(preview: MergePreview, plan: MergePlan) -> MergePreview:
-        if order.is_left_behind(plan, ordered):
-            return MergePreview(preview.agent, preview.name, preview.folder, error=order.describe_missing_base(plan))
-        one, other = plain[preview.agent], committed[preview.agent]
-        warnings = [
-            f"It{item.explain_why_it_stays(names)}" * (item.stays and not item.problem) for item in (one, other)
-        ]
+    def add_forecast(preview: MergePreview) -> MergePreview:
+        forecast = plain[preview.agent]
+        forecast_if_committed = committed[preview.agent]
+        warning, warning_if_committed = (
+            f"It{outcome.explain_why_it_stays(names)}" if outcome.stays and not outcome.problem else ""
+            for outcome in (forecast, forecast_if_committed)
+        )
         return replace(
-            preview, forecast=one, forecast_if_committed=other, warning=warnings[0], warning_if_committed=warnings[1]
+            preview,
+            forecast=forecast,
+            forecast_if_committed=forecast_if_committed,
+            warning=warning,
+            warning_if_committed=warning_if_committed,
         )
 
-    return list(map(add_forecast, previews, ordered))
+    return list(map(add_forecast, previews))
 
 
 def _build_confirmation_details(plan: MergePlan, agent: AgentToMerge) -> UserConfirmedMergePlan:
@@ -108,7 +184,8 @@ def _build_confirmation_details(plan: MergePlan, agent: AgentToMerge) -> UserCon
 
     The merge runs only if they still hold.
     """
-    source, settings = plan.source, plan.settings
+    source = plan.source
+    settings = plan.settings
     return UserConfirmedMergePlan(
         agent.key, agent.name, source.path, plan.repo.main.path, source.branch, source.head, plan.target,
         commit_count=len(plan.commit_subjects), check=settings.check, setup=settings.setup,
@@ -122,23 +199,26 @@ def _build_confirmation_details(plan: MergePlan, agent: AgentToMerge) -> UserCon
 def _build_merge_preview(agent: AgentToMerge, plan: MergePlan) -> MergePreview:
     shown = _build_confirmation_details(plan, agent)
     commit_message = messages.suggest_commit_subject(plan, shown.subject) if plan.uncommitted_files else ""
+    # Every combination is described now, so that the dialog can change an option without planning again.
+    methods = (plans.SQUASH,) if plan.for_request else (plans.MERGE, plans.SQUASH, plans.REBASE)
+    commit_messages = ("", commit_message) if commit_message else ("",)
     all_options = (
         plans.MergeOptions(method, clean, commit_message=message)
-        for method, clean, message in product(
-            (plans.MERGE, plans.SQUASH, plans.REBASE), (True, False), dict.fromkeys(("", commit_message))
-        )
+        for method, clean, message in product(methods, (True, False), commit_messages)
     )
+    has_remote = not plan.is_in_place and bool(git.read_output_or_empty(plan.source.path, "remote"))
     try:
         return MergePreview(
-            *agent[:3],
+            agent.key,
+            agent.name,
+            agent.folder,
             shown=shown,
             descriptions=tuple(_build_merge_description(plan, options) for options in all_options),
             default_method=plan.default_method,
             commit_message=commit_message,
             branches=tuple(plans.list_target_branches(plan)),
-            can_open_pull_request=not plan.is_in_place
-            and gh.is_gh_installed()
-            and bool(git.read_output_or_empty(plan.source.path, "remote")),
+            can_open_pull_request=has_remote and gh.is_gh_installed(),
+            can_combine=has_remote,
             unsent_comments=ReviewStore(os.environ, agent.folder).count_unsent_comments(),
             ignored_files=cleanup.list_ignored_files_to_lose(agent.folder)
             if plan.keep_reason_if_committed
@@ -148,11 +228,16 @@ def _build_merge_preview(agent: AgentToMerge, plan: MergePlan) -> MergePreview:
             are_commands_approved=not find_unapproved_command(plan.common, plan.settings),
         )
     except SotError as error:
-        return MergePreview(*agent[:3], error=error.message)
+        return MergePreview(agent.key, agent.name, agent.folder, error=error.message)
 
 
 def _list_files_to_choose_from(plan: MergePlan) -> tuple[UncommittedFile, ...]:
-    chosen, earlier = set(plan.uncommitted_files), {*plan.earlier.untouched, *plan.earlier.edited_since}
+    """List the uncommitted files among which the user chooses in a main checkout. A worktree has no such choice.
+
+    Files that were already changed before the agent started come last.
+    """
+    chosen = set(plan.uncommitted_files)
+    earlier = {*plan.earlier.untouched, *plan.earlier.edited_since}
     names = chosen.union(plan.unchosen_files) if plan.is_main_checkout else ()
     files = (
         UncommittedFile(name, name in chosen, name in earlier, name in plan.earlier.edited_since)
@@ -168,7 +253,8 @@ def _build_error_preview(agent: AgentToMerge, error: str) -> MergePreview:
     """
     command = ("for-each-ref", "--sort=-committerdate", "--count=200", "--format=%(refname:lstrip=2)", "refs/heads")
     branches = git.read_output_or_empty(agent.folder, *command).split() if agent.folder else []
-    return MergePreview(*agent[:3], error=error, branches=tuple(branches) if branches[1:] else ())
+    choices = tuple(branches) if len(branches) > 1 else ()
+    return MergePreview(agent.key, agent.name, agent.folder, error=error, branches=choices)
 
 
 def _build_merge_description(plan: MergePlan, options: plans.MergeOptions) -> MergeVariantPreview:
@@ -206,6 +292,11 @@ def _build_merge_digest(plan: MergePlan, options: plans.MergeOptions) -> MergeDi
 
 def preview_undo(home: CommHome, folder: str, occupants: Sequence[AgentOrShellInFolder]) -> MergeUndoPreview:
     """Describe undoing the last merge in a folder's repository. Raises SotError if there is none."""
+    request = PullRequestCache(home, os.environ).read().find_combined_request(folder)
+    if request:
+        heading, details = following.describe_withdrawal(request)
+        return MergeUndoPreview(f"{heading}?", tuple(details), request.repository, request.commit, button="Withdraw")
     plan = undo.plan_undo(home, folder, occupants)
-    title, facts = f"{undo.format_undo_title(plan)}?", tuple(undo.describe_undo(plan))
+    title = f"{undo.format_undo_title(plan)}?"
+    facts = tuple(undo.describe_undo(plan))
     return MergeUndoPreview(title, facts, plan.repo.main.path, plan.record.new, plan.blocker)

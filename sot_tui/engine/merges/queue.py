@@ -3,30 +3,37 @@
 A repository has one landing at a time. A merge is stored before the command that queues it returns. After a restart
 every unfinished merge runs again, and looks up its id in the repository's list of merges to see whether it was already
 made. This module sends nothing to agents.
+
+A *job* is one branch's merge, and a *batch* is the jobs that were confirmed together. A job *stays* if it is left out
+of its batch's landing, for example because it conflicts.
 """
 
 from __future__ import annotations
 
 import asyncio
+from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.base.json_values import decode_value
 from sot_tui.engine.client import ConfirmedMergeRequest, EventTopic, MarkTurnSeen
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.features import add_service
 from sot_tui.engine.jobs.runner import JobRunner
 from sot_tui.engine.jobs.worker_process import WorkerDiedError, WorkerLauncher
 from sot_tui.engine.merges.store import MergeJob, MergeJobFile
+from sot_tui.engine.pulls.polling import PullRequestPoller
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.services import TerminalServices
-from sot_tui.fleet.merges import MergeQueueEntry, MergeState, count_pending_merges
+from sot_tui.fleet.merges import UNDOING, MergeQueueEntry, MergeState, count_pending_merges
+from sot_tui.fleet.queries import branch_titles
 from sot_tui.fleet.roster import get_roster
 from sot_tui.work.merge.context import MergeResult
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
     from sot_tui.engine.core import EngineCore
 
@@ -36,16 +43,25 @@ CANCELLED = "Cancelled. Nothing was merged"
 
 
 class MergeQueue:
-    """The queue of branch merges that the user has confirmed. `run` carries them out in the background."""
+    """The queue of branch merges that the user has confirmed. `run` carries them out in the background.
+
+    It keeps the pending and the recently finished jobs by id, oldest first. They are saved to `tui/merges.json` and
+    published as `Fleet.merges`.
+    """
 
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._run_command, self._in_thread = core, CommandContext(core).run_command, core.pool.run
+        self._core = core
+        self._run_command = CommandContext(core).run_command
+        self._in_thread = core.pool.run
         self.workers = WorkerLauncher(core, "sot_tui.engine.merges.worker")
         self._file = MergeJobFile(core.home.disk, core.environ)
         self._jobs: dict[str, MergeJob] = {}
         self._environments: dict[str, Mapping[str, str]] = {}
-        """The environment of the dashboard that queued each batch. It holds secrets, so it is never stored."""
-        self._is_loaded, self._has_work = False, asyncio.Event()
+        """By batch, the environment of the dashboard that queued it. It holds secrets, so it is never stored."""
+        self._undo_steps: dict[str, str] = {}
+        """What is being done to undo a landing, by its commit."""
+        self._is_loaded = False
+        self._has_work = asyncio.Event()
         self._saving = asyncio.Lock()
 
     # -- commands ------------------------------------------------------------------------------------------------------
@@ -53,22 +69,38 @@ class MergeQueue:
     async def enqueue_merges(
         self, batch: str, requests: Sequence[ConfirmedMergeRequest], asked_by: str, caller_pid: int
     ) -> None:
-        """Store merges at the end of the queue, all or none. Raises SotError."""
+        """Store merges at the end of the queue, all or none. Raises SotError.
+
+        The change is made on a copy of the queue, which takes its place only once it is on disk. Repeating a `batch`
+        does nothing. The merges run in the environment of the process `caller_pid`.
+        """
         await self._load_jobs_once()
-        environ, now = await self.workers.read_environment(caller_pid), self._core.home.clock.now()
+        environ = await self.workers.read_environment(caller_pid)
+        now = self._core.home.clock.now()
         async with self._saving:
             if any(job.progress.batch == batch for job in self._jobs.values()):
-                return
+                return  # the same command was sent again
             jobs = dict(self._jobs)
             for number, request in enumerate(requests, 1):
                 shown = request.shown
                 for job in [job for job in jobs.values() if job.request.shown.folder == shown.folder]:
                     if job.progress.is_pending:
-                        raise RefusedError(f"{shown.branch} is already in the merge queue")
-                    if job.progress.state not in {MergeState.MERGED, MergeState.UNDONE}:
-                        del jobs[job.id]  # the new attempt replaces an unsuccessful one
-                names = (shown.agent, shown.name, shown.branch, shown.target, shown.repository)
-                progress = MergeQueueEntry(f"{batch}-{number}", *names, batch, since=now)
+                        text = f"{shown.branch} is already in the merge queue"
+                        raise RefusedError(self.name_tasks_in(text, shown.repository))
+                    if job.progress.request_branch or job.progress.state not in {MergeState.MERGED, MergeState.UNDONE}:
+                        del jobs[job.id]  # the new attempt replaces one that has not landed
+                progress = MergeQueueEntry(
+                    f"{batch}-{number}",
+                    shown.agent,
+                    shown.name,
+                    shown.branch,
+                    shown.target,
+                    shown.repository,
+                    batch,
+                    since=now,
+                    title=self._find_title(shown.agent),
+                    is_for_request=bool(shown.request),
+                )
                 jobs[progress.id] = MergeJob(progress, request, asked_by, now)
             settled = [key for key, job in jobs.items() if not job.progress.is_unresolved]
             for key in settled[:-MAX_FINISHED_MERGES]:
@@ -80,6 +112,10 @@ class MergeQueue:
         self._publish_progress()
         self._has_work.set()
 
+    def _find_title(self, agent_id: str) -> str:
+        agent = get_roster(self._core.fleet).find(agent_id)
+        return branch_titles.get_title(agent) if agent else ""
+
     async def cancel_merges(self, ids: Iterable[str]) -> list[MergeQueueEntry]:
         """Cancel these merges, skipping finished ones, and return those cancelled.
 
@@ -89,6 +125,7 @@ class MergeQueue:
         jobs = [self._jobs[key] for key in ids if key in self._jobs and self._jobs[key].progress.is_pending]
         for job in jobs:
             self._update_job(job.id, cancel_requested=True)
+            # A merge that was started before a restart may have landed, which only a worker can tell.
             if job.progress.state is MergeState.WAITING and not job.has_started:
                 self._set_job_state(job.id, MergeState.CANCELLED, CANCELLED)
         await self._save_jobs()
@@ -102,13 +139,37 @@ class MergeQueue:
         """
         progress = self.get_job(job_id).progress
         if progress.is_pending:
-            raise RefusedError(f"{progress.branch} is still in the merge queue")
+            raise RefusedError(
+                self.name_tasks_in(f"{progress.branch} is still in the merge queue", progress.repository)
+            )
         if not handed_back:
             del self._jobs[job_id]
             self._publish_progress()
         elif progress.state is MergeState.FAILED:
             self._set_job_state(job_id, MergeState.HANDED_BACK, progress.text)
         await self._save_jobs()
+
+    @contextmanager
+    def showing_undo(self, commit: str) -> Iterator[Callable[[str], None]]:
+        """Show the merges that landed as `commit` as being undone. Yields a function that names the current step."""
+
+        def show_step(step: str) -> None:
+            self._undo_steps[commit] = f"{UNDOING}: {step}"
+            self._publish_progress()
+
+        if commit in self._undo_steps:
+            raise RefusedError("That merge is being undone already")
+        show_step("restoring the branches")
+        try:
+            yield show_step
+        finally:
+            del self._undo_steps[commit]
+            self._publish_progress()
+
+    def name_tasks_in(self, text: str, repository: str) -> str:
+        """Return a text with the titles of the queue's tasks in place of their branches."""
+        merges = (job.progress for job in self._jobs.values())
+        return branch_titles.replace_branches(text, branch_titles.collect_titles(merges, repository))
 
     async def mark_merge_undone(self, commit: str, message: str) -> None:
         """Mark the merges that landed as `commit` as undone.
@@ -122,6 +183,26 @@ class MergeQueue:
                 self._mark_later_failures_retryable(job.progress)
                 await self._save_jobs()
 
+    async def record_request_end(self, branch: str, messages: Mapping[str, str], *, has_landed: bool) -> None:
+        """Record what became of the tasks of the combined pull request from `branch`.
+
+        `messages` has the text to show for each task, by work folder. A job without a message is removed.
+        """
+        await self._load_jobs_once()
+        state = MergeState.MERGED if has_landed else MergeState.CANCELLED
+        now = self._core.home.clock.now()
+        for job in [job for job in self._jobs.values() if job.progress.request_branch == branch]:
+            text = messages.get(job.request.shown.folder)
+            if text:
+                text = self.name_tasks_in(text, job.progress.repository)
+                self._update_job(
+                    job.id, progress=job.progress._replace(state=state, text=text, since=now, request_branch="")
+                )
+            else:  # an update took it out
+                del self._jobs[job.id]
+        self._publish_progress()
+        await self._save_jobs()
+
     def _mark_later_failures_retryable(self, undone: MergeQueueEntry) -> None:
         """After a merge is undone, label the later failed merges into the same target branch "Try again".
 
@@ -132,7 +213,9 @@ class MergeQueue:
         for job in list(self._jobs.values()):
             merge = job.progress
             has_same_target = (merge.repository, merge.target) == (undone.repository, undone.target)
-            if merge.state is MergeState.FAILED and has_same_target and merge.since >= undone.since:
+            # A task that stays is recorded before the rest of its own landing.
+            is_affected = merge.since >= undone.since or merge.batch == undone.batch
+            if merge.state is MergeState.FAILED and has_same_target and is_affected:
                 self._update_job(
                     job.id,
                     progress=merge._replace(has_fix_prompt=False),
@@ -175,7 +258,8 @@ class MergeQueue:
                 for key in [key for key in submitted if key not in runner]:
                     submitted.pop(key).result()  # a queue that cannot be saved fails the service
                 for merge in (job.progress for job in self._jobs.values()):
-                    if merge.is_pending and (key := f"{merge.batch} {merge.repository}") not in runner:
+                    key = f"{merge.batch} {merge.repository}"
+                    if merge.is_pending and key not in runner:
                         submitted[key] = runner.submit(key, partial(self._land, merge), merge.repository)
                         submitted[key].add_done_callback(lambda _: self._has_work.set())
                 mark_healthy()
@@ -184,60 +268,97 @@ class MergeQueue:
             await cancel_and_wait(*submitted.values())
 
     async def _land(self, first: MergeQueueEntry) -> None:
+        """Land the pending jobs that share a batch and a repository with `first`, and record their results."""
+
         def list_pending() -> list[str]:
             merges = (job.progress for job in self._jobs.values() if job.progress.is_pending)
             return [merge.id for merge in merges if (merge.batch, merge.repository) == (first.batch, first.repository)]
 
         while ids := list_pending():  # if one is cancelled, the others start again without it
             self._set_state_of_jobs(ids, MergeState.RUNNING, "Starting")
+            is_alone = len(ids) == 1
             try:
                 try:
                     results = await self._run_jobs_in_worker(ids)
                 except WorkerDiedError:  # a second worker finds out whether the first one landed the merges
                     results = await self._run_jobs_in_worker(ids)
             except SotError as error:
-                results = (MergeResult(ok=False, message=error.message),) * len(ids)
-            jobs = [self._jobs[key] for key in ids]
+                results = dict.fromkeys(ids, MergeResult(ok=False, message=error.message))
+            if any(result.request_branch for result in results.values()):
+                # Its tasks pass from this queue to their pull request, and are landing throughout.
+                await self._core.get(PullRequestPoller).publish_cached_statuses()
+            jobs = [self._jobs[key] for key in self._select_pending(ids)]
             is_cancelled = any(job.cancel_requested for job in jobs)
-            for job, result in zip(jobs, results, strict=True):
-                if result.ok or job.cancel_requested or not is_cancelled:
-                    self._record_merge_result(job, result, is_alone=len(jobs) == 1)
+            for job in jobs:
+                # A job that failed while another was cancelled stays pending, and runs again in the next pass.
+                if results[job.id].ok or job.cancel_requested or not is_cancelled:
+                    self._record_merge_result(job, results[job.id], is_alone=is_alone)
             self._publish_progress()
             await self._save_jobs()
-            for job in (job for job, result in zip(jobs, results, strict=True) if result.ok):
-                await self._mark_turn_seen(job)
+            for job in jobs:
+                if results[job.id].ok:
+                    await self._mark_turn_seen(job)
         pending = {job.progress.batch for job in self._jobs.values() if job.progress.is_pending}
         self._environments = {batch: environ for batch, environ in self._environments.items() if batch in pending}
 
-    async def _run_jobs_in_worker(self, ids: Sequence[str]) -> tuple[MergeResult, ...]:
+    def _select_pending(self, ids: Sequence[str]) -> list[str]:
+        """Return the ids of the jobs that are still pending. The others have a result, and may have been dismissed."""
+        return [key for key in ids if key in self._jobs and self._jobs[key].progress.is_pending]
+
+    async def _run_jobs_in_worker(self, ids: Sequence[str]) -> dict[str, MergeResult]:
+        """Land these jobs in a worker process, and return their results by id. Raises SotError.
+
+        The worker calls the three functions below while it runs. It is cancelled by refusing its next progress report.
+        """
+
         async def show_progress(report: Mapping[str, Any]) -> None:
-            for key in ids if report["output"] is not None else ():
-                self._update_job(key, output=tuple(report["output"]))
-            if report["step"] != self._jobs[ids[0]].progress.text:
-                self._set_state_of_jobs(ids, MergeState.RUNNING, report["step"])
-            if any(self._jobs[key].cancel_requested for key in ids):
+            running = self._select_pending(ids)
+            if report["output"] is not None:
+                for key in running:
+                    self._update_job(key, output=tuple(report["output"]))
+            if any(self._jobs[key].progress.text != report["step"] for key in running):
+                self._set_state_of_jobs(running, MergeState.RUNNING, report["step"])
+            if any(self._jobs[key].cancel_requested for key in running):
                 raise RefusedError(CANCELLED)
+
+        async def record_staying(failures: Mapping[str, object]) -> None:
+            for job in [self._jobs[key] for key in self._select_pending(ids)]:
+                failure = failures.get(job.request.shown.folder)
+                if failure and not job.cancel_requested:
+                    self._record_merge_result(job, decode_value(MergeResult, failure, lenient=True), is_alone=False)
+            self._publish_progress()
 
         async def save_leftovers(trees: Mapping[str, str]) -> None:
             for key, tree in trees.items():
                 self._update_job(key, leftovers_tree=tree)
             await self._save_jobs()
 
+        ids = self._select_pending(ids)
         jobs = [self._jobs[key] for key in ids]
         for key in ids:
             self._update_job(key, has_started=True)
         await self._save_jobs()
+        # The dashboard's environment is not stored, so it is missing after a restart.
         environ = self._environments.get(jobs[0].progress.batch) or await self.workers.read_environment(0)
-        task = {"task": "land", "jobs": [job._replace(output=()) for job in jobs]}
-        return await self.workers.run(
-            tuple[MergeResult, ...], environ, task, progress=show_progress, leftovers=save_leftovers
-        )
+        task = {"task": "land", "jobs": [job._replace(output=()) for job in jobs], "takes_staying": True}
+        handlers = {"progress": show_progress, "leftovers": save_leftovers, "staying": record_staying}
+        results = await self.workers.run(tuple[MergeResult, ...], environ, task, **handlers)
+        return dict(zip(ids, results, strict=True))
 
     def _record_merge_result(self, job: MergeJob, result: MergeResult, *, is_alone: bool) -> None:
-        ok, message, commit = result.ok, result.message, result.commit
-        state = MergeState.MERGED if ok else MergeState.CANCELLED if job.cancel_requested else MergeState.FAILED
+        """Log a job's result and apply it in memory. The caller publishes and saves the queue."""
+        ok = result.ok
+        message = result.message
+        commit = result.commit
+        if ok:
+            state = MergeState.MERGED
+        elif job.cancel_requested:
+            state = MergeState.CANCELLED
+        else:
+            state = MergeState.FAILED
         fix_prompt = result.fix_prompt if state is MergeState.FAILED else ""
-        text, now = CANCELLED if state is MergeState.CANCELLED else message, self._core.home.clock.now()
+        text = CANCELLED if state is MergeState.CANCELLED else self.name_tasks_in(message, job.progress.repository)
+        now = self._core.home.clock.now()
         progress = job.progress._replace(
             state=state,
             text=text,
@@ -245,6 +366,7 @@ class MergeQueue:
             has_fix_prompt=bool(fix_prompt),
             commit=commit,
             is_held=bool(result.follows),
+            request_branch=result.request_branch,
         )
         summary = message if ok else f"{progress.branch} was not merged into {progress.target}: {message}"
         moved = f" ({progress.target} is at {commit[:12]})" if commit else ""
@@ -261,7 +383,8 @@ class MergeQueue:
 
     async def _mark_turn_seen(self, job: MergeJob) -> None:
         """After a merge, mark the agent's last turn as seen by the user, unless it ended after the merge was queued."""
-        fleet, now = self._core.fleet, self._core.home.clock.now()
+        fleet = self._core.fleet
+        now = self._core.home.clock.now()
         agent = get_roster(fleet).find(job.progress.agent)
         if agent is None or not agent.has_unseen_result(now):
             return
@@ -289,7 +412,11 @@ class MergeQueue:
         self._publish_progress()
 
     def _publish_progress(self) -> None:
-        self._core.update_fleet(merges={key: job.progress for key, job in self._jobs.items()})
+        merges = {key: job.progress for key, job in self._jobs.items()}
+        for key, merge in merges.items():
+            if merge.state is MergeState.MERGED and merge.commit in self._undo_steps:
+                merges[key] = merge._replace(text=self._undo_steps[merge.commit])
+        self._core.update_fleet(merges=merges)
 
     async def _save_jobs(self) -> None:
         async with self._saving:
@@ -297,11 +424,11 @@ class MergeQueue:
 
     async def _write_jobs_file(self, jobs: Iterable[MergeJob]) -> None:
         # One thread, which a stopping engine waits for: a late write must not overwrite the next engine's.
-        await self._core.run_in_thread("desk", self._file.save, tuple(jobs))
+        await self._core.run_in_thread("storage", self._file.save, tuple(jobs))
 
 
 async def _run_merge_queue(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
-    """Merging starts only after it is known which agents are working, so that it does not disturb them."""
+    """Run the queue once it is known which agents are working, so that no merge disturbs them."""
     queue = core.get(MergeQueue)
     await queue.load_and_requeue_interrupted()
     await core.get(TerminalServices).checked.wait()

@@ -6,6 +6,7 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import CommandOutcome, EventTopic, MarkTurnSeen, SendBackTasks, SendPrompt
 from sot_tui.engine.commands import CommandContext, command_handler
+from sot_tui.engine.lifecycle.versions import VersionTracker
 from sot_tui.engine.merges.queue import MergeQueue
 from sot_tui.fleet import labels
 from sot_tui.fleet.merges import find_unresolved_merge
@@ -16,7 +17,14 @@ from sot_tui.work.conflicts.send_back import ReturningTask, prepare_round
 
 @command_handler(SendBackTasks, log=EventTopic.MERGE)
 async def _send_back(context: CommandContext, command: SendBackTasks) -> CommandOutcome:
-    core, queue, began = context.core, context.get(MergeQueue), context.home.clock.now()
+    """Send each task its prompt, and dismiss its failed merge.
+
+    `prepare_round` decides which tasks get a prompt, and which of them wait for another task's next turn. If one prompt
+    cannot be queued, the later ones are not sent either.
+    """
+    core = context.core
+    queue = context.get(MergeQueue)
+    began = context.home.clock.now()
     agents = list(filter(None, (get_roster(core.fleet).find(task.agent) for task in command.tasks)))
     if not agents or len(agents) < len(command.tasks) or not all(agent.accepts_prompts for agent in agents):
         raise RefusedError("one of those agents can no longer be prompted")
@@ -26,24 +34,34 @@ async def _send_back(context: CommandContext, command: SendBackTasks) -> Command
         ReturningTask(agent.work_folder, task.prompt, task.is_conflict)
         for agent, task in zip(agents, command.tasks, strict=True)
     ]
+    # `steps` maps a task's position to its prompt and to the position of the task that it waits for, or None.
     try:
         steps = await context.in_thread(prepare_round, core.environ, tasks, command.method or next(methods, ""))
     except (SotError, OSError) as error:
         raise RefusedError(describe_error(error)) from error
-    for position in dict.fromkeys((*steps, *range(len(agents)))):
-        agent, merge = agents[position], merges[position]
+    # The prompts go first, in their order. The agents that get none follow, since their merges are dismissed too.
+    unprompted = [position for position in range(len(agents)) if position not in steps]
+    for position in (*steps, *unprompted):
+        agent = agents[position]
+        merge = merges[position]
         if position in steps:
             prompt, after = steps[position]
             when = NOW if after is None else StartCondition(NEXT_TURN, began, agents[after].id)
             if agent.has_unseen_result(began):  # before sending, because it may finish again at once
                 await context.run_command(MarkTurnSeen(agent.id))
             await context.get(CheckStore).request_checks(agent.work_folder)
-            sent = await context.run_command(SendPrompt(agent.id, prompt, f"{command.id}-{position}", when=when))
+            prompt_id = f"{command.id}-{position}"
+            if tasks[position].is_conflict or (merge and merge.is_held):
+                await context.get(VersionTracker).keep_through_resolution(agent, prompt_id)
+            sent = await context.run_command(SendPrompt(agent.id, prompt, prompt_id, when=when))
             if not sent.good:
                 name = labels.display_name(core.fleet, agent)
                 return CommandOutcome.failure(f"{name} and those after it were not prompted: {sent.reason}")
         if merge and not merge.is_pending:
             await queue.dismiss_finished_merge(merge.id, handed_back=position in steps)
     waiting = sum(after is not None for _, after in steps.values())
-    order = f"; {waiting} wait{'s' * (waiting == 1)} for the one before" * bool(waiting)
-    return CommandOutcome(good=True, sentence=f"Sent {len(steps)} back{order}")
+    sentence = f"Sent {len(steps)} back"
+    if waiting:
+        verb = "waits" if waiting == 1 else "wait"
+        sentence += f"; {waiting} {verb} for the one before"
+    return CommandOutcome(good=True, sentence=sentence)

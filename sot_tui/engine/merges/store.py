@@ -6,10 +6,10 @@ import json
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from sot_tui.base import json_values, paths
+from sot_tui.base import json_values
 from sot_tui.base.errors import RefusedError, UnreadableError
-from sot_tui.base.json_file import JsonFile
 from sot_tui.engine.command_types.merges import ConfirmedMergeRequest  # noqa: TC001  (decoding uses the annotations)
+from sot_tui.fleet.lifecycle.merge_file import open_merge_file
 from sot_tui.fleet.merges import MergeQueueEntry  # noqa: TC001  (as above)
 from sot_tui.work.merge.context import MergeFailureReason  # noqa: TC001  (as above)
 
@@ -18,26 +18,30 @@ if TYPE_CHECKING:
 
     from sot_tui.base.disk import Disk
 
-_MAX_FILE_BYTES = 1 << 26
-
 
 class MergeJob(NamedTuple):
-    """One merge in the queue, with everything that is needed to continue it after a restart."""
+    """One merge in the queue, with everything that is needed to continue it after a restart.
+
+    The field names are stored, so renaming one needs a migration.
+    """
 
     progress: MergeQueueEntry
+    """The job's id and state, as the dashboard shows them."""
     request: ConfirmedMergeRequest
     asked_by: str
-    """Who confirmed it and where, for the event log."""
+    """Who confirmed the merge and where, for the event log."""
     queued_at: float = 0.0
     has_started: bool = False
-    """A worker has been started for it, so it may have landed even if no result was recorded."""
+    """Whether a worker was ever started for this job. If so, it may have landed although no result was recorded."""
     leftovers_tree: str = ""
-    """The tree that committing the leftovers will make, by which a later attempt recognises that commit."""
+    """The tree expected from committing the agent's uncommitted files. A retry uses it to recognise that commit."""
     cancel_requested: bool = False
     output: tuple[str, ...] = ()
     fix_prompt: str = ""
+    """The prompt that asks the agent to fix a failed merge. Empty if there is none."""
     failure: MergeFailureReason | None = None
     ran_without_files: bool = False
+    """Whether the set-up or check failed without seeing the agent's uncommitted files."""
 
     @property
     def id(self) -> str:
@@ -48,18 +52,18 @@ class MergeJobFile:
     """Loads and saves the merge queue. Failures raise RefusedError, and a damaged file is never overwritten."""
 
     def __init__(self, disk: Disk, environ: Mapping[str, str]) -> None:
-        self._file = JsonFile(disk, f"{paths.tui_state_folder(environ)}/merges.json", _MAX_FILE_BYTES)
+        self._file = open_merge_file(disk, environ)
 
     def load(self) -> tuple[MergeJob, ...]:
         with _convert_disk_errors_to_refusals():
             return self._file.read_or_default_only_if_missing(_parse_jobs, ())
 
     def save(self, jobs: Iterable[MergeJob]) -> None:
-        # Each entry is ASCII JSON text, because a path or branch name that is not UTF-8 has no form in strict JSON.
+        # Each job is a JSON string inside the JSON file. `json.dumps` escapes a path or branch name that is not valid
+        # UTF-8, which the file's strict JSON could not hold.
+        entries = [json.dumps(json_values.encode_value(job)) for job in jobs]
         with _convert_disk_errors_to_refusals():
-            self._file.write_or_raise_user_error(
-                {"merges": [json.dumps(json_values.encode_value(job)) for job in jobs]}
-            )
+            self._file.write_or_raise_user_error({"merges": entries})
 
 
 @contextmanager

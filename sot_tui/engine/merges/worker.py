@@ -7,17 +7,21 @@ Either way, the next engine runs the merge again.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.base.json_values import decode_value
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.json_values import decode_stored, decode_value
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.command_types.merges import PreviewMerges, UndoMerge
 from sot_tui.engine.jobs.worker_main import ProgressReporter, WorkerConnection, receive_and_run_one_task
 from sot_tui.engine.merges import execution, previews
 from sot_tui.engine.merges.store import MergeJob
+from sot_tui.github.values import CombinedRequest
 from sot_tui.work import discard_worktree
-from sot_tui.work.merge.context import MergeContext
+from sot_tui.work.merge.context import MergeContext, MergeResult
+from sot_tui.work.pulls.combined import following
 from sot_tui.work.remove_worktree import RemovalConsent
 
 if TYPE_CHECKING:
@@ -40,24 +44,43 @@ def _run_merge_task(engine: WorkerConnection, task: dict[str, Any]) -> object:
                 previews.AgentToMerge(key, name, folder, tuple(topics), task.get("tasks", {}).get(key, ""))
                 for key, name, folder, *topics in task["agents"]
             ]
-            request = PreviewMerges((), task["into"], task.get("delete_ignored", False), task.get("files"))
-            return previews.preview_merges(home, agents, engine.list_agents_with_folders(), request)
+            request = PreviewMerges(
+                (), task["into"], task.get("delete_ignored", False), task.get("files"), task.get("for_request", False)
+            )
+            occupants = engine.list_agents_with_folders()
+            return previews.preview_merges(home, agents, occupants, request, task.get("task_titles", {}))
         case "plan undo":
             return previews.preview_undo(home, task["folder"], engine.list_agents_with_folders())
         case "discard":
             return discard_worktree.discard_worktree_of_removed_agent(
                 home, task["folder"], RemovalConsent(tuple(task.get("ignored", ())))
             )
+        case "follow":
+            end = following.follow_request(context, task["common"], decode_stored(CombinedRequest, task["request"]))
+            return [end] if end else []
+        case "withdraw":
+            return following.withdraw_request(context, decode_stored(CombinedRequest, task["request"]))
         case "undo":
             return execution.undo_confirmed_merge(context, decode_value(UndoMerge, task["command"], lenient=True))
+    return _land_jobs(engine, context, task)
+
+
+def _land_jobs(engine: WorkerConnection, context: MergeContext, task: dict[str, Any]) -> object:
     # A released engine that is still running sends one job, and takes one tree and one result.
-    is_single, reporter = "job" in task, ProgressReporter(engine)
+    is_single = "job" in task
+    reporter = ProgressReporter(engine)
     jobs = decode_value(tuple[MergeJob, ...], [task["job"]] if is_single else task["jobs"], lenient=True)
 
     def store_leftovers(trees: Mapping[str, str]) -> None:
         engine.call_engine_function("leftovers", trees[jobs[0].id] if is_single else trees)
 
+    def report_staying(failures: Mapping[str, MergeResult]) -> None:
+        if failures and task.get("takes_staying"):  # a released engine does not know this call
+            with suppress(RefusedError):  # the next progress report finds that the engine has gone
+                engine.call_engine_function("staying", failures)
+
     context = context._replace(
+        on_staying=report_staying,
         on_output=reporter.add_output,
         on_stage=reporter.set_stage,
         is_cancelled=reporter.is_cancelled,

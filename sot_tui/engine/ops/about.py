@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 from sot_tui.base import paths
 from sot_tui.engine.ops.admission import ClientRole
 from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest
-from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.capsule_protocol import PROTOCOL_VERSION
+from sot_tui.engine.rows.environment import agent_accounts
 from sot_tui.wire.client import PROTOCOL
 
 if TYPE_CHECKING:
@@ -94,7 +94,7 @@ async def list_accounts(context: OpContext, _request: OpRequest) -> OpReply:
 def _list_accounts_with_login_status(environ: Mapping[str, str]) -> list[dict[str, object]]:
     return [
         {"name": name, "kinds": ["claude"], "logged_in": {"claude": os.path.isfile(f"{folder}/{_CREDENTIALS_FILE}")}}
-        for name, folder in launch.list_accounts(environ)
+        for name, folder in agent_accounts.list_accounts(environ)
     ]
 
 

@@ -33,7 +33,7 @@ class ClientRole(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class ClientHello:
-    """How a client identifies itself in its first frame. All strings are untrusted."""
+    """How a client identifies itself in its first frame. The client chooses every string, so none is trusted."""
 
     client_id: str
     protocol: int
@@ -69,7 +69,8 @@ class HandshakeValidator:
     """Checks a client's first message (hello) against this daemon's protocol version, host and message folder."""
 
     def __init__(self, version: str, host: str, comm_home: str) -> None:
-        self._version, self._host = version, host
+        self._version = version
+        self._host = host
         self._comm_home = frames.encode_utf8(comm_home).decode()  # a path may hold bytes that no frame can carry
 
     def validate(self, frame: DaemonFrame) -> ClientHello | HandshakeRejection:
@@ -182,6 +183,7 @@ def _parse_integer_field(payload: dict[str, Any], key: str) -> int:
     value = payload.get(key)
     if value is None:
         return 0
+    # In Python a bool is an int.
     if not isinstance(value, int) or isinstance(value, bool) or not 0 <= value < 1 << 63:
         raise _InvalidHelloField(f"{key} is no whole number")
     return value

@@ -38,7 +38,9 @@ class RemoteCommandResultCache:
 
     def __init__(self) -> None:
         self._receipts: dict[str, tuple[float, asyncio.Future[RemoteCommandOutcome]]] = {}
+        """By command id, oldest first: when the id was first seen, and the command's outcome."""
         self._forgotten_until = float("-inf")
+        """The time of the newest receipt that was dropped to make room."""
 
     def reserve_command_id(self, command_id: str, now: float) -> asyncio.Future[RemoteCommandOutcome] | None:
         """Reserve a command id and return a future for its outcome, or None if that id already ran or was cancelled."""
@@ -55,9 +57,12 @@ class RemoteCommandResultCache:
 
         An id that has not arrived yet is cancelled, so that the command cannot run later.
         """
+        # A command from before the oldest receipt may have run and been forgotten.
         is_certain = sent_at > self._forgotten_until
-        if cancelled := self.reserve_command_id(command_id, now):
+        cancelled = self.reserve_command_id(command_id, now)
+        if cancelled:
             cancelled.set_result(
                 RemoteCommandOutcome(CommandRunStatus.NOT_RUN if is_certain else CommandRunStatus.UNKNOWN)
             )
-        return await asyncio.shield(self._receipts[command_id][1])
+        _, outcome = self._receipts[command_id]
+        return await asyncio.shield(outcome)

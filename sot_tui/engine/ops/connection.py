@@ -11,7 +11,7 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from sot_tui.engine.ops.admission import ClientHello, ClientRole
 from sot_tui.fleet.values import Fleet
@@ -20,7 +20,6 @@ from sot_tui.wire import client as wire
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Mapping, Sequence
 
-    from sot_tui.engine.ops.terminal_relay import TerminalRelay
 
 WRITE_SECS = 10.0
 """How long a peer may take to read one frame (docs/reference/socket.md)."""
@@ -28,7 +27,9 @@ EVENTS_BYTES = 4 << 20
 """The most bytes of events that may be queued for a peer before it is dropped."""
 PENDING_LIMIT = 64
 """The most concurrent requests per connection. At the limit, no further request is read."""
-_CHUNK = 1 << 16
+_BLOB_CHUNK_BYTES = 1 << 16
+_CLOSE_SECS = 1
+"""How long a closing connection waits for the peer to read the rest."""
 _ANONYMOUS_HELLO = ClientHello(client_id="", protocol=0, role=ClientRole.CLI)
 
 
@@ -40,6 +41,16 @@ class _QueuedFrame(NamedTuple):
     data: bytes
     sent: asyncio.Future[bool] | None
     """Resolves, once the frame is written or the peer is gone, to whether any of it was sent. None for an event."""
+
+
+class RelayedTerminal(Protocol):
+    """A channel to an agent's terminal. `terminal_relay.py` implements it."""
+
+    def forward_input(self, text: str) -> None: ...
+
+    def acknowledge_screen_updates(self, count: int) -> None: ...
+
+    def close(self) -> None: ...
 
 
 class PeerConnection:
@@ -66,12 +77,14 @@ class PeerConnection:
         """The remaining text of multi-part replies, by ticket."""
         self.write_pauses = 0
         """How many lock recovery dialogs the client has open. Each pauses the engine's own registry writes."""
-        self.terminals: dict[int, TerminalRelay] = {}
+        self.terminals: dict[int, RelayedTerminal] = {}
         """The terminals that are relayed to the client, by channel."""
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self.pending = asyncio.Semaphore(PENDING_LIMIT)
+        """One slot for each request that this peer may have open at a time."""
         self.drop_reason = ""
-        self._reader, self._writer = reader, writer
+        self._reader = reader
+        self._writer = writer
         self._outgoing: deque[_QueuedFrame] = deque()
         self._waiting_bytes = 0
         self._has_outgoing = asyncio.Event()
@@ -86,13 +99,15 @@ class PeerConnection:
         """
         if self._closed or name in self._tasks:
             return False
-        task = self._tasks[name] = asyncio.create_task(work(), name=f"sot-peer-{name}")
+        task = asyncio.create_task(work(), name=f"sot-peer-{name}")
+        self._tasks[name] = task
         task.add_done_callback(lambda _: self._drop_connection_if_task_failed(name))
         return True
 
     def _drop_connection_if_task_failed(self, name: str) -> None:
         task = self._tasks.pop(name)
-        if not task.cancelled() and (error := task.exception()):
+        error = None if task.cancelled() else task.exception()
+        if error:
             self.abort_connection(f"{name} failed: {type(error).__name__}: {error}")
 
     # -- reading -------------------------------------------------------------------------------------------------------
@@ -129,7 +144,7 @@ class PeerConnection:
         """Read and discard the raw bytes that follow a frame."""
         while count:
             try:
-                part = await self._reader.read(min(count, _CHUNK))
+                part = await self._reader.read(min(count, _BLOB_CHUNK_BYTES))
             except OSError as error:
                 raise ConnectionDropped("") from error
             if not part:
@@ -153,8 +168,9 @@ class PeerConnection:
 
     def cancel_queued_frame(self, sent: asyncio.Future[bool]) -> bool:
         """Remove a frame from the outgoing queue. Return False if it is already being sent."""
-        remaining = deque(out for out in self._outgoing if out.sent is not sent)
-        withdrawn, self._outgoing = len(remaining) < len(self._outgoing), remaining
+        remaining = deque(frame for frame in self._outgoing if frame.sent is not sent)
+        withdrawn = len(remaining) < len(self._outgoing)
+        self._outgoing = remaining
         sent.cancel()
         return withdrawn
 
@@ -177,9 +193,9 @@ class PeerConnection:
             while self._outgoing and not self._closed:
                 await self._write_frame(self._outgoing.popleft())
 
-    async def _write_frame(self, out: _QueuedFrame) -> None:
+    async def _write_frame(self, frame: _QueuedFrame) -> None:
         try:
-            self._writer.write(out.data)
+            self._writer.write(frame.data)
             async with asyncio.timeout(WRITE_SECS):
                 await self._writer.drain()
         except TimeoutError:
@@ -187,14 +203,14 @@ class PeerConnection:
         except OSError:
             self.abort_connection("")
         finally:
-            if out.sent is None:
-                self._waiting_bytes -= len(out.data)
-            elif not out.sent.done():
-                out.sent.set_result(True)
+            if frame.sent is None:
+                self._waiting_bytes -= len(frame.data)
+            elif not frame.sent.done():
+                frame.sent.set_result(True)
 
     async def flush(self) -> None:
         """Wait until all queued frames have been written."""
-        await self.send(b"")
+        await self.send(b"")  # frames are written in order, so this empty one finishes last
 
     def abort_connection(self, reason: str) -> None:
         """Abort the connection at once, and wake all callers that are waiting for a frame to be written."""
@@ -203,27 +219,34 @@ class PeerConnection:
         self.drop_reason = reason
         if not self._writer.transport.is_closing():  # a pipe that has already closed cannot be aborted
             self._writer.transport.abort()
-        self._discard_outgoing_queue()
+        self._shut_down()
 
-    def _discard_outgoing_queue(self) -> None:
-        """Stop sending, end the tasks that send, and resolve the futures of all queued frames to False."""
+    def _shut_down(self) -> None:
+        """Mark the connection as closed, and end its tasks, relayed terminals and queued frames.
+
+        The caller closes the socket.
+        """
         self._closed = True
         for task in self._tasks.values():
             task.cancel()
         for terminal in self.terminals.values():
             terminal.close()
+        self._discard_outgoing_queue()
+        self._has_outgoing.set()  # wakes the write loop, so that it ends
+
+    def _discard_outgoing_queue(self) -> None:
+        """Drop the queued frames, and tell those who wait for one that it was not sent."""
         while self._outgoing:
-            out = self._outgoing.popleft()
-            if out.sent is not None and not out.sent.done():
-                out.sent.set_result(False)
-        self._has_outgoing.set()
+            frame = self._outgoing.popleft()
+            if frame.sent is not None and not frame.sent.done():
+                frame.sent.set_result(False)
 
     async def close(self) -> None:
         """Close the connection once the data already written has been flushed."""
         if not self._closed:
-            self._discard_outgoing_queue()
+            self._shut_down()
             self._writer.close()
         with suppress(OSError, TimeoutError):
-            async with asyncio.timeout(1):
+            async with asyncio.timeout(_CLOSE_SECS):
                 await self._writer.wait_closed()
         self._writer.transport.abort()

@@ -16,7 +16,8 @@ from typing import Any
 from sot_tui.base import json_values
 from sot_tui.fleet.values import Fleet
 
-HEARTBEAT_SECS, LOCAL_HEARTBEAT_SECS = 4.0, 2.0
+HEARTBEAT_SECS = 4.0
+LOCAL_HEARTBEAT_SECS = 2.0
 """The longest pause between two deltas, for a window on another machine and on this one."""
 
 
@@ -28,7 +29,8 @@ def compute_fleet_delta(old: Fleet, newer: Fleet, *, by_field: bool = False) -> 
     result: dict[str, Any] = {}
     for name, before, after in zip(Fleet._fields, old, newer, strict=True):
         if isinstance(before, Mapping) and isinstance(after, Mapping):
-            if change := _compute_mapping_delta(before, after, by_field=by_field):
+            change = _compute_mapping_delta(before, after, by_field=by_field)
+            if change:
                 result[name] = change
         elif _values_differ(before, after):
             if by_field and _is_named_tuple(before) and _is_named_tuple(after):
@@ -69,12 +71,14 @@ def _compute_mapping_delta(before: Mapping[str, Any], after: Mapping[str, Any], 
     put = {key: value for key, value in after.items() if key not in before or _values_differ(before[key], value)}
     gone = [key for key in before if key not in after]
     delta: dict[str, Any] = {}
-    if by_field and (patched := [key for key, value in put.items() if key in before and _is_named_tuple(value)]):
+    patched = [key for key, value in put.items() if key in before and _is_named_tuple(value)] if by_field else []
+    if patched:
         delta["patch"] = {key: _encode_changed_fields(before[key], put.pop(key)) for key in patched}
     if put:
         delta["put"] = {key: json_values.encode_value(value) for key, value in put.items()}
     if gone:
         delta["gone"] = gone
+    # The receiver appends new keys to those that it keeps, so the order is sent only if it differs from that.
     order = list(after)
     if [*(key for key in before if key in after), *(key for key in put if key not in before)] != order:
         delta["order"] = order

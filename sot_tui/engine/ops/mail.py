@@ -34,21 +34,26 @@ NOTICE_CHARS = 300
 async def deliver_message_to_inbox(context: OpContext, request: OpRequest) -> OpReply:
     """Deliver a message to an inbox. Replies ok only once the line is flushed to disk."""
     message = parse_delivery_request(request.payload)
-    return await refuse_impersonation(context, request, request.get_string("from")) or build_delivery_reply(
-        await context.filer.deliver_message(message)
-    )
+    denied = await refuse_impersonation(context, request, request.get_string("from"))
+    if denied:
+        return denied
+    return build_delivery_reply(await context.filer.deliver_message(message))
 
 
 async def refuse_impersonation(context: OpContext, request: OpRequest, name: str) -> OpReply | None:
     """Return a refusal if an agent tries to act under the user's address, or a name that could be mistaken for it."""
-    pid, handle = request.peer.pid, "".join(re.findall(r"[a-z0-9._-]+", name[:200].lower())[:1])
+    pid = request.peer.pid
+    # Only the first word counts, so that other characters around the user's address do not get it past this check.
+    first_word = re.search(r"[a-z0-9._-]+", name[:200].lower())
+    handle = first_word[0] if first_word else ""
     resembles_operator = handle.startswith(operators.PREFIX) or handle == context.client.fleet.operator.lower()
     if not (handle and resembles_operator) or pid in {0, context.home.procs.pid()}:
         return None
     reason = await context.in_thread(lambda: operators.explain_why_user_address_is_refused(context.home, handle, pid))
-    if reason:
-        context.client.log_refused_caller(f"acting as @{handle}", identify_command_sender(request.peer), reason)
-    return build_error_reply("not_a_person", reason) if reason else None
+    if not reason:
+        return None
+    context.client.log_refused_caller(f"acting as @{handle}", identify_command_sender(request.peer), reason)
+    return build_error_reply("not_a_person", reason)
 
 
 def parse_delivery_request(payload: object) -> DeliveryRequest:
@@ -63,21 +68,22 @@ def parse_delivery_request(payload: object) -> DeliveryRequest:
 
 
 def build_delivery_reply(outcome: InboxDeliverySuccess | InboxDeliveryFailure) -> OpReply:
-    return (
-        build_error_reply(outcome.code, outcome.sentence)
-        if isinstance(outcome, InboxDeliveryFailure)
-        else OpReply({"ok": True})
-    )
+    if isinstance(outcome, InboxDeliveryFailure):
+        return build_error_reply(outcome.code, outcome.sentence)
+    return OpReply({"ok": True})
 
 
 async def broadcast_notice(context: OpContext, request: OpRequest) -> OpReply:
     """Send a short notice to every connected client and dashboard, and reply with the names of the receivers."""
-    sender, to, text = request.get_string("from"), request.get_string("to", ""), request.get_string("text")
+    sender = request.get_string("from")
+    to = request.get_string("to", "")
+    text = request.get_string("text")
     notice_id = request.as_dict().get("id")
     if to:
         message = f"agent.send carries no mail: @{to} is reached by comm.file; nothing was published"
         return build_error_reply("mail_requires_comm_file", message)
-    if denied := await refuse_impersonation(context, request, sender):
+    denied = await refuse_impersonation(context, request, sender)
+    if denied:
         return denied
     id_field = {} if notice_id is None else {"id": notice_id}
     context.roster.broadcast_event(
@@ -91,4 +97,5 @@ async def broadcast_notice(context: OpContext, request: OpRequest) -> OpReply:
 def _list_notice_recipients(context: OpContext, request: OpRequest) -> Sequence[str]:
     """Return who receives a broadcast notice: this daemon's own dashboard and all named clients but the sender."""
     named = (peer.hello.name for peer in context.roster.list_clients() if peer is not request.peer and peer.hello.name)
-    return list(dict.fromkeys([*([context.own_window] if context.own_window else []), *named]))
+    own_window = [context.own_window] if context.own_window else []
+    return list(dict.fromkeys([*own_window, *named]))

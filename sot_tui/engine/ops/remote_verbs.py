@@ -9,6 +9,7 @@ from sot_tui.agents.definition import expand_home
 from sot_tui.base.errors import SotError
 from sot_tui.engine.ops.request import OpContext, OpReply, OpRequest, build_error_reply
 from sot_tui.engine.rows import start_checks
+from sot_tui.fleet import notice_policy
 from sot_tui.fleet.queries import agent_names, turn_progress
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import UserPreferencesFile
@@ -20,9 +21,10 @@ async def get_agent_turn_status(context: OpContext, request: OpRequest) -> OpRep
 
     The request identifies the agent by `name`, or by the `key` that an earlier reply returned.
     """
-    if key := request.get_string("key", ""):
+    key = request.get_string("key", "")
+    if key:
         fleet = context.client.fleet
-        agent = next((one for one in get_roster(fleet) if one.id == key), None)
+        agent = next((listed for listed in get_roster(fleet) if listed.id == key), None)
         if agent is None:
             return OpReply({"key": key, "status": "ended", "outcome": "ended", "text": "it is not in the list"})
     else:
@@ -33,12 +35,12 @@ async def get_agent_turn_status(context: OpContext, request: OpRequest) -> OpRep
         except SotError as error:
             is_unknown = isinstance(error, agent_names.UnknownAgentError)
             return build_error_reply("unknown_agent" if is_unknown else "ambiguous_agent", error.message)
-    turn_is_due = bool(agent.mail.unread) and turn_progress.does_new_mail_start_turn(agent)
+    turn_is_due = bool(agent.mail.unread) and notice_policy.does_new_mail_start_turn(agent)
     progress = turn_progress.check_whether_turn_has_ended(
         fleet, agent, context.client.now(), turn_is_due=turn_is_due, awaits_reply=False
     )
     handle = agent.address if agent.is_registered else None
-    checked = turn_progress.include_check(progress, agent, context.client.now())
+    checked = turn_progress.include_check(progress, fleet, agent, context.client.now())
     return OpReply({"key": agent.id, "handle": handle, **progress._asdict(), "checked": checked._asdict()})
 
 
@@ -49,7 +51,8 @@ async def get_project_and_saved_arguments(context: OpContext, request: OpRequest
 
 def _build_project_info_reply(context: OpContext, typed: str) -> OpReply:
     folder = expand_home(typed, context.environ)
-    if refusal := start_checks.check_folder_path_valid(folder):
+    refusal = start_checks.check_folder_path_valid(folder)
+    if refusal:
         return build_error_reply(refusal.code, f"{context.host}: {refusal.sentence}")
     project = identity.find_project(context.home, {}, folder)
     return OpReply(

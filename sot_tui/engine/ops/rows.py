@@ -44,31 +44,36 @@ async def assign_terminal_address(context: OpContext, request: OpRequest) -> OpR
 
     Without a `workspace_id`, only check that no terminal has that address. See docs/reference/socket.md.
     """
-    row, handle = request.get_string("workspace_id", ""), request.get_string("handle")
+    row = request.get_string("workspace_id", "")
+    handle = request.get_string("handle")
     if row:
-        if denied := await refuse_impersonation(context, request, handle):
-            return denied
-        previous_holder = context.rows.find_terminal(context.rows.addresses.find_row_id_by_handle(handle))
-        error = await context.rows.assign_mail_address(row, handle)
-        if error is None and previous_holder and previous_holder.id != row:
-            _log_action_on_agent(
-                context, await _describe_caller_for_log(context, request), f"took @{handle} from", previous_holder
-            )
-        new_holder = context.rows.find_terminal(row) if error is None else None
-        if (
-            new_holder
-            and await context.in_thread(lambda: processes.find_row_id_of_process(request.peer.pid)) != new_holder.id
-        ):
-            _log_action_on_agent(
-                context, await _describe_caller_for_log(context, request), f"gave @{handle} to", new_holder
-            )
-        return build_terminal_refusal_reply(error) if error is not None else OpReply({"ok": True})
+        return await _give_address_to_terminal(context, request, row, handle)
     if not names.is_file_safe_handle(handle):
         return build_error_reply("bad_handle", f'invalid handle: "{handle}"')
     holder = context.rows.addresses.find_row_id_by_handle(handle)
     if not holder:
         return OpReply({"ok": True})
     return build_error_reply("held_by_row", f"@{handle} is held by a row", held_by_row=holder, row=holder)
+
+
+async def _give_address_to_terminal(context: OpContext, request: OpRequest, row: str, handle: str) -> OpReply:
+    denied = await refuse_impersonation(context, request, handle)
+    if denied:
+        return denied
+    previous_holder = context.rows.find_terminal(context.rows.addresses.find_row_id_by_handle(handle))
+    error = await context.rows.assign_mail_address(row, handle)
+    if error is not None:
+        return build_terminal_refusal_reply(error)
+    if previous_holder and previous_holder.id != row:
+        author = await _describe_caller_for_log(context, request)
+        _log_action_on_agent(context, author, f"took @{handle} from", previous_holder)
+    new_holder = context.rows.find_terminal(row)
+    if new_holder:
+        callers_row = await context.in_thread(lambda: processes.find_row_id_of_process(request.peer.pid))
+        if callers_row != new_holder.id:  # an agent that joins in its own terminal is routine
+            author = await _describe_caller_for_log(context, request)
+            _log_action_on_agent(context, author, f"gave @{handle} to", new_holder)
+    return OpReply({"ok": True})
 
 
 async def list_rows(context: OpContext, _request: OpRequest) -> OpReply:
@@ -101,12 +106,14 @@ async def create_row(context: OpContext, request: OpRequest) -> OpReply:
         arguments=_parse_agent_arguments(request),
         replaces_ended=request.get_bool("replace_ended"),
     )
-    if denied := await refuse_impersonation(context, request, wanted.agent_name):
+    denied = await refuse_impersonation(context, request, wanted.agent_name)
+    if denied:
         return denied
     author = await _describe_caller_for_log(context, request)
     from_user = bool(wanted.asker) and not author
-    table = catalog.get_agent_definition(wanted.agent or catalog.DEFAULT.key)
-    if problem := arguments.find_agent_start_argument_error(table, wanted.arguments, from_user=from_user):
+    definition = catalog.get_agent_definition(wanted.agent or catalog.DEFAULT.key)
+    problem = arguments.find_agent_start_argument_error(definition, wanted.arguments, from_user=from_user)
+    if problem:
         return build_error_reply("bad_arguments", problem)
     row = await context.rows.create_terminal(wanted)
     if isinstance(row, TerminalRequestRefused):
@@ -153,7 +160,8 @@ async def record_terminal_viewed(context: OpContext, request: OpRequest) -> OpRe
     Its finished turn is marked as seen (`done` is cleared) only if the request sets `read`. See
     docs/reference/socket.md.
     """
-    key, read = request.get_string("workspace_id", ""), request.get_bool("read")
+    key = request.get_string("workspace_id", "")
+    read = request.get_bool("read")
     row = context.rows.find_terminal(key) if key else None
     if row is None:
         return OpReply({})
@@ -171,7 +179,8 @@ class TerminalTypingHandler:
 
     async def __call__(self, context: OpContext, request: OpRequest) -> OpReply:
         """Type bytes into an agent terminal, followed by Enter if requested (docs/reference/socket.md)."""
-        key, enter = request.get_string("workspace_id"), request.get_bool("enter")
+        key = request.get_string("workspace_id")
+        enter = request.get_bool("enter")
         row = context.rows.find_terminal(key)
         if row is None:
             return _build_unknown_terminal_reply(key)
@@ -196,6 +205,10 @@ class TerminalTypingHandler:
     async def _resume_if_stopped_and_type(
         context: OpContext, request: OpRequest, row: Row, data: bytes, *, by_session: bool
     ) -> OpReply:
+        """Type into a terminal, restarting it first if it is stopped. `by_session` means that an agent is the caller.
+
+        Anyone may type into a plain shell. Only the user may type where an agent runs or a dialog is open.
+        """
         if await _is_terminal_stopped(context, row.id):
             resumed = await context.rows.restarts.restart_agent(row.id)
             if isinstance(resumed, TerminalRequestRefused):
@@ -210,13 +223,13 @@ class TerminalTypingHandler:
         is_guarded = fleet_row and (
             fleet_row.report.is_blocked or fleet_row.screen.is_blocked or agent_kind_in_terminal(fleet_row)
         )
-        if (is_guarded or row.agent != catalog.SHELL.key) and (
-            denied := await refuse_unless_peer_is_user(context, request.peer)
-        ):
-            context.client.log_refused_caller(
-                f"typing into '{row.slug}'", identify_command_sender(request.peer), str(denied.payload["error"])
-            )
-            return denied
+        if is_guarded or row.agent != catalog.SHELL.key:
+            denied = await refuse_unless_peer_is_user(context, request.peer)
+            if denied:
+                context.client.log_refused_caller(
+                    f"typing into '{row.slug}'", identify_command_sender(request.peer), str(denied.payload["error"])
+                )
+                return denied
         result = await context.rows.screens.type_input(row.id, data, enter=request.get_bool("enter"))
         if isinstance(result, TerminalRequestRefused):
             return build_terminal_refusal_reply(result)
@@ -250,7 +263,8 @@ async def _describe_caller_for_log(context: OpContext, request: OpRequest) -> st
             user_check.explain_why_caller_is_not_user(context.home, context.environ, pid),
         )
     )
-    if row_id and (row := context.rows.find_terminal(row_id)):
+    row = context.rows.find_terminal(row_id) if row_id else None
+    if row:
         return f"process {pid} of agent '{row.slug}'"
     return f"process {pid} ({reason})" if reason else ""
 
@@ -293,8 +307,8 @@ def _build_unknown_terminal_reply(key: str) -> OpReply:
 
 def _serialize_terminal(context: OpContext, row: Row, parsed_registry: registry.Registry | None) -> dict[str, object]:
     handle = context.rows.addresses.get_mail_address(row)
-    entry = (parsed_registry.entry(handle) if parsed_registry is not None and handle else None) or {}
-    if not registry.entry_belongs_to_host(entry, context.host):
+    entry = parsed_registry.entry(handle) if parsed_registry is not None and handle else None
+    if entry is None or not registry.entry_belongs_to_host(entry, context.host):
         entry = {}
     return {
         "workspace_id": row.id,

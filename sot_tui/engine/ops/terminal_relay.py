@@ -33,7 +33,9 @@ PUSHED_SCREEN_ID = 0
 """The request id of the screens that the relay requests. Clients count theirs from 1."""
 UNACKNOWLEDGED_SCREENS = 16
 """How many screens may be on their way. That allows 60 a second at a round trip of 200 ms."""
-TYPING_SECS, TYPING_PAUSE_SECS, WATCHING_PAUSE_SECS = 0.5, 0.005, 0.1
+TYPING_SECS = 0.5
+TYPING_PAUSE_SECS = 0.005
+WATCHING_PAUSE_SECS = 0.1
 """For this long after input, screens follow each other after the first pause, and otherwise after the second."""
 _CHUNK_BYTES = 1 << 17
 """Bytes of a channel in one frame. Escaping makes them at most six times as long."""
@@ -48,9 +50,15 @@ class TerminalRelay:
     def __init__(
         self, peer: PeerConnection, channel: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
-        self._peer, self._channel, self._reader, self._writer = peer, channel, reader, writer
-        self._changed, self._acknowledged, self._typed = asyncio.Event(), asyncio.Event(), asyncio.Event()
-        self._revision, self._unacknowledged = -1, 0
+        self._peer = peer
+        self._channel = channel
+        self._reader = reader
+        self._writer = writer
+        self._changed = asyncio.Event()
+        self._acknowledged = asyncio.Event()
+        self._typed = asyncio.Event()
+        self._revision = -1
+        self._unacknowledged = 0
         self._typed_at = -math.inf
 
     def forward_input(self, text: str) -> None:
@@ -88,6 +96,7 @@ class TerminalRelay:
             return
         if line.startswith(_PUSHED_SCREEN):
             self._revision = json.loads(line).get("revision", self._revision)
+        # The decoder holds back a character that a chunk boundary cuts in two.
         decoder = codecs.getincrementaldecoder("utf-8")("replace")
         for start in range(0, len(line), _CHUNK_BYTES):
             await self._send_event({"data": decoder.decode(line[start : start + _CHUNK_BYTES])})
@@ -96,6 +105,7 @@ class TerminalRelay:
         await self._peer.send(wire.encode_frame(0, "evt", "tui.terminal", {"channel": self._channel, **fields}))
 
     async def _request_changed_screens(self) -> None:
+        """Ask the capsule for each changed screen on the client's behalf, as fast as the client acknowledges them."""
         clock = asyncio.get_running_loop().time
         while True:
             await self._changed.wait()
@@ -113,8 +123,11 @@ class TerminalRelay:
 
 async def open_terminal(context: OpContext, request: OpRequest) -> OpReply:
     """Open a channel to an agent's terminal. If it is not running, return the reason and its last screen instead."""
-    peer, row, channel = request.peer, request.get_string("row"), _require_whole_number_field(request, "channel")
-    if refusal := await window_ops.refuse_unless_peer_is_user(context, peer):
+    peer = request.peer
+    row = request.get_string("row")
+    channel = _require_whole_number_field(request, "channel")
+    refusal = await window_ops.refuse_unless_peer_is_user(context, peer)
+    if refusal:
         context.client.log_refused_caller(
             "opening a terminal", window_ops.identify_command_sender(peer), str(refusal.payload["error"])
         )
@@ -122,10 +135,12 @@ async def open_terminal(context: OpContext, request: OpRequest) -> OpReply:
     streams = await _connect_to_terminal(context, row)
     if streams is None:
         return await _describe_stopped_terminal(context, peer, row)
+    reader, writer = streams
     if channel in peer.terminals or len(peer.terminals) >= CHANNELS_LIMIT:
-        streams[1].close()
+        writer.close()
         return build_error_reply("too_many_terminals", f"no more than {CHANNELS_LIMIT} terminals can be open")
-    relay = peer.terminals[channel] = TerminalRelay(peer, channel, *streams)
+    relay = TerminalRelay(peer, channel, reader, writer)
+    peer.terminals[channel] = relay
     relay.forward_input(request.get_string("data", ""))
     if not peer.start_task(f"terminal-{channel}", relay.forward_output):
         relay.close()
@@ -140,7 +155,8 @@ def handle_terminal_event(request: OpRequest) -> None:
     relay = request.peer.terminals.get(_require_whole_number_field(request, "channel"))
     if relay is None:
         return
-    if data := request.get_string("data", ""):
+    data = request.get_string("data", "")
+    if data:
         relay.forward_input(data)
     if "shown" in request.as_dict():
         relay.acknowledge_screen_updates(_require_whole_number_field(request, "shown"))
@@ -168,7 +184,7 @@ async def _connect_to_terminal(
 
 async def _describe_stopped_terminal(context: OpContext, peer: PeerConnection, row: str) -> OpReply:
     stopped = await context.client.open_viewer(row)
-    if not isinstance(stopped, TerminalUnavailable):
+    if not isinstance(stopped, TerminalUnavailable):  # it has come up since the first attempt
         await stopped.close()
         stopped = TerminalUnavailable("it is starting")
     screen = await context.in_thread(last_screen.serialize_screen, stopped.screen) if stopped.screen else ""

@@ -17,7 +17,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
-from sot_tui.agents.doors.request_form import list_or_empty
+from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.base import json_values, processes
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import (
@@ -35,7 +35,7 @@ from sot_tui.engine.ops.command_receipts import CommandRunStatus, RemoteCommandO
 from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest, build_error_reply
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet import as_json
-from sot_tui.fleet.needs import list_items_needing_user as listed_needs
+from sot_tui.fleet.needs import list_items_needing_user
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.fleet.values import Fleet
@@ -56,6 +56,8 @@ _ID_CHARS = 64
 PUSH_PAUSE_SECS = 0.03
 """The shortest pause between two pushes, so that a burst of changes travels as one."""
 _SUSPENDED_POLL_SECS = 0.25
+_JOIN_SECS = 10.0
+_JOIN_POLL_SECS = 0.1
 _DELAY_SECS = 60.0
 """The longest that a request can have been on its way, by which the age that it states may be too low."""
 
@@ -81,27 +83,45 @@ async def get_agent_requests_awaiting_user(context: OpContext, request: OpReques
     The caller lists the ids that it already has in the `have` field, and those requests are left out.
     """
     terminal_dialogs = dict((await context.client.run_command(ReadKeyboardOnlyDialogs())).requests)
-    have, batch, chars_left = list_or_empty(request.as_dict().get("have")), list[object](), PART_CHARS
-    for need in listed_needs(context.client.fleet, terminal_dialogs, context.client.now()):
+    have = list_or_empty(request.as_dict().get("have"))
+    batch = list[object]()
+    chars_left = PART_CHARS
+    for need in list_items_needing_user(context.client.fleet, terminal_dialogs, context.client.now()):
         if need["id"] not in have:
             chars_left -= len(json.dumps(need))
+            # The first need is always sent, however long, so that the caller gets on.
             if batch and chars_left < 0:
                 break
             batch.append(need)
     return OpReply({"needs": batch, "more": chars_left < 0, "away": context.client.fleet.away})
 
 
-async def get_user_reachability(context: OpContext, _request: OpRequest) -> OpReply:
-    """Report whether an agent's question would reach the user, through an open dashboard or on the phone."""
-    home, environ, fleet = context.home, context.environ, context.client.fleet
+async def _wait_until_user_is_live(context: OpContext) -> None:
+    context.client.keep_user_reachable()
+    deadline = context.home.clock.monotonic() + _JOIN_SECS
+    while not _is_user_live(context) and context.home.clock.monotonic() < deadline:  # noqa: ASYNC110  (once per engine)
+        await asyncio.sleep(_JOIN_POLL_SECS)
+
+
+def _is_user_live(context: OpContext) -> bool:
+    fleet = context.client.fleet
+    return get_roster(fleet).at_address(fleet.operator).is_live(context.home.clock.now())
+
+
+async def get_user_reachability(context: OpContext, request: OpRequest) -> OpReply:
+    """Report whether the user is at a dashboard or can answer on the phone, and whether their address is live."""
+    if isinstance(request.payload, dict) and request.payload.get("join") is True:
+        await _wait_until_user_is_live(context)
+    home = context.home
+    environ = context.environ
+    fleet = context.client.fleet
     phone = await context.in_thread(
         lambda: switch.read_phone_answer_settings(home, environ, settings.read_push_target(home, environ))
     )
     is_open = bool(context.own_window) or any(peer.window for peer in context.roster.list_clients())
-    is_live = get_roster(fleet).at_address(fleet.operator).is_live(home.clock.now())
     works = phone and not any(fault.duty == "answers" for fault in fleet.faults)
     pushes = unhooked_needs.list_sessions_answerable_by_phone(fleet) if works else []
-    return OpReply({"window": is_open, "phone": bool(phone), "live": is_live, "pushes": pushes})
+    return OpReply({"window": is_open, "phone": bool(phone), "live": _is_user_live(context), "pushes": pushes})
 
 
 def identify_command_sender(peer: PeerConnection) -> CommandOrigin:
@@ -117,11 +137,9 @@ def identify_command_sender(peer: PeerConnection) -> CommandOrigin:
 async def refuse_unless_peer_is_user(context: OpContext, peer: PeerConnection) -> OpReply | None:
     """Return an error reply if the client process is not run by the user (an agent, for example); otherwise None."""
     reason = await context.in_thread(user_check.explain_why_caller_is_not_user, context.home, context.environ, peer.pid)
-    return (
-        build_error_reply(NOT_A_PERSON, f"only a person may do this, and not this process: {reason}")
-        if reason
-        else None
-    )
+    if not reason:
+        return None
+    return build_error_reply(NOT_A_PERSON, f"only a person may do this, and not this process: {reason}")
 
 
 def _subscribe_to_fleet(context: OpContext, peer: PeerConnection, newest: Fleet) -> None:
@@ -148,7 +166,8 @@ async def register_dashboard_connection(context: OpContext, request: OpRequest) 
 
 async def get_fleet_delta(context: OpContext, request: OpRequest) -> OpReply:
     """Return the changes to the agents' state since this connection last fetched it, or the whole state at first."""
-    newest, previous = context.client.fleet, request.peer.last_sent_fleet
+    newest = context.client.fleet
+    previous = request.peer.last_sent_fleet
     request.peer.last_sent_fleet = newest
     text = await context.in_thread(
         lambda: json.dumps(fleet_deltas.compute_fleet_delta(previous, newest), separators=(",", ":"))
@@ -168,9 +187,8 @@ async def run_command(context: OpContext, request: OpRequest) -> OpReply:
         return build_error_reply("unknown_command", f"there is no command {name!r}")
     text = request.get_string("json", "")
     try:
-        command = json_values.decode_value(
-            command_type, _parse_command_fields(text) if text else request.as_dict().get("fields") or {}
-        )
+        fields = _parse_command_fields(text) if text else (request.as_dict().get("fields") or {})
+        command = json_values.decode_value(command_type, fields)
     except json_values.JsonDecodingError as error:
         return build_error_reply("bad_command", f"{name}: {error}")
     origin = identify_command_sender(request.peer)
@@ -180,18 +198,15 @@ async def run_command(context: OpContext, request: OpRequest) -> OpReply:
         context.client.log_refused_caller(name, origin, str(denied.payload["error"]))
         return denied
     if isinstance(command, UsesCallerEnvironment):
+        # The pid comes from the kernel, whatever the command itself claims.
         command = cast("Any", replace(command, asker=request.peer.pid))
     if "once" in request.as_dict():
         return await _run_command_at_most_once(context, request, command, origin)
     outcome = await _run_command_for_peer(context, request.peer, command, origin)
     if not text:
         return OpReply({"ok": True, "outcome": json_values.encode_value(outcome)})
-    return OpReply(
-        {
-            "ok": True,
-            **split_reply_and_return_first_part(request.peer, await _encode_command_result_as_json(context, outcome)),
-        }
-    )
+    result = await _encode_command_result_as_json(context, outcome)
+    return OpReply({"ok": True, **split_reply_and_return_first_part(request.peer, result)})
 
 
 def get_command_id(request: OpRequest) -> str:
@@ -292,9 +307,11 @@ async def start_pushing_fleet_changes(context: OpContext, request: OpRequest) ->
 
 async def get_command_run_status(context: OpContext, request: OpRequest) -> OpReply:
     """Report whether a command whose reply was lost has run. If it has not, cancel it so that it cannot run later."""
-    if refusal := await refuse_if_run_by_agent(context, request.peer, request.op):
+    refusal = await refuse_if_run_by_agent(context, request.peer, request.op)
+    if refusal:
         return refusal
-    age, now = request.as_dict().get("age"), context.client.now()
+    age = request.as_dict().get("age")
+    now = context.client.now()
     if not isinstance(age, int | float):
         raise InvalidRequestPayload("`age` is not a number")
     receipt = await context.receipts.get_result_or_cancel_command(get_command_id(request), now - age - _DELAY_SECS, now)
@@ -305,7 +322,8 @@ async def get_command_run_status(context: OpContext, request: OpRequest) -> OpRe
 
 
 async def _push_fleet_changes(context: OpContext, peer: PeerConnection) -> None:
-    changed, sent = asyncio.Event(), Fleet()
+    changed = asyncio.Event()
+    sent = Fleet()
     unsubscribe = context.client.subscribe_to_changes(changed.set)
     heartbeat = fleet_deltas.HEARTBEAT_SECS if peer.hello.remote else fleet_deltas.LOCAL_HEARTBEAT_SECS
     try:
@@ -319,6 +337,7 @@ async def _push_fleet_changes(context: OpContext, peer: PeerConnection) -> None:
             text = await context.in_thread(_encode_fleet_delta, sent, newest)
             for start in range(0, len(text), PART_CHARS):
                 end = start + PART_CHARS
+                # The time marks the last part, and tells the window how far the two clocks differ.
                 last = {"now": round(context.client.now(), 3)} if end >= len(text) else {}
                 await peer.send(wire.encode_frame(0, "evt", "tui.delta", {"json": text[start:end], **last}))
             sent = newest

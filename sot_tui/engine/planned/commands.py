@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import os
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
+from sot_tui.base.config import SettingSource
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import (
@@ -28,12 +28,13 @@ from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.engine.planned import stay_awake
 from sot_tui.engine.planned.store import TaskStore
-from sot_tui.engine.rows import launch, planned_environment
+from sot_tui.engine.rows.environment import planned_environment
 from sot_tui.fleet.planned.task_file import FAILED, WAITING, StoredTask
 from sot_tui.fleet.planned.task_list import begins_with_command, quote_command
 from sot_tui.fleet.planned.values import (
     DOUBTS,
     MACHINE,
+    SANDBOX,
     TITLE_CHARS,
     PlannedTask,
     PlanWarning,
@@ -43,9 +44,11 @@ from sot_tui.fleet.planned.values import (
 from sot_tui.fleet.usage import UsagePlan
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Mapping
+    from collections.abc import AsyncIterator, Callable, Sequence
 
     from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.planned.agent_choice import AgentChoice
+    from sot_tui.engine.planned.planning import DraftPlan
 
 
 @asynccontextmanager
@@ -60,68 +63,107 @@ async def _open_store(context: CommandContext) -> AsyncIterator[TaskStore]:
 
 @command_handler(PlanTasks, rescan=False)
 async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
-    from sot_tui.engine.planned import obstacles, planning  # noqa: PLC0415  (not needed to draw the first list)
+    """Draft a plan and return it with its warnings. Unless it is a preview, also store its tasks, all or none.
+
+    A warning that needs the user's decision refuses a real plan, and is only shown in a preview.
+    """
+    from sot_tui.engine.planned import agent_choice, planning  # noqa: PLC0415  (not needed to draw the first list)
 
     core = context.core
-    read_shell = context.get(CallerEnvironmentResolver).read_shell
-    shell = await read_shell(command.asker, command.root, command.agent, preview=command.preview)
-    environ = launch.choose_account(catalog.get_agent_definition(command.agent), shell.call.environ, command.account)
+    read_shell = partial(context.get(CallerEnvironmentResolver).read_shell, command.asker, command.root)
+    shells = {
+        key: await read_shell(key, preview=command.preview) for key in agent_choice.list_requested_agents(command)
+    }
+    shell = shells[command.agent]
+    environ = agent_choice.choose_environment(command, command.agent, shell.call)
     async with _open_store(context) as store:
         if command.id in store.contents.plans:
             return TaskPlan(good=True, sentence="These tasks were already planned")
         parse_tries(str(command.tries))
         if command.time_limit is None:
             command = replace(command, time_limit=int(core.settings.config.get_seconds("time_limit")))
-        login = _find_login_folder(command, environ)
-        when = await context.get(ConditionJudge).resolve(
-            command.when, plan=UsagePlan(command.agent, login), preview=command.preview
-        )
+        account = UsagePlan(command.agent, agent_choice.find_login_folder(command.agent, environ))
+        when = await context.get(ConditionJudge).resolve(command.when, plan=account, preview=command.preview)
         draft = await context.in_thread(
             partial(planning.draft_plan, core, environ, replace(command, when=when), store.contents)
         )
-        if not (tasks := draft.tasks):
+        if not draft.tasks:
             return TaskPlan(command.preview, draft.why_empty, reading=draft.reading)
-        check_limits([task.text for task in (*core.fleet.planned.values(), *tasks)])
-        warnings = draft.warnings + await context.in_thread(partial(obstacles.list_obstacles, core, environ, tasks[0]))
+        check_limits([task.text for task in (*core.fleet.planned.values(), *draft.tasks)])
+        project = draft.tasks[0].project
+        calls = {key: shell.call for key, shell in shells.items()}
+        choice = await context.in_thread(partial(agent_choice.AgentChoice, core.home, command, calls, project))
+        stored = choice.assign(draft.tasks, draft.lines)
+        warnings = await context.in_thread(partial(_list_warnings, core, draft, choice))
         warnings += tuple(PlanWarning("shell", note, "Otherwise the tasks go without") for note in shell.notes)
         if not command.preview:
-            if doubt := next((one for one in warnings if one.topic in DOUBTS), None):
-                raise RefusedError(doubt.problem)
-            pairs = zip(tasks, draft.keys, strict=True)
-            stored = [StoredTask(task, login=login, size=command.size, keys=keys) for task, keys in pairs]
+            if refusal := next((warning for warning in warnings if warning.topic in {*DOUBTS, SANDBOX}), None):
+                raise RefusedError(refusal.problem)
+            stored = [one._replace(size=command.size, keys=keys) for one, keys in zip(stored, draft.keys, strict=True)]
+            await context.in_thread(choice.remember_mode)
             with planned_environment.keep_environment(core.environ, shell.variables, stored) as kept:
                 await store.save(*kept, plan=command.id)
-            core.apply_event(LogOnlyEvent(EventTopic.ROW, f"planned {len(tasks)} in {tasks[0].project}"))
+            core.apply_event(LogOnlyEvent(EventTopic.ROW, f"planned {len(stored)} in {project}"))
+    tasks = [one.task for one in stored]
+    return TaskPlan(
+        good=True,
+        sentence=await _describe_night(context, command, warnings, list(choice.agents)),
+        tasks=tuple(task._replace(text=task.title) for task in tasks),
+        warnings=warnings,
+        reading=draft.reading,
+        shown_text=tasks[command.shown - 1].text if 0 < command.shown <= len(tasks) else "",
+        time_limit=tasks[0].time_limit,
+        is_time_limit_set=core.settings.config.sources["time_limit"] is not SettingSource.DEFAULT,
+        agents=tuple(choice.agents.values()),
+        installed_agents=choice.installed,
+    )
+
+
+def _list_warnings(core: EngineCore, draft: DraftPlan, choice: AgentChoice) -> tuple[PlanWarning, ...]:
+    from sot_tui.engine.planned import obstacles  # noqa: PLC0415  (as above)
+
+    task = draft.tasks[0]
+    warnings = [*draft.warnings, *choice.warnings]
+    for key, agent in choice.agents.items():
+        warnings += obstacles.list_questions(agent, choice.environments[key], task.project)
+    return (*warnings, *obstacles.list_obstacles(core, task))
+
+
+async def _describe_night(
+    context: CommandContext, command: PlanTasks, warnings: Sequence[PlanWarning], agents: Sequence[str]
+) -> str:
+    core = context.core
     stays_awake = await context.in_thread(partial(stay_awake.can_prevent_sleep, core.environ))
     survives_reboot = all(warning.topic != MACHINE for warning in warnings)
-    how = (
+    text = (
         f"Up to {core.settings.config.values['max_working']} agents work at a time, and go on after a usage limit"
         f"{', an overload or a reboot' if survives_reboot else ' or an overload'}. "
         f"{'This machine is kept' if stays_awake else 'You must keep this machine'} awake. "
-        "Nothing is merged."
+        f"{_describe_allowance(agents)}Nothing is merged."
     )
     if command.tries > 1:
-        how += f" Each task has up to {command.tries} tries."
+        text += f" Each task has up to {command.tries} tries."
     if command.review:
-        how += " After a pass, the task and its code go to the reviewer's provider."
-    shown = tasks[command.shown - 1].text if 0 < command.shown <= len(tasks) else ""
-    titled = tuple(task._replace(text=task.title) for task in tasks)
-    return TaskPlan(True, how, titled, warnings, draft.reading, shown, tasks[0].time_limit)
+        text += " After a pass, the task and its code go to the reviewer's provider."
+    return text
 
 
-def _find_login_folder(command: PlanTasks, environ: Mapping[str, str]) -> str:
-    """Return what the agent's session will report as its account."""
-    table = catalog.get_agent_definition(command.agent)
-    folder = os.path.normpath(table.config_folder(environ))
-    return "" if folder == os.path.normpath(table.config_folder({**environ, table.folder_variable: ""})) else folder
+def _describe_allowance(agents: Sequence[str]) -> str:
+    """Return the sentence about messages that need no approval, with a space after it; "" if no agent gets that."""
+    allowed = [table.name for table in catalog.PROTOCOL_AGENTS if table.key in agents]
+    if not allowed:
+        return ""
+    tasks = "Tasks" if len(allowed) == len(agents) else f"Tasks of {' and '.join(allowed)}"
+    return f"{tasks} may write to you and to each other without asking. "
 
 
 @command_handler(ChangeTask, rescan=False)
 async def _change_task(context: CommandContext, command: ChangeTask) -> CommandOutcome:
+    """Change a task's text or condition, which also lets a failed one try again, or move it in the list."""
     async with _open_store(context) as store:
         stored = store.require_unstarted(command.id)
         task = _replace_text(stored.task, command.text.strip() or stored.task.text)
-        check_limits([one.text for one in {**context.core.fleet.planned, task.id: task}.values()])
+        check_limits([other.text for other in {**context.core.fleet.planned, task.id: task}.values()])
         if command.when is not None:
             plan = UsagePlan(task.agent, stored.login)
             task = task._replace(when=await context.get(ConditionJudge).resolve(command.when, task.folder, plan))
@@ -129,12 +171,13 @@ async def _change_task(context: CommandContext, command: ChangeTask) -> CommandO
             stored = stored._replace(stage=WAITING)
             task = task._replace(note="", is_held=False, held_since=0.0)
         # Tasks that need the user are listed elsewhere, so a move passes over them.
-        order = [one for one in store.tasks.values() if one.task.id == task.id or _is_in_line(one)]
-        positions = [one.task.position for one in order]
-        del order[index := positions.index(task.position)]
+        order = [other for other in store.tasks.values() if other.task.id == task.id or _is_in_line(other)]
+        positions = [other.task.position for other in order]
+        index = positions.index(task.position)
+        del order[index]
         order.insert(min(len(order), max(0, index + command.step)), stored._replace(task=task))
         pairs = zip(order, positions, strict=True)
-        await store.save(*(one._replace(task=one.task._replace(position=position)) for one, position in pairs))
+        await store.save(*(other._replace(task=other.task._replace(position=position)) for other, position in pairs))
     return CommandOutcome(good=True)
 
 
@@ -155,7 +198,7 @@ def _is_in_line(stored: StoredTask) -> bool:
 async def _cancel_task(context: CommandContext, command: CancelTask) -> CommandOutcome:
     async with _open_store(context) as store:
         task = store.require_unstarted(command.id).task
-        waiting = (one.task for one in store.tasks.values() if one.stage in {WAITING, FAILED})
+        waiting = (stored.task for stored in store.tasks.values() if stored.stage in {WAITING, FAILED})
         ids = [other.id for other in waiting if other.is_in_list_of(task)] if command.whole_list else [task.id]
         await store.save(removed=ids)
     what = f"{len(ids)} planned tasks" if ids[1:] else f"the planned task {task.listed_as}"
@@ -164,7 +207,8 @@ async def _cancel_task(context: CommandContext, command: CancelTask) -> CommandO
 
 @command_handler(EnterTask, rescan=False)
 async def _enter_task(context: CommandContext, command: EnterTask) -> CommandOutcome:
-    if (row := context.core.fleet.rows.get(command.row)) and row.last_session:
+    row = context.core.fleet.rows.get(command.row)
+    if row and row.last_session:
         outcome = await context.run_command(ResumeRow(command.row))
         if not outcome.good:
             return outcome

@@ -22,10 +22,16 @@ _REQUIREMENT = re.compile(r"Requirements:? \d")
 
 
 class LackingFiles:
-    """`top` is the checkout in which the user plans, and `list_path` the list's own file."""
+    """The files that a list's tasks mention and that exist here, but that a new worktree would not have.
+
+    They are either not committed, or ignored by git and not copied by the project's settings. `top` is the checkout in
+    which the user plans, and `list_path` is the list's own file.
+    """
 
     def __init__(self, top: str, list_path: str, tasks: Sequence[PlannedTask]) -> None:
-        self._top, first = top, tasks[0]
+        self._top = top
+        first = tasks[0]
+        # A name may be relative to the list's folder, to the checkout, or to the folder in which the task starts.
         folders = {os.path.dirname(os.path.join(top, list_path)), top, first.root.replace(first.project, top, 1)}
         self._by_task = {task.id: self._find_references(task.text, folders) - {list_path} for task in tasks}
         names = sorted(set[str]().union(*self._by_task.values())) if first.has_worktree else []
@@ -38,9 +44,11 @@ class LackingFiles:
         self._ignored = list_names(*others) - self._uncommitted
         if self._ignored and (patterns := ignored_files.list_copy_patterns(first.project)):
             self._ignored &= list_names(*others, *(f"--exclude={pattern}" for pattern in patterns))
+        # Files that are tracked here but missing from the base are lacking too.
         self._uncommitted |= list_names("diff", "--name-only", "--no-renames", "--diff-filter=A", first.base)
 
     def _find_references(self, text: str, folders: set[str]) -> set[str]:
+        """Return the existing files that a text names, relative to the checkout."""
         names = {word.rstrip(".") for word in _PATH.findall(text) if {".", "/"} & set(word[:-1])}
         names.update(["requirements.md", "design.md"] if _REQUIREMENT.search(text) else [])
         paths = {os.path.normpath(f"{folder}/{name}") for name in names for folder in folders}
@@ -62,5 +70,6 @@ class LackingFiles:
         notes = (
             f"\n\nYour worktree lacks {name}. A copy: {store.add_file(f'{self._top}/{name}').tag}" for name in names
         )
-        store.require_copies(text := task.text + "".join(notes))
+        text = task.text + "".join(notes)
+        store.require_copies(text)
         return task._replace(text=text)

@@ -8,23 +8,31 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.agents.permission_modes import SANDBOX
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
+from sot_tui.fleet.planned.agents import name_agent
 from sot_tui.fleet.planned.values import CHECK, MACHINE, MODE, REFUSAL, SETUP, TRUST, PlanWarning
 from sot_tui.fleet.terminals import ACTIVE_PHASES
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.setup import services
-from sot_tui.work.working_copy import question
+from sot_tui.work.working_copy import isolation, question
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from sot_tui.engine.core import EngineCore
+    from sot_tui.fleet.planned.agents import TaskAgent
     from sot_tui.fleet.planned.values import PlannedTask
 
 
-def list_obstacles(core: EngineCore, environ: Mapping[str, str], task: PlannedTask) -> tuple[PlanWarning, ...]:
-    return *_examine_agent(environ, task), *_examine_project(task), *_examine_machine(core), *_list_refusals(core, task)
+def list_obstacles(core: EngineCore, task: PlannedTask) -> tuple[PlanWarning, ...]:
+    """List what would stop a task whatever its agent."""
+    return (
+        *_examine_project(task, paths.home_folder(core.environ)),
+        *_examine_machine(core),
+        *_list_refusals(core, task),
+    )
 
 
 def _list_refusals(core: EngineCore, task: PlannedTask) -> Iterator[PlanWarning]:
@@ -45,34 +53,50 @@ def _list_refusals(core: EngineCore, task: PlannedTask) -> Iterator[PlanWarning]
             )
 
 
-def _examine_agent(environ: Mapping[str, str], task: PlannedTask) -> Iterator[PlanWarning]:
-    table, adapter = catalog.get_agent_definition(task.agent), get_adapter(task.agent)
-    name = table.name if task.agent in catalog.BUILT_IN else task.agent
-    remedy = f"Run {table.program} in {task.project} once, and answer"
-    is_trusted = adapter.trusts_folder(environ, task.project)
+def list_questions(agent: TaskAgent, environ: Mapping[str, str], project: str) -> Iterator[PlanWarning]:
+    """Yield what an agent would ask in each of the project's worktrees."""
+    table = catalog.get_agent_definition(agent.key)
+    adapter = get_adapter(agent.key)
+    name = name_agent(agent.key)
+    remedy = f"Run {table.program} in {project} once, and answer"
+    is_trusted = adapter.trusts_folder(environ, project)
     if is_trusted is False:
-        problem = f"{name} will ask whether you trust {os.path.basename(task.project)}"
-        yield PlanWarning(TRUST, problem, remedy)
-    elif first := adapter.find_first_question(environ, task.project):
-        yield PlanWarning(TRUST, f"{name} may first ask {first}", remedy)
-    stops = adapter.describe_stops(environ, task.project, task.arguments)
-    if stops:
-        yield PlanWarning(MODE, f"{name} {stops}")
-    elif stops is None or is_trusted is None:
-        yield PlanWarning(MODE, f"It is not known whether {name} will stop to ask you")
+        problem = f"{name} will ask whether you trust {os.path.basename(project)}"
+        yield PlanWarning(TRUST, problem, remedy, agent=agent.key)
+    elif first := adapter.find_first_question(environ, project):
+        yield PlanWarning(TRUST, f"{name} may first ask {first}", remedy, agent=agent.key)
+    stops = "" if agent.mode == SANDBOX else adapter.describe_stops(environ, project, agent.arguments)
+    unknown = f"It is not known whether {name} will stop to ask you"
+    watch = "To find out, start one task now and watch it"
+    if stops != "":
+        # Without a remedy, the dashboard and the command each offer the sandbox.
+        if adapter.load_sandbox():
+            remedy = ""
+        elif stops:
+            remedy = "Allow the commands in its own settings, or choose an agent that has a sandbox"
+        else:
+            remedy = watch
+        yield PlanWarning(MODE, f"{name} {stops}" if stops else unknown, remedy, agent=agent.key)
+    elif is_trusted is None:
+        yield PlanWarning(MODE, unknown, watch, agent=agent.key)
 
 
-def _examine_project(task: PlannedTask) -> Iterator[PlanWarning]:
+def _examine_project(task: PlannedTask, home: str) -> Iterator[PlanWarning]:
     if not task.has_worktree:
         yield PlanWarning(CHECK, "Work outside a worktree is not checked", "Check it yourself")
         return
     asked = question.read_question(task.root, only_if_due=True)
+    refusal = isolation.predict_refusal(asked.folder, asked.current.setup, asked.current.check, home)
+    if refusal:
+        yield PlanWarning(CHECK, refusal)
     if not asked.is_setup_approved:
         yield PlanWarning(SETUP, "The set-up command is not approved, so every task will ask")
     elif asked.proposed.setup != asked.current.setup or asked.proposed.copy != asked.current.copy:
         yield PlanWarning(SETUP, "The worktrees will lack the project's dependencies or ignored files")
     if not asked.is_check_approved:
         yield PlanWarning(CHECK, "The check is not approved, so nothing is tested and no follower starts")
+    elif asked.current.check and not asked.is_teardown_approved:
+        yield PlanWarning(CHECK, "The teardown command is not approved, so every check is refused")
     elif not asked.current.check:
         yield PlanWarning(
             CHECK, "The project has no check, so nothing is tested, and a follower starts after any finished turn"

@@ -6,7 +6,6 @@ import os
 from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents import arguments, catalog, custom_agents, permission_modes
 from sot_tui.agents.definition import expand_home
 from sot_tui.agents.prompting.prompt_file import read_prompt_file
 from sot_tui.base.errors import RefusedError, UsageError
@@ -17,12 +16,12 @@ from sot_tui.engine.planned.earlier import EarlierTasks
 from sot_tui.engine.planned.lacking_files import LackingFiles
 from sot_tui.engine.planned.lists.reading import EarlierTask, ListReading, ReadTask
 from sot_tui.engine.prompts.attaching import open_attachment_store
-from sot_tui.engine.rows import launch, start_checks
+from sot_tui.engine.rows import start_checks
 from sot_tui.fleet.agent_keys import make_planned_task_id
 from sot_tui.fleet.planned.conditions import AFTER, IN_TURN, StartCondition
 from sot_tui.fleet.planned.task_list import NESTINGS, RUNS, ListReport, TaskList, begins_with_command, quote_command
 from sot_tui.fleet.planned.values import COMMAND, PlannedTask, PlanWarning, check_limits
-from sot_tui.session import identity, start_defaults
+from sot_tui.session import identity
 from sot_tui.work import git, worktrees
 from sot_tui.work.branches import start_point
 
@@ -36,41 +35,57 @@ if TYPE_CHECKING:
 
 
 class DraftPlan(NamedTuple):
+    """The tasks that a request would create, with the warnings about them. Nothing has been stored yet."""
+
     tasks: Sequence[PlannedTask] = ()
     keys: Sequence[tuple[str, ...]] = ()
     warnings: tuple[PlanWarning, ...] = ()
     reading: ListReport | None = None
     why_empty: str = "the list has no open task"
 
+    @property
+    def lines(self) -> list[int]:
+        """Where each task begins in its list; 0 without one."""
+        return [line.line for line in self.reading.lines if line.is_task] if self.reading else [0] * len(self.tasks)
+
 
 def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks, known: TaskFileContents) -> DraftPlan:
-    """Raises SotError."""
+    """Read the request's list, if it has one, and build its tasks. Raises SotError.
+
+    A list that cannot be read, or has no open task, gives a plan without tasks, so that a preview can explain it.
+    """
     root = expand_home(request.root.strip(), environ)
     if refused := start_checks.check_folder_path_valid(root):
         raise RefusedError(refused.sentence)
     request = replace(request, root=os.path.realpath(root))
     top = identity.find_project(core.home, {}, request.root).folder
-    listed, warnings, report = [ReadTask(*task) for task in request.tasks], [], None
+    listed = [ReadTask(*task) for task in request.tasks]
+    warnings = []
+    report = None
     if request.source is not None:
         source = _load_list(request.source, request.root, top, environ)
         project = os.path.realpath(git.find_repository(top).project_path) if os.path.lexists(f"{top}/.git") else top
+        rejected = {task_id for task_id, decision in core.fleet.decisions.items() if decision.rejected}
         try:
-            reading = ListReading(source, EarlierTasks(core.home, project, known).find)
+            reading = ListReading(source, EarlierTasks(core.home, project, known, rejected).find)
         except UsageError as error:
             return DraftPlan(why_empty=error.message)
         chosen = request.source._replace(
-            text=source.text * (not request.source.text), run=reading.run, nested=reading.nested
+            text="" if request.source.text else source.text, run=reading.run, nested=reading.nested
         )
         report = ListReport(chosen, reading.list_lines(), reading.describe(), reading.first_nested)
         if not reading.tasks:
             return DraftPlan(reading=report)
-        listed, warnings, request = reading.tasks, reading.warnings, replace(request, source=source)
+        listed = reading.tasks
+        warnings = reading.warnings
+        request = replace(request, source=source)
     check_limits([task.text for task in listed])
-    if not request.commands and (slashed := [task for task in listed if begins_with_command(task.text)]):
+    slashed = [task for task in listed if begins_with_command(task.text)]
+    if slashed and not request.commands:
         names = sanitize_line(", ".join(dict.fromkeys(task.text.split()[0] for task in slashed)), 60)
         warnings.append(PlanWarning(COMMAND, f"{names} will be sent as text, not as a command", line=slashed[0].line))
         listed = [task._replace(text=quote_command(task.text)) for task in listed]
-    tasks = _build_tasks(core.home, environ, request, top, listed, [stored.task for stored in known.tasks])
+    tasks = _build_tasks(core.home, request, top, listed, [stored.task for stored in known.tasks])
     lacking = LackingFiles(top, request.source.path if request.source else "", tasks)
     warnings += lacking.list_warnings(are_attached=request.attach_files)
     if request.attach_files:
@@ -92,35 +107,44 @@ def _load_list(source: TaskList, root: str, top: str, environ: Mapping[str, str]
 
 def _build_tasks(
     home: CommHome,
-    environ: Mapping[str, str],
     request: PlanTasks,
     top: str,
     listed: Sequence[ReadTask],
     others: Sequence[PlannedTask],
 ) -> list[PlannedTask]:
     """Name the tasks and link each to its parent."""
-    root, project, is_single = request.root, top, len(listed) == 1
-    base, taken = "", set[str]()
-    if has_worktree := os.path.lexists(f"{top}/.git") and not (request.in_place and is_single):
+    root = request.root
+    project = top
+    is_single = len(listed) == 1
+    base = ""
+    taken = set[str]()
+    has_worktree = os.path.lexists(f"{top}/.git") and not (request.in_place and is_single)
+    if has_worktree:
         project, base, taken = _read_repository(top, request.base)
-        if os.path.isdir(in_main := project + root.removeprefix(top)):
+        in_main = project + root.removeprefix(top)
+        if os.path.isdir(in_main):
             root = in_main  # the chosen worktree may be gone when the task starts
     elif not is_single or request.tries or request.review:
         raise RefusedError("several tasks, tries and a review need a new worktree of a git repository")
     taken |= {task.short_name for task in others if os.path.basename(task.project) == os.path.basename(project)}
-    chosen = request.worktree * is_single
+    chosen = request.worktree if is_single else ""
     if chosen and (chosen in taken or not worktrees.is_valid_worktree_name(chosen)):
         raise RefusedError(f"the branch name {chosen} is {'taken' if chosen in taken else 'not valid'}")
-    now, position = home.clock.now(), max((task.position for task in others), default=0)
+    now = home.clock.now()
+    position = max((task.position for task in others), default=0)
     common = PlannedTask(
-        *("", "", root, project, project, "", request.agent),
+        id="",
+        text="",
+        root=root,
+        project=project,
+        folder=project,
+        short_name="",
+        agent=request.agent,
         when=request.when if is_single or request.when.kind else StartCondition(IN_TURN),
-        account=request.account,
-        arguments=_choose_arguments(home, environ, request, project),
         base=base,
         tries=request.tries,
         review=request.review,
-        name=request.name * is_single,
+        name=request.name if is_single else "",
         planned_at=now,
         time_limit=max(0, request.time_limit or 0),
     )
@@ -158,19 +182,3 @@ def _read_repository(top: str, base: str) -> tuple[str, str, set[str]]:
         taken |= {name.removeprefix(stem) for name in os.listdir(parent) if name.startswith(stem)}
     # The base is fixed now, because the user may check out another branch before the task starts.
     return os.path.realpath(repo.project_path), base or repo.main.branch or repo.main.head, taken
-
-
-def _choose_arguments(home: CommHome, environ: Mapping[str, str], request: PlanTasks, project: str) -> tuple[str, ...]:
-    known = custom_agents.load_agent_definitions(home.disk, environ)
-    if request.agent == catalog.SHELL.key:
-        raise RefusedError("only an agent can take a planned task")
-    if request.agent in known.errors or request.agent not in dict(launch.list_available_agents(known, environ)):
-        raise RefusedError(known.errors.get(request.agent) or f"{request.agent} was not found on your PATH")
-    table, argv = known.tables[request.agent], request.arguments
-    if request.account not in {"", launch.DEFAULT_ACCOUNT, *catalog.list_account_folders(table, environ)}:
-        raise RefusedError(f"{table.name} has no account named {request.account}")
-    if argv is None:
-        argv = start_defaults.read_start_defaults(home, environ, project).arguments.get(request.agent, ())
-    if error := arguments.find_agent_start_argument_error(table, argv, from_user=True):
-        raise RefusedError(error)
-    return permission_modes.apply_start_mode(table, argv, request.mode)

@@ -14,7 +14,9 @@ from sot_tui.base import runner
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-MIN_DISK_BYTES, MIN_FILES, MIN_MEMORY_BYTES = 2 << 30, 20_000, 512 << 20
+MIN_DISK_BYTES = 2 << 30
+MIN_FILES = 20_000
+MIN_MEMORY_BYTES = 512 << 20
 MIN_SHARE = 0.1
 """A small disk or memory is short only once this share of it is all that is free."""
 
@@ -36,7 +38,8 @@ def _is_disk_short(folder: str) -> bool:
         with suppress(OSError):
             disk = os.statvfs(existing)
             has_few_files = _is_short(disk.f_favail, disk.f_files, MIN_FILES)
-            free, total = disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize
+            free = disk.f_bavail * disk.f_frsize
+            total = disk.f_blocks * disk.f_frsize
             return has_few_files or _is_short(free, total, MIN_DISK_BYTES)
     return False
 

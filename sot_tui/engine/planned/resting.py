@@ -1,24 +1,31 @@
-"""Stops the agents of planned tasks whose work is checked. They stay listed, and a prompt or Enter resumes them.
+"""Leaves nothing running once a planned task has finished: it stops the agent, and the commands that it left behind.
 
-It leaves an agent alone whenever anything could be lost: the user has used its terminal, something runs in the
-background or serves a port, or its conversation is not on disk.
+The task stays listed, and a prompt or Enter resumes its conversation. An agent is left alone if the user has started it
+or entered its terminal, or if its conversation could not be resumed.
 """
 
 from __future__ import annotations
 
 import asyncio
-from functools import partial
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.base import processes
+from sot_tui.agents import custom_agents
+from sot_tui.agents.sessions.session import BY_SERVER, Session
+from sot_tui.base.errors import RefusedError
+from sot_tui.engine.client import EventTopic
+from sot_tui.engine.planned import leftovers
 from sot_tui.engine.planned.store import TaskStore
+from sot_tui.engine.prompts import keyboard
+from sot_tui.engine.prompts.interrupting import TurnInterrupter
 from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.engine.terminals.services import TerminalServices
-from sot_tui.fleet.checks.current import get_current_check
-from sot_tui.fleet.planned import readiness
+from sot_tui.fleet import labels
+from sot_tui.fleet.checks.current import identify_last_turn
+from sot_tui.fleet.lifecycle.facts import has_readable_conversation
+from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -32,59 +39,130 @@ GRACE_SECS = 10.0
 RETRY_SECS = 60.0
 
 
+def _is_running(agent: AgentView) -> bool:
+    return agent.row is not None and agent.row.phase == "ready"
+
+
 class FinishedAgentStopper:
+    """Stops the agents of finished tasks after a grace period. Such an agent then *rests* until it is resumed.
+
+    Nothing is stored, so a new engine starts the grace period again.
+    """
+
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._store, self._clock = core, core.get(TaskStore), core.home.clock
+        self._core = core
+        self._store = core.get(TaskStore)
+        self._clock = core.home.clock
         self._due: dict[str, float] = {}
         """When to try to stop each finished agent, by terminal."""
+        self._cleared: dict[str, float] = {}
+        """For agents that are not to be stopped: the start of the run whose commands were ended, by terminal."""
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         await self._core.get(TerminalServices).checked.wait()
         changed = asyncio.Event()
-        unsubscribe = self._core.subscribe_to_changes(changed.set)
-        try:
+        with self._core.listening(changed.set):
             while True:
                 changed.clear()
                 async with self._store:
                     await self._store.forget_terminals_except(self._core.fleet.rows)
-                    rows = [stored.row for stored in self._store.contents.finished if not stored.was_entered]
+                    rows = [stored.row for stored in self._store.contents.finished if stored.row]
                 mono = self._clock.monotonic()
                 self._due = {
                     row: self._due.get(row, mono + GRACE_SECS) for row in rows if self._find_finished_agent(row)
                 }
+                self._cleared = {row: self._cleared[row] for row in rows if row in self._cleared}
                 for row in [row for row, due in self._due.items() if due <= mono]:
                     self._due[row] = mono + RETRY_SECS
                     await self._stop_if_unused(row)
                 mark_healthy()
                 await wait_for_next_poll(POLL_SECS)
-                if not (self._due or self._store.tasks):
+                # Time alone can finish a task whose agent runs, as when a command in its background grows old.
+                agents = filter(None, map(self._find_unentered_agent, rows))
+                if not (self._store.tasks or self._due or any(map(_is_running, agents))):
                     await changed.wait()
-        finally:
-            unsubscribe()
+
+    def _find_unentered_agent(self, row: str) -> AgentView | None:
+        """Return a task's agent, unless the user has entered its terminal."""
+        was_entered = any(stored.was_entered for stored in self._store.contents.finished if stored.row == row)
+        return None if was_entered else get_roster(self._core.fleet).find_in_terminal(row)
 
     def _find_finished_agent(self, row: str) -> AgentView | None:
-        agent, now = get_roster(self._core.fleet).find_in_terminal(row), self._clock.now()
-        if not (agent and agent.row and agent.row.phase == "ready" and agent.session and agent.session.transcript):
+        """Return a terminal's agent if its task is finished and checked, and something may be left to end."""
+        agent = self._find_unentered_agent(row)
+        if not (agent and agent.row and (_is_running(agent) or agent.ended)):
             return None
-        check = get_current_check(agent, now)
-        # One that was resumed and has had no turn since was resumed to be read.
-        is_checked = check and check.is_final and check.finished_at >= agent.row.started
-        is_idle = agent.status(now).state in {State.DONE, State.IDLE} and not readiness.takes_a_place(agent, now)
-        has_more = agent.queue.due_prompts or agent.mail.unread or agent.evidence.best_status_report.parts
-        return agent if is_checked and is_idle and not has_more and row not in self._core.fleet.hand_overs else None
+        if not self._is_to_be_stopped(agent) and self._cleared.get(row) == agent.row.started:
+            return None
+        status = decide_agent_phase(self._core.fleet, agent, self._clock.now())
+        return agent if status.is_finished and not status.is_being_checked else None
+
+    def _is_to_be_stopped(self, agent: AgentView) -> bool:
+        """Return whether a finished agent still runs from its turn. One that was resumed since is there to be read."""
+        return agent.row is not None and _is_running(agent) and self._get_finish_time(agent) >= agent.row.started
+
+    async def _may_hold_draft(self, row: str) -> bool:
+        """Return whether keys have reached a terminal and may still be in it. Those that answered a dialog are not."""
+        screen = await self._core.get(TerminalServices).require_rows().screens.read_screen(row)
+        agent = self._find_unentered_agent(row)
+        if agent is None or isinstance(screen, TerminalRequestRefused):
+            return True
+        return bool(screen.inputs) and not keyboard.is_at_empty_input_box(screen, agent.kind)
 
     async def _stop_if_unused(self, row: str) -> None:
+        """End a finished task's leftover commands and, if it can be resumed, its agent.
+
+        The commands outlive a terminal that was killed, so they are ended even if the agent has gone or was resumed.
+        """
+        agent = self._find_finished_agent(row)
+        if agent is None or (_is_running(agent) and await self._may_hold_draft(row)):
+            return
+        agent = self._find_finished_agent(row)
+        if not (agent and agent.row):
+            return
+        ended = await self._end_detached_commands(agent)
+        if not self._is_to_be_stopped(agent):
+            self._cleared[row] = agent.row.started
+        elif await self._can_resume(agent):
+            ended = await self._stop_agent(agent, ended)
+        if ended:
+            name = labels.display_name(self._core.fleet, agent)
+            self._core.log_event(EventTopic.ROW, f"{name} has finished: ended {leftovers.describe_commands(ended)}")
+
+    async def _can_resume(self, agent: AgentView) -> bool:
+        if has_readable_conversation(agent):
+            return bool(agent.session and agent.session.transcript)  # it may have been told to keep no log
+        core = self._core
+        known = await core.pool.run(custom_agents.load_agent_definitions, core.home.disk, core.environ)
+        return agent.kind in known.tables and bool(known.tables[agent.kind].resume)
+
+    async def _stop_agent(self, agent: AgentView, detached: list[str]) -> list[str]:
+        """Stop an agent unless it has work again, and return all commands that were ended."""
+        row = agent.workspace_id
+        background = [part.says or "a command" for part in agent.evidence.best_status_report.parts if part.command]
+        if background and agent.evidence.session.door == BY_SERVER:  # they are children of its server
+            with suppress(RefusedError):
+                await self._core.get(TurnInterrupter).stop_background_work(agent)
+        ended = background + detached
+        session = self._describe_session(agent)._replace(ended_commands=leftovers.describe_commands(ended))
         rows = self._core.get(TerminalServices).require_rows()
-        if not (agent := self._find_finished_agent(row)) or not agent.session:
-            return
-        if await self._core.pool.run(partial(_may_serve_a_port, agent.work_folder, agent.session.pid)):
-            return
-        screen = await rows.screens.read_screen(row)
-        if not isinstance(screen, TerminalRequestRefused) and not screen.inputs:
-            await rows.restarts.rest_agent(row, agent.session, lambda: self._find_finished_agent(row) is not None)
+        if not await rows.restarts.rest_agent(row, session, lambda: self._find_finished_agent(row) is not None):
+            return detached
+        survivors = await self._end_detached_commands(agent)
+        return ended + [command for command in survivors if command not in ended]
 
+    async def _end_detached_commands(self, agent: AgentView) -> list[str]:
+        end = leftovers.end_detached_commands
+        return await self._core.pool.run(end, self._core.home, agent.workspace_id, agent.work_folder)
 
-def _may_serve_a_port(folder: str, agent_pid: int) -> bool:
-    """Go by the folder, because a server may have left its agent's family, or be a child of Codex's daemon."""
-    pids = processes.find_processes_in_folder(folder)
-    return not isinstance(pids, list) or any(processes.list_listening_ports(pid) for pid in pids if pid != agent_pid)
+    def _describe_session(self, agent: AgentView) -> Session:
+        """Return what its line is to show while it rests. An agent whose sessions we cannot read gets a bare one."""
+        if agent.session:
+            return agent.session
+        finished_at = self._get_finish_time(agent)
+        return Session(agent.kind, "", agent.work_folder, row=agent.workspace_id, finished=finished_at)
+
+    def _get_finish_time(self, agent: AgentView) -> float:
+        if agent.check is None:
+            return identify_last_turn(agent, self._clock.now())
+        return max(agent.check.finished_at, agent.check.turn)  # a turn that changes no file keeps the first

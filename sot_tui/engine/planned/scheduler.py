@@ -7,31 +7,31 @@ from __future__ import annotations
 
 import asyncio
 from functools import cache, partial
-from operator import attrgetter
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.engine.conditions.judge import POLL_SECS, ConditionJudge
 from sot_tui.engine.planned import resources
+from sot_tui.engine.planned.missing_programs import MissingPrograms
 from sot_tui.engine.planned.recovery import TaskRecovery
 from sot_tui.engine.planned.starting import TaskStart
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_next_poll
+from sot_tui.engine.terminals.places import Places
 from sot_tui.engine.terminals.services import TerminalServices
-from sot_tui.fleet.planned import permissions, readiness
-from sot_tui.fleet.planned.conditions import IN_TURN, ConditionVerdict
+from sot_tui.fleet.lifecycle.holds import ListHolds
+from sot_tui.fleet.lifecycle.start import Hold, StartFacts, decide_start
+from sot_tui.fleet.planned.conditions import ConditionVerdict
+from sot_tui.fleet.planned.readiness import count_prompts_awaiting_place
+from sot_tui.fleet.planned.resuming import count_tasks_awaiting_place
 from sot_tui.fleet.planned.task_file import FAILED, RUNNING, STARTING, WAITING
-from sot_tui.fleet.planned.values import STARTING_NOTE
-from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.usage import UsagePlan, format_local_time
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.planned.task_file import StoredTask
-    from sot_tui.fleet.planned.values import PlannedTask
 
 WARM_UP_SECS = 5.0
 """How long a new engine waits to learn which agents work and which accounts are at their limit."""
@@ -39,9 +39,20 @@ _PAUSE_SECS = 0.1
 
 
 class TaskScheduler:
+    """Moves planned tasks from waiting to starting, and has `TaskRecovery` look after those that run.
+
+    Each round judges every waiting task by its condition, the free places, and what holds its list or the machine. A
+    start is saved before it begins, and then runs in the background.
+    """
+
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._store, self._judge = core, core.get(TaskStore), core.get(ConditionJudge)
-        self._clock, self._changed = core.home.clock, asyncio.Event()
+        self._core = core
+        self._store = core.get(TaskStore)
+        self._judge = core.get(ConditionJudge)
+        self._places = core.get(Places)
+        self._programs = core.get(MissingPrograms)
+        self._clock = core.home.clock
+        self._changed = asyncio.Event()
         self._jobs: dict[str, asyncio.Task[None]] = {}
         """The starts that are under way, by task."""
         self._shortages: dict[str, str] = {}
@@ -49,7 +60,8 @@ class TaskScheduler:
         self._measured_at = float("-inf")
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
-        core, recovery = self._core, TaskRecovery(self._core)
+        core = self._core
+        recovery = TaskRecovery(self._core)
         await core.get(TerminalServices).checked.wait()
         await core.get(PromptDispatcher).wait_until_running()
         await asyncio.sleep(max(0.0, self._store.inherited_at + WARM_UP_SECS - self._clock.monotonic()))
@@ -57,6 +69,9 @@ class TaskScheduler:
             await self._store.save(
                 *(one._replace(stage=WAITING, lacks="") for one in self._list_tasks(FAILED) if one.lacks)
             )
+        for stored in self._list_tasks(WAITING):
+            if stored.task.held_since:
+                self._judge.keep_reporting_obstacle(stored.task.when)
         unsubscribe = core.subscribe_to_changes(self._changed.set)
         try:
             while True:
@@ -70,6 +85,10 @@ class TaskScheduler:
                 mark_healthy()
                 await asyncio.sleep(_PAUSE_SECS)
                 await (wait_for_next_poll(POLL_SECS, self._changed) if self._store.tasks else self._changed.wait())
+        except Exception:
+            # The engine goes on, and a start that is cancelled halfway would leave it a terminal that nothing watches.
+            await asyncio.gather(*self._jobs.values(), return_exceptions=True)
+            raise
         finally:
             unsubscribe()
             await cancel_and_wait(*self._jobs.values())
@@ -80,59 +99,62 @@ class TaskScheduler:
     async def _start_due_tasks(self) -> None:
         waiting = self._list_tasks(WAITING)
         await self._measure_resources(waiting)
-        if changed := [new for old, new in zip(waiting, self._decide(waiting), strict=True) if new is not old]:
-            await self._store.save(*changed)
+        await self._programs.begin_round()
+        if changed := self._apply_start_decisions(waiting):
+            with self._places.reserving_for_starts(stored.task.id for stored in changed if stored.stage == STARTING):
+                await self._store.save(*changed)
         for stored in self._list_tasks(STARTING):
             if stored.task.id not in self._jobs:
                 self._jobs[stored.task.id] = asyncio.create_task(TaskStart(self._core, stored).run())
 
     async def _measure_resources(self, waiting: list[StoredTask]) -> None:
-        core, folders = self._core, {stored.task.project: stored.task.folder for stored in waiting}
+        core = self._core
+        folders = {stored.task.project: stored.task.folder for stored in waiting}
         if folders.keys() - self._shortages.keys() or self._clock.monotonic() > self._measured_at + POLL_SECS / 2:
-            state, self._measured_at = paths.tui_state_folder(core.environ), self._clock.monotonic()
+            state = paths.tui_state_folder(core.environ)
+            self._measured_at = self._clock.monotonic()
             self._shortages = {
                 project: await core.pool.run(partial(resources.describe_shortage, (project, folder, state)))
                 for project, folder in folders.items()
             }
 
-    def _decide(self, waiting: list[StoredTask]) -> list[StoredTask]:
-        """Return each waiting task as it is to be: starting, or with what it waits for."""
-        now, decided = self._clock.now(), []
-        free = max(0, self._judge.count_free_places() - len(self._list_tasks(STARTING)) - len(self._core.fleet.allowed))
-        unstarted = {task.folder for task in self._core.fleet.planned.values()}
-        judge, describe_limit = cache(self._judge.judge_time_or_predecessor), cache(self._describe_limit)
-        running = self._list_tasks(RUNNING)
-        for stored in waiting:
+    def _apply_start_decisions(self, waiting: list[StoredTask]) -> list[StoredTask]:
+        """Gather the facts about each waiting task. Return those that start now, or wait for something else."""
+        fleet = self._core.fleet
+        now = self._clock.now()
+        # Work that has begun comes before new work: allowed requests, mail and prompts.
+        ahead = len(fleet.allowed) + count_tasks_awaiting_place(fleet, now) + count_prompts_awaiting_place(fleet, now)
+        free = max(0, self._places.count_free_places() - ahead)
+        unstarted = {task.folder for task in fleet.planned.values()}
+        judge = cache(self._judge.judge_time_or_predecessor)
+        holds = ListHolds(fleet, (*self._list_tasks(RUNNING), *self._store.contents.finished), now)
+        changed = []
+        for listed in waiting:
+            stored = self._choose_agent(listed, holds)
             task = stored.task
-            verdict = ConditionVerdict() if task.when.folder in unstarted else judge(task.when)
-            if verdict.is_met and task.when.kind and (reason := self._explain_permission_hold(task, running)):
-                verdict = ConditionVerdict(obstacle=reason)
-            if verdict.is_met and task.when.kind and (shortage := self._shortages[task.project]):
-                verdict = ConditionVerdict(obstacle=shortage)
-            note = verdict.obstacle and f"held: {verdict.obstacle}"
-            if verdict.is_met and not (note := task.when.kind and describe_limit(task.agent, stored.login)):
+            condition = ConditionVerdict() if task.when.folder in unstarted else judge(task.when)
+            if condition.is_met:
+                condition = self._programs.judge(task) or condition
+            facts = StartFacts(condition, free_places=free)
+            if condition.is_met:
+                facts = facts._replace(hold=holds.find_hold(stored) or self._find_shortage(task.project))
+            decision = decide_start(task, facts, now)
+            if decision.wants_place:
                 free -= 1
-                if free >= 0 or not task.when.kind:
-                    starting = task._replace(note=STARTING_NOTE, is_held=False, held_since=0.0)
-                    decided.append(stored._replace(task=starting, stage=STARTING, verdict=verdict))
-                    continue
-                note = "next" if free == -1 else "" if task.when.kind == IN_TURN else "in turn"
-            held_since = (task.held_since or now) * verdict.needs_user
-            if (note, held_since) == (task.note, task.held_since):
-                decided.append(stored)
-            else:
-                task = task._replace(note=note, is_held=bool(verdict.obstacle), held_since=held_since)
-                decided.append(stored._replace(task=task))
-        return decided
+            if decision.starts:
+                changed.append(stored._replace(task=decision.task, stage=STARTING, verdict=condition))
+            elif decision.task != listed.task:
+                changed.append(stored._replace(task=decision.task))
+        return changed
 
-    def _explain_permission_hold(self, task: PlannedTask, running: list[StoredTask]) -> str:
-        fleet, sort = self._core.fleet, attrgetter("agent", "project", "arguments")
-        peers = (get_roster(fleet).find_in_terminal(one.row) for one in running if sort(one.task) == sort(task))
-        return permissions.explain_permission_hold(fleet, task, filter(None, peers), self._clock.now())
+    def _choose_agent(self, stored: StoredTask, holds: ListHolds) -> StoredTask:
+        """Give a shared task to its other agent if only its own is held, as by a usage limit."""
 
-    def _describe_limit(self, agent: str, login: str) -> str:
-        now, plan = self._clock.now(), UsagePlan(agent, login)
-        reset = readiness.find_limit_reset(self._core.fleet, plan, now)
-        if reset == readiness.UNKNOWN_RESET:
-            return f"{plan.display_name} is at its limit"
-        return f"limited until {format_local_time(reset, now)}" if reset else ""
+        def is_held(candidate: StoredTask) -> bool:
+            return self._programs.is_missing(candidate.task.agent) or holds.find_hold(candidate) is not None
+
+        swapped = stored.swap_agents()
+        return swapped if swapped and is_held(stored) and not is_held(swapped) else stored
+
+    def _find_shortage(self, project: str) -> Hold | None:
+        return Hold(self._shortages[project]) if self._shortages[project] else None

@@ -11,18 +11,20 @@ from sot_tui.base.errors import RefusedError, SotError, UnreadableError, describ
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import CreateRow, EventTopic
 from sot_tui.engine.commands import CommandContext
-from sot_tui.engine.conditions.judge import ConditionJudge
 from sot_tui.engine.conditions.prompt_intake import send_first_task
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.git.reviewers import ReviewerService
 from sot_tui.engine.limits.auto_continue import AutoContinuer
+from sot_tui.engine.planned.missing_programs import MissingProgram, MissingPrograms
 from sot_tui.engine.planned.store import TaskStore
-from sot_tui.engine.rows import new_row, planned_environment
+from sot_tui.engine.rows import new_row
+from sot_tui.engine.rows.environment import planned_environment
 from sot_tui.engine.rows.row import FINAL_PHASES, TerminalPhase, TerminalRequestRefused
+from sot_tui.engine.terminals.places import Places
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.terminals.starting import start_terminal
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
-from sot_tui.fleet.planned.task_file import FAILED, RUNNING
+from sot_tui.fleet.planned.task_file import FAILED, RUNNING, WAITING
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.work import git, worktrees
 
@@ -32,11 +34,28 @@ if TYPE_CHECKING:
     from sot_tui.fleet.planned.task_file import StoredTask
 
 
+class _ProgramNotFound(RefusedError):
+    def __init__(self, message: str, program: str) -> None:
+        super().__init__(message)
+        self.program = program
+
+
 class TaskStart:
+    """One attempt to start a planned task.
+
+    `run` restores the planner's environment, claims the folder, creates the worktree, starts the agent and queues the
+    task as its first prompt. The task ends up `RUNNING`, `FAILED` with a note, or `WAITING` for its program.
+    """
+
     def __init__(self, core: EngineCore, stored: StoredTask) -> None:
-        self._core, self._store, self._context = core, core.get(TaskStore), CommandContext(core)
-        self._stored, self._task, self._rows = stored, stored.task, core.get(TerminalServices).require_rows()
+        self._core = core
+        self._store = core.get(TaskStore)
+        self._context = CommandContext(core)
+        self._stored = stored
+        self._task = stored.task
+        self._rows = core.get(TerminalServices).require_rows()
         self._was_begun = stored.owns_folder
+        """Whether an earlier attempt at this start has already claimed the folder."""
         self._environ: dict[str, str] = {}
 
     async def run(self) -> None:
@@ -49,6 +68,8 @@ class TaskStart:
                 await self._fail(f"held: {lacks}", lacks)
                 return
             row = await self._start()
+        except _ProgramNotFound as error:
+            await self._wait_for_program(error)
         except (SotError, OSError) as error:
             await self._fail(f"could not start: {describe_error(error)}")
         else:
@@ -57,13 +78,22 @@ class TaskStart:
             await self._save(self._stored._replace(stage=RUNNING, row=row, run_started=started))
             self._log("started as planned", good=True)
 
+    async def _wait_for_program(self, error: _ProgramNotFound) -> None:
+        since = self._core.home.clock.monotonic()
+        self._core.get(MissingPrograms).add(MissingProgram(self._task.agent, error.program, self._environ, since))
+        await self._save(self._stored._replace(task=self._task._replace(note=""), stage=WAITING))
+        self._log(f"waits to start: {error.message}", good=False)
+
     async def _fail(self, note: str, lacks: str = "") -> None:
         failed = self._task._replace(note=note, held_since=self._core.home.clock.now())
         await self._save(self._stored._replace(task=failed, stage=FAILED, lacks=lacks))
         self._log(note, good=False)
 
     async def _start(self) -> str:
-        core, task = self._core, self._task
+        """Start the agent, queue its task, and return the terminal's id."""
+        core = self._core
+        task = self._task
+        # The claim is saved before anything is created, so that a later attempt knows that what it finds is its own.
         if not self._stored.owns_folder:
             if self._find_row() or (task.has_worktree and await core.pool.run(partial(os.path.lexists, task.folder))):
                 raise RefusedError(f"{task.folder} is in use")
@@ -80,7 +110,7 @@ class TaskStart:
         sent = await send_first_task(self._context, agent_id, task.text, task.prompt_id)
         if not sent.good:
             raise RefusedError(sent.reason)
-        core.get(ConditionJudge).expect_turn(agent_id)
+        core.get(Places).expect_turn(agent_id)
         return row
 
     def _find_row(self) -> Row | None:
@@ -89,7 +119,9 @@ class TaskStart:
         return next((row for row in rows if self._task.has_worktree or row.phase not in FINAL_PHASES), None)
 
     async def _start_agent(self) -> str:
-        core, task = self._core, self._task
+        """Return the id of the task's terminal, which is created with its worktree unless an earlier attempt did so."""
+        core = self._core
+        task = self._task
         if row := self._find_row():
             if not (row.task and task.text.startswith(row.task)):
                 raise RefusedError(f"{task.folder} is in use")
@@ -110,21 +142,26 @@ class TaskStart:
             await core.get(ReviewerService).request(task.folder, after_check=True)
         request = replace(request, size=self._stored.size, title=task.list_title)
         result = await start_terminal(core, self._rows, request, self._environ)
+        if result.code == "unsupported_agent_on_this_host" and result.cause:
+            raise _ProgramNotFound(result.sentence, result.cause)
         if not result.good:
             raise RefusedError(result.sentence)
         return result.row
 
     def _find_or_create_worktree(self, request: CreateRow) -> tuple[str, tuple[str, ...]]:
         """Return the folder to start in, and any warnings."""
-        task, verdict = self._task, self._stored.verdict
+        task = self._task
+        verdict = self._stored.verdict
         if task.folder in worktrees.list_created_worktrees(task.folder):  # it is listed only once it is complete
             inner = task.folder + task.root.removeprefix(task.project)
             return inner if os.path.isdir(inner) else task.folder, ()
-        follows = verdict.repository and os.path.samefile(verdict.repository, git.find_common_git_folder(task.root))
-        request = replace(request, worktree=task.short_name, base=verdict.base if follows else task.base)
-        created = new_row.create_worktree(
-            self._core.home, self._core.environ, request, verdict.stack_on * bool(follows)
+        # A follower builds on its predecessor's work only if both are in one repository.
+        is_same_repository = verdict.repository and os.path.samefile(
+            verdict.repository, git.find_common_git_folder(task.root)
         )
+        request = replace(request, worktree=task.short_name, base=verdict.base if is_same_repository else task.base)
+        stack_on = verdict.stack_on if is_same_repository else ""
+        created = new_row.create_worktree(self._core.home, self._core.environ, request, stack_on)
         if isinstance(created, TerminalRequestRefused):
             raise RefusedError(created.sentence)
         return created.path, created.errors

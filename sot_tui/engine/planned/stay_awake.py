@@ -27,11 +27,11 @@ if TYPE_CHECKING:
 CHECK_SECS = 5.0
 """How often to check that the program which prevents sleep is still running."""
 LINGER_SECS = 15.0
-"""Bridges the gaps between a turn, its check and the next turn."""
+"""How long the machine stays awake after the last work, to bridge the gaps between turns and checks."""
 _SYSTEMD = ("systemd-inhibit", "--what=sleep", "--who=sot-tui", "--why=Planned tasks remain")
 _GNOME = ("gnome-session-inhibit", "--app-id", "sot-tui", "--reason", "Planned tasks remain", "--inhibit", "suspend")
 _SYSTEMD_HEEDS_OWN_LOCK = 257
-"""Before this version, a lock did not stop its own user, and so not their desktop either."""
+"""Before this systemd version, a lock did not stop the user who held it, nor therefore their desktop."""
 
 
 def can_prevent_sleep(environ: Mapping[str, str]) -> bool:
@@ -47,7 +47,10 @@ def can_prevent_sleep(environ: Mapping[str, str]) -> bool:
 
 
 def _list_working_locks(environ: Mapping[str, str]) -> list[tuple[str, ...]]:
-    """Systemd often refuses over ssh. GNOME's idle suspend heeds only its own lock."""
+    """Return the commands that can take a sleep lock here, by trying each one.
+
+    Both are needed: systemd often refuses over ssh, and GNOME's idle suspend heeds only its own lock.
+    """
     locks: list[tuple[str, ...]] = []
     for lock in (_SYSTEMD, _GNOME):
         with suppress(OSError):
@@ -57,9 +60,14 @@ def _list_working_locks(environ: Mapping[str, str]) -> list[tuple[str, ...]]:
 
 
 class SleepGuard:
+    """Runs a program that prevents sleep, for as long as there is unattended work."""
+
     def __init__(self, core: EngineCore, *, is_mac: bool = sys.platform == "darwin") -> None:
-        self._core, self._is_mac, self._changed = core, is_mac, asyncio.Event()
+        self._core = core
+        self._is_mac = is_mac
+        self._changed = asyncio.Event()
         self._worked_at: float | None = None
+        """When unattended work was last seen (monotonic time), or None once that is over `LINGER_SECS` ago."""
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         """Raises RefusedError if the program that prevents sleep cannot be started, or exits."""
@@ -82,7 +90,8 @@ class SleepGuard:
             unsubscribe()
 
     def _is_needed(self) -> bool:
-        fleet, clock = self._core.fleet, self._core.home.clock
+        fleet = self._core.fleet
+        clock = self._core.home.clock
         if has_unattended_work(fleet, clock.now(), counts_running=bool(self._core.get(TaskStore).tasks)):
             self._worked_at = clock.monotonic()
         elif self._worked_at is not None and clock.monotonic() > self._worked_at + LINGER_SECS:
@@ -90,7 +99,8 @@ class SleepGuard:
         return self._worked_at is not None or (fleet.away and self._is_mac)
 
     async def _run_while_needed(self, command: tuple[str, ...], mark_healthy: Callable[[], None]) -> None:
-        null, risk = subprocess.DEVNULL, f"this machine may fall asleep: {command[0]}"
+        null = subprocess.DEVNULL
+        risk = f"this machine may fall asleep: {command[0]}"
         try:
             process = await asyncio.create_subprocess_exec(
                 *command, env=self._core.environ, cwd="/", start_new_session=True,

@@ -18,18 +18,25 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.core import EngineCore
 
-_REMEMBERED_PLANS, _REMEMBERED_TASKS = 50, 500
+_REMEMBERED_PLANS = 50
+_REMEMBERED_TASKS = 500
 
 
 class TaskStore:
-    """Use it in `async with`, which loads it and keeps other writers out. Its methods raise SotError."""
+    """The planned, running and recently finished tasks, kept in step with the task file and the fleet.
+
+    Use the store in `async with`, which loads it and keeps other writers out. Its methods raise SotError.
+    """
 
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._lock = core, asyncio.Lock()
+        self._core = core
+        self._lock = asyncio.Lock()
         self._contents: TaskFileContents | None = None
         self.tasks: Mapping[str, StoredTask] = {}
         """By id, in the order of the list."""
-        self.has_had_tasks, self.changed = asyncio.Event(), asyncio.Event()
+        self.has_had_tasks = asyncio.Event()
+        """Set once there is any task to look after. The services wait for this before they import their code."""
+        self.changed = asyncio.Event()
         self.inherited_at = float("-inf")
         """The monotonic time at which tasks were found on disk."""
 
@@ -59,6 +66,11 @@ class TaskStore:
         return stored
 
     async def save(self, *changed: StoredTask, removed: Iterable[str] = (), plan: str = "") -> None:
+        """Add or replace the `changed` tasks, and remove those whose ids are in `removed`, in one write.
+
+        A removed task that ran in a worktree is remembered as finished. `plan` is the id of the command that planned
+        the tasks, by which a repeat of that command is recognised.
+        """
         tasks = {**self.tasks, **{stored.task.id: stored for stored in changed}}
         ran = [stored for stored in map(tasks.pop, removed) if stored.stage == RUNNING and stored.task.has_worktree]
         finished = (*self.contents.finished, *map(self._summarize, ran))[-_REMEMBERED_TASKS:]
@@ -67,17 +79,40 @@ class TaskStore:
         await self._write(TaskFileContents(ordered, plans, finished))
 
     async def mark_entered(self, row: str) -> None:
+        """Record that the user has entered a task's terminal, so that its agent is left running."""
         tasks, finished = (
-            tuple(one._replace(was_entered=one.was_entered or one.row == row) for one in group)
+            tuple(stored._replace(was_entered=stored.was_entered or stored.row == row) for stored in group)
             for group in (self.contents.tasks, self.contents.finished)
         )
         await self._write(self.contents._replace(tasks=tasks, finished=finished))
 
+    async def save_working_times(self, secs_by_task: Mapping[str, float]) -> None:
+        """Set `worked`, also for finished tasks."""
+        tasks, finished = (
+            tuple(stored._replace(worked=secs_by_task.get(stored.task.id, stored.worked)) for stored in group)
+            for group in (self.contents.tasks, self.contents.finished)
+        )
+        await self._write(self.contents._replace(tasks=tasks, finished=finished))
+
+    async def set_ended_exchanges(self, row: str, addresses: tuple[str, ...], at: float) -> None:
+        def update(stored: StoredTask) -> StoredTask:
+            return stored._replace(ended_exchanges=addresses, exchange_ended_at=at) if stored.row == row else stored
+
+        tasks = tuple(map(update, self.contents.tasks))
+        await self._write(self.contents._replace(tasks=tasks, finished=tuple(map(update, self.contents.finished))))
+
+    async def relist(self, task_id: str, row: str) -> None:
+        """Give a finished task the terminal in which it was resumed after an undo."""
+        finished = tuple(
+            stored._replace(row=row) if stored.task.id == task_id else stored for stored in self.contents.finished
+        )
+        await self._write(self.contents._replace(finished=finished))
+
     async def forget_terminals_except(self, rows: Container[str]) -> None:
         """Drop what finished tasks keep for resuming their agents, which also ends the keeper of their variables."""
         finished = tuple(
-            one if one.row in rows else one._replace(row="", variables=(), environment=KeptEnvironment())
-            for one in self.contents.finished
+            stored if stored.row in rows else stored._replace(row="", variables=(), environment=KeptEnvironment())
+            for stored in self.contents.finished
         )
         await self._write(self.contents._replace(finished=finished))
 
@@ -89,14 +124,16 @@ class TaskStore:
             self._publish(contents)
 
     def _summarize(self, stored: StoredTask) -> StoredTask:
+        """Return what is kept of a finished task: its fingerprints and checked commit, but not its text."""
         check = self._core.fleet.checks.get(make_terminal_agent_id(stored.row))
         commit = check.commit if check and check.state is not CheckState.NO_CHANGES else ""
         keys = stored.keys or (fingerprint(stored.task.text),)
         return stored._replace(task=stored.task._replace(text=""), keys=keys, commit=commit)
 
     def _publish(self, contents: TaskFileContents) -> None:
-        self._contents, self.tasks = contents, {stored.task.id: stored for stored in contents.tasks}
-        self._core.update_fleet(planned=contents.planned)
+        self._contents = contents
+        self.tasks = {stored.task.id: stored for stored in contents.tasks}
+        self._core.update_fleet(planned=contents.planned, started_tasks=contents.started)
         self.changed.set()
         if self.tasks or any(stored.row for stored in contents.finished):
             self.has_had_tasks.set()

@@ -1,7 +1,7 @@
 """Counts each planned task's working time, and stops its turn at the limit. The agent keeps running.
 
-Time spent waiting for the user, a usage limit or a check does not count. Only the user can let a stopped task go on,
-and it then gets its time anew.
+Every turn counts, whoever began it, and also after the task's first result. Time spent waiting for the user, a usage
+limit or a check does not. Only the user can let a stopped task go on, and it then gets its time anew.
 """
 
 from __future__ import annotations
@@ -11,21 +11,23 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents.report import WORKING, StatusReport
 from sot_tui.base.errors import RefusedError
+from sot_tui.engine.planned import leftovers
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.prompts.interrupting import TurnInterrupter
 from sot_tui.engine.rows.terminal_values import TerminalSnapshot
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.engine.terminals.services import TerminalServices
+from sot_tui.fleet.planned.readiness import is_at_work
 from sot_tui.fleet.planned.task_file import RUNNING
 from sot_tui.fleet.planned.values import format_time_limit
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.planned.task_file import StoredTask
 
 POLL_SECS = 2.0
 SAVE_SECS = 30.0
@@ -33,11 +35,17 @@ SAVE_SECS = 30.0
 
 
 class TimeLimits:
+    """Adds up the working time of the tasks that have a limit, and stops each one that reaches it."""
+
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._store, self._clock = core, core.get(TaskStore), core.home.clock
+        self._core = core
+        self._store = core.get(TaskStore)
+        self._clock = core.home.clock
         self._terminals = core.get(TerminalServices)
         self._unsaved: dict[str, float] = {}
+        """By task id, the seconds of work that have not been added to the stored total yet."""
         self._stopping: set[str] = set()
+        """The terminals whose turn is being stopped right now."""
         self._reports: dict[str, StatusReport] = {}
         """What each stopped agent had reported when we last looked."""
 
@@ -46,37 +54,60 @@ class TimeLimits:
         async with asyncio.TaskGroup() as stops:
             while True:
                 mark_healthy()
-                if not self._store.tasks:
-                    self._store.changed.clear()
-                    await self._store.changed.wait()
+                await self._wait_until_needed()
                 began = self._clock.monotonic()
                 await wait_for_next_poll(POLL_SECS)
                 for agent, limit in await self._count(self._clock.monotonic() - began):
                     self._stopping.add(agent.workspace_id)
                     stops.create_task(self._stop(agent, limit))
 
+    async def _wait_until_needed(self) -> None:
+        """Nothing is polled while all tasks have finished and their agents rest."""
+        changed = asyncio.Event()
+        with self._core.listening(changed.set):
+            while not (
+                self._store.tasks or any(not (agent.is_resting or agent.ended) for _, agent in self._list_limited())
+            ):
+                await changed.wait()
+                changed.clear()
+
+    def _list_limited(self) -> list[tuple[StoredTask, AgentView]]:
+        """List the started tasks that have a time limit, each with its agent."""
+        roster = get_roster(self._core.fleet)
+        contents = self._store.contents
+        started = (
+            candidate
+            for candidate in (*contents.tasks, *contents.finished)
+            if candidate.stage == RUNNING and candidate.row
+        )
+        pairs = ((stored, roster.find_in_terminal(stored.row)) for stored in started if stored.task.time_limit)
+        return [(stored, agent) for stored, agent in pairs if agent]
+
     async def _count(self, elapsed: float) -> list[tuple[AgentView, int]]:
-        """Add to the time of the tasks that work, and return those that have reached their limit."""
+        """Add `elapsed` seconds to each task that works. Return the agents to stop, each with its limit in seconds."""
         async with self._store:
-            roster, now, due, changed = get_roster(self._core.fleet), self._clock.now(), [], []
-            self._unsaved = {key: secs for key, secs in self._unsaved.items() if key in self._store.tasks}
-            for key, stored in self._store.tasks.items():
-                agent, limit = roster.find_in_terminal(stored.row), stored.task.time_limit
-                if not (agent and limit and stored.stage == RUNNING):
-                    continue
+            now = self._clock.now()
+            due = []
+            to_save = {}
+            earlier = self._unsaved
+            self._unsaved = {}
+            for stored, agent in self._list_limited():
+                task_id = stored.task.id
+                limit = stored.task.time_limit
                 if await self._has_gone_on_by_itself(stored.row):
                     due.append((agent, limit))
-                if agent.status(now).state is not State.WORKING and not agent.is_setting_up:
-                    continue
-                self._unsaved[key] = self._unsaved.get(key, 0.0) + elapsed
-                if stored.worked + self._unsaved[key] >= limit:
-                    del self._unsaved[key]
-                    changed.append(stored._replace(worked=0.0))
+                unsaved = earlier.get(task_id, 0.0)
+                if not is_at_work(agent, now):
+                    self._unsaved[task_id] = unsaved
+                elif stored.worked + unsaved + elapsed >= limit:
+                    to_save[task_id] = 0.0  # if the user lets the task go on, it gets its full time again
                     due.append((agent, limit))
-                elif self._unsaved[key] >= SAVE_SECS:
-                    changed.append(stored._replace(worked=stored.worked + self._unsaved.pop(key)))
-            if changed:
-                await self._store.save(*changed)
+                elif unsaved + elapsed >= SAVE_SECS:
+                    to_save[task_id] = stored.worked + unsaved + elapsed
+                else:
+                    self._unsaved[task_id] = unsaved + elapsed
+            if to_save:
+                await self._store.save_working_times(to_save)
         return due
 
     def _find_stopped_agent(self, row: str) -> AgentView | None:
@@ -87,9 +118,16 @@ class TimeLimits:
         return None if any(prompt.sending for prompt in agent.queue.prompts) else agent
 
     async def _has_gone_on_by_itself(self, row: str) -> bool:
-        """A timer, mail or the end of a sub-agent can begin a turn. One that the user has typed lifts the stop."""
+        """Return whether a stopped agent works again without the user, and so must be stopped again.
+
+        A timer, mail or the end of a sub-agent can begin a turn. If the user has typed in the terminal since the stop,
+        the stop is lifted instead.
+        """
         agent = self._find_stopped_agent(row)
-        if not agent or self._reports.get(row) == (report := agent.evidence.best_status_report):
+        if not agent:
+            return False
+        report = agent.evidence.best_status_report
+        if self._reports.get(row) == report:
             return False
         self._reports[row] = report
         screen = await self._terminals.require_rows().screens.read_screen(row)
@@ -101,9 +139,10 @@ class TimeLimits:
         return report.state == WORKING or bool(report.parts)
 
     async def _stop(self, agent: AgentView, limit: int) -> None:
-        row, interrupter = agent.workspace_id, self._core.get(TurnInterrupter)
+        row = agent.workspace_id
+        interrupter = self._core.get(TurnInterrupter)
         where = f"at its time limit of {format_time_limit(limit)}"
-        reason = f"{'its set-up was ' * agent.is_setting_up}stopped {where}"
+        reason = f"its set-up was stopped {where}" if agent.is_setting_up else f"stopped {where}"
         self._terminals.mark_stopped(row, reason)  # first, or its half-done work would be checked as finished
         try:
             if agent.is_setting_up:  # it has no turn to stop, and begins again at the next start
@@ -111,7 +150,14 @@ class TimeLimits:
             else:
                 await interrupter.interrupt(agent.id)
                 await interrupter.stop_background_work(agent)
+                await self._end_detached_commands(agent)
         except RefusedError:
             self._terminals.mark_stopped(row, f"{where}, and may still be running: press Esc in its terminal")
         finally:
             self._stopping.discard(row)
+
+    async def _end_detached_commands(self, agent: AgentView) -> None:
+        row = agent.workspace_id
+        if any(stored.was_entered for stored, _ in self._list_limited() if stored.row == row):
+            return  # the user may have started them
+        await self._core.pool.run(leftovers.end_detached_commands, self._core.home, row, agent.work_folder)

@@ -66,7 +66,7 @@ def open_attachment_store(core: EngineCore) -> AttachmentStore:
 
 
 async def find_addressee(core: EngineCore, target: PromptTarget) -> Addressee:
-    """Raises RefusedError."""
+    """Return the running agent, or the one about to be started, that `target` names. Raises RefusedError."""
     if not target.to:
         return Addressee(catalog.get_agent_definition(target.agent), expand_home(target.folder, core.environ))
     if get_roster(core.fleet).find(target.to) is None:
@@ -77,7 +77,7 @@ async def find_addressee(core: EngineCore, target: PromptTarget) -> Addressee:
 
 
 async def has_files_to_attach(core: EngineCore, addressee: Addressee, text: str) -> bool:
-    """Return whether a text of the user's is more than words. Raises RefusedError if an attachment is missing."""
+    """Return whether a prompt has attachments or mentions files. Raises RefusedError if an attachment is missing."""
     if syntax.list_attachments(text):
         await core.pool.run(lambda: open_attachment_store(core).require_copies(text))
         return True
@@ -96,12 +96,14 @@ def _find_mentioned_files(core: EngineCore, addressee: Addressee, text: str) -> 
 
 
 def _build_report(core: EngineCore, addressee: Addressee, text: str) -> AttachmentReport:
+    """Tell the sender which files the agent would get only as a path, and which do not exist. Blocks."""
     kinds = {attachment.kind for attachment in syntax.list_attachments(text)}
     if kinds and addressee.session.elsewhere:
         raise RefusedError("an agent in a container cannot get attachments; put the file in its project")
     mentions = _find_mentioned_files(core, addressee, text)
     loses_files = addressee.expands_mentions and not addressee.can_type
-    as_paths = (syntax.IMAGE in kinds and not addressee.takes_images(text)) or (syntax.FILE in kinds and loses_files)
+    loses_images = syntax.IMAGE in kinds and not addressee.takes_images(text)
+    as_paths = loses_images or (syntax.FILE in kinds and loses_files)
     warnings = []
     if as_paths or (loses_files and not all(mentions.values())):
         where = "" if addressee.can_type else " in another terminal"

@@ -29,8 +29,11 @@ _DETAIL_CHARS = 200
 
 
 class _FileCompleter:
+    """Completes `@` mentions of files. It caches the file list of one project for `FILE_LIST_SECS`."""
+
     def __init__(self, core: EngineCore) -> None:
-        self._clock, self._home = core.home.clock, paths.home_folder(core.environ)
+        self._clock = core.home.clock
+        self._home = paths.home_folder(core.environ)
         self._listing: tuple[str, float, list[str]] = ("", 0.0, [])
 
     def complete(self, folder: str, typed: str) -> list[Completion]:
@@ -50,7 +53,8 @@ class _FileCompleter:
 
 @command_handler(CompleteWord, rescan=False)
 async def _complete_word(context: CommandContext, command: CompleteWord) -> Completions:
-    addressee, word = await find_addressee(context.core, command.target), command.word
+    addressee = await find_addressee(context.core, command.target)
+    word = command.word
     items: list[Completion] = []
     if not os.path.isabs(addressee.folder) or "\0" in addressee.folder + word:
         return Completions()
@@ -65,7 +69,8 @@ async def _complete_word(context: CommandContext, command: CompleteWord) -> Comp
 
 
 async def _complete_command(context: CommandContext, addressee: Addressee, typed: str) -> list[Completion]:
-    definition, session = addressee.definition, addressee.session
+    definition = addressee.definition
+    session = addressee.session
     plugin = context.get(PromptDispatcher).plugins.get_route_for_pid(session.pid)
     commands = await plugin.list_commands() if plugin else {}
     if not commands:
@@ -85,7 +90,8 @@ async def _complete_command(context: CommandContext, addressee: Addressee, typed
 def _quote_issue(folder: str, number: str) -> Completion:
     result = gh.run_gh(folder, "api", f"repos/{{owner}}/{{repo}}/issues/{number}")
     issue = parse_json_object(result.out) if result.ok else {}
-    title, body = get_str(issue, "title"), get_str(issue, "body").strip()
+    title = get_str(issue, "title")
+    body = get_str(issue, "body").strip()
     if not title:
         raise RefusedError(f"#{number}: {'GitHub sent no issue' if result.ok else result.error}")
     text = f"{title}\n\n{body}".strip()

@@ -19,23 +19,28 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
 
 _KEPT_SECS = 8 * 86400.0
-"""For an agent outside our terminals. It is longer than a weekly limit."""
+"""How long the record of an agent outside our terminals is kept. This is longer than a weekly limit."""
 
 
 class ContinueRecord(NamedTuple):
     written_at: float = 0.0
     always: bool = False
-    """Without it, the record ends when the agent finishes a turn."""
+    """Whether the agent is continued after every stop. Otherwise the record ends when it finishes a turn."""
     retries: int = 0
     handled_at: float = 0.0
     """Stops before this time were dealt with, so a "continue" that the user removed stays removed."""
 
 
 class ContinueRecords:
-    """Hold `lock` from reading a record to saving it. The methods raise UnreadableError."""
+    """Stores a `ContinueRecord` for each agent that is continued automatically.
+
+    Hold `lock` from reading a record to saving it. The methods raise UnreadableError.
+    """
 
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._clock, self.lock = core, core.home.clock, asyncio.Lock()
+        self._core = core
+        self._clock = core.home.clock
+        self.lock = asyncio.Lock()
         self._file = JsonFile(core.home.disk, f"{paths.tui_state_folder(core.environ)}/continuing.json")
         self._records: Mapping[str, ContinueRecord] | None = None
         """By queue key."""
@@ -50,10 +55,11 @@ class ContinueRecords:
         await self._save(agent.queue_key, record)
 
     async def set_always(self, agent_id: str) -> None:
-        """The agent may be too new to be listed."""
+        """Have an agent continued after every stop. It takes an id, because the agent may be too new to be listed."""
         agent = get_roster(self._core.fleet).find(agent_id)
-        key = (agent and agent.queue_key) or agent_id
-        await self._save(key, (await self._load()).get(key, ContinueRecord())._replace(always=True))
+        key = agent.queue_key if agent and agent.queue_key else agent_id
+        record = (await self._load()).get(key, ContinueRecord())
+        await self._save(key, record._replace(always=True))
 
     async def reopen_stop(self, agent: AgentView) -> None:
         """Have an agent's last stop dealt with again, if it turns out to be still stopped. This takes the lock."""
@@ -65,6 +71,7 @@ class ContinueRecords:
         for key, record in (await self._load()).items():
             if row_id := parse_terminal_id(key):
                 row = rows.find_terminal(row_id)
+                # A terminal that is newer than the record is another one with the same id.
                 is_gone = row.created > record.written_at if row else rows.has_finished_startup_checks
             else:
                 is_gone = self._clock.now() > record.written_at + _KEPT_SECS

@@ -27,12 +27,17 @@ if TYPE_CHECKING:
     from sot_tui.engine.prompts.queues import PromptQueueStore
     from sot_tui.fleet.agent_view import AgentView
 
-STOP_SECS, POLL_SECS = 8.0, 0.1
+STOP_SECS = 8.0
+POLL_SECS = 0.1
 
 
 class TurnInterrupter:
+    """Stops agents' turns and background work. It tracks the stops under way, to allow one per agent."""
+
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._clock, self._prompts = core, core.home.clock, core.get(PromptDispatcher)
+        self._core = core
+        self._clock = core.home.clock
+        self._prompts = core.get(PromptDispatcher)
         self._stopping: set[str] = set()
 
     async def interrupt(self, to: str) -> str:
@@ -68,19 +73,28 @@ class TurnInterrupter:
             await route.stop_background_commands()
 
     def _describe_background_work(self, before: AgentView) -> str:
-        """Leave out a command that the stop itself has moved to the background and ended, which may still show."""
+        """Name the sub-agents and commands that outlive a stop, or return "". `before` is the agent before the stop.
+
+        A command that the stop itself has moved to the background and ended may still show, and is left out.
+        """
         earlier = {part.id for part in before.evidence.best_status_report.parts if part.command}
         parts = get_roster(self._core.fleet).refresh(before).evidence.best_status_report.parts
         left = [part for part in parts if not part.command or part.id in earlier]
         return ", ".join("a command" if part.command else "a sub-agent" for part in left)
 
     async def _stop_turn(self, agent: AgentView, queues: PromptQueueStore) -> bool:
+        """Hold the queue and interrupt the agent until it is idle. Return whether there was a turn to stop.
+
+        A prompt that is being sent is waited for, because it is about to begin a turn. Raises RefusedError.
+        """
         if agent.is_resting or agent.is_setting_up:
             return False
-        route, key = self._choose_route(agent), agent.queue_key
+        route = self._choose_route(agent)
+        key = agent.queue_key
         # Before the interrupt, or else a turn that ends meanwhile would start the next prompt.
         await queues.update_queue(key, hold_after_interrupt)
-        deadline, was_asked = self._clock.monotonic() + STOP_SECS, False
+        deadline = self._clock.monotonic() + STOP_SECS
+        was_asked = False
         while self._clock.monotonic() < deadline:
             agent = get_roster(self._core.fleet).refresh(agent)
             is_sending = queues.is_sending(key)
@@ -106,8 +120,12 @@ class TurnInterrupter:
 
 
 class _EscapeKey:
+    """Interrupts an agent that has no usable plugin or server, by pressing Esc in its terminal."""
+
     def __init__(self, core: EngineCore, agent: AgentView, row: str) -> None:
-        self._core, self._agent, self._row = core, agent, row
+        self._core = core
+        self._agent = agent
+        self._row = row
 
     async def check_readiness(self) -> PromptReadiness:
         agent = get_roster(self._core.fleet).refresh(self._agent)

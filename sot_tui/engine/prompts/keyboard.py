@@ -1,7 +1,7 @@
 """Types a prompt into an agent's terminal: paste it, check the input box, press Enter, and confirm the submission.
 
 Text goes only into an input box that is known to be empty, and only as a bracketed paste. Every write refers to the
-snapshot that it was based on, and the terminal host process refuses it if the screen has changed or the user has
+snapshot that it was based on, and the capsule refuses it if the screen has changed or the user has
 pressed a key since. Nothing is ever deleted from an input box: text that could not be sent stays there for the user.
 """
 
@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 from weakref import WeakSet
 
 from sot_tui.agents import catalog, input_boxes, terminal_status
@@ -64,8 +64,13 @@ CHANGING = "its screen is still changing"
 _LEFT_IN_BOX = "the prompt was pasted but not sent: check its input box"
 
 _ASKS_FOR_SECOND_ESC = "esc again to interrupt"
-_ENTER, _ESC = b"\r", b"\x1b"
-_started: WeakSet[CapsuleClient] = WeakSet()
+_ENTER = b"\r"
+_ESC = b"\x1b"
+_NO_KEYS = b""
+"""An empty write, which only has the capsule confirm that the screen is unchanged."""
+_ROUTE_STOPS = {"esc": route.ESC, "error": route.ERROR}
+"""The route's name for each reason that `input_box.detect_why_turn_stopped` can give."""
+_settled_terminals: WeakSet[CapsuleClient] = WeakSet()
 """The terminals whose agent has finished starting, and whose last prompt was no slash command."""
 
 
@@ -80,6 +85,8 @@ class TypingRoute:
     """The agent's reported state, from the best available source."""
     plugin: PromptRoute | None = None
     """If present, a more reliable source for the session's state than the screen."""
+    stopping: asyncio.Event | None = None
+    """Set when the engine is about to stop."""
     route_id: str = BY_KEYS
 
     async def check_readiness(self) -> PromptReadiness:
@@ -90,24 +97,30 @@ class TypingRoute:
         if self.plugin:
             return replace(await self.plugin.check_readiness(), obstacle=obstacle, needs_typing=False)
         snapshot = await self.rows.screens.read_screen(self.row)
-        stop = (
-            ""
-            if isinstance(snapshot, TerminalRequestRefused)
-            else input_box.detect_why_turn_stopped(snapshot.screen, self.agent)
-        )
-        stop = stop or "esc" * (self.report.kind == INTERRUPTED)
+        stop = ""
+        if not isinstance(snapshot, TerminalRequestRefused):
+            stop = input_box.detect_why_turn_stopped(snapshot.screen, self.agent)
+        if not stop and self.report.kind == INTERRUPTED:
+            stop = "esc"
         return PromptReadiness(
             obstacle=obstacle,
-            stop={"esc": route.ESC, "error": route.ERROR}.get(stop, ""),
+            stop=_ROUTE_STOPS.get(stop, ""),
             needs_user=obstacle in input_boxes.OTHER_SCREENS,
         )
 
     async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
         """Paste the text into the empty input box, and press Enter."""
-        return await type_prompt(self.rows, self.row, self.agent, _choose_text(prompt))
+        return await type_prompt(self.rows, self.row, self.agent, _choose_text(prompt), self.stopping)
 
     async def deliver_with_images(self, _prompt_id: str, prompt: ExpandedPrompt) -> DeliveryResult:
-        return await type_prompt(self.rows, self.row, self.agent, prompt)
+        return await type_prompt(self.rows, self.row, self.agent, prompt, self.stopping)
+
+
+class _PasteWrite(NamedTuple):
+    """One write to the terminal: one or more bracketed pastes, and the last piece of the prompt that they hold."""
+
+    data: bytes
+    last_piece: pastes.PastedPiece
 
 
 class _TypingAborted(Exception):
@@ -131,12 +144,18 @@ async def explain_why_prompt_must_wait(rows: RowManager, row_id: str, agent: str
     return "" if obstacle == UNKNOWN_BOX else obstacle
 
 
-async def type_prompt(rows: RowManager, row_id: str, agent: str, text: str | ExpandedPrompt) -> DeliveryResult:
-    """Type and submit a prompt in an agent's terminal. `agent` is its key in the catalog of supported agents."""
+async def type_prompt(
+    rows: RowManager, row_id: str, agent: str, text: str | ExpandedPrompt, stopping: asyncio.Event | None = None
+) -> DeliveryResult:
+    """Type and submit a prompt in an agent's terminal. `agent` is its key in the catalog of supported agents.
+
+    If `stopping` is set before the first paste, nothing is typed. The engine is about to exit then, and the next one
+    would have to find out how far the typing got.
+    """
     try:
         style = await _detect_input_box_style(rows, row_id, agent)
         prompt = ExpandedPrompt((text,)) if isinstance(text, str) else text
-        await _TypingAttempt(rows, row_id, agent, style, prompt).run()
+        await _TypingAttempt(rows, row_id, agent, style, prompt).run(stopping)
     except pastes.UntypablePrompt as error:
         return DeliveryResult(DeliveryStatus.FAILED, str(error))
     except _TypingAborted as stopped:
@@ -145,28 +164,44 @@ async def type_prompt(rows: RowManager, row_id: str, agent: str, text: str | Exp
 
 
 def _choose_text(prompt: StoredPrompt) -> str:
+    """Return the text to type for a prompt.
+
+    A typed `@path` gives the model that file without a permission request. So unless the prompt may attach files, the
+    paths in its quoted lines are escaped.
+    """
     return prompt.text if prompt.attach else escape_quoted_paths(prompt.text)
 
 
 def is_logged_as(prompt: StoredPrompt, logged: str) -> bool:
+    """Return whether a prompt from an agent's log is what we typed for `prompt`, apart from white space."""
     return pastes.sanitize_prompt(_choose_text(prompt)).split() == logged.split()
 
 
 async def finish_typing(
     rows: RowManager, row_id: str, agent: str, prompt: StoredPrompt, age: float
 ) -> DeliveryResult | None:
-    """Take over an attempt from `age` seconds ago that began no turn. Return None if the input box proves nothing."""
-    snapshot, text = await rows.screens.read_screen(row_id), _choose_text(prompt)
-    if isinstance(snapshot, TerminalRequestRefused) or snapshot.lag or snapshot.queued:
+    """Complete an attempt to type a prompt that was cut off `age` seconds ago, and that began no turn.
+
+    If the input box is empty, the result is `NOT_NOW`, so the prompt is typed again. If it holds the prompt, Enter is
+    pressed. Return None if the input box proves nothing (docs/internals/prompts.md).
+    """
+    snapshot = await rows.screens.read_screen(row_id)
+    text = _choose_text(prompt)
+    if isinstance(snapshot, TerminalRequestRefused):
+        return None
+    if snapshot.lag or snapshot.queued:  # the screen is not up to date
         return None
     style = input_boxes.get_input_box_style(agent, snapshot.signs.program)
     has_user_typed = snapshot.person_s is not None and snapshot.person_s < age + USER_TYPING_SECS
-    if style is None or has_user_typed or text.startswith("/"):  # a slash command can run without a turn
+    if style is None or has_user_typed:
+        return None
+    if text.startswith("/"):  # a slash command can run without a turn, so it may have run already
         return None
     obstacle = _find_reason_not_to_type(snapshot, agent)
     if not obstacle:
         return DeliveryResult(DeliveryStatus.NOT_NOW)
-    if obstacle != input_box.DRAFT or prompt.attach:
+    has_text_in_box = obstacle == input_box.DRAFT
+    if not has_text_in_box or prompt.attach:
         return None
     try:
         await _TypingAttempt(rows, row_id, agent, style, ExpandedPrompt((text,))).submit_earlier_paste(snapshot)
@@ -183,20 +218,27 @@ async def close_usage_limit_dialog(rows: RowManager, row_id: str) -> None:
         if shown_dialog is None or shown_dialog.kind is not dialog.DialogKind.LIMIT:
             return
         if not pressed and not _is_user_typing(snapshot):
-            pressed = await rows.screens.type_if_screen_unchanged(row_id, _ESC, snapshot) in {"", None}
+            refused = await rows.screens.type_if_screen_unchanged(row_id, _ESC, snapshot)
+            pressed = not refused  # None means that the capsule did not answer, so the key may have been pressed
 
 
 async def press_escape(rows: RowManager, row_id: str) -> bool:
     """Press Esc, twice if the agent asks for that, and return whether it was pressed."""
     pressed = False
     async for snapshot in _poll_screen_snapshots(rows, row_id, MENU_SECS / 2, MENU_SECS):
-        if pressed and not any(_ASKS_FOR_SECOND_ESC in line for line in read_screen_lines(snapshot.screen)):
+        if pressed and not _asks_for_second_escape(snapshot):
             continue
-        if not await rows.screens.type_if_screen_unchanged(row_id, _ESC, snapshot):
-            if pressed:
-                break
-            pressed = True
+        refused = await rows.screens.type_if_screen_unchanged(row_id, _ESC, snapshot)
+        if refused:
+            continue
+        if pressed:  # that was the second Esc
+            break
+        pressed = True
     return pressed
+
+
+def _asks_for_second_escape(snapshot: TerminalSnapshot) -> bool:
+    return any(_ASKS_FOR_SECOND_ESC in line for line in read_screen_lines(snapshot.screen))
 
 
 async def _detect_input_box_style(rows: RowManager, row_id: str, agent: str) -> InputBoxStyle:
@@ -212,18 +254,23 @@ async def _detect_input_box_style(rows: RowManager, row_id: str, agent: str) -> 
     raise _TypingAborted(DeliveryStatus.FAILED, UNKNOWN_BOX)
 
 
+def is_at_empty_input_box(snapshot: TerminalSnapshot, agent: str) -> bool:
+    """Return whether the screen proves that an agent is idle, with no draft and nobody typing."""
+    return not _find_reason_not_to_type(snapshot, agent)
+
+
 def _find_reason_not_to_type(snapshot: TerminalSnapshot, agent: str) -> str:
     """Return why a prompt must not be typed on this screen, such as an open dialog, or "" if it may be."""
     style = input_boxes.get_input_box_style(agent, snapshot.signs.program)
     state = _get_state_reported_by_agent(snapshot, agent)
-    checks = (
-        (snapshot.phase == "starting", input_box.STARTING),
-        (snapshot.phase != "ready" or snapshot.signs.at_prompt, NOT_RUNNING),
-        (state == BLOCKED, input_box.DIALOG),
-        (state == WORKING, input_box.WORKING),
-    )
-    if reason := next((reason for applies, reason in checks if applies), ""):
-        return reason
+    if snapshot.phase == "starting":
+        return input_box.STARTING
+    if snapshot.phase != "ready" or snapshot.signs.at_prompt:  # `at_prompt` is a shell's prompt: the agent has exited
+        return NOT_RUNNING
+    if state == BLOCKED:
+        return input_box.DIALOG
+    if state == WORKING:
+        return input_box.WORKING
     if style is None:
         return UNKNOWN_BOX
     if reason := input_box.why_not_ready_for_prompt(snapshot.screen, style):
@@ -249,14 +296,23 @@ async def _poll_screen_snapshots(
     Stop when the terminal closes, when its screen has not changed for `stalled_secs`, or after `secs` in total.
     """
     now = asyncio.get_running_loop().time
-    began = changed = now()
-    last = None
-    while not isinstance(snapshot := await rows.screens.read_screen(row_id), TerminalRequestRefused):
-        if last != (snapshot.screen.revision, snapshot.queued):
-            last, changed = (snapshot.screen.revision, snapshot.queued), now()
-        if not (snapshot.lag or snapshot.synchronizing or snapshot.queued):
+    began = now()
+    changed_at = began
+    last_progress = None
+    while True:
+        snapshot = await rows.screens.read_screen(row_id)
+        if isinstance(snapshot, TerminalRequestRefused):
+            return
+        # An agent that is reading a long paste makes progress even if its screen stays the same.
+        progress = (snapshot.screen.revision, snapshot.queued)
+        if progress != last_progress:
+            last_progress = progress
+            changed_at = now()
+        is_in_flux = snapshot.lag or snapshot.synchronizing or snapshot.queued
+        if not is_in_flux:
             yield snapshot
-        if now() - changed > stalled_secs or now() - began > secs:
+        has_stalled = now() - changed_at > stalled_secs
+        if has_stalled or now() - began > secs:
             return
         await asyncio.sleep(POLL_SECS)
 
@@ -265,30 +321,28 @@ class _TypingAttempt:
     """One attempt to type a prompt into a terminal. Each step raises `_TypingAborted` if it cannot continue."""
 
     def __init__(self, rows: RowManager, row_id: str, agent: str, style: InputBoxStyle, prompt: ExpandedPrompt) -> None:
-        self._rows, self._row_id, self._agent, self._style = rows, row_id, agent, style
-        self._text, self._pieces = pastes.sanitize_prompt("".join(prompt.texts)), pastes.plan_pastes(prompt, style)
+        self._rows = rows
+        self._row_id = row_id
+        self._agent = agent
+        self._style = style
+        self._text = pastes.sanitize_prompt("".join(prompt.texts))
+        self._pieces = pastes.plan_pastes(prompt, style)
         self._last_image = ""
+        """The label under which the input box shows the image that was pasted last."""
         self._before: ScreenSnapshot
         """The screen just before the first paste."""
         self._inputs = 0
         """The user's input count at that time. Any further user input aborts the attempt."""
 
-    async def run(self) -> None:
+    async def run(self, stopping: asyncio.Event | None) -> None:
         """Paste and submit the prompt, and return once the agent has accepted it."""
         notify_test_of_race_point("typing.begun")
-        for index, (data, piece) in enumerate(self._group_pastes_into_writes()):
-            at_once = data if len(data) <= QUEUE_LIMIT else b""
-            if index:
-                await self._write_when_screen_matches(at_once, lambda _: True)
-            else:
-                await self._paste_into_empty_box(at_once)
-            if not at_once:
-                await self._send_paste_in_parts(piece.text)
-            if piece.is_image:
-                await self._wait_for_image()
+        await self._paste_prompt(stopping)
         notify_test_of_race_point("typing.pasted")
-        if self._text.startswith("/") and (client := self._rows.get_capsule_client(self._row_id)):
-            _started.discard(client)
+        client = self._rows.get_capsule_client(self._row_id)
+        # A command such as `/clear` may restart the agent's screen, so the next prompt waits `START_SECS` again.
+        if client and self._text.startswith("/"):
+            _settled_terminals.discard(client)
         if names := pastes.list_slash_command_name_and_alias(self._text, self._style):
             await self._submit_slash_command(names)
         else:
@@ -297,50 +351,85 @@ class _TypingAttempt:
         await self._wait_until_submitted()
 
     async def submit_earlier_paste(self, snapshot: TerminalSnapshot) -> None:
-        """Press Enter if the prompt took a single write. Otherwise a placeholder could stand for only a part of it."""
-        (data, _), *rest = self._group_pastes_into_writes()
-        opens_menu = pastes.list_slash_command_name_and_alias(self._text, self._style)
-        if rest or len(data) > QUEUE_LIMIT or opens_menu or not self._input_box_has_prompt(snapshot):
+        """Submit a prompt that an earlier attempt pasted and left in the input box.
+
+        This is safe only if the prompt took a single write. Otherwise the box's placeholder could stand for a part of
+        it.
+        """
+        first, *others = self._group_pastes_into_writes()
+        took_one_write = not others and len(first.data) <= QUEUE_LIMIT
+        opens_menu = bool(pastes.list_slash_command_name_and_alias(self._text, self._style))
+        can_be_submitted = took_one_write and not opens_menu
+        if not can_be_submitted or not self._input_box_has_prompt(snapshot):
             raise _TypingAborted(DeliveryStatus.FAILED, _LEFT_IN_BOX)
         self._inputs = snapshot.inputs
         await self._write_when_screen_matches(_ENTER, self._input_box_has_prompt)
         await self._wait_until_submitted()
 
-    def _group_pastes_into_writes(self) -> list[tuple[bytes, pastes.PastedPiece]]:
-        """Pack the bracketed pastes into chunks that fit the terminal's input buffer, each with its last piece.
+    async def _paste_prompt(self, stopping: asyncio.Event | None) -> None:
+        """Paste all of the prompt's text and images into the input box."""
+        for index, write in enumerate(self._group_pastes_into_writes()):
+            # A paste that is too long for one write is streamed. The empty write before it still checks the screen.
+            is_too_long = len(write.data) > QUEUE_LIMIT
+            data = _NO_KEYS if is_too_long else write.data
+            if index == 0:
+                await self._paste_into_empty_box(data, stopping)
+            else:
+                await self._write_when_screen_matches(data, lambda _: True)
+            if is_too_long:
+                await self._send_paste_in_parts(write.last_piece.text)
+            if write.last_piece.is_image:
+                await self._wait_for_image()
 
-        A paste is never split, even if it is too long for a chunk. An image is a chunk of its own.
+    def _group_pastes_into_writes(self) -> list[_PasteWrite]:
+        """Pack the bracketed pastes into writes that fit the terminal's input buffer.
+
+        A paste is never split, even if it is too long for a write. An image is a write of its own.
         """
-        writes: list[tuple[bytes, pastes.PastedPiece]] = []
+        writes: list[_PasteWrite] = []
         for piece in self._pieces:
-            data = _encode_bracketed_paste(piece.text)
-            is_more_text = writes and not (piece.is_image or writes[-1][1].is_image)
-            if is_more_text and len(writes[-1][0]) + len(data) <= QUEUE_LIMIT // 2:
-                data = writes.pop()[0] + data
-            writes.append((data, piece))
+            write = _PasteWrite(_encode_bracketed_paste(piece.text), piece)
+            if writes and _can_join_writes(writes[-1], write):
+                writes[-1] = _PasteWrite(writes[-1].data + write.data, piece)
+            else:
+                writes.append(write)
         return writes
 
     async def _wait_for_image(self) -> None:
-        """Wait until the agent has read a pasted image. Later text would overtake it."""
+        """Wait until the input box shows a pasted image. Text that is pasted any sooner would end up in front of it."""
 
         def read_label(snapshot: TerminalSnapshot) -> str:
             return input_box.read_image_before_cursor(snapshot.screen, self._style)
 
-        shown = await self._write_when_screen_matches(b"", lambda now: read_label(now) not in {"", self._last_image})
+        def shows_new_image(snapshot: TerminalSnapshot) -> bool:
+            return read_label(snapshot) not in {"", self._last_image}
+
+        shown = await self._write_when_screen_matches(_NO_KEYS, shows_new_image)
         self._last_image = read_label(shown)
 
-    async def _paste_into_empty_box(self, data: bytes) -> None:
+    async def _paste_into_empty_box(self, data: bytes, stopping: asyncio.Event | None) -> None:
+        """Make the first write, once the input box has stayed empty and ready for long enough.
+
+        Until this write, nothing has been typed, so an obstacle aborts with `NOT_NOW` and the prompt is tried again.
+        """
         now = asyncio.get_running_loop().time
-        began, client, longest = now(), self._rows.get_capsule_client(self._row_id), START_SECS + READY_SECS
+        began = now()
+        client = self._rows.get_capsule_client(self._row_id)
+        longest = START_SECS + READY_SECS
         if client is None:
             raise _TypingAborted(DeliveryStatus.NOT_NOW, NOT_RUNNING)
         async for snapshot in _poll_screen_snapshots(self._rows, self._row_id, longest, longest):
+            if stopping and stopping.is_set():
+                raise _TypingAborted(DeliveryStatus.NOT_NOW, "the background service is stopping")
             if reason := _find_reason_not_to_type(snapshot, self._agent):
                 raise _TypingAborted(DeliveryStatus.NOT_NOW, reason)
-            if now() - began < (SETTLE_SECS if client in _started or snapshot.signs.report.state else START_SECS):
+            has_started = client in _settled_terminals or bool(snapshot.signs.report.state)
+            settle_secs = SETTLE_SECS if has_started else START_SECS
+            if now() - began < settle_secs:
                 continue
-            _started.add(client)
-            self._before, self._inputs = snapshot.screen, snapshot.inputs
+            _settled_terminals.add(client)
+            self._before = snapshot.screen
+            self._inputs = snapshot.inputs
             refused = await self._rows.screens.type_if_screen_unchanged(self._row_id, data, snapshot)
             if refused is None:
                 raise _TypingAborted(DeliveryStatus.FAILED, "its terminal did not answer: check its input box")
@@ -351,15 +440,14 @@ class _TypingAttempt:
     async def _send_paste_in_parts(self, text: str) -> None:
         """Send a paste that is too long for one write.
 
-        The terminal host process blocks other input meanwhile, and always sends the end-of-paste marker.
+        The capsule blocks other input meanwhile, and always sends the end-of-paste marker.
         """
         client = self._rows.get_capsule_client(self._row_id)
         try:
             if client is None or await client.paste(text):
                 raise _TypingAborted(DeliveryStatus.FAILED, "it did not read the whole prompt: check its input box")
-            self._inputs = (
-                await client.fetch_screen_snapshot()
-            ).inputs  # the capsule counts a streamed paste as user input
+            snapshot = await client.fetch_screen_snapshot()
+            self._inputs = snapshot.inputs  # the capsule counts a streamed paste as user input
         except CapsuleUnreachable as error:
             raise _TypingAborted(DeliveryStatus.FAILED, "its terminal did not answer: check its input box") from error
 
@@ -369,44 +457,56 @@ class _TypingAttempt:
         Raises _TypingAborted if the agent's completion menu highlights a command that is not in `names`, because Enter
         would run that one instead.
         """
-        await self._write_when_screen_matches(b"", self._input_box_has_prompt)
+        await self._write_when_screen_matches(_NO_KEYS, self._input_box_has_prompt)
         choice = await self._wait_for_menu_choice(names)
+        is_expected = choice in names
         if not choice:
+            # No menu has opened yet. A space ends the command's name, and after it no entry may be highlighted.
             await self._write_when_screen_matches(_encode_bracketed_paste(" "), self._input_box_has_prompt)
-            choice, names = await self._wait_for_menu_choice(set()), set()
-        if choice and choice not in names:
+            choice = await self._wait_for_menu_choice(set())
+            is_expected = not choice
+        if not is_expected:
             raise _TypingAborted(DeliveryStatus.FAILED, f"its menu offers {choice} instead; {_LEFT_IN_BOX}")
-        listed = await self._write_when_screen_matches(
-            _ENTER,
-            lambda snapshot: (
-                self._input_box_has_prompt(snapshot) and self._read_selected_menu_entry(snapshot) == choice
-            ),
-        )
-        if not choice:
-            return
-        # For a command that takes arguments, Enter only completes the name and adds a space.
+        before_enter = await self._press_enter_on_menu_entry(choice)
+        if choice:
+            await self._submit_if_only_completed(before_enter)
+
+    async def _submit_if_only_completed(self, before_enter: TerminalSnapshot) -> None:
+        """Press Enter again if the first one did not run the command.
+
+        For a command that takes arguments, Enter in the menu only completes the name and adds a space.
+        """
         async for snapshot in _poll_screen_snapshots(self._rows, self._row_id, STALLED_SECS):
             if not self._input_box_has_prompt(snapshot):
                 return
-            if snapshot.screen.cursor_x > listed.screen.cursor_x:
-                if await self._wait_for_menu_choice(set()):
+            was_space_added = snapshot.screen.cursor_x > before_enter.screen.cursor_x
+            if was_space_added:
+                offered_argument = await self._wait_for_menu_choice(set())
+                if offered_argument:
                     raise _TypingAborted(DeliveryStatus.FAILED, f"the command needs an argument; {_LEFT_IN_BOX}")
-                await self._write_when_screen_matches(
-                    _ENTER,
-                    lambda snapshot: (
-                        self._input_box_has_prompt(snapshot) and not self._read_selected_menu_entry(snapshot)
-                    ),
-                )
+                await self._press_enter_on_menu_entry("")
                 return
+
+    async def _press_enter_on_menu_entry(self, entry: str) -> TerminalSnapshot:
+        """Press Enter once the input box holds the prompt and the menu highlights `entry`, or nothing if that is "".
+
+        Return the screen as it was just before.
+        """
+
+        def is_ready(snapshot: TerminalSnapshot) -> bool:
+            return self._input_box_has_prompt(snapshot) and self._read_selected_menu_entry(snapshot) == entry
+
+        return await self._write_when_screen_matches(_ENTER, is_ready)
 
     async def _wait_for_menu_choice(self, names: set[str]) -> str:
         """Wait until the agent's slash command menu highlights one of `names`, and return the highlighted entry.
 
-        On timeout, return whichever entry is highlighted.
+        On timeout, return whichever entry is highlighted, or "" if none is. With no `names`, it always times out.
         """
         choice = ""
         async for snapshot in _poll_screen_snapshots(self._rows, self._row_id, MENU_SECS, STALLED_SECS):
-            if (choice := self._read_selected_menu_entry(snapshot)) in names:
+            choice = self._read_selected_menu_entry(snapshot)
+            if choice in names:
                 break
         return choice
 
@@ -424,37 +524,48 @@ class _TypingAttempt:
         Return the screen snapshot that was checked last before sending.
         """
         now = asyncio.get_running_loop().time
-        since = None
+        matching_since = None
         async for snapshot in _poll_screen_snapshots(self._rows, self._row_id, STALLED_SECS):
             if snapshot.inputs != self._inputs:  # the user may even have submitted the prompt
                 raise _TypingAborted(DeliveryStatus.UNKNOWN, "you typed in its terminal while the prompt was pasted")
-            if snapshot.signs.at_prompt:
+            if snapshot.signs.at_prompt:  # the agent has exited, and Enter would run the text in a shell
                 break
-            since = (since or now()) if condition(snapshot) else None
-            if since is None or now() - since < SETTLE_SECS:
+            if not condition(snapshot):
+                matching_since = None
+                continue
+            if matching_since is None:
+                matching_since = now()
+            if now() - matching_since < SETTLE_SECS:
                 continue
             refused = await self._rows.screens.type_if_screen_unchanged(self._row_id, data, snapshot)
             if refused is None:
-                raise _TypingAborted(
-                    DeliveryStatus.UNKNOWN if data == _ENTER else DeliveryStatus.FAILED, "its terminal did not answer"
-                )
+                # The write may or may not have arrived. If it was Enter, the prompt may have been submitted.
+                status = DeliveryStatus.UNKNOWN if data == _ENTER else DeliveryStatus.FAILED
+                raise _TypingAborted(status, "its terminal did not answer")
             if not refused:
                 return snapshot
         raise _TypingAborted(DeliveryStatus.FAILED, _LEFT_IN_BOX)
 
     async def _wait_until_submitted(self) -> None:
+        """Wait until the agent starts working or the text leaves its input box. Otherwise abort with `UNKNOWN`."""
         async for snapshot in _poll_screen_snapshots(self._rows, self._row_id, STALLED_SECS):
             if _get_state_reported_by_agent(snapshot, self._agent) in {WORKING, BLOCKED}:
                 return
             if input_box.is_text_gone_from_input_box(snapshot.screen, self._style, self._text):
                 return
-        if isinstance(await self._rows.screens.read_screen(self._row_id), TerminalRequestRefused):
+        last_read = await self._rows.screens.read_screen(self._row_id)
+        if isinstance(last_read, TerminalRequestRefused):
             if not self._text.startswith("/"):  # /exit closes the terminal, which is expected
                 raise _TypingAborted(DeliveryStatus.UNKNOWN, "its terminal closed as the prompt was sent")
             return
         raise _TypingAborted(
             DeliveryStatus.UNKNOWN, "it is still in its input box; if you send it there, remove it here"
         )
+
+
+def _can_join_writes(first: _PasteWrite, second: _PasteWrite) -> bool:
+    has_image = first.last_piece.is_image or second.last_piece.is_image
+    return not has_image and len(first.data) + len(second.data) <= QUEUE_LIMIT // 2
 
 
 def _encode_bracketed_paste(text: str) -> bytes:

@@ -15,7 +15,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.agents.doors.request_form import list_or_empty
+from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.agents.prompting import syntax
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_json_object
 from sot_tui.base.errors import RefusedError
@@ -40,6 +40,7 @@ _STOPS = {"aborted": route.ESC, "error": route.ERROR, "refusal": route.ERROR}
 _AFTER_ESC = "after Esc, Claude Code takes the next prompt only in its own terminal"
 _NO_PLUGIN = "this Claude Code runs without the sot-tui plugin: run sot-tui setup, then restart it"
 _PLUGIN_NOT_LOADED = "this Claude Code has not loaded the installed sot-tui plugin: restart it"
+_DISCONNECTED = DeliveryResult(DeliveryStatus.UNKNOWN, "Claude Code went away before it confirmed it")
 _STATUSES = {status.name.lower(): status for status in DeliveryStatus}
 
 
@@ -52,6 +53,7 @@ class PluginRoute:
         """The plugin's latest state report; empty before the first."""
         self._commands: dict[str, str] = {}
         self._results: dict[str, asyncio.Future[DeliveryResult]] = {}
+        """The replies that are awaited from the plugin, by message id."""
 
     @property
     def route_id(self) -> str:
@@ -71,7 +73,10 @@ class PluginRoute:
 
     @property
     def controls_turns(self) -> bool:
-        """Whether it can stop a turn, and Claude Code's own continuation after a limit. Older plugins cannot."""
+        """Whether the plugin can stop a turn, and cancel Claude Code's own continuation after a limit.
+
+        Older plugins can do neither.
+        """
         return self.state.get("controlsTurns") is True
 
     async def interrupt(self) -> bool:
@@ -87,16 +92,19 @@ class PluginRoute:
 
     async def take_restored_prompt(self) -> str:
         """Empty the input box if it holds just the prompt that Esc put back there, and return that prompt."""
-        if not (text := get_nested_text(self.state, "interrupted") and self.state["interrupted"]):
+        if not get_nested_text(self.state, "interrupted"):
             return ""
+        text = self.state["interrupted"]  # whole, and before the plugin's next report clears it
         result = await self._send_to_plugin_and_await_result({"type": "clear", "id": os.urandom(8).hex()})
         return str(text) if result.status is DeliveryStatus.DELIVERED else ""
 
     async def check_readiness(self) -> PromptReadiness:
         """Return whether the agent can accept a prompt, according to the plugin's latest report."""
         status = get_nested_text(self.state, "status")
+        if status == "waiting":
+            return PromptReadiness(obstacle="a dialog is open in its terminal")
         if status != "idle":
-            return PromptReadiness(status != "waiting", "a dialog is open in its terminal" * (status == "waiting"))
+            return PromptReadiness(busy=True)
         turns = (
             (
                 f"{self.route_id}:{get_nested_value(turn, 'number')}",
@@ -107,7 +115,7 @@ class PluginRoute:
         )
         return replace(
             route.check_idle_agent_readiness(turns),
-            obstacle=_AFTER_ESC * self.is_refusing_prompts,
+            obstacle=_AFTER_ESC if self.is_refusing_prompts else "",
             needs_typing=self.is_refusing_prompts,
         )
 
@@ -126,21 +134,28 @@ class PluginRoute:
         return self._commands
 
     async def _may_be_command(self, word: str) -> bool:
-        """The user may have named a skill after a folder, such as `/dev`."""
+        """Return whether a word such as `/dev` may be a slash command and not a path.
+
+        The user may have named a skill after a folder, so the session's own list of commands decides.
+        """
         if not word[1:].isalpha():
             return False
         commands = await self.list_commands()
         return not commands or word in commands
 
-    async def recover_delivery_result(self, prompt: StoredPrompt) -> DeliveryResult:
-        """Ask the plugin for the result of an earlier delivery attempt."""
-        return await self._send_to_plugin_and_await_result({"type": "result", "id": prompt.id})
+    async def recover_delivery_result(self, prompt: StoredPrompt) -> DeliveryResult | None:
+        """Ask the plugin for the result of an earlier delivery attempt. Return None if it disconnects first."""
+        result = await self._send_to_plugin_and_await_result({"type": "result", "id": prompt.id})
+        return None if result == _DISCONNECTED else result
 
     async def _send_to_plugin_and_await_result(self, message: dict[str, str]) -> DeliveryResult:
-        result = self._results[message["id"]] = asyncio.get_running_loop().create_future()
+        result: asyncio.Future[DeliveryResult] = asyncio.get_running_loop().create_future()
+        self._results[message["id"]] = result
         try:
             self._writer.write(json.dumps(message).encode() + b"\n")
-            return await asyncio.wait_for(result, RESULT_SECS)
+            # Not `wait_for`, which in Python 3.11 swallows a cancellation that comes together with the result.
+            async with asyncio.timeout(RESULT_SECS):
+                return await result
         except TimeoutError:
             return DeliveryResult(DeliveryStatus.UNKNOWN, "Claude Code did not confirm it")
         finally:
@@ -169,12 +184,11 @@ class PluginRoute:
         finally:
             self.state = {}
             for prompt_id in self._results:
-                self._set_delivery_result(
-                    prompt_id, DeliveryResult(DeliveryStatus.UNKNOWN, "Claude Code went away before it confirmed it")
-                )
+                self._set_delivery_result(prompt_id, _DISCONNECTED)
 
     def _set_delivery_result(self, prompt_id: str, delivery: DeliveryResult) -> None:
-        if (result := self._results.get(prompt_id)) and not result.done():
+        result = self._results.get(prompt_id)
+        if result and not result.done():
             result.set_result(delivery)
 
 

@@ -44,6 +44,7 @@ class PromptQueueStore:
         self._changing = asyncio.Lock()
         self.changed = asyncio.Event()
         self._notes: dict[str, tuple[str, str]] = {}
+        """By queue key: why the next prompt waits, and the agent's address. These are shown but not stored."""
 
     @property
     def queues(self) -> Mapping[str, StoredPromptQueue]:
@@ -52,7 +53,8 @@ class PromptQueueStore:
 
     async def load(self) -> None:
         """Read the queue file. Raises UnreadableError. A corrupt file is renamed and reported, never overwritten."""
-        home, path = self._core.home, queue_file.queue_file_path(self._core.environ)
+        home = self._core.home
+        path = queue_file.queue_file_path(self._core.environ)
         try:
             self._stored = await self._core.run_in_thread(
                 "prompts", queue_file.read_queue_file, home, self._core.environ
@@ -134,15 +136,13 @@ class PromptQueueStore:
         def insert_prompt(queue: StoredPromptQueue) -> StoredPromptQueue:
             if self.has_accepted(prompt.id):
                 return queue
-            size = sum(len(queued.text) for other in self.queues.values() for queued in other.prompts) + len(
-                prompt.text
-            )
-            if len(queue.prompts) >= MAX_PROMPTS or size > MAX_CHARS:
+            size = sum(len(queued.text) for other in self.queues.values() for queued in other.prompts)
+            if len(queue.prompts) >= MAX_PROMPTS or size + len(prompt.text) > MAX_CHARS:
                 raise RefusedError("the queue is full; remove some queued prompts first")
             position = len(queue.prompts)
             if continues:
                 if any(queued.continuation and queued.attempt for queued in queue.prompts):
-                    return queue
+                    return queue  # a "continue" is being sent, and a second would begin another turn
                 queue = queue._replace(
                     prompts=tuple(queued for queued in queue.prompts if not _is_replaced(queued, prompt))
                 )
@@ -176,10 +176,11 @@ class PromptQueueStore:
             if by_user and prompt.continuation and not text and position is None:
                 self._declined_to_continue.add(self._find_queue_key(prompt_id))
             if text or position is not None:
-                first_free = int(bool(prompts and prompts[0].attempt))
+                first_free = 1 if prompts and prompts[0].attempt else 0  # the one that is being sent stays first
                 prompts.insert(
                     index if position is None else max(first_free, position), prompt._replace(text=text or prompt.text)
                 )
+            # The user has dealt with the prompt that failed, so the pause stays but no longer needs them.
             if queue.hold == queue_file.UNDELIVERED and index == 0 and position is None:
                 queue = queue._replace(hold=queue_file.BY_USER, paused="a prompt could not be delivered")
             return queue._replace(prompts=tuple(prompts))
@@ -190,7 +191,9 @@ class PromptQueueStore:
         """Change what a prompt waits for. With "now" it goes next, despite a pause or a usage limit."""
 
         def reschedule(queue: StoredPromptQueue) -> StoredPromptQueue:
-            prompts, index, is_now = list(queue.prompts), self._find_unsent_prompt(queue, prompt_id), not when.kind
+            prompts = list(queue.prompts)
+            index = self._find_unsent_prompt(queue, prompt_id)
+            is_now = not when.kind
             prompt = prompts.pop(index)._replace(when=when, skips_pause=is_now, ignores_limit=is_now, continuation=None)
             prompt = prompt._replace(obstacle="", needs_user=False)
             prompts.insert(sum(bool(queued.attempt) for queued in prompts) if is_now else index, prompt)
@@ -269,4 +272,7 @@ def hold_after_interrupt(queue: StoredPromptQueue) -> StoredPromptQueue:
 
 
 def _is_replaced(queued: StoredPrompt, by: StoredPrompt) -> bool:
-    return not queued.attempt and (queued.continuation is not None or (queued.skips_pause and queued.text == by.text))
+    if queued.attempt:
+        return False
+    is_repeated = queued.skips_pause and queued.text == by.text
+    return queued.continuation is not None or is_repeated

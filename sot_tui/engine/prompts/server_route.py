@@ -35,14 +35,15 @@ _NO_SERVER = "its server does not answer"
 class ServerRoute:
     """Delivers prompts to one Codex conversation (thread) through the Codex server."""
 
-    def __init__(self, sessions: SessionWatcher, thread: str) -> None:
-        self._sessions, self._thread = sessions, thread
-        self.route_id = ATTEMPT_PREFIX + thread
+    def __init__(self, sessions: SessionWatcher, thread_id: str) -> None:
+        self._sessions = sessions
+        self._thread_id = thread_id
+        self.route_id = ATTEMPT_PREFIX + thread_id
 
     async def check_readiness(self) -> PromptReadiness:
         """Ask the Codex server whether it can accept a prompt. It is more up to date than the engine's own state."""
         try:
-            turns = await self._call_server(lambda server: server.fetch_latest_turns(self._thread))
+            turns = await self._call_server(lambda server: server.fetch_latest_turns(self._thread_id))
         except OSError:
             return PromptReadiness(obstacle=_NO_SERVER)
         except RefusedError as refused:
@@ -64,7 +65,7 @@ class ServerRoute:
         text = prompt.texts[0] + "".join(labelled)
         try:
             started = await self._call_server(
-                lambda server: server.start_turn_if_idle(self._thread, text, prompt_id, prompt.images)
+                lambda server: server.start_turn_if_idle(self._thread_id, text, prompt_id, prompt.images)
             )
         except RefusedError as refused:
             return DeliveryResult(DeliveryStatus.FAILED, refused.message)
@@ -75,13 +76,13 @@ class ServerRoute:
     async def interrupt(self) -> bool:
         """Stop the running turn, and return whether there was one. Raises RefusedError."""
         try:
-            return await self._call_server(lambda server: server.interrupt_turn(self._thread))
+            return await self._call_server(lambda server: server.interrupt_turn(self._thread_id))
         except OSError as error:
             raise RefusedError(_NO_SERVER) from error
 
     async def stop_background_commands(self) -> None:
         with suppress(OSError):  # they have ended with the server
-            await self._call_server(lambda server: server.stop_background_commands(self._thread))
+            await self._call_server(lambda server: server.stop_background_commands(self._thread_id))
 
     async def recover_delivery_result(self, prompt: StoredPrompt) -> DeliveryResult | None:
         """Find out whether an interrupted delivery succeeded, by looking for the prompt in the Codex conversation.
@@ -91,18 +92,20 @@ class ServerRoute:
         if parse_slash_command(prompt.text):
             return DeliveryResult(DeliveryStatus.UNKNOWN, "Codex did not confirm it")
         try:
-            has_message = await self._call_server(lambda server: server.was_message_delivered(self._thread, prompt.id))
+            has_message = await self._call_server(
+                lambda server: server.was_message_delivered(self._thread_id, prompt.id)
+            )
         except (OSError, RefusedError):
             return None
-        return (
-            None
-            if has_message is None
-            else DeliveryResult(DeliveryStatus.DELIVERED if has_message else DeliveryStatus.NOT_NOW)
-        )
+        if has_message is None:
+            return None
+        return DeliveryResult(DeliveryStatus.DELIVERED if has_message else DeliveryStatus.NOT_NOW)
 
     async def _call_server(self, function: Callable[[AgentServer], T]) -> T:
         def call_with_owning_server() -> T:
-            server = next((server for server in self._sessions.list_servers() if server.has_thread(self._thread)), None)
+            server = next(
+                (server for server in self._sessions.list_servers() if server.has_thread(self._thread_id)), None
+            )
             if server is None:
                 raise RefusedError(_NO_SERVER)
             return function(server)
@@ -119,7 +122,8 @@ class QueueCommandRoute:
     route_id = "command"
 
     def __init__(self, session: Session, blocking: ThreadRunner) -> None:
-        self._session, self._blocking = session, blocking
+        self._session = session
+        self._blocking = blocking
 
     async def check_readiness(self) -> PromptReadiness:
         """Return whether Codex can accept a prompt, judging by the state in its session log."""

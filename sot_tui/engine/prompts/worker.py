@@ -30,13 +30,16 @@ if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
 
-RETRY_SECS, TICK_SECS, STUCK_SECS = 0.5, 3.0, 60.0
+RETRY_SECS = 0.5
+TICK_SECS = 3.0
+STUCK_SECS = 60.0
 RESET_MARGIN_SECS = 3.0
 """Our clock may be ahead of the API's."""
 
 _EXIT_COMMANDS = frozenset({"/exit", "/quit"})
 _COMMANDS_WITHOUT_USAGE = frozenset({"/model", "/login", "/logout", "/usage", "/status", "/rename", *_EXIT_COMMANDS})
-_EXIT_SECS, _EXIT_POLL_SECS = 10.0, 0.1
+_EXIT_SECS = 10.0
+_EXIT_POLL_SECS = 0.1
 _CONNECT_POLL_SECS = 0.1
 _OVERTAKEN = "you typed in its terminal while a prompt waited, so that was not sent"
 _STOPS = {State.ERROR: route.ERROR, State.LIMITED: route.LIMIT, State.INTERRUPTED: route.CUT_OFF}
@@ -44,6 +47,10 @@ _STOPS = {State.ERROR: route.ERROR, State.LIMITED: route.LIMIT, State.INTERRUPTE
 
 class PromptQueueWorker:
     """Delivers one queue's prompts to its agent.
+
+    The dispatcher calls `deliver_next_prompt_if_ready` again and again, and each call is one *step*. A turn that was
+    cut short, for example by an error or a question, *pauses* the queue until the agent has had a better one. A *hold*
+    is a pause that only the user can end.
 
     The worker outlives an empty queue, so that it remembers when it sent the last prompt.
     """
@@ -58,17 +65,25 @@ class PromptQueueWorker:
         clear_way: Callable[[AgentView], Awaitable[None]],
     ) -> None:
         """`clear_way` removes what the agent itself has put in the way of a prompt that is due."""
-        self._on_delivered, self._clear_way = on_delivered, clear_way
-        self._core, self._clock, self._queues, self._routes, self._key = core, core.home.clock, queues, routes, key
+        self._on_delivered = on_delivered
+        self._clear_way = clear_way
+        self._core = core
+        self._clock = core.home.clock
+        self._queues = queues
+        self._routes = routes
+        self._key = key
         self.readiness = PromptReadiness(busy=True)
         """The agent's readiness at the last step."""
         self.refusals: dict[str, str] = {}
-        """The ids of prompts whose sender is still waiting. A failed one leaves the queue, and its error is put here.
+        """By id, the prompts whose sender still waits for the result.
+
+        A failed one leaves the queue, and its error is put here.
         """
         self._not_before = 0.0
+        """The earliest monotonic time for the next delivery. An agent may look idle for a moment after the last."""
         self._turn_end_deadline = 0.0
         self._settled_at = 0.0
-        """Until then, the agent may still show how the turn before the last delivery ended."""
+        """Until this monotonic time, the agent may still show how the turn before the last delivery ended."""
         self._was_working = self._is_working = False
         """Whether a turn was seen to run at the step before the last, and at the last."""
         self._left_in_box = ""
@@ -83,7 +98,9 @@ class PromptQueueWorker:
         queue = self._queues.queues.get(self._key)
         if queue is None:
             return TICK_SECS
-        prompt, agent = queue.prompts[0], get_roster(self._core.fleet).refresh(agent)
+        prompt = queue.prompts[0]
+        agent = get_roster(self._core.fleet).refresh(agent)
+        # A delivery has begun and has no result, for example because the last engine stopped during it.
         if prompt.attempt:
             return await self._recover_interrupted_delivery(agent, prompt)
         if agent.ended:
@@ -95,12 +112,13 @@ class PromptQueueWorker:
         if agent.is_resting or agent.is_setting_up:
             self.readiness = PromptReadiness(busy=True)
             await self._publish_waiting_reason("", agent)
-            if agent.is_resting and not prompt.when.kind and (prompt.skips_pause or not queue.paused):
+            if agent.is_resting and _is_due(queue, prompt):
                 await CommandContext(self._core).run_command(ResumeRow(agent.workspace_id))
             return TICK_SECS
         prompt_route = self._routes.choose_route(agent, prompt)
         self.readiness = await self._check_readiness(agent, prompt_route)
-        self._was_working, self._is_working = self._is_working, self.readiness.busy
+        self._was_working = self._is_working
+        self._is_working = self.readiness.busy
         agent = get_roster(self._core.fleet).refresh(agent)
         self._wait_for_turn_end(agent, queue)
         lapsed = [queued for queued in queue.prompts if await self._let_lapse(agent, queued)]
@@ -112,6 +130,7 @@ class PromptQueueWorker:
 
         await self._queues.update_queue(self._key, follow_agent)
         queue = self._queues.queues.get(self._key)
+        # The route was chosen for a prompt that is no longer next, so the step begins again.
         if queue is None or queue.prompts[0] != prompt:
             return 0.0
         return await self._deliver_or_wait(agent, queue, prompt_route)
@@ -120,7 +139,7 @@ class PromptQueueWorker:
         """Return whether a queued prompt waits for more than a moment, as of the last step."""
         queue = self._queues.queues[self._key]
         prompt = queue.prompts[0]
-        if prompt.id != prompt_id or self.readiness.busy or (queue.paused and not prompt.skips_pause):
+        if prompt.id != prompt_id or self.readiness.busy or _is_held_by_pause(queue, prompt):
             return True
         return bool(agent and _explain_delay(agent, prompt, self._clock.now()))
 
@@ -128,7 +147,8 @@ class PromptQueueWorker:
         """Return whether a prompt is to be dropped, as a "continue" for an agent that has gone on without it."""
         if prompt.continuation is None or prompt.attempt:
             return False
-        status, session = agent.status(self._clock.now()), agent.session
+        status = agent.status(self._clock.now())
+        session = agent.session
         if session and prompt.continuation.session not in {"", session.id}:
             return True
         if session and session.transcript:
@@ -152,11 +172,14 @@ class PromptQueueWorker:
             self._turn_end_deadline = 0.0
 
     async def _deliver_or_wait(self, agent: AgentView, queue: StoredPromptQueue, prompt_route: PromptRoute) -> float:
-        prompt, readiness = queue.prompts[0], self.readiness
-        if prompt.when.kind or (queue.paused and not prompt.skips_pause):
+        """Deliver the first prompt, or publish what it waits for. Return the seconds until the next step."""
+        prompt = queue.prompts[0]
+        readiness = self.readiness
+        if not _is_due(queue, prompt):
             await self._publish_waiting_reason("", agent)
             return TICK_SECS
-        if not readiness.busy and (delay := _explain_delay(agent, prompt, self._clock.now())):
+        delay = "" if readiness.busy else _explain_delay(agent, prompt, self._clock.now())
+        if delay:
             await self._publish_waiting_reason(delay, agent, passes=True)
             return TICK_SECS
         await self._publish_waiting_reason(
@@ -167,7 +190,8 @@ class PromptQueueWorker:
         if readiness.obstacle:
             await self._clear_way(agent)
             return _CONNECT_POLL_SECS if readiness.obstacle == CONNECTING else RETRY_SECS
-        if (remaining := max(self._not_before, self._turn_end_deadline) - self._clock.monotonic()) > 0:
+        remaining = max(self._not_before, self._turn_end_deadline) - self._clock.monotonic()
+        if remaining > 0:
             return remaining
         return await self._deliver_prompt(agent, prompt_route, prompt)
 
@@ -180,8 +204,12 @@ class PromptQueueWorker:
         at once with `needs_user`, but never for an obstacle that `passes` by itself.
         """
         now = self._clock.monotonic()
-        self._blocked_since = (self._blocked_since or now) if obstacle and not (self.readiness.busy or passes) else None
-        stuck = obstacle if needs_user or now - (self._blocked_since or now) > STUCK_SECS else ""
+        if not obstacle or self.readiness.busy or passes:
+            self._blocked_since = None
+        elif self._blocked_since is None:
+            self._blocked_since = now
+        is_overdue = self._blocked_since is not None and now - self._blocked_since > STUCK_SECS
+        stuck = obstacle if needs_user or is_overdue else ""
         self._queues.set_waiting_reason(self._key, obstacle, agent.wire_key)
         await self._queues.update_queue(self._key, lambda queue: queue._replace(stuck=stuck))
 
@@ -190,18 +218,19 @@ class PromptQueueWorker:
 
         It can only if it has no open dialog and its delivery method (`prompt_route`) reports that it is ready.
         """
-        verdict = agent.status(self._clock.now())
+        status = agent.status(self._clock.now())
         if agent.has_open_dialog(self._clock.now()):
             return PromptReadiness(busy=True, obstacle="a question is open")
         readiness = await prompt_route.check_readiness()
         if readiness.busy:
             return PromptReadiness(busy=True)
-        stop = (
-            _STOPS.get(verdict.reported)
-            or readiness.stop
-            or (route.QUESTION if verdict.reported is State.BLOCKED else "")
-        )
-        return replace(readiness, stop=stop, turn=(readiness.turn or f"{stop} at {verdict.since}") if stop else "")
+        stop = _STOPS.get(status.reported, readiness.stop)
+        if not stop and status.reported is State.BLOCKED:
+            stop = route.QUESTION
+        if not stop:
+            return replace(readiness, turn="")
+        # The keyboard has no id for a turn, so the stop's time stands in for one.
+        return replace(readiness, stop=stop, turn=readiness.turn or f"{stop} at {status.since}")
 
     def _pause_queue_if_turn_cut_short(self, queue: StoredPromptQueue, route_id: str) -> StoredPromptQueue:
         """Return the prompt queue, paused if the agent's last turn was cut short.
@@ -215,15 +244,17 @@ class PromptQueueWorker:
                 queue, DeliveryResult(DeliveryStatus.UNKNOWN, "a turn began while it stood in the input box")
             )
         # Each route has its own id for a turn, and the route changes when a plugin reconnects after a restart.
-        resumed = self._resumed_through = None if readiness.busy else self._resumed_through
+        if readiness.busy:
+            self._resumed_through = None
+        resumed = self._resumed_through
         is_same_stop = resumed is not None and resumed[0] != route_id and resumed[1] == readiness.stop
         if queue.acknowledged is None or is_same_stop:
-            if readiness.obstacle and not (
-                readiness.busy or readiness.stop
-            ):  # the result of the last turn may not be known yet
-                return queue
+            if readiness.obstacle and not (readiness.busy or readiness.stop):
+                return queue  # the result of the last turn may not be known yet
             queue = queue._replace(acknowledged=readiness.turn)
             self._resumed_through = (route_id, readiness.stop) if readiness.stop else None
+        # A stop that the user has acknowledged no longer counts. After Esc, a new one becomes a hold, so that the old
+        # prompts do not follow the user's correction unasked.
         stop = readiness.stop if readiness.turn != queue.acknowledged else ""
         is_interrupt = queue.hold == INTERRUPTED or (stop == route.ESC and not queue.hold)
         if stop and is_interrupt and not queue.continuation and self._clock.monotonic() >= self._settled_at:
@@ -239,30 +270,33 @@ class PromptQueueWorker:
     def _hold_queue_if_overtaken(self, queue: StoredPromptQueue) -> StoredPromptQueue:
         """Hold a prompt that waited while the user typed one in the terminal, because that may be the same one."""
         readiness = self.readiness
-        if not queue.prompts or queue.prompts[0].when.kind or (queue.paused and not queue.prompts[0].skips_pause):
+        if not queue.prompts or not _is_due(queue, queue.prompts[0]):
             return queue._replace(awaits_typing=False)
         if readiness.needs_typing or (readiness.stop == route.ESC and readiness.obstacle == DRAFT):
             return queue._replace(awaits_typing=True)
-        if queue.awaits_typing and (readiness.busy or not (readiness.obstacle or readiness.stop == route.ESC)):
+        is_still_stopped = readiness.obstacle or readiness.stop == route.ESC
+        if queue.awaits_typing and (readiness.busy or not is_still_stopped):
             return queue.with_hold(UNDELIVERED, _OVERTAKEN)
         return queue
 
     async def _deliver_prompt(self, agent: AgentView, prompt_route: PromptRoute, prompt: StoredPrompt) -> float:
-        # A typed prompt carries no id, so only its time tells it from an earlier one with the same text.
-        is_typed = prompt_route.route_id == BY_KEYS
-        begun = prompt._replace(attempt=f"{BY_KEYS}:{self._clock.now():.3f}" if is_typed else prompt_route.route_id)
+        """Send a prompt and record the result. Return the seconds until the next step.
+
+        The attempt is saved before anything is sent, so that an engine that finds it after a crash does not send it
+        twice.
+        """
+        begun = prompt._replace(attempt=prompt_route.route_id, attempted_at=self._clock.now())
 
         def mark_delivery_started(queue: StoredPromptQueue) -> StoredPromptQueue:
-            is_next = queue.prompts[:1] == (prompt,) and (prompt.skips_pause or not queue.paused)
+            is_next = queue.prompts[:1] == (prompt,) and not _is_held_by_pause(queue, prompt)
             return queue._replace(prompts=(begun, *queue.prompts[1:])) if is_next else queue
 
         await self._queues.update_queue(self._key, mark_delivery_started)
         if self._key not in self._queues.queues or self._queues.queues[self._key].prompts[0] != begun:
             return 0.0  # the user changed the queue in the meantime
         delivery = await prompt_route.deliver(begun)
-        if delivery.status in {DeliveryStatus.DELIVERED, DeliveryStatus.UNKNOWN} and await self._has_exited(
-            agent, prompt
-        ):
+        may_have_arrived = delivery.status in {DeliveryStatus.DELIVERED, DeliveryStatus.UNKNOWN}
+        if may_have_arrived and await self._has_exited(agent, prompt):
             delivery = DeliveryResult(DeliveryStatus.DELIVERED)
         if delivery.status is DeliveryStatus.UNKNOWN and ":" in prompt_route.route_id:
             return 0.0  # the next step asks the plugin or the server for the result
@@ -291,7 +325,8 @@ class PromptQueueWorker:
 
     async def _record_delivery(self, prompt: StoredPrompt, delivery: DeliveryResult) -> None:
         """Update the queue with the result of a delivery attempt, and log it."""
-        status, name = delivery.status, self._queues.queues[self._key].name
+        status = delivery.status
+        name = self._queues.queues[self._key].name
         self._recovering_since = None
         handed_back = status is DeliveryStatus.FAILED and prompt.id in self.refusals
 
@@ -301,7 +336,7 @@ class PromptQueueWorker:
                 return _resume_after_delivery(queue._replace(prompts=rest), prompt, self.readiness.turn)
             if handed_back:
                 return queue._replace(prompts=rest)
-            queue = queue._replace(prompts=(prompt._replace(attempt=""), *rest))
+            queue = queue._replace(prompts=(prompt._replace(attempt="", attempted_at=0.0), *rest))
             return queue if status is DeliveryStatus.NOT_NOW else _hold_after_failed_delivery(queue, delivery)
 
         if status is not DeliveryStatus.NOT_NOW:
@@ -314,7 +349,9 @@ class PromptQueueWorker:
             self._on_delivered()
             self._resumed_through = None
             self._not_before = self._clock.monotonic() + SETTLE_SECS.get(prompt.attempt.partition(":")[0], 0.0)
-            self._settled_at, self._turn_end_deadline = self._not_before, 0.0
+            self._settled_at = self._not_before
+            self._turn_end_deadline = 0.0
+        # An engine that stops now must still record the result, or the next one would have to find it out.
         await asyncio.shield(
             self._queues.update_queue(
                 self._key, apply_delivery_result, prompt.id if status is DeliveryStatus.DELIVERED else ""
@@ -331,11 +368,21 @@ class PromptQueueWorker:
             )
 
 
+def _is_held_by_pause(queue: StoredPromptQueue, prompt: StoredPrompt) -> bool:
+    return bool(queue.paused) and not prompt.skips_pause
+
+
+def _is_due(queue: StoredPromptQueue, prompt: StoredPrompt) -> bool:
+    """Return whether a prompt waits neither for a start condition nor for its queue to be resumed."""
+    return not prompt.when.kind and not _is_held_by_pause(queue, prompt)
+
+
 def _explain_delay(agent: AgentView, prompt: StoredPrompt, now: float) -> str:
     """Return what a prompt for an idle agent waits for, or "" if it can be sent."""
     if prompt.ignores_limit or prompt.text.partition(" ")[0] in _COMMANDS_WITHOUT_USAGE:
         return ""
-    status, continuation = agent.status(now), prompt.continuation
+    status = agent.status(now)
+    continuation = prompt.continuation
     if status.reported is State.LIMITED and now < status.until + RESET_MARGIN_SECS:
         return f"limited until {format_local_time(status.until, now)}"
     if status.reported is State.LIMITED and 0 <= now - (status.since or 0.0) < evidence.SETTLE_SECS:
@@ -344,12 +391,14 @@ def _explain_delay(agent: AgentView, prompt: StoredPrompt, now: float) -> str:
         return "it is about to continue by itself"
     if continuation and now < continuation.at:
         return f"it continues at {format_local_time(continuation.at, now)}"
-    # Its log, which tells whether it has continued, can be behind its plugin or server.
+    # The agent's log, which tells whether it has continued, can be behind its plugin or server.
     return "it is working" if continuation and status.state is State.WORKING else ""
 
 
 def _hold_after_agent_ended(queue: StoredPromptQueue) -> StoredPromptQueue:
-    return queue.with_hold(queue.hold or AGENT_ENDED, queue.paused if queue.hold else "the agent was ended")
+    if queue.hold:  # it keeps its reason, but no prompt may go ahead of it any more
+        return queue.with_hold(queue.hold, queue.paused)
+    return queue.with_hold(AGENT_ENDED, "the agent was ended")
 
 
 def _hold_after_failed_delivery(queue: StoredPromptQueue, delivery: DeliveryResult) -> StoredPromptQueue:
@@ -357,6 +406,7 @@ def _hold_after_failed_delivery(queue: StoredPromptQueue, delivery: DeliveryResu
 
 
 def _resume_after_delivery(queue: StoredPromptQueue, prompt: StoredPrompt, stopped_turn: str) -> StoredPromptQueue:
+    """Return the queue after a successful delivery, which ends a pause and the hold of an ended agent."""
     # A slash command may begin no turn, and then the old stop is still the last one.
     queue = queue._replace(acknowledged=stopped_turn if prompt.text.startswith("/") else "", awaits_typing=False)
     return queue.with_hold("", "") if queue.hold in {"", AGENT_ENDED} and not queue.continuation else queue

@@ -48,7 +48,8 @@ class PullRequestJobs:
     """Tracks the running pull request jobs, and keeps the results of the last few finished ones."""
 
     def __init__(self, core: EngineCore) -> None:
-        self._runner, self._workers = JobRunner(), WorkerLauncher(core, "sot_tui.engine.pulls.worker")
+        self._runner = JobRunner()
+        self._workers = WorkerLauncher(core, "sot_tui.engine.pulls.worker")
         self._jobs: dict[str, PullRequestJobProgress] = {}
         self._changed: dict[str, asyncio.Event] = {}
         self._cancelled: set[str] = set()
@@ -69,14 +70,16 @@ class PullRequestJobs:
         for finished in [key for key in self._jobs if key not in self._runner][:-_KEPT_RESULTS]:
             del self._jobs[finished], self._changed[finished]
         job = PullRequestJobProgress(os.urandom(8).hex())
-        self._jobs[job.id], self._changed[job.id] = job, asyncio.Event()
+        self._jobs[job.id] = job
+        self._changed[job.id] = asyncio.Event()
         self._runner.submit(job.id, partial(self._run_job, job.id, asker, request, on_done), exclusive_folder or job.id)
         return job
 
     async def wait_for_change(self, job_id: str) -> PullRequestJobProgress:
         """Return a job once it has changed or is done, or after `WAIT_SECS`. Raises RefusedError if it is unknown."""
         if job_id in self._runner:
-            await wait_for_event(changed := self._changed[job_id], WAIT_SECS)
+            changed = self._changed[job_id]
+            await wait_for_event(changed, WAIT_SECS)
             changed.clear()
         if job_id not in self._jobs:
             raise RefusedError("The background service has restarted, so it is not known how that ended. Look again")
@@ -110,9 +113,11 @@ class PullRequestJobs:
         request: Mapping[str, object],
         on_done: Callable[[PullRequestJobProgress], Awaitable[None]],
     ) -> None:
+        # This result stands if an unexpected exception passes through, so that the dashboard stops waiting.
         result = PullRequestJobProgress.failure("That did not work, because of an error in sot-tui")
         try:
-            environ, progress = await self._workers.read_environment(asker), partial(self._record_progress, job_id)
+            environ = await self._workers.read_environment(asker)
+            progress = partial(self._record_progress, job_id)
             result = await self._workers.run(PullRequestJobProgress, environ, request, progress=progress)
         except RefusedError as error:
             result = PullRequestJobProgress.failure(error.message)
@@ -188,7 +193,8 @@ async def _cancel_pull_request_job(context: CommandContext, command: CancelPullR
 
 @command_handler(MarkPullRequestFeedbackHandled, rescan=False)
 async def _mark_feedback_handled(context: CommandContext, command: MarkPullRequestFeedbackHandled) -> CommandOutcome:
-    cache, folder = PullRequestCache(context.home, context.environ), _find_agent_folder(context, command.agent)
+    cache = PullRequestCache(context.home, context.environ)
+    folder = _find_agent_folder(context, command.agent)
     try:
         await context.in_thread(cache.mark_feedback_handled, folder, command.feedback_ids)
     except OSError as error:

@@ -21,7 +21,6 @@ from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns import Turn
-from sot_tui.fleet.values import EngineRole
 from sot_tui.github.cache import CachedRepositoryPullRequests, PullRequestCacheContents
 from sot_tui.github.values import CLOSED
 from sot_tui.work import gh
@@ -38,16 +37,19 @@ CHECK_SECS = 2.0
 """How often to check whether the cache has changed or a request is due."""
 _THREADS = 4
 _MENTIONS_PULL_REQUEST = re.compile(r"(?i:pull request)|/pull/\d|\bPR\b")
+"""A mention of a pull request, such as `Opened PR 12` or `/pull/12`."""
 
 
 class PullRequestPoller:
     """Polls GitHub for the state of the agents' pull requests. In a read-only engine it only reads the cache."""
 
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._git_status = core, core.get(GitStatusService)
+        self._core = core
+        self._git_status = core.get(GitStatusService)
         self._tracker = tracking.PullRequestTracker(core.home, core.environ)
         self._pool = GrowingThreadPool("pulls", _THREADS)
-        self._wake, self._publishing = asyncio.Event(), asyncio.Lock()
+        self._wake = asyncio.Event()
+        self._publishing = asyncio.Lock()
         self._contents = PullRequestCacheContents({}, {})
         self._file_version: object = None
         self._has_gh = False
@@ -58,6 +60,12 @@ class PullRequestPoller:
         self._looked_up: dict[str, object] = {}
         """For each folder, what caused its last lookup, so that the same cause is not followed twice."""
         self._mentioned_at: dict[str, float] = {}
+        """By folder, when an agent's answer last mentioned a pull request."""
+
+    @property
+    def contents(self) -> PullRequestCacheContents:
+        """The cache as it was last published."""
+        return self._contents
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         """Follow pull requests until cancelled."""
@@ -72,8 +80,10 @@ class PullRequestPoller:
                         self._has_gh = await self._pool.run(gh.is_gh_installed)
                     await self._match_folders_to_pull_requests()
                     await self.publish_cached_statuses()
-                    if (request is None or request.done()) and (git_dir := self._find_clone_due_for_poll()):
-                        request = group.create_task(self._poll_pull_requests_of_clone(git_dir))
+                    if request is None or request.done():
+                        git_dir = self._find_clone_due_for_poll()
+                        if git_dir:
+                            request = group.create_task(self._poll_pull_requests_of_clone(git_dir))
                     mark_healthy()
                     await wait_for_next_poll(CHECK_SECS, self._wake)
         finally:
@@ -84,12 +94,14 @@ class PullRequestPoller:
         """Read the pull request cache if its file has changed, and publish its contents to the dashboards."""
         cache = self._tracker.cache
         async with self._publishing:
-            if (version := await self._pool.run(cache.fingerprint)) != self._file_version:
-                self._contents, self._file_version = await self._pool.run(cache.read), version
+            version = await self._pool.run(cache.fingerprint)
+            if version != self._file_version:
+                self._contents = await self._pool.run(cache.read)
+                self._file_version = version
                 self._core.update_fleet(pull_requests=self._contents.get_pull_request_status_by_folder())
 
     def _queue_pull_request_lookup(self, folder: str, snapshot: GitSnapshot) -> None:
-        if self._core.fleet.stance is EngineRole.HOST and snapshot.work_tree.top:
+        if self._core.fleet.is_host and snapshot.work_tree.top:
             self._to_examine[folder] = snapshot.work_tree
             self._wake.set()
 
@@ -107,7 +119,8 @@ class PullRequestPoller:
             if not pushes:
                 self._to_look_up.pop(folder, None)
             elif self._looked_up.get(folder) != cause:
-                self._to_look_up[folder], self._looked_up[folder] = checkout, cause
+                self._to_look_up[folder] = checkout
+                self._looked_up[folder] = cause
 
     def _get_branch_fingerprint_for_pr_lookup(self, folder: str, checkout: Checkout) -> str:
         """Return a fingerprint of a branch's pushed state if its pull request must be looked up on GitHub, else "".
@@ -117,27 +130,37 @@ class PullRequestPoller:
         """
         pull = self._tracker.link_folder_to_pull_request(folder, checkout).pull
         # An entry that an earlier version cached has no base, and its repository has no address to poll.
-        return (
-            "" if pull and pull.base and pull.state != CLOSED else matching.fingerprint_pushed_state_of_branch(checkout)
-        )
+        if pull and pull.base and pull.state != CLOSED:
+            return ""
+        return matching.fingerprint_pushed_state_of_branch(checkout)
 
     async def _look_up_mentioned_pull_requests(self) -> None:
         """Ask again after an answer that mentions a pull request, because the agent may have just opened one."""
         with self._core.turns.listen(Turn.STIRRED) as events:  # an answer can be logged after its turn's end
             while event := await events.get():
-                session, folder = event.agent.session, event.agent.work_folder
+                session = event.agent.session
+                folder = event.agent.work_folder
                 if session and _MENTIONS_PULL_REQUEST.search(session.answer):
                     self._mentioned_at[folder] = max(session.finished, self._mentioned_at.get(folder, 0.0))
 
     def _find_clone_due_for_poll(self) -> str:
         """Return the git folder of the clone whose GitHub poll is most overdue, or "" if none is due."""
-        fleet, contents, now = self._core.fleet, self._contents, self._core.home.clock.now()
+        fleet = self._core.fleet
+        contents = self._contents
+        now = self._core.home.clock.now()
         followed = {folder for folder, status in fleet.pull_requests.items() if status.pull and status.pull.is_open}
-        if fleet.stance is not EngineRole.HOST or not (followed or self._to_look_up) or not self._has_gh:
+        if not fleet.is_host or not (followed or self._to_look_up) or not self._has_gh:
             return ""
         folders = {agent.work_folder for agent in get_roster(fleet) if agent.is_local}
         self._to_look_up = {folder: checkout for folder, checkout in self._to_look_up.items() if folder in folders}
+        # A clone is polled for an open pull request of a listed agent, for an open combined request, and for a pushed
+        # branch whose pull request is not known yet.
         wanted = {contents.links[folder].git_dir for folder in followed & folders & contents.links.keys()}
+        wanted |= {
+            git_dir
+            for git_dir, request in contents.list_combined_requests()
+            if any(task.agent_folder in followed for task in request.tasks)
+        }
         wanted = {key for key in wanted if key in contents.repositories and contents.repositories[key].address.host}
         wanted |= {checkout.common for checkout in self._to_look_up.values()}
         cached = {git_dir: contents.repositories.get(git_dir, CachedRepositoryPullRequests()) for git_dir in wanted}
@@ -151,15 +174,19 @@ class PullRequestPoller:
             was_asked = await self._pool.run(self._poll_and_match_pull_requests, git_dir, unlinked)
         await self.publish_cached_statuses()
         cached = self._contents.repositories.get(git_dir)
-        for folder in unlinked if was_asked else ():
+        if not was_asked:
+            return
+        for folder in unlinked:
             self._to_look_up.pop(folder, None)
             if cached and cached.error and cached.fetched_at < cached.polled_at:
                 self._looked_up.pop(folder, None)  # try again after the agent's next turn
 
     def _poll_and_match_pull_requests(self, git_dir: str, unlinked: dict[str, Checkout]) -> bool:
+        """Poll a repository and link the `unlinked` folders to its pull requests. Return whether GitHub was asked."""
         was_asked = self._tracker.poll_repository(git_dir, unlinked.values())
-        for folder, checkout in unlinked.items() if was_asked else ():
-            self._tracker.link_folder_to_pull_request(folder, checkout)
+        if was_asked:
+            for folder, checkout in unlinked.items():
+                self._tracker.link_folder_to_pull_request(folder, checkout)
         return was_asked
 
 

@@ -41,12 +41,15 @@ def build_pull_request_preview(plan: PullRequestPlan) -> PullRequestPreview:
         details = wording.list_pull_request_plan_details(plan, clean=clean)
         return tuple((label, text if label else sanitize_line(text, _MAX_SUBJECT_CHARS)) for label, text in details)
 
-    if len(details := format_plan_details(clean=True)) > MAX_PLAN_LINES:
+    details = format_plan_details(clean=True)
+    if len(details) > MAX_PLAN_LINES:
         raise RefusedError("That is too many commits to show here. Use sot-tui merge --pr")
     merges = plan.step in {PullRequestStep.MERGE, PullRequestStep.AUTO_MERGE} and not plan.blocker
     can_keep = plan.step is PullRequestStep.MERGE and plan.removal and not plan.removal.keep_reason
     is_merged = plan.step is PullRequestStep.CLEAN_UP
-    stays = f"Its folder stays: {plan.removal.keep_reason}" if plan.removal and plan.removal.keep_reason else ""
+    blocker = plan.blocker
+    if not blocker and is_merged and plan.removal and plan.removal.keep_reason:
+        blocker = f"Its folder stays: {plan.removal.keep_reason}"
     return PullRequestPreview(
         steps.compute_plan_fingerprint(plan),
         wording.format_plan_title(plan),
@@ -58,7 +61,7 @@ def build_pull_request_preview(plan: PullRequestPlan) -> PullRequestPreview:
         body=plan.text.body,
         merge_methods=plan.merge_methods if merges else (),
         is_merged=is_merged and not plan.blocker,
-        blocker=plan.blocker or stays * is_merged,
+        blocker=blocker,
         fix_prompt=wording.build_unblock_pull_request_prompt(plan),
     )
 
@@ -86,7 +89,8 @@ def _run_confirmed_pull_request_step(
 
 
 def _run_pull_request_task(engine: WorkerConnection, task: dict[str, Any]) -> PullRequestJobProgress:
-    home, folder = CommHome(task["home"]), task["folder"]
+    home = CommHome(task["home"])
+    folder = task["folder"]
     if task["task"] == "run":
         return _run_confirmed_pull_request_step(
             engine, home, folder, decode_value(RunPlannedPullRequestStep, task["command"], lenient=True)

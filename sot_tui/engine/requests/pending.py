@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 from unicodedata import category
 
-from sot_tui.agents.doors.effects import NO_NUMBER
-from sot_tui.agents.doors.request_form import NO, PERMISSION, ReplyToAgentRequest, RequestForm, string_or_empty
+from sot_tui.agents.channels.effects import NO_NUMBER
+from sot_tui.agents.channels.request_form import NO, PERMISSION, ReplyToAgentRequest, RequestForm, string_or_empty
 from sot_tui.agents.report import NAME_LIMIT, TEXT_LIMIT
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import AnswerAgentRequest, CommandOutcome
@@ -28,7 +28,7 @@ MAX_RETIRED_IDS = 1000
 NOT_CONFIRMED = "its agent did not confirm the answer; look at its terminal"
 MAX_ANSWER_CHARS = 20_000
 REFUSAL = [NO_NUMBER - 1]
-"""The result of `parse_chosen_option_indexes` for the answer 0."""
+"""The answer 0, which denies a request, as a list of indexes. Test for it first: `options[-1]` is the last option."""
 
 
 @dataclass(slots=True)
@@ -38,13 +38,15 @@ class PendingRequest:
     id: str
     session: str
     asker: str
-    door: str
+    """The name of the sub-agent that asks. Empty if the agent itself does."""
+    channel: str
+    """How an answer reaches the agent: through its hook, through its server, by keys, or only in its terminal."""
     since: float
     form: RequestForm
     send: Callable[[ReplyToAgentRequest], Awaitable[str]]
     """Sends a reply and returns an error message, or "" on success.
 
-    Raises RefusedError if the request is still open.
+    Raises RefusedError if the reply was not delivered, and the user can try again.
     """
     answered: bool = False
     pid: int = 0
@@ -61,21 +63,34 @@ class PendingRequest:
         """This request as the immutable value that the dashboard displays."""
         form = self.form_to_display
         return PendingAgentRequest(
-            self.id, self.session, self.door, self.since, form.kind,
+            id=self.id,
+            session=self.session,
+            door=self.channel,
+            since=self.since,
+            kind=form.kind,
             title=" ".join(form.title[:TEXT_LIMIT].split()),
             lines=tuple(map(_escape_invisible_characters, form.lines)),
             options=tuple(map(_escape_invisible_characters, form.options)),
-            words=form.words, several=form.several, asker=self.asker[:NAME_LIMIT], pid=self.pid,
-            effects=form.effects, body_format=form.body_format, body_start=form.body_start,
-            action=form.action, command=form.command, paths=form.paths, folder=form.folder, escalates=form.escalates,
-        )  # fmt: skip
+            words=form.words,
+            several=form.several,
+            asker=self.asker[:NAME_LIMIT],
+            pid=self.pid,
+            effects=form.effects,
+            body_format=form.body_format,
+            body_start=form.body_start,
+            action=form.action,
+            command=form.command,
+            paths=form.paths,
+            folder=form.folder,
+            escalates=form.escalates,
+        )
 
 
 def _escape_invisible_characters(text: str) -> str:
     """Replace zero-width characters with visible codes, since they can disguise one command as another."""
-    return (
-        text if text.isascii() else "".join(f"<U+{ord(char):04X}>" if category(char) == "Cf" else char for char in text)
-    )
+    if text.isascii():
+        return text
+    return "".join(f"<U+{ord(char):04X}>" if category(char) == "Cf" else char for char in text)
 
 
 class PendingRequests:
@@ -95,41 +110,31 @@ class PendingRequests:
         """Remove a request. Its ids are remembered, so that a user who answers it too late can be told why."""
         self._pending.remove(pending)
         for old_id in (*pending.former_ids, pending.id):
-            self._remember_settled_request(old_id, ALREADY_ANSWERED if pending.answered else TOO_LATE)
+            self._retire_id(old_id, ALREADY_ANSWERED if pending.answered else TOO_LATE)
         self._publish_to_fleet()
 
     def replace_request_id_and_form(self, pending: PendingRequest, new_id: str, form: RequestForm, reason: str) -> None:
         """Give a pending request a new id and form. A later answer to the old id is refused with `reason`."""
-        self._remember_settled_request(pending.id, reason)
+        self._retire_id(pending.id, reason)
         pending.former_ids = (*pending.former_ids, pending.id)[-MAX_RETIRED_IDS:]
-        pending.id, pending.form = new_id, form
+        pending.id = new_id
+        pending.form = form
         self._publish_to_fleet()
 
     async def answer(self, command: AnswerAgentRequest) -> CommandOutcome | None:
         """Answer a request. Return None if the id is unknown; raise RefusedError if the answer is invalid for it."""
         pending = next((pending for pending in self._unanswered_requests() if pending.id == command.id), None)
         if pending is None:
-            is_being_answered = any(other.id == command.id for other in self._pending)
-            reason = ALREADY_ANSWERED if is_being_answered else self._retired.get(command.id)
-            return CommandOutcome.failure(f"{command.id}: {reason}") if reason else None
-        request, fleet = pending.request_for_display, self._core.fleet
-        if any(
-            item.id == pending.id for item in fleet.get_mail(fleet.operator).questions
-        ):  # senders choose question ids
-            pending.id = os.urandom(4).hex()
-            self._publish_to_fleet()
-            raise RefusedError(f"a question had the same id as a dialog, which is now {pending.id}; nothing was sent")
-        name = next(
-            (item.mention for item in get_roster(fleet) if request in item.requests),
-            "a session",
-        )
-        numbers = parse_chosen_option_indexes(request, command)
-        labels = [NO] if numbers == REFUSAL else [request.options[number] for number in numbers]
-        choice = ", ".join(f"“{label[:NAME_LIMIT]}”" for label in labels)
-        choice = choice or ("a no with your words" if request.kind == PERMISSION else "your words")
-        next_step = (
-            pending.form.refusal if numbers == REFUSAL else pending.form.submit(numbers, string_or_empty(command.text))
-        )
+            return self._explain_unanswerable_id(command.id)
+        request = pending.request_for_display
+        self._refuse_if_a_question_has_its_id(pending)
+        name = next((agent.mention for agent in get_roster(self._core.fleet) if request in agent.requests), "a session")
+        indexes = parse_chosen_option_indexes(request, command)
+        choice = _describe_choice(request, indexes)
+        if indexes == REFUSAL:
+            next_step: RequestForm | ReplyToAgentRequest | None = pending.form.refusal
+        else:
+            next_step = pending.form.submit(indexes, string_or_empty(command.text))
         if next_step is None:
             raise RefusedError(f"{pending.id} takes no answer from here; answer it in its terminal")
         if isinstance(next_step, RequestForm):
@@ -139,32 +144,64 @@ class PendingRequests:
             return CommandOutcome.about_agent(
                 f"noted {choice}; ", name, f" has another question ({pending.id})", good=True
             )
+        error = await self._send_reply(pending, next_step)
+        if error:
+            return CommandOutcome.about_agent("", name, f": {error}", good=False)
+        sent = SentAnswer(choice, name, request.title.removeprefix("approve ")[:NAME_LIMIT])
+        return CommandOutcome(good=True, sentence=sent.sentence, around_name=sent.around_name)
+
+    def _explain_unanswerable_id(self, request_id: str) -> CommandOutcome | None:
+        """Return the failure for a request that was answered or has ended, or None if the id was never ours."""
+        is_being_answered = any(pending.id == request_id for pending in self._pending)
+        reason = ALREADY_ANSWERED if is_being_answered else self._retired.get(request_id)
+        return CommandOutcome.failure(f"{request_id}: {reason}") if reason else None
+
+    def _refuse_if_a_question_has_its_id(self, pending: PendingRequest) -> None:
+        """Raise RefusedError, and give the request a new id, if a question in the user's inbox has the same id.
+
+        An agent chooses the id of a question that it mails, and could copy a request's id. The user's answer to that
+        question would then approve the request.
+        """
+        fleet = self._core.fleet
+        if any(question.id == pending.id for question in fleet.get_mail(fleet.operator).questions):
+            pending.id = os.urandom(4).hex()
+            self._publish_to_fleet()
+            raise RefusedError(f"a question had the same id as a dialog, which is now {pending.id}; nothing was sent")
+
+    async def _send_reply(self, pending: PendingRequest, reply: ReplyToAgentRequest) -> str:
+        """Send the reply, and return an error message or "". After RefusedError, the request is open again."""
+        # This is set before the await, so that a second answer is refused meanwhile.
         pending.answered = True
         try:
-            reason = await pending.send(next_step)
+            return await pending.send(reply)
         except RefusedError:
             pending.answered = False
             raise
         finally:
             self._publish_to_fleet()
-        if reason:
-            return CommandOutcome.about_agent("", name, f": {reason}", good=False)
-        sent = SentAnswer(choice, name, request.title.removeprefix("approve ")[:NAME_LIMIT])
-        return CommandOutcome(True, sent.sentence, around_name=sent.around_name)
 
     def _unanswered_requests(self) -> list[PendingRequest]:
         unanswered = (pending for pending in self._pending if not pending.answered)
         return sorted(unanswered, key=lambda pending: pending.since)
 
-    def _remember_settled_request(self, old_id: str, reason: str) -> None:
+    def _retire_id(self, old_id: str, reason: str) -> None:
         self._retired[old_id] = reason
         if len(self._retired) > MAX_RETIRED_IDS:
-            del self._retired[next(iter(self._retired))]
+            oldest_id = next(iter(self._retired))
+            del self._retired[oldest_id]
 
     def _publish_to_fleet(self) -> None:
         self._core.update_fleet(
             requests={pending.id: pending.request_for_display for pending in self._unanswered_requests()}
         )
+
+
+def _describe_choice(request: PendingAgentRequest, indexes: list[int]) -> str:
+    """Return what the user chose, as the confirmation names it. No index means an answer in words."""
+    if not indexes:
+        return "a no with your words" if request.kind == PERMISSION else "your words"
+    labels = [NO] if indexes == REFUSAL else [request.options[index] for index in indexes]
+    return ", ".join(f"“{label[:NAME_LIMIT]}”" for label in labels)
 
 
 def parse_chosen_option_indexes(request: PendingAgentRequest, command: AnswerAgentRequest) -> list[int]:
@@ -174,7 +211,9 @@ def parse_chosen_option_indexes(request: PendingAgentRequest, command: AnswerAge
     the answer is invalid.
     """
     numbers = sorted(set(command.numbers))
-    if bool(numbers) == bool(command.text.strip()):
+    has_numbers = bool(numbers)
+    has_text = bool(command.text.strip())
+    if has_numbers == has_text:  # exactly one of them is required
         raise RefusedError("an answer is either a number or some words")
     if NO_NUMBER in numbers:
         if len(numbers) > 1:

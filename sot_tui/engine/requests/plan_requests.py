@@ -10,8 +10,8 @@ import re
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.agents.doors.effects import NO_NUMBER
-from sot_tui.agents.doors.request_form import ReplyToAgentRequest, RequestForm
+from sot_tui.agents.channels.effects import NO_NUMBER
+from sot_tui.agents.channels.request_form import ReplyToAgentRequest, RequestForm
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import AnswerDialog
 from sot_tui.engine.requests.pending import TOO_LATE, PendingRequest, PendingRequests
@@ -34,7 +34,9 @@ class PlanApprovalTracker:
     def __init__(
         self, requests: PendingRequests, dialogs: TerminalDialogController, rows: Callable[[], RowManager | None]
     ) -> None:
-        self._requests, self._dialogs, self._rows = requests, dialogs, rows
+        self._requests = requests
+        self._dialogs = dialogs
+        self._rows = rows
         self._pending: dict[ProposedPlan, PendingRequest] = {}
 
     async def sync_with_proposed_plans(self, plans: Sequence[ProposedPlan], fleet: Fleet) -> None:
@@ -48,10 +50,14 @@ class PlanApprovalTracker:
                 continue
             menu = await self._read_plan_menu(plan.row) if plan.row else None
             if menu or not plan.row:
-                request_id = needs.make_attention_item_id(plan.session, plan.since)
-                send = partial(self._type_answer, plan.row, menu)
                 request = PendingRequest(
-                    request_id, plan.session, "", KEYS, plan.since, _build_plan_form(plan, menu), send
+                    id=needs.make_attention_item_id(plan.session, plan.since),
+                    session=plan.session,
+                    asker="",
+                    channel=KEYS,
+                    since=plan.since,
+                    form=_build_plan_form(plan, menu),
+                    send=partial(self._type_answer, plan.row, menu),
                 )
                 self._pending[plan] = request
                 self._requests.add(request)
@@ -59,24 +65,20 @@ class PlanApprovalTracker:
     async def _read_plan_menu(self, row: str) -> ParsedDialog | None:
         rows = self._rows()
         menu = await self._dialogs.read_parsed_dialog(rows, row, enlarge=False) if rows else None
-        return (
-            menu
-            if isinstance(menu, ParsedDialog) and menu.kind == DialogKind.PLAN.value and not menu.is_truncated
-            else None
-        )
+        if isinstance(menu, ParsedDialog) and menu.kind == DialogKind.PLAN.value and not menu.is_truncated:
+            return menu
+        return None
 
     async def _type_answer(self, row: str, shown: ParsedDialog | None, reply: ReplyToAgentRequest) -> str:
         """Choose the user's answer in Codex's plan menu by sending keys.
 
         The menu is read again first, because the highlighted option may have moved since the user saw it.
         """
-        rows, menu = self._rows(), await self._read_plan_menu(row)
-        if (
-            rows is None
-            or menu is None
-            or shown is None
-            or _list_labels_without_descriptions(menu) != _list_labels_without_descriptions(shown)
-        ):
+        rows = self._rows()
+        menu = await self._read_plan_menu(row)
+        if rows is None or menu is None or shown is None:
+            return TOO_LATE
+        if _list_labels_without_descriptions(menu) != _list_labels_without_descriptions(shown):
             return TOO_LATE
         outcome = await self._dialogs.answer_dialog(rows, AnswerDialog(row, str(reply.data["key"]), menu.lines))
         if not outcome.good:
@@ -90,14 +92,15 @@ def _list_labels_without_descriptions(menu: ParsedDialog) -> list[str]:
 
 
 def _build_plan_form(plan: ProposedPlan, menu: ParsedDialog | None) -> RequestForm:
-    lines = (plan.question, *plan.markdown.strip("\n").split("\n"))
+    """Build the form that shows a plan. Without a `menu` it has no answers, and can only be read."""
+    labels = menu.labels if menu else ()
     return RequestForm(
-        DialogKind.PLAN.value,
-        plan.question,
-        lines,
-        tuple(re.sub(" {2,}", ": ", label) for label in menu.labels) if menu else (),
-        "",
-        lambda chosen, _: ReplyToAgentRequest({"key": chosen[0] + 1}),
+        kind=DialogKind.PLAN.value,
+        title=plan.question,
+        lines=(plan.question, *plan.markdown.strip("\n").split("\n")),
+        options=tuple(re.sub(" {2,}", ": ", label) for label in labels),  # spaces precede an option's description
+        words="",
+        submit=lambda chosen, _: ReplyToAgentRequest({"key": chosen[0] + 1}),  # the menu's keys count from 1
         effects=menu.option_effects if menu else (),
         body_format="markdown",
         body_start=1,

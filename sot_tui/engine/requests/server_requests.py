@@ -9,7 +9,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.agents.doors.effects import DENY
+from sot_tui.agents.channels.effects import DENY
 from sot_tui.engine.client import AnswerDialog
 from sot_tui.engine.requests.pending import NOT_CONFIRMED, TOO_LATE, PendingRequest, PendingRequests
 from sot_tui.fleet import needs
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from sot_tui.agents.adapters.server import AgentServer, ServerRequest
-    from sot_tui.agents.doors.request_form import ReplyToAgentRequest
+    from sot_tui.agents.channels.request_form import ReplyToAgentRequest
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.rows.dialogs import TerminalDialogController
@@ -37,7 +37,9 @@ class ServerRequestTracker:
     def __init__(
         self, requests: PendingRequests, in_scan_thread: ThreadRunner, subagent_dialogs: SubagentDialogCloser
     ) -> None:
-        self._requests, self._in_scan_thread, self._subagent_dialogs = requests, in_scan_thread, subagent_dialogs
+        self._requests = requests
+        self._in_scan_thread = in_scan_thread
+        self._subagent_dialogs = subagent_dialogs
         self._pending: dict[int, PendingRequest] = {}
         """Keyed by `id()` of the unhashable `ServerRequest`. Each entry's `send` keeps that object alive."""
 
@@ -64,11 +66,11 @@ class ServerRequestTracker:
                 self._requests.add(request)
 
     async def _send_reply(self, server: AgentServer, server_request: ServerRequest, reply: ReplyToAgentRequest) -> str:
-        leftover = (
-            await self._subagent_dialogs.find_keypress_to_close_dialog(server_request.session, server_request.asker)
-            if server_request.asker
-            else None
-        )
+        leftover = None
+        if server_request.asker:
+            leftover = await self._subagent_dialogs.find_keypress_to_close_dialog(
+                server_request.session, server_request.asker
+            )
         try:
             if not await self._in_scan_thread(server.answer_request, server_request, reply):
                 return TOO_LATE
@@ -89,27 +91,35 @@ class SubagentDialogCloser:
     def __init__(
         self, core: EngineCore, dialogs: TerminalDialogController, rows: Callable[[], RowManager | None]
     ) -> None:
-        self._core, self._dialogs, self._rows = core, dialogs, rows
+        self._core = core
+        self._dialogs = dialogs
+        self._rows = rows
 
     async def find_keypress_to_close_dialog(self, session: str, subagent: str) -> AnswerDialog | None:
         """Return the command that closes a sub-agent's dialog by choosing No.
 
         Returns None unless the sub-agent has exactly one open request and its dialog is on screen.
         """
-        fleet, rows = self._core.fleet, self._rows()
-        row = next((line.row for line in fleet.sessions.values() if line.id == session and line.row), None)
+        fleet = self._core.fleet
+        rows = self._rows()
+        row = next((known.row for known in fleet.sessions.values() if known.id == session and known.row), None)
         count = sum((request.session, request.asker) == (session, subagent) for request in fleet.requests.values())
-        offer = await self._dialogs.read_parsed_dialog(rows, row, enlarge=True) if rows and row and count == 1 else None
-        if row is None or not isinstance(offer, ParsedDialog) or offer.option_effects[-1] != DENY:
+        if not rows or not row or count != 1:
             return None
-        details = [line.split() for line in offer.lines[1:] if line.strip()]
-        is_its_dialog = bool(details) and details[0][:2] == ["Thread:", subagent]
-        return AnswerDialog(row, offer.option_number_keys[-1], offer.lines) if is_its_dialog else None
+        dialog = await self._dialogs.read_parsed_dialog(rows, row, enlarge=True)
+        if not isinstance(dialog, ParsedDialog) or dialog.option_effects[-1] != DENY:
+            return None
+        # A sub-agent's dialog names it in the first line below the title.
+        details = [line.split() for line in dialog.lines[1:] if line.strip()]
+        if not details or details[0][:2] != ["Thread:", subagent]:
+            return None
+        return AnswerDialog(row, dialog.option_number_keys[-1], dialog.lines)
 
     async def press_key_to_close_dialog(self, keypress: AnswerDialog) -> None:
         """Close a sub-agent's dialog by sending `keypress`, unless the screen now shows something else.
 
         Get `keypress` from `find_keypress_to_close_dialog`.
         """
-        if rows := self._rows():
+        rows = self._rows()
+        if rows:
             await self._dialogs.answer_dialog(rows, keypress)

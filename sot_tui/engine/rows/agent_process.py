@@ -29,7 +29,9 @@ if TYPE_CHECKING:
 
 READ_BYTES = 1 << 16
 """Maximum bytes per `read`. A terminal returns about 4,000 bytes per system call."""
-HANGUP_SECS, TERM_SECS, KILL_SECS = 0.0, 5.0, 10.0
+HANGUP_SECS = 0.0
+TERM_SECS = 5.0
+KILL_SECS = 10.0
 """Delays after a stop request at which a still running agent is sent SIGHUP, SIGTERM and SIGKILL."""
 _STOP_SIGNALS = ((HANGUP_SECS, signal.SIGHUP), (TERM_SECS, signal.SIGTERM), (KILL_SECS, signal.SIGKILL))
 
@@ -50,9 +52,12 @@ class AgentExitStatus(NamedTuple):
 
 def find_program(program: str, search_path: str) -> str | None:
     """Resolve a program to an executable file, against the current folder or the search path. None if not found."""
-    folders = [""] if "/" in program else [folder for folder in search_path.split(":") if folder.startswith("/")]
-    for folder in folders:
-        path = f"{folder}/{program}" if folder else os.path.abspath(program)
+    if "/" in program:
+        candidates = [os.path.abspath(program)]
+    else:
+        # Relative entries are skipped, because they would search the project's own files.
+        candidates = [f"{folder}/{program}" for folder in search_path.split(":") if folder.startswith("/")]
+    for path in candidates:
         with suppress(OSError, ValueError):
             if program and stat.S_ISREG(os.stat(path).st_mode) and os.access(path, os.X_OK):
                 return path
@@ -151,7 +156,8 @@ class AgentProcess:
     def resize(self, columns: int, lines: int) -> None:
         """Resize the terminal. The kernel sends SIGWINCH to the programs in it."""
         with suppress(OSError):  # the terminal is gone; the exit is detected elsewhere
-            fcntl.ioctl(self.fd, termios.TIOCSWINSZ, struct.pack("HHHH", lines, columns, 0, 0))
+            window_size = struct.pack("HHHH", lines, columns, 0, 0)  # the last two are the size in pixels
+            fcntl.ioctl(self.fd, termios.TIOCSWINSZ, window_size)
 
     def request_redraw(self) -> None:
         """Send SIGWINCH to the foreground process group, which makes it redraw the whole screen."""
@@ -161,12 +167,20 @@ class AgentProcess:
     def reap_children(self) -> AgentExitStatus | None:
         """Reap all exited children, including adopted ones. Return the agent's exit status, or None while it runs."""
         try:
-            while (result := os.waitpid(-1, os.WNOHANG))[0]:
-                if result[0] == self.pid and self.exit_status is None:
-                    code = os.waitstatus_to_exitcode(result[1])
-                    self.exit_status = AgentExitStatus(None, -code) if code < 0 else AgentExitStatus(code, None)
+            while True:
+                pid, status = os.waitpid(-1, os.WNOHANG)
+                if not pid:  # the remaining children are still running
+                    break
+                if pid == self.pid and self.exit_status is None:
+                    code = os.waitstatus_to_exitcode(status)
+                    self.exit_status = (
+                        AgentExitStatus(exit=None, signal=-code)
+                        if code < 0
+                        else AgentExitStatus(exit=code, signal=None)
+                    )
         except ChildProcessError:  # no children are left, so the agent is gone and its status is unknown
-            self.exit_status = self.exit_status or AgentExitStatus(None, None)
+            if self.exit_status is None:
+                self.exit_status = AgentExitStatus(exit=None, signal=None)
         if self.exit_status is not None:
             self.pending_input.clear()
         return self.exit_status
@@ -176,14 +190,18 @@ class AgentProcess:
 
         Return the time of the next signal, in seconds after the stop request, or None if no signal follows.
         """
-        while self._signals and self.exit_status is None and elapsed >= self._signals[0][0]:
-            signum = self._signals.pop(0)[1]
+        while self._signals and self.exit_status is None:
+            due_after, signum = self._signals[0]
+            if elapsed < due_after:
+                return due_after
+            del self._signals[0]
             # Only the agent's process group. A shell's jobs are signalled by the shell, and by the kernel when the
             # terminal closes.
             with suppress(ProcessLookupError, PermissionError):
                 os.killpg(self.pid, signum)
+                # A stopped process acts on the signal only once it continues.
                 os.killpg(self.pid, signal.SIGCONT)
-        return self._signals[0][0] if self._signals and self.exit_status is None else None
+        return None
 
     def close(self) -> None:
         """Close the terminal, which hangs up on any process still running in it."""

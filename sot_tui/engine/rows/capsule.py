@@ -19,11 +19,6 @@ import sys
 from contextlib import suppress
 from typing import NamedTuple
 
-from sot_tui.base import lean_imports
-
-if __name__ == "__main__":
-    lean_imports.import_terminal_libraries()
-
 from sot_tui.base import paths, processes
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
@@ -37,19 +32,22 @@ from sot_tui.engine.rows.terminal_host.agent_run import AgentRun
 from sot_tui.engine.rows.terminal_host.capsule_loop import CapsuleLoop
 from sot_tui.engine.rows.terminal_host.capsule_requests import CapsuleIdentity
 
-EXIT_REFUSED, EXIT_ROW_LOCKED = 69, 70
+EXIT_REFUSED = 69
+EXIT_ROW_LOCKED = 70
 """Exit codes (docs/reference/socket.md)."""
-LOCK_TRIES, LOCK_PAUSE_SECS = 10, 0.05
+LOCK_TRIES = 10
+LOCK_PAUSE_SECS = 0.05
 """Attempts to take the row's lock, and the pause between them. A process that probes the lock holds it briefly."""
 
 _LOCK_EX_NB = 2 | 4
 """LOCK_EX | LOCK_NB for flock(2), the same on Linux and macOS. Only `Disk` imports fcntl."""
 _OPTIONS = re.compile(r"--(?P<name>run|cols|lines)|(?P<flag>--resume)")
+"""An option that takes a value, such as `--cols`, or the flag `--resume`."""
 _REPORT_LIMIT = 1 << 16
 
 
 class CapsuleArgs(NamedTuple):
-    """The terminal host process's parsed command line."""
+    """The capsule's parsed command line."""
 
     row: str
     """The absolute path of the row's folder."""
@@ -83,24 +81,32 @@ def parse_args(argv: list[str]) -> CapsuleArgs | CapsuleStartReport:
         match = _OPTIONS.fullmatch(remaining.pop(0))
         if match is None or (match["name"] and not remaining):
             return build_start_refused_report("there is no such option")
-        options[match["name"] or "resume"] = remaining.pop(0) if match["name"] else "yes"
+        if match["name"]:
+            options[match["name"]] = remaining.pop(0)
+        else:
+            options["resume"] = "yes"
     if not run_folder.RUN_ID.fullmatch(options.get("run", "")):
         return build_start_refused_report("--run names no run")
-    columns, lines = (_parse_terminal_size(options.get(name, ""), *limits) for name, limits in _SIZES)
+    columns = _parse_terminal_size(options.get("cols", ""), *capsule_protocol.COLUMNS)
+    lines = _parse_terminal_size(options.get("lines", ""), *capsule_protocol.LINES)
     if not columns or not lines:
         return build_start_refused_report("--cols and --lines are no size of a terminal")
     if not argv[split + 1 :]:
         return build_start_refused_report("there is nothing to run")
     return CapsuleArgs(
-        os.path.normpath(argv[0]), options["run"], columns, lines, "resume" in options, tuple(argv[split + 1 :])
+        row=os.path.normpath(argv[0]),
+        run=options["run"],
+        columns=columns,
+        lines=lines,
+        resumed="resume" in options,
+        argv=tuple(argv[split + 1 :]),
     )
 
 
-_SIZES = (("cols", capsule_protocol.COLUMNS), ("lines", capsule_protocol.LINES))
-
-
 def _parse_terminal_size(text: str, low: int, high: int) -> int:
-    return int(text) if text.isascii() and text.isdecimal() and len(text) < 6 and low <= int(text) <= high else 0
+    """Parse a number of columns or lines. Returns 0 if it is no number or out of range."""
+    is_number = text.isascii() and text.isdecimal() and len(text) < 6
+    return int(text) if is_number and low <= int(text) <= high else 0
 
 
 def read_initial_environment() -> dict[str, str]:
@@ -136,6 +142,7 @@ def start_capsule(args: CapsuleArgs) -> CapsuleStartReport:
     reader, writer = os.pipe()
     if os.fork():
         os.close(writer)
+        # The child's copy of the descriptor keeps the lock.
         os.close(lock)
         return _read_start_report_from_child(reader)
     os.close(reader)
@@ -167,14 +174,15 @@ def _read_start_report_from_child(reader: int) -> CapsuleStartReport:
     """Read the start result that the forked child writes to the pipe."""
     output = b""
     with suppress(OSError):
-        while len(output) < _REPORT_LIMIT and (data := os.read(reader, _REPORT_LIMIT)):
+        while len(output) < _REPORT_LIMIT:
+            data = os.read(reader, _REPORT_LIMIT)
+            if not data:
+                break
             output += data
     code, _, line = output.decode("utf-8", "replace").partition(" ")
-    return (
-        CapsuleStartReport(int(code), line)
-        if code.isdecimal()
-        else build_start_refused_report("the terminal process ended before its agent ran")
-    )
+    if not code.isdecimal():
+        return build_start_refused_report("the terminal process ended before its agent ran")
+    return CapsuleStartReport(int(code), line)
 
 
 def _detach_process() -> None:
@@ -211,11 +219,12 @@ def _start_agent(
     and is then updated with the agent's pid. The file that names the current run is written last, so that it never
     refers to a run that failed to start.
     """
-    recorded = lean_imports.run_predicate_in_child_process(lambda: run_folder.is_recording_enabled(disk))
+    recorded = run_folder.is_recording_enabled(disk)
     clock = SystemClock()
     procs = SystemProcessInfo()
     run_writer = run_folder.RunFolderWriter(disk, args.row, args.run, recorded=recorded)
-    if orphan_error := stop_orphaned_agent(disk, clock, procs, args.row):
+    orphan_error = stop_orphaned_agent(disk, clock, procs, args.row)
+    if orphan_error:
         return None, "", CapsuleStartReport(EXIT_ROW_LOCKED, f"refused: {orphan_error}")
     record = run_folder.AgentRunRecord(
         args.run, tuple(_to_valid_utf8(word) for word in args.argv), _to_valid_utf8(root), clock.now(), args.resumed
@@ -244,6 +253,7 @@ def _start_agent(
         run_writer.write_record(record)
         run_writer.mark_as_current_run()
     except OSError as error:
+        # No later capsule could find and stop an agent whose pid is not recorded.
         with suppress(ProcessLookupError, PermissionError):
             os.killpg(child.pid, signal.SIGKILL)
         run_writer.remove_unused_run_folder()

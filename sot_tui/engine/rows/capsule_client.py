@@ -43,11 +43,11 @@ STILL_LIMIT_SECS = 3.0
 
 
 class CapsuleUnreachable(SotError):
-    """The terminal host process did not respond on this connection. Reconnect, or check whether it is alive."""
+    """The capsule did not respond on this connection. Reconnect, or check whether it is alive."""
 
 
 class CapsuleVersionMismatch(SotError):
-    """The terminal host process uses another protocol version, and must be left alone."""
+    """The capsule uses another protocol version, and must be left alone."""
 
     def __init__(self, message: str, version: int) -> None:
         super().__init__(message)
@@ -59,7 +59,7 @@ class CapsuleVersionMismatch(SotError):
 
 @dataclass(frozen=True, slots=True)
 class CapsuleStatus:
-    """The fields that we use of a terminal host process's response to a status request."""
+    """The fields that we use of a capsule's response to a status request."""
 
     pid: int
     """The capsule's pid."""
@@ -83,15 +83,16 @@ class _PendingCapsuleRequest:
 
 
 class CapsuleClient:
-    """A connection to one terminal host process. Create it with `open`. Once `closed` is set, all requests fail."""
+    """A connection to one capsule. Create it with `open`. Once `closed` is set, all requests fail."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, timeout_s: float) -> None:
-        self._reader, self._writer = reader, writer
+        self._reader = reader
+        self._writer = writer
         self._timeout_s = timeout_s
         self._last_request_id = 0
         self._pending: dict[int, _PendingCapsuleRequest] = {}
         self._on_changed: list[Callable[[], None]] = []
-        self._on_signs: Callable[[terminal_status.TerminalStatus], None] = lambda _: None
+        self._on_status: Callable[[terminal_status.TerminalStatus], None] = lambda _: None
         self._on_copied: Callable[[str], None] = lambda _: None
         self._on_closed: list[Callable[[], None]] = []
         self._rows: tuple[capsule_protocol.CellRow, ...] = ()
@@ -105,7 +106,7 @@ class CapsuleClient:
 
     @classmethod
     async def open(cls, path: str, timeout_s: float = RESPONSE_TIMEOUT_SECS) -> Self:
-        """Connect to a terminal host process's socket. Raises CapsuleUnreachable or CapsuleVersionMismatch."""
+        """Connect to a capsule's socket. Raises CapsuleUnreachable or CapsuleVersionMismatch."""
         try:
             async with asyncio.timeout(timeout_s):
                 reader, writer = await asyncio.open_unix_connection(path, limit=capsule_protocol.LINE_LIMIT + 1)
@@ -147,17 +148,19 @@ class CapsuleClient:
         try:
             screen = self._merge_changed_screen_rows(first, parts)
             user_idle_s = first.get("person_s")
+            if "signs" in first:
+                status = terminal_status.terminal_status_from_json(first["signs"])
+            else:  # an older capsule
+                status = terminal_status.terminal_status_from_screen(screen.status, screen.title)
             return TerminalSnapshot(
-                screen,
-                str(first["phase"]),
-                int(first["lag"]),
-                bool(first["synchronizing"]),
+                screen=screen,
+                phase=str(first["phase"]),
+                lag=int(first["lag"]),
+                synchronizing=bool(first["synchronizing"]),
                 queued=int(first.get("queued", 0)),
                 inputs=int(first.get("inputs", 0)),
                 person_s=None if user_idle_s is None else float(user_idle_s),
-                signs=terminal_status.terminal_status_from_json(first["signs"])
-                if "signs" in first
-                else terminal_status.terminal_status_from_screen(screen.status, screen.title),
+                signs=status,
             )
         except (LookupError, TypeError, ValueError, capsule_protocol.MalformedCapsuleMessage) as error:
             raise self._abort_connection(f"a screen that cannot be read: {error}") from error
@@ -188,7 +191,7 @@ class CapsuleClient:
     def on_copied(self, callback: Callable[[str], None]) -> None:
         """Register a callback for text that the program copies to the clipboard.
 
-        Older terminal host processes report none.
+        Older capsules report none.
         """
         self._on_copied = callback
         with suppress(CapsuleUnreachable):
@@ -197,13 +200,14 @@ class CapsuleClient:
     async def subscribe_to_status(self, callback: Callable[[terminal_status.TerminalStatus], None]) -> bool:
         """Call `callback` with the foreground program's status, now and on each change.
 
-        Returns False if the terminal host process is too old to support this.
+        Returns False if the capsule is too old to support this.
         """
-        self._on_signs = callback
-        return not await self._send_command("follow")
+        self._on_status = callback
+        error = await self._send_command("follow")
+        return not error
 
     async def mark_status_viewed(self) -> None:
-        """Tell the terminal host process that the user has seen the agent's latest status report."""
+        """Tell the capsule that the user has seen the agent's latest status report."""
         await self._send_command("viewed")
 
     def on_closed(self, callback: Callable[[], None]) -> None:
@@ -226,17 +230,20 @@ class CapsuleClient:
         """Paste text of any length as fast as the agent reads it. Return an error message, or "" on success."""
         if len(text) <= PASTE_CHARS:
             return await self._send_command("paste", text=text)
-        part, offset = "first", 0
+        part = "first"
+        offset = 0
         while offset < len(text):
             end = min(offset + PASTE_CHARS, len(text))
-            end += text[end - 1 : end + 1] == "\r\n"  # do not split CRLF into two line breaks
+            if text[end - 1 : end + 1] == "\r\n":  # do not split CRLF into two line breaks
+                end += 1
             error = await self._send_paste_part("last" if end == len(text) else part, text[offset:end])
             if error:
-                if offset:
+                if offset:  # the paste was begun, so the capsule must close it
                     await self._send_command("paste", part="drop", text="")
                     error = f"{offset} of {len(text)} characters were pasted, and then: {error}"
                 return error
-            part, offset = "next", end
+            part = "next"
+            offset = end
         return ""
 
     async def _send_paste_part(self, part: str, text: str) -> str:
@@ -251,14 +258,15 @@ class CapsuleClient:
 
     async def send_raw_input(self, data: bytes) -> str:
         """Send raw bytes. Return an error message, or "" on success."""
-        return _check_input_size(len(data)) or await self._send_command(
-            "type", data_b64=base64.b64encode(data).decode()
-        )
+        error = _check_input_size(len(data))
+        if error:
+            return error
+        return await self._send_command("type", data_b64=base64.b64encode(data).decode())
 
     async def type_if_screen_unchanged(self, data: bytes, snapshot: TerminalSnapshot) -> str:
         """Send bytes only if the screen and input are unchanged since a snapshot. Return an error message or "".
 
-        The terminal host process checks this immediately before writing, which avoids a race between reading the screen
+        The capsule checks this immediately before writing, which avoids a race between reading the screen
         and typing.
         """
         encoded = base64.b64encode(data).decode()
@@ -278,7 +286,7 @@ class CapsuleClient:
         return await self._send_command("end", reason=reason)
 
     async def close(self) -> None:
-        """Close the connection. The terminal host process keeps running."""
+        """Close the connection. The capsule keeps running."""
         self._listening.cancel()
         with suppress(asyncio.CancelledError):
             await self._listening
@@ -330,13 +338,17 @@ class CapsuleClient:
 
     def _merge_changed_screen_rows(self, first: dict[str, Any], parts: list[dict[str, Any]]) -> ScreenSnapshot:
         columns, lines = last_screen.decode_screen_size(first)
-        rows: list[capsule_protocol.CellRow | None] = [*self._rows[:lines], *[None] * (lines - len(self._rows))]
+        # Start from the previous screen's rows, cut or padded to the new height.
+        rows: list[capsule_protocol.CellRow | None] = list(self._rows[:lines])
+        rows += [None] * (lines - len(rows))
         for part in parts:
             for index, row in capsule_protocol.decode_rows(part, columns).items():
                 rows[index] = row
+        # A missing row, or one of an old width, is left out, so `decode_screen` rejects the screen.
         complete_rows = tuple(row for row in rows if row is not None and len(row) == columns)
         screen = last_screen.decode_screen(first, complete_rows)
-        self._rows, self._revision = complete_rows, screen.revision
+        self._rows = complete_rows
+        self._revision = screen.revision
         return screen
 
     # -- incoming messages ---------------------------------------------------------------------------------------------
@@ -345,7 +357,7 @@ class CapsuleClient:
         reason = "it has closed the lane"
         try:
             while line := await self._reader.readline():
-                if not line.endswith(b"\n"):
+                if not line.endswith(b"\n"):  # the connection closed in the middle of a message
                     break
                 self._sanitize_and_handle_message(capsule_protocol.decode_line(line[:-1]))
         except (OSError, LookupError, TypeError, ValueError, capsule_protocol.MalformedCapsuleMessage) as error:
@@ -358,13 +370,14 @@ class CapsuleClient:
                 for changed in tuple(self._on_changed):
                     changed()
             case "signs":
-                self._on_signs(terminal_status.terminal_status_from_json(message.get("signs")))
+                self._on_status(terminal_status.terminal_status_from_json(message.get("signs")))
             case "copied":
-                if text := passthrough.decode_clipboard_text(capsule_protocol.get_string(message, "data_b64")):
+                text = passthrough.decode_clipboard_text(capsule_protocol.get_string(message, "data_b64"))
+                if text:
                     self._on_copied(text)
             case "ended":
                 self.has_ended = True
-            case None:
+            case None:  # a response
                 pending = self._pending.get(capsule_protocol.get_request_id(message))
                 if pending is not None and not pending.future.done():
                     pending.parts.append(message)
@@ -393,9 +406,11 @@ def _check_input_size(length: int) -> str:
 async def wait_for_stable_screen(client: CapsuleClient, clock: Clock) -> None:
     """Wait until the screen has been unchanged for `STILL_SECS`. Give up after `STILL_LIMIT_SECS`."""
     deadline = clock.monotonic() + STILL_LIMIT_SECS
-    revision, since = (await client.fetch_terminal_status()).revision, clock.monotonic()
+    revision = (await client.fetch_terminal_status()).revision
+    since = clock.monotonic()
     while clock.monotonic() - since < STILL_SECS and clock.monotonic() < deadline:
         await asyncio.sleep(STILL_SECS / 6)
         current = (await client.fetch_terminal_status()).revision
         if current != revision:
-            revision, since = current, clock.monotonic()
+            revision = current
+            since = clock.monotonic()

@@ -20,18 +20,9 @@ from sot_tui.agents import catalog
 from sot_tui.base import paths
 from sot_tui.base.clock import format_age
 from sot_tui.base.errors import UnreadableError
-from sot_tui.engine.rows import (
-    agent_shell,
-    capsule_start,
-    environment_origin,
-    last_screen,
-    last_session,
-    launch,
-    orphans,
-    planned_environment,
-    run_folder,
-)
+from sot_tui.engine.rows import capsule_start, last_screen, last_session, launch, orphans, run_folder
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
+from sot_tui.engine.rows.environment import agent_environment, agent_shell, environment_origin, planned_environment
 from sot_tui.engine.rows.row import (
     FINAL_PHASES,
     NewTerminalSpec,
@@ -61,6 +52,8 @@ _LONG_AGO_SECS = 60.0
 """An exit noticed later than this (for example because no engine was running) is logged with its age."""
 EXIT_POLL_SECS = 0.2
 """Poll interval after a capsule's socket has closed. The capsule writes the run's exit to disk before it quits."""
+_FAILED_POLLS_LIMIT = 2
+"""How many polls in a row must fail before a capsule counts as crashed. One may only mean that it is exiting."""
 
 _PHASES = {
     "starting": TerminalPhase.STARTING,
@@ -68,6 +61,7 @@ _PHASES = {
     "ending": TerminalPhase.ENDING,
     "ended": TerminalPhase.ENDING,
 }
+"""A terminal's phase for each phase that its capsule reports. Only `run.json` can make it `ENDED`."""
 
 
 class CapsuleManager:
@@ -77,7 +71,7 @@ class CapsuleManager:
         self,
         home: CommHome,
         environ: Mapping[str, str],
-        engine_info: launch.EngineLocations,
+        engine_info: agent_environment.EngineLocations,
         table: RowTable,
         *,
         blocking: ThreadRunner,
@@ -86,17 +80,20 @@ class CapsuleManager:
     ) -> None:
         """`blocking` and `starting` both run a function in a thread.
 
-        `blocking` is for disk operations, and `starting` is for starting a terminal host process.
+        `blocking` is for disk operations, and `starting` is for starting a capsule.
         """
         self.crash_pauses: tuple[float, ...] = CRASH_PAUSES
         self.end_secs = STOP_TIMEOUT_SECS
         """Timeout for stopping a run."""
-        self.on_connected: Callable[[str, CapsuleClient], None] = lambda _row, _lane: None
+        self.on_connected: Callable[[str, CapsuleClient], None] = lambda _row, _client: None
         """Called with the row id and the client whenever a capsule connection is opened."""
-        self._home, self._table = home, table
+        self._home = home
+        self._table = table
         self._environ = dict(environ)
         self.engine_info = engine_info
-        self._blocking, self._starting, self._log = blocking, starting, log
+        self._blocking = blocking
+        self._starting = starting
+        self._log = log
 
     # -- starting ------------------------------------------------------------------------------------------------------
 
@@ -104,10 +101,19 @@ class CapsuleManager:
         return await self._starting(environment_origin.resolve_agent_environment, self._home, self._environ, caller_pid)
 
     async def resolve_restart_environment(self, row: Row, caller_pid: int) -> Mapping[str, str]:
-        """A planned task that we restart or have stopped by ourselves gets what it was planned with."""
-        find = partial(planned_environment.find_for_terminal, self._home, self._environ, row.id)
-        planned = None if caller_pid and not row.last_session else await self._starting(find)
-        return planned or await self.resolve_agent_environment(caller_pid)
+        """Return the environment for restarting an agent.
+
+        A planned task gets the environment that it was planned with, if the engine restarts it or had stopped it.
+        Any other restart uses the caller's.
+        """
+        is_engine_restart = not caller_pid
+        was_stopped_by_engine = bool(row.last_session)
+        if is_engine_restart or was_stopped_by_engine:
+            find = partial(planned_environment.find_for_terminal, self._home, self._environ, row.id)
+            planned = await self._starting(find)
+            if planned:
+                return planned
+        return await self.resolve_agent_environment(caller_pid)
 
     async def read_shell(self, environ: Mapping[str, str], row: Row | NewTerminalSpec) -> agent_shell.AgentShell:
         return await self._starting(agent_shell.read_for_terminal, self._home, environ, row)
@@ -123,8 +129,10 @@ class CapsuleManager:
         self._table.update(managed, phase=TerminalPhase.STARTING, activation_error="", last_session=None)
         run = generate_run_id(self._home.clock.now(), secrets.token_bytes(10))
         columns, lines = capsule_start.choose_initial_terminal_size(managed.size)
-        managed.environ = managed.environ or await self.resolve_restart_environment(row, 0)
-        shell = shell or await self.read_shell(managed.environ, row)
+        if not managed.environ:
+            managed.environ = await self.resolve_restart_environment(row, caller_pid=0)
+        if shell is None:
+            shell = await self.read_shell(managed.environ, row)
         self._table.update(managed, notes=shell.notes)
         for note in shell.notes:
             self._log(f"agent '{row.slug}': {note}", False)
@@ -146,10 +154,10 @@ class CapsuleManager:
         except launch.AgentUnavailable as unavailable:
             started = capsule_start.CapsuleStartFailure(str(unavailable))
         except OSError as error:
-            started = capsule_start.CapsuleStartFailure(
-                f"{error.filename or paths.daemon_state_folder(self._environ)} cannot be used: {error.strerror}"
-            )
+            path = error.filename or paths.daemon_state_folder(self._environ)
+            started = capsule_start.CapsuleStartFailure(f"{path} cannot be used: {error.strerror}")
         if isinstance(started, capsule_start.CapsuleStartFailure):
+            # If another capsule holds the row, an agent may still be running in it.
             phase = TerminalPhase.UNREACHABLE if started.row_locked else TerminalPhase.TERMINAL
             self._table.update(managed, phase=phase, activation_error=started.reason)
             return TerminalRequestRefused(
@@ -179,16 +187,20 @@ class CapsuleManager:
                 self.record_terminal_error(managed, error.message)
                 return
             if not run:
-                return
+                return  # the agent was never started
             self._table.update(managed, run=run)
             if await self._ensure_connected(managed):
-                if await self._fetch_status_and_update_terminal(managed) and managed.status:
+                has_responded = await self._fetch_status_and_update_terminal(managed)
+                if has_responded and managed.status:
+                    # Environments are never stored, so the running capsule is the only source for a restart.
                     managed.environ = await self._blocking(
                         environment_origin.read_capsule_environment, self._environ, managed.status.pid
                     )
                 return
-            if await self._update_phase_from_run_record(managed):
+            must_not_restart = await self._update_phase_from_run_record(managed)
+            if must_not_restart:
                 return
+            # The capsule is gone, and recorded no exit.
             if managed.client is None and managed.row.phase is not TerminalPhase.FOREIGN:
                 self._log(f"agent '{managed.row.slug}' stopped responding and was resumed", True)
                 await self.start_capsule(managed, resumes=True)
@@ -200,48 +212,36 @@ class CapsuleManager:
             self._log(f"agent '{managed.row.slug}': {message}", False)
 
     async def poll_capsule_health(self, managed: ManagedTerminal) -> float | None:
-        """Check a terminal host process once. If it has crashed, return the delay before its restart, else None."""
+        """Check a capsule once. If it has crashed, return the delay before its restart, else None."""
         async with managed.lock:
-            if not managed.row.run or (managed.row.phase in FINAL_PHASES and managed.client is None):
+            is_over = managed.row.phase in FINAL_PHASES and managed.client is None
+            if not managed.row.run or is_over:
                 return None
-            if await self._ensure_connected(managed) and await self._fetch_status_and_update_terminal(managed):
+            is_connected = await self._ensure_connected(managed)
+            if is_connected and await self._fetch_status_and_update_terminal(managed):
                 return None
-            if await self._update_phase_from_run_record(managed):
+            must_not_restart = await self._update_phase_from_run_record(managed)
+            if must_not_restart:
                 return None
             managed.failures += 1
-            if managed.failures < 2:
+            if managed.failures < _FAILED_POLLS_LIMIT:
                 managed.poll_now.set()
                 await asyncio.sleep(EXIT_POLL_SECS)
                 return None
             folder = self.get_terminal_state_folder(managed)
+            # A capsule that holds its lock is alive, and is never replaced.
             if await self._blocking(lambda: capsule_start.is_terminal_lock_held(self._home.disk, folder)):
                 self._table.update(managed, phase=TerminalPhase.UNREACHABLE)
                 return None
             return await self._handle_capsule_crash(managed)
 
     async def _handle_capsule_crash(self, managed: ManagedTerminal) -> float | None:
+        """Record a crash. Return the delay before the restart, or None if the capsule has crashed too often."""
         now = self._home.clock.monotonic()
         while managed.crashes and now - managed.crashes[0] > CRASH_WINDOW_SECS:
             managed.crashes.popleft()
         if len(managed.crashes) >= len(self.crash_pauses):
-            # A row that is no longer restarted releases its handle, so its agent must be gone first.
-            home, folder = self._home, self.get_terminal_state_folder(managed)
-            orphan_error = await self._starting(
-                lambda: orphans.stop_orphaned_agent(home.disk, home.clock, home.procs, folder)
-            )
-            if orphan_error:
-                self._table.update(managed, phase=TerminalPhase.UNREACHABLE)
-                self.record_terminal_error(managed, orphan_error)
-                return None
-            reason = f"its terminal process crashed {len(managed.crashes)} times within {CRASH_WINDOW_SECS:g} s"
-            self._table.update(
-                managed,
-                phase=TerminalPhase.TERMINAL,
-                activation_error=reason,
-                ended_at=self._home.clock.now(),
-                crashed=True,
-            )
-            self._log(f"agent '{managed.row.slug}' will not be restarted: {reason}", False)
+            await self._give_up_restarting(managed)
             return None
         pause = self.crash_pauses[len(managed.crashes)]
         managed.crashes.append(now)
@@ -249,27 +249,51 @@ class CapsuleManager:
         self._log(f"agent '{managed.row.slug}': its terminal process is gone; restarting in {pause:g} s", False)
         return pause
 
+    async def _give_up_restarting(self, managed: ManagedTerminal) -> None:
+        """Mark a terminal as crashed for good.
+
+        That frees its address for another agent. Its own agent may have outlived the capsule, so it is stopped first.
+        """
+        home = self._home
+        folder = self.get_terminal_state_folder(managed)
+        orphan_error = await self._starting(
+            lambda: orphans.stop_orphaned_agent(home.disk, home.clock, home.procs, folder)
+        )
+        if orphan_error:
+            self._table.update(managed, phase=TerminalPhase.UNREACHABLE)
+            self.record_terminal_error(managed, orphan_error)
+            return
+        reason = f"its terminal process crashed {len(managed.crashes)} times within {CRASH_WINDOW_SECS:g} s"
+        self._table.update(
+            managed,
+            phase=TerminalPhase.TERMINAL,
+            activation_error=reason,
+            ended_at=self._home.clock.now(),
+            crashed=True,
+        )
+        self._log(f"agent '{managed.row.slug}' will not be restarted: {reason}", False)
+
     async def restart_capsule(self, managed: ManagedTerminal) -> None:
+        """Restart a crashed capsule, unless its terminal was started, ended or removed during the delay."""
         async with managed.lock:
-            if (
-                managed.row.phase is TerminalPhase.UNREACHABLE
-                and managed.row.id in self._table.by_id
-                and not await self._update_phase_from_run_record(managed)
-            ):
+            is_still_down = managed.row.phase is TerminalPhase.UNREACHABLE and managed.row.id in self._table.by_id
+            if not is_still_down:
+                return
+            must_not_restart = await self._update_phase_from_run_record(managed)
+            if not must_not_restart:
                 await self.start_capsule(managed, resumes=True)
 
     async def _ensure_connected(self, managed: ManagedTerminal) -> bool:
-        """Connect to the terminal host process unless already connected. Return whether there is a connection.
+        """Connect to the capsule unless already connected. Return whether there is a connection.
 
         If the process uses another protocol version, the terminal's phase is set to `FOREIGN` and it is left alone.
         """
         if managed.client is not None and not managed.client.closed.is_set():
             return True
         await self.disconnect(managed)
+        socket_path = paths.capsule_socket_path(self.get_terminal_state_folder(managed))
         try:
-            client = await CapsuleClient.open(
-                paths.capsule_socket_path(self.get_terminal_state_folder(managed)), RESPONSE_TIMEOUT_SECS
-            )
+            client = await CapsuleClient.open(socket_path, RESPONSE_TIMEOUT_SECS)
         except CapsuleVersionMismatch:
             self._table.update(managed, phase=TerminalPhase.FOREIGN)
             return False
@@ -281,18 +305,20 @@ class CapsuleManager:
         return True
 
     async def _fetch_status_and_update_terminal(self, managed: ManagedTerminal) -> bool:
-        """Fetch the terminal host process's status, and update the terminal's lifecycle state from it.
+        """Fetch the capsule's status, and update the terminal's lifecycle state from it.
 
         Return whether the process responded.
         """
-        if not await self._ensure_connected(managed) or managed.client is None:
+        is_connected = await self._ensure_connected(managed)
+        if not is_connected or managed.client is None:
             return False
         try:
             status = await managed.client.fetch_terminal_status()
         except CapsuleUnreachable:
             await self.disconnect(managed)
             return False
-        managed.status, managed.failures = status, 0
+        managed.status = status
+        managed.failures = 0
         self._table.update(managed, phase=_PHASES.get(status.phase, TerminalPhase.UNREACHABLE), run=status.run)
         return True
 
@@ -313,20 +339,21 @@ class CapsuleManager:
         if record is None:
             self._table.update(managed, phase=TerminalPhase.FOREIGN)
             return True
-        if record.exit and not record.reason and await self._blocking(lambda: self._was_trust_declined(row, folder)):
+        has_unexplained_failure = bool(record.exit) and not record.reason
+        if has_unexplained_failure and await self._blocking(lambda: self._was_trust_declined(row, folder)):
             record = record._replace(reason="the folder was not trusted")
         if record.ended is None:
             return row.phase is TerminalPhase.FOREIGN
-        description, ended = record.exit_description, record
-        if row.phase is not TerminalPhase.ENDED and await self._blocking(
-            lambda: run_folder.mark_agent_exit_reported(self._home.disk, folder, ended)
-        ):
-            ago = self._home.clock.now() - record.ended
-            when = f", {format_age(ago)} ago" if ago >= _LONG_AGO_SECS else ""
-            self._log(f"agent '{row.slug}' has ended: {description}{when}", True)
-        # A shell exits with the status of its last command, so a non-zero status is not a crash.
-        failed = record.signal or (record.exit and (row.agent != catalog.SHELL.key or row.command))
-        crashed = bool(failed) and not record.reason and signal.SIGINT not in {record.signal, (record.exit or 0) - 128}
+        description = record.exit_description
+        if row.phase is not TerminalPhase.ENDED:
+            # The mark is on disk, so that an exit is logged once and not again by every later engine.
+            mark_reported = partial(run_folder.mark_agent_exit_reported, self._home.disk, folder, record)
+            is_first_report = await self._blocking(mark_reported)
+            if is_first_report:
+                ago = self._home.clock.now() - record.ended
+                when = f", {format_age(ago)} ago" if ago >= _LONG_AGO_SECS else ""
+                self._log(f"agent '{row.slug}' has ended: {description}{when}", True)
+        crashed = _has_crashed(row, record)
         if record.reason == last_session.REASON and not managed.row.last_session:
             session = await self._blocking(lambda: last_session.read(self._home.disk, folder, row.run))
             self._table.update(managed, last_session=session)
@@ -351,7 +378,7 @@ class CapsuleManager:
         except UnreadableError:
             return False
         text = "".join(read_screen_lines(screen)) if screen else ""
-        return sentence.replace(" ", "") in text.replace(" ", "")  # it may be wrapped anywhere
+        return sentence.replace(" ", "") in text.replace(" ", "")  # a line may wrap anywhere in the sentence
 
     # -- stopping ------------------------------------------------------------------------------------------------------
 
@@ -372,44 +399,61 @@ class CapsuleManager:
             self._table.update(managed, run=run)
         if managed.row.phase is TerminalPhase.FOREIGN:
             return "its run belongs to another implementation"
-        clock = self._home.clock
-        deadline = clock.monotonic() + self.end_secs
-        if await self._ensure_connected(managed) and managed.client is not None:
-            self._table.update(managed, phase=TerminalPhase.ENDING)
-            with suppress(CapsuleUnreachable, TimeoutError):
-                await managed.client.request_agent_stop(reason)
-                async with asyncio.timeout(self.end_secs):
-                    await managed.client.closed.wait()
+        deadline = self._home.clock.monotonic() + self.end_secs
+        await self._ask_capsule_to_stop(managed, reason)
         try:
-            while not (has_exited := await self._has_capsule_exited(managed)) and clock.monotonic() < deadline:  # noqa: ASYNC110  (polls a lock file)
-                await asyncio.sleep(EXIT_POLL_SECS)
+            has_exited = await self._wait_for_capsule_exit(managed, deadline)
         except OSError as error:
             return f"whether its terminal process runs is not known: {error.strerror}"
         if not has_exited:
             managed.poll_now.set()
-            capsule_error = (
-                managed.status.fault
-                if await self._fetch_status_and_update_terminal(managed) and managed.status is not None
-                else ""
-            )
-            return f"its terminal process does not end{f': {capsule_error}' if capsule_error else ''}"
+            has_responded = await self._fetch_status_and_update_terminal(managed)
+            status = managed.status if has_responded else None
+            if status is not None and status.fault:
+                return f"its terminal process does not end: {status.fault}"
+            return "its terminal process does not end"
         await self.disconnect(managed)
-        if managed.row.phase is not TerminalPhase.ENDED:
-            # The capsule was killed before recording an exit, so the agent may have outlived it.
-            home, folder = self._home, self.get_terminal_state_folder(managed)
-            orphan_error = await self._starting(
-                lambda: orphans.stop_orphan_and_record_exit(home.disk, home.clock, home.procs, folder, reason)
-            )
-            if orphan_error:
-                managed.poll_now.set()
-                return orphan_error
-            self._table.update(managed, phase=TerminalPhase.ENDED, ended=reason)
+        if managed.row.phase is TerminalPhase.ENDED:
+            return ""
+        # The capsule was killed before recording an exit, so the agent may have outlived it.
+        return await self._stop_orphaned_agent(managed, reason)
+
+    async def _ask_capsule_to_stop(self, managed: ManagedTerminal, reason: str) -> None:
+        """Ask the capsule to stop its agent, and wait for the connection to close. The caller verifies the exit."""
+        is_connected = await self._ensure_connected(managed)
+        if not is_connected or managed.client is None:
+            return
+        self._table.update(managed, phase=TerminalPhase.ENDING)
+        with suppress(CapsuleUnreachable, TimeoutError):
+            await managed.client.request_agent_stop(reason)
+            async with asyncio.timeout(self.end_secs):
+                await managed.client.closed.wait()
+
+    async def _wait_for_capsule_exit(self, managed: ManagedTerminal, deadline: float) -> bool:
+        """Return whether the capsule has exited by `deadline`. It is checked at least once. Raises OSError."""
+        has_exited = await self._check_for_capsule_exit(managed)
+        while not has_exited and self._home.clock.monotonic() < deadline:
+            await asyncio.sleep(EXIT_POLL_SECS)
+            has_exited = await self._check_for_capsule_exit(managed)
+        return has_exited
+
+    async def _stop_orphaned_agent(self, managed: ManagedTerminal, reason: str) -> str:
+        """Stop an agent whose capsule is gone, and record its exit. Return an error message, or "" on success."""
+        home = self._home
+        folder = self.get_terminal_state_folder(managed)
+        error = await self._starting(
+            lambda: orphans.stop_orphan_and_record_exit(home.disk, home.clock, home.procs, folder, reason)
+        )
+        if error:
+            managed.poll_now.set()
+            return error
+        self._table.update(managed, phase=TerminalPhase.ENDED, ended=reason)
         return ""
 
-    async def _has_capsule_exited(self, managed: ManagedTerminal) -> bool:
-        """Return whether a terminal's host process has exited.
+    async def _check_for_capsule_exit(self, managed: ManagedTerminal) -> bool:
+        """Return whether the capsule has exited. If so, update the terminal's phase from its `run.json`.
 
-        The lock file tells, because the process holds the terminal's lock for as long as it lives.
+        The lock file tells, because a capsule holds the terminal's lock for as long as it lives.
         """
         folder = self.get_terminal_state_folder(managed)
         if await self._blocking(lambda: capsule_start.is_terminal_lock_held(self._home.disk, folder)):
@@ -418,9 +462,24 @@ class CapsuleManager:
         return True
 
     async def disconnect(self, managed: ManagedTerminal) -> None:
-        client, managed.client, managed.status = managed.client, None, None
+        client = managed.client
+        managed.client = None
+        managed.status = None
         if client is not None:
             await client.close()
 
     def get_terminal_state_folder(self, managed: ManagedTerminal) -> str:
         return paths.row_folder(self._environ, managed.row.id)
+
+
+def _has_crashed(row: Row, record: run_folder.AgentRunRecord) -> bool:
+    """Return whether an ended run failed, without having been stopped by us or by Ctrl+C."""
+    # A program that catches a signal conventionally exits with 128 plus its number.
+    was_interrupted = record.signal == signal.SIGINT or record.exit == 128 + signal.SIGINT
+    if record.reason or was_interrupted:
+        return False
+    if record.signal:
+        return True
+    # A shell exits with the status of its last command, so a non-zero status is not a crash.
+    is_shell = row.agent == catalog.SHELL.key and not row.command
+    return bool(record.exit) and not is_shell

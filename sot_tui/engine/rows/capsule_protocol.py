@@ -77,6 +77,7 @@ def decode_line(data: bytes) -> dict[str, Any]:
 def get_int(message: Mapping[str, Any], name: str, low: int, high: int, default: int | None = None) -> int:
     """Return an integer field. Raises MalformedCapsuleMessage if it is missing, mistyped or out of range."""
     value = message.get(name, default)
+    # In Python, a bool is an int too.
     if not isinstance(value, int) or isinstance(value, bool) or not low <= value <= high:
         raise MalformedCapsuleMessage(f"{name} is no whole number from {low} to {high}")
     return value
@@ -111,7 +112,8 @@ class CellStyleTable:
         style = cell[1:]
         index = self._indexes.get(style)
         if index is None:
-            index = self._indexes[style] = len(self.table)
+            index = len(self.table)
+            self._indexes[style] = index
             bits = sum(1 << bit for bit, name in enumerate(_BITS) if getattr(cell, name))
             self.table.append([cell.fg, cell.bg, cell.underline, cell.underline_color, bits])
             if cell.link and self.link_bytes < 2 * _LINK_BYTES:
@@ -121,16 +123,22 @@ class CellStyleTable:
 
     def build_screen_message_part(self, rows: dict[str, list[list[object]]]) -> dict[str, object]:
         """Return one part of a screen message: the encoded lines, with their style and hyperlink tables."""
-        return {"looks": self.table, "rows": rows, **({"links": self.links} if self.links else {})}
+        part: dict[str, object] = {"looks": self.table, "rows": rows}
+        if self.links:
+            part["links"] = self.links
+        return part
 
 
 def encode_screen_line(row: Sequence[Cell], styles: CellStyleTable) -> list[list[object]]:
     """Run-length encode a row of cells by style."""
     encoded: list[list[object]] = []
+    # A cell's style is all of its fields after the first.
     for _, run in groupby(row, itemgetter(slice(1, None))):
         cells = list(run)
-        index, texts = styles.get_or_add_style_index(cells[0]), [cell[0] for cell in cells]
+        index = styles.get_or_add_style_index(cells[0])
+        texts = [cell[0] for cell in cells]
         joined = "".join(texts)
+        # Combining and wide characters break the rule of one character for each cell.
         if len(joined) != len(texts) or "" in texts:
             encoded.append([index, texts])
         else:
@@ -140,14 +148,19 @@ def encode_screen_line(row: Sequence[Cell], styles: CellStyleTable) -> list[list
 
 def encode_rows(rows: Iterable[tuple[int, Sequence[Cell]]]) -> Iterator[dict[str, object]]:
     """Encode numbered screen rows as one or more messages, each with its own style table and within the size limit."""
-    styles, changed, length = CellStyleTable(), {}, 0
+    styles = CellStyleTable()
+    changed = {}
+    length = 0
     for number, row in rows:
-        changed[str(number)] = encoded = encode_screen_line(row, styles)
+        encoded = encode_screen_line(row, styles)
+        changed[str(number)] = encoded
         # Upper bounds: 80 bytes per style, 20 for a run's brackets, index and quotes, and 6 per escaped character.
         length += sum(20 + 6 * _count_characters_in_cells(run[1]) for run in encoded)
         if length + 80 * len(styles.table) > PART_BYTES or styles.link_bytes > _LINK_BYTES:
             yield styles.build_screen_message_part(changed)
-            styles, changed, length = CellStyleTable(), {}, 0
+            styles = CellStyleTable()
+            changed = {}
+            length = 0
     yield styles.build_screen_message_part(changed)
 
 
@@ -180,12 +193,12 @@ def encode_line_wraps(rows: Iterable[tuple[int, int]]) -> dict[str, object]:
 def decode_line_wraps(message: Mapping[str, Any], numbers: Iterable[int], columns: int) -> tuple[int, ...]:
     """Return the cell count at which each given screen row wraps, or 0 if it does not wrap.
 
-    Older terminal host processes send no wrap information. Raises MalformedCapsuleMessage.
+    Older capsules send no wrap information. Raises MalformedCapsuleMessage.
     """
     wrapped = message.get("wrapped", {})
     if not isinstance(wrapped, dict):
         raise MalformedCapsuleMessage("wrapped is no table of rows")
-    return tuple([get_int(wrapped, str(number), 0, columns, 0) for number in numbers])
+    return tuple([get_int(wrapped, str(number), low=0, high=columns, default=0) for number in numbers])
 
 
 _CACHE_SIZE = 128
@@ -268,15 +281,18 @@ def encode_mouse(mouse: MouseInput) -> dict[str, object]:
 
 def decode_mouse(message: Mapping[str, Any]) -> MouseInput:
     """Decode the mouse event of a request. Raises MalformedCapsuleMessage."""
-    action, button = get_string(message, "what"), get_string(message, "button")
+    action = get_string(message, "what")
+    button = get_string(message, "button")
     if action not in keys.MOUSE_ACTIONS or button not in keys.BUTTONS:
         raise MalformedCapsuleMessage("a mouse that does what none can do")
-    column, row = get_int(message, "column", 0, COLUMNS[1] - 1), get_int(message, "line", 0, LINES[1] - 1)
+    column = get_int(message, "column", 0, COLUMNS[1] - 1)
+    row = get_int(message, "line", 0, LINES[1] - 1)
     return MouseInput(action, column, row, button, *_decode_modifiers(message.get("with", "")))
 
 
 def _encode_modifiers(event: KeyPress | MouseInput) -> str:
-    return ("c" if event.ctrl else "") + ("a" if event.alt else "") + ("s" if event.shift else "")
+    modifiers = {"c": event.ctrl, "a": event.alt, "s": event.shift}
+    return "".join(letter for letter, is_held in modifiers.items() if is_held)
 
 
 def _decode_modifiers(letters: object) -> tuple[bool, bool, bool]:

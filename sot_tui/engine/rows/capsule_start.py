@@ -33,7 +33,8 @@ START_SECS = 15.0
 """Timeout for a capsule to report whether it started."""
 EXIT_ROW_LOCKED = 70
 """Exit status of a capsule whose row is locked by another capsule (docs/reference/socket.md)."""
-COLUMNS, LINES = 120, 40
+COLUMNS = 120
+LINES = 40
 """The default terminal size, used until a viewer resizes the row."""
 _MESSAGE_LIMIT = 500
 """Maximum length of a capsule's error message."""
@@ -74,10 +75,11 @@ def choose_initial_terminal_size(size: tuple[int, int] | None) -> tuple[int, int
 
 
 def start_capsule_process(disk: Disk, request: CapsuleStartRequest) -> CapsuleStarted | CapsuleStartFailure:
-    """Start a terminal host process, and block for at most `START_SECS` until it reports success or failure."""
+    """Start a capsule, and block for at most `START_SECS` until it reports success or failure."""
     program = f"{os.path.dirname(os.path.abspath(sys.executable))}/{processes.CAPSULE_PROGRAM}"
     flags = ["--run", request.run, "--cols", str(request.columns), "--lines", str(request.lines)]
-    flags += ["--resume"] if request.resumes else []
+    if request.resumes:
+        flags.append("--resume")
     # -E and -P keep the project and the agent's environment from influencing what the capsule imports.
     argv = [program, "-E", "-P", "-m", processes.CAPSULE_MODULE, request.folder, *flags, "--", *request.argv]
     try:
@@ -131,7 +133,7 @@ def is_terminal_lock_held(disk: Disk, folder: str) -> bool:
     except BlockingIOError:
         return True
     finally:
-        disk.close(descriptor)
+        disk.close(descriptor)  # this releases the lock, if we got it
     return False
 
 

@@ -14,7 +14,7 @@ from operator import ne
 from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
-from sot_tui.agents.doors.effects import NO_NUMBER
+from sot_tui.agents.channels.effects import NO_NUMBER
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.command_types.command import CommandOutcome
 from sot_tui.engine.command_types.needs import AnswerDialog, TerminalDialogContent
@@ -67,15 +67,16 @@ class TerminalDialogController:
             return client
         try:
             async with self._lock_and_read_dialog(key, client, enlarge=enlarge) as dialog:
-                return (
-                    DIALOG_CUT_OFF if isinstance(dialog, ParsedDialog) and enlarge and dialog.is_truncated else dialog
-                )
+                if isinstance(dialog, ParsedDialog) and enlarge and dialog.is_truncated:
+                    return DIALOG_CUT_OFF
+                return dialog
         except CapsuleUnreachable as error:
             return error.message
 
     async def answer_dialog(self, rows: RowManager, command: AnswerDialog) -> CommandOutcome:
         """Answer a dialog, if the terminal still shows the one that the user saw."""
-        row, client = rows.find_terminal(command.row), _get_capsule_client(rows, command.row)
+        row = rows.find_terminal(command.row)
+        client = _get_capsule_client(rows, command.row)
         if row is None:
             return CommandOutcome(good=False, sentence=f"there is no agent {command.row}; nothing was typed")
         try:
@@ -113,14 +114,17 @@ class TerminalDialogController:
         Raises RefusedError if the keys have no effect.
         """
         current = offer
-        for _ in offer.labels:
+        for _ in offer.labels:  # no option is more key presses away than there are options
             key, is_last = ("escape", True) if choice is None else current.next_key_to_select_option(choice)
-            if reason := await client.send_keys([KeyPress(key.removeprefix("shift+"), shift=key.startswith("shift+"))]):
-                raise RefusedError(reason)
+            key_press = KeyPress(key.removeprefix("shift+"), shift=key.startswith("shift+"))
+            error = await client.send_keys([key_press])
+            if error:
+                raise RefusedError(error)
             await self._wait_for_dialog(client, partial(ne, current))
             if is_last:
                 return
             moved = await _read_stable_dialog(client)
+            # Only the selection may have moved. Anything else is another dialog, which must not get the next key.
             if isinstance(moved, str) or moved == current or (moved.body, moved.labels) != (offer.body, offer.labels):
                 break
             current = moved
@@ -158,18 +162,18 @@ class TerminalDialogController:
                 await asyncio.sleep(REREAD_SECS / 3)
 
 
-def _find_option_index(offer: ParsedDialog, key: str) -> int | None:
-    return offer.deny_option_index if key == _REFUSE_KEY else int(key) - 1
+def _find_option_index(dialog: ParsedDialog, key: str) -> int | None:
+    return dialog.deny_option_index if key == _REFUSE_KEY else int(key) - 1
 
 
 def _get_capsule_client(rows: RowManager, key: str) -> CapsuleClient | str:
-    row, client = rows.find_terminal(key), rows.get_capsule_client(key)
+    """Return the connection to a running terminal, or an error message."""
+    row = rows.find_terminal(key)
+    client = rows.get_capsule_client(key)
     if row is None:
         return f"unknown workspace: {key}"
-    is_running = row.phase in {
-        TerminalPhase.STARTING,
-        TerminalPhase.READY,
-    }  # an agent may ask a question while still starting
+    # An agent may ask a question while it is still starting.
+    is_running = row.phase in {TerminalPhase.STARTING, TerminalPhase.READY}
     return client if client and is_running else f"its run is not ready yet (phase: {row.phase.value})"
 
 
@@ -180,13 +184,15 @@ async def _read_stable_dialog(client: CapsuleClient) -> ParsedDialog | str:
         if current == NO_DIALOG:
             return current
         await asyncio.sleep(REREAD_SECS)
-        current, previous = await _read_dialog_on_agent_screen(client), current
-        if current == previous != _STILL_DRAWING:
+        previous = current
+        current = await _read_dialog_on_agent_screen(client)
+        if current == previous and current != _STILL_DRAWING:
             return current
     return _STILL_DRAWING
 
 
 async def _read_dialog_on_agent_screen(client: CapsuleClient) -> ParsedDialog | str:
+    """Return the dialog on the screen, or `_STILL_DRAWING` or `NO_DIALOG`."""
     snapshot = await client.fetch_screen_snapshot()
     if snapshot.lag or snapshot.synchronizing:
         return _STILL_DRAWING

@@ -111,7 +111,7 @@ class QueuedEmulator:
         replies = b""
         while self._queue and remaining > 0:
             item = self._queue.popleft()
-            if isinstance(item, tuple):
+            if isinstance(item, tuple):  # a resize
                 self._size = item
                 self._call_emulator_resetting_on_error(partial(self._model.resize, *item), None)
                 continue
@@ -152,6 +152,7 @@ class QueuedEmulator:
         rows = self._rows
         if rows is not screen.rows:
             known = len(rows)
+            # The emulator keeps the same object for an unchanged row, so `is` finds the changed ones.
             self._row_revisions = [
                 self._row_revisions[index] if index < known and row is rows[index] else screen.revision
                 for index, row in enumerate(screen.rows)
@@ -161,6 +162,7 @@ class QueuedEmulator:
 
     def list_rows_changed_since(self, screen: ScreenSnapshot, since: int) -> list[tuple[int, CellRow]]:
         """Return the index and cells of each screen row that has changed after revision `since`."""
+        # A revision that we never gave out gets the whole screen.
         if not 0 <= since <= screen.revision:
             since = -1
         return [(index, row) for index, row in enumerate(screen.rows) if self._row_revisions[index] > since]
@@ -187,6 +189,6 @@ class QueuedEmulator:
         except Exception as error:  # noqa: BLE001  (an emulator bug must not stop the agent)
             self.error_count += 1
             self.last_error = f"{type(error).__name__}: {error}"[:200]
-            self._revision_offset = self._revision_offset + self._last_revision + 1
+            self._revision_offset += self._last_revision + 1
             self._model = self._make(*self._size, HISTORY_LINES)
             return fallback

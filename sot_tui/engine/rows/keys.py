@@ -42,15 +42,22 @@ _BUTTONS = {
 BUTTONS = frozenset(_BUTTONS)
 MOUSE_ACTIONS = frozenset({"press", "release", "move"})
 
-_RELEASED, _MOTION, _WHEEL = 3, 32, 64
-_SHIFT, _ALT, _CTRL = 4, 8, 16
-_LEGACY_LAST, _UTF8_LAST = 222, 2014
+_RELEASED = 3
+_MOTION = 32
+_WHEEL = 64
+_SHIFT = 4
+_ALT = 8
+_CTRL = 16
+_LEGACY_LAST = 222
+_UTF8_LAST = 2014
 """The highest 0-based coordinate that the one-byte and the UTF-8 mouse encodings can represent."""
 WHEEL_LINES = 3
 """Arrow keys sent per wheel step on the alternate screen, as in most terminals."""
 
-_PASTE_BEGIN, _PASTE_END = "\x1b[200~", "\x1b[201~"
+_PASTE_BEGIN = "\x1b[200~"
+_PASTE_END = "\x1b[201~"
 _PASTE_END_PATTERN = re.compile("(?:\x1b\\[|\x9b)201~")
+"""The sequence that ends a bracketed paste, ESC [ 201 ~, in its 7-bit and 8-bit forms."""
 _STRIPPED_CONTROLS = {code: None for code in (*range(0x20), *range(0x7F, 0xA0)) if chr(code) not in "\t\r"}
 """Control characters that are removed from a paste, because they would act as key presses."""
 
@@ -61,7 +68,8 @@ def encode_key(key: KeyPress, modes: TerminalInputModes) -> bytes | None:
         return _encode_cursor_or_function_key(key, modes).encode()
     if key.name in _NUMBERED:
         modifiers = _compute_xterm_modifier_code(key)
-        return f"\x1b[{_NUMBERED[key.name]}{f';{modifiers}' if modifiers > 1 else ''}~".encode()
+        parameter = f";{modifiers}" if modifiers > 1 else ""
+        return f"\x1b[{_NUMBERED[key.name]}{parameter}~".encode()
     if key.name not in _PLAIN and (not key.name.isprintable() or not 0 < len(key.name) <= TEXT_LIMIT):
         return None
     text = _PLAIN.get(key.name, key.name)
@@ -73,7 +81,9 @@ def encode_key(key: KeyPress, modes: TerminalInputModes) -> bytes | None:
         text = "\b"
     elif key.ctrl:
         text = _CONTROLS.get(text.upper(), text)
-    return ("\x1b" if key.alt or (key.name == "enter" and key.shift) else "").encode() + text.encode("utf-8", "replace")
+    if key.alt or (key.name == "enter" and key.shift):
+        text = "\x1b" + text
+    return text.encode("utf-8", "replace")
 
 
 def encode_mouse(mouse: MouseInput, modes: TerminalInputModes) -> bytes:
@@ -83,12 +93,15 @@ def encode_mouse(mouse: MouseInput, modes: TerminalInputModes) -> bytes:
     if not _is_mouse_event_enabled(mouse, modes.mouse):
         return b""
     code = _BUTTONS[mouse.button]
+    # Only the SGR format (1006) says which button was released.
     if mouse.what == "release" and modes.mouse_format != 1006 and code < _WHEEL:
         code = _RELEASED
-    code += _MOTION if mouse.what == "move" else 0
-    if modes.mouse != 9:
-        code += _SHIFT * mouse.shift + _ALT * mouse.alt + _CTRL * mouse.ctrl
-    column, line = mouse.column + 1, mouse.line + 1
+    if mouse.what == "move":
+        code += _MOTION
+    if modes.mouse != 9:  # the X10 mode reports no modifiers
+        code += _sum_modifiers(mouse, shift=_SHIFT, alt=_ALT, ctrl=_CTRL)
+    column = mouse.column + 1
+    line = mouse.line + 1
     match modes.mouse_format:
         case 1006:
             return f"\x1b[<{code};{column};{line}{'m' if mouse.what == 'release' else 'M'}".encode()
@@ -124,7 +137,13 @@ def sanitize_paste(text: str) -> bytes:
 
 
 def _compute_xterm_modifier_code(key: KeyPress) -> int:
-    return 1 + key.shift + 2 * key.alt + 4 * key.ctrl
+    return 1 + _sum_modifiers(key, shift=1, alt=2, ctrl=4)
+
+
+def _sum_modifiers(event: KeyPress | MouseInput, *, shift: int, alt: int, ctrl: int) -> int:
+    """Add up the given values of the modifier keys that are held."""
+    values = ((event.shift, shift), (event.alt, alt), (event.ctrl, ctrl))
+    return sum(value for is_held, value in values if is_held)
 
 
 def _encode_cursor_or_function_key(key: KeyPress, modes: TerminalInputModes) -> str:

@@ -1,6 +1,6 @@
 """Serializes a terminal screen, to send it over a socket or to save it when the agent exits.
 
-Before it exits, the terminal host process writes `screen.json` to the folder of the agent's run, so that an ended agent
+Before it exits, the capsule writes `screen.json` to the folder of the agent's run, so that an ended agent
 can still be viewed. An oversized screen is not saved, and a killed host process saves none. The file has the format of
 `capsule_protocol`, and is validated like any message in that protocol.
 """
@@ -62,20 +62,20 @@ def decode_screen(fields: Mapping[str, Any], rows: tuple[capsule_protocol.CellRo
     if not (0 <= cursor_x < columns and 0 <= cursor_y < lines):
         raise MalformedCapsuleMessage("the cursor is off the screen")
     return ScreenSnapshot(
-        columns,
-        lines,
-        rows,
-        cursor_x,
-        cursor_y,
-        bool(fields["visible"]),
-        int(fields["shape"]),
-        str(fields["title"]),
-        str(fields["icon"]),
-        str(fields["status"]),
-        bool(fields["alternate"]),
-        frozenset(int(mode) for mode in fields["modes"]),
-        capsule_protocol.decode_line_wraps(fields, range(lines), columns),
-        int(fields["revision"]),
+        columns=columns,
+        lines=lines,
+        rows=rows,
+        cursor_x=cursor_x,
+        cursor_y=cursor_y,
+        cursor_visible=bool(fields["visible"]),
+        cursor_shape=int(fields["shape"]),
+        title=str(fields["title"]),
+        icon=str(fields["icon"]),
+        status=str(fields["status"]),
+        alternate=bool(fields["alternate"]),
+        modes=frozenset(int(mode) for mode in fields["modes"]),
+        wrapped=capsule_protocol.decode_line_wraps(fields, range(lines), columns),
+        revision=int(fields["revision"]),
     )
 
 

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from sot_tui.base.disk import Disk
 
 REASON = "its task is finished"
-"""Stored as the run's reason, so it is fixed."""
+"""This text is stored as the run's reason and compared later, so it must not change."""
 
 
 def _open_file(disk: Disk, row_folder: str, run: str) -> JsonFile:
@@ -26,5 +26,5 @@ def write(disk: Disk, row_folder: str, run: str, session: Session) -> None:
 
 
 def read(disk: Disk, row_folder: str, run: str) -> Session | None:
-    """Without a readable file, the agent is listed as ended."""
+    """Return the saved session. None if the file is missing or unreadable; the agent is then listed as ended."""
     return _open_file(disk, row_folder, run).read_or_default(stored_as(Session), None)

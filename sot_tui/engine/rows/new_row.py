@@ -23,6 +23,7 @@ from sot_tui.comm import names, registry
 from sot_tui.engine.command_types.released_texts import NAME_TAKEN, NO_BASE
 from sot_tui.engine.command_types.rows import FOLDERS_LIMIT, BranchSuggestions, CreateRow, FolderSuggestions
 from sot_tui.engine.rows import launch, start_checks
+from sot_tui.engine.rows.environment import agent_accounts
 from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalRequestRefused
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import describe_how_program_ended
@@ -51,13 +52,13 @@ def convert_command_to_agent_request(
 
     Returns the new request and the program as typed. For any other command, returns the original request and "".
     """
-    is_command = request.agent == catalog.SHELL.key and request.command
-    table = is_command and arguments.find_interactive_agent_in_command(
-        request.command, custom_agents.load_agent_definitions(home.disk, environ).tables
-    )
-    if not table:
+    if request.agent != catalog.SHELL.key or not request.command:
         return request, ""
-    return replace(request, agent=table.key, command=(), arguments=request.command[1:]), request.command[0]
+    tables = custom_agents.load_agent_definitions(home.disk, environ).tables
+    definition = arguments.find_interactive_agent_in_command(request.command, tables)
+    if definition is None:
+        return request, ""
+    return replace(request, agent=definition.key, command=(), arguments=request.command[1:]), request.command[0]
 
 
 def plan_new_terminal(
@@ -65,30 +66,33 @@ def plan_new_terminal(
 ) -> spawning.SpawnPlan | TerminalRequestRefused:
     """Choose the project, label and mail address for a new agent terminal, or return the first reason to refuse it."""
     folder = expand_home(request.root.strip(), environ)
-    if refused := start_checks.check_folder_path_valid(folder):
+    refused = start_checks.check_folder_path_valid(folder)
+    if refused:
         return refused
     project = identity.find_project(home, {}, folder)
-    if error := spawning.explain_invalid_terminal_label(request.label, project.repo):
+    error = spawning.explain_invalid_terminal_label(request.label, project.repo)
+    if error:
         return TerminalRequestRefused("task_named_label", f"{error}; say the task as the first task")
     label = request.label or project.repo
     host = names.get_configured_host_name(environ, home.procs)
-    if request.agent == "none" and not request.agent_name:
+    if request.agent == "none" and not request.agent_name:  # a shell gets no address
         return spawning.SpawnPlan(
             project, host, label, "", spawning.resolve_folder_unless_project_root(project, folder)
         )
     entries = registry.read_registry(home)
     if isinstance(entries, registry.RegistryReadFailed):
         return TerminalRequestRefused("registry_unread", "FAILED: the registry could not be read; nothing was spawned")
-    if ended := start_checks.find_ended_terminal_of_project(present, project.root):
-        registry.remove_row_entries(
-            entries, ended.id, ended.agent_name, host
-        )  # in memory only: the row will be removed
+    ended = start_checks.find_ended_terminal_of_project(present, project.root)
+    if ended:
+        # That row will be removed, so its address counts as free. This changes only our copy of the registry.
+        registry.remove_row_entries(entries, ended.id, ended.agent_name, host)
     ended_handles = spawning.addresses_of_ended_agents(home, environ, entries, project)
     owners = AddressOwnerLookup(home, environ, project)
     handle = request.agent_name or owners.first_free_handle(
         entries, names.get_case_preserved_host_name(environ, home.procs), ended_handles
     )
-    if error := spawning.explain_unavailable_handle(entries, owners, handle):
+    error = spawning.explain_unavailable_handle(entries, owners, handle)
+    if error:
         return TerminalRequestRefused("handle_in_use", f"{error}. If it is an orphan: remove it in the dashboard")
     return spawning.SpawnPlan(
         project, host, label, handle, spawning.resolve_folder_unless_project_root(project, folder)
@@ -100,7 +104,8 @@ def create_worktree(
 ) -> new_worktree.NewWorktree | TerminalRequestRefused:
     """Create the requested git worktree. The returned path includes the requested subfolder, if it exists there."""
     folder = expand_home(request.root.strip(), environ)
-    if refused := start_checks.check_folder_path_valid(folder):
+    refused = start_checks.check_folder_path_valid(folder)
+    if refused:
         return refused
     subfolder = real_paths.realpath_with_on_disk_case(folder).removeprefix(
         identity.find_project(home, {}, folder).folder
@@ -117,7 +122,8 @@ def create_worktree(
 def list_branches(environ: Mapping[str, str], typed_folder: str) -> BranchSuggestions:
     """Return the base branches to offer for a new worktree of the project in a folder."""
     folder = expand_home(typed_folder.strip(), environ)
-    if refused := start_checks.check_folder_path_valid(folder):
+    refused = start_checks.check_folder_path_valid(folder)
+    if refused:
         return BranchSuggestions(fault=refused.sentence)
     try:
         return BranchSuggestions(*start_point.list_base_choices(folder))
@@ -153,7 +159,9 @@ def list_folder_completions(environ: Mapping[str, str], fleet: Fleet, prefix: st
     """
     typed = expand_home(prefix.strip(), environ)
     result = FolderSuggestions(
-        (), tuple(_list_recent_unoccupied_projects(fleet)), tuple(name for name, _ in launch.list_accounts(environ))
+        (),
+        tuple(_list_recent_unoccupied_projects(fleet)),
+        tuple(name for name, _ in agent_accounts.list_accounts(environ)),
     )
     result = replace(
         result, agents=launch.list_available_agents(custom_agents.load_agent_definitions(Disk(), environ), environ)
@@ -229,6 +237,7 @@ def _list_recent_unoccupied_projects(fleet: Fleet) -> Iterable[str]:
     )
     existing = [
         root
+        # Only the newest are checked on disk, with room for some that are gone or taken.
         for root in list(roots)[: MAX_RECENT_PROJECTS * 3]
         if os.path.realpath(root) not in taken and os.path.isdir(root)
     ]

@@ -1,4 +1,4 @@
-"""Finds and stops an agent that has outlived its terminal host process, before another agent takes its place.
+"""Finds and stops an agent that has outlived its capsule, before another agent takes its place.
 
 When the host process is killed, the kernel sends the agent SIGHUP. An agent that ignores this keeps running, in the
 same project and conversation that its replacement is about to resume. The agent is identified by the pid, start time
@@ -35,6 +35,7 @@ def stop_orphaned_agent(disk: Disk, clock: Clock, procs: ProcessInfoProvider, ro
         record = run_folder.read_run_record(disk, row, run_folder.read_current_run_id(disk, row))
     except UnreadableError:
         return ""  # unknown whether there is an orphan, or which process it is
+    # Nothing is signalled without proof of identity, because the pid may belong to another process by now.
     if (
         record is None
         or record.ended is not None
@@ -69,7 +70,8 @@ def stop_orphan_and_record_exit(disk: Disk, clock: Clock, procs: ProcessInfoProv
         return "its run belongs to another implementation" if run else ""
     if record.ended is not None:
         return ""
-    if orphan_error := stop_orphaned_agent(disk, clock, procs, row):
+    orphan_error = stop_orphaned_agent(disk, clock, procs, row)
+    if orphan_error:
         return orphan_error
     if not _is_agent_gone(procs, record):
         return f"whether the agent of its last run (pid {record.agent}) lives cannot be told"
@@ -81,7 +83,9 @@ def _is_agent_gone(procs: ProcessInfoProvider, record: run_folder.AgentRunRecord
     start = procs.read_process_start_time(record.agent) if record.agent > 1 else None
     if start is None:
         return True
-    boots, starts = (procs.boot_id(), record.boot), (start, record.agent_start)
+    boots = (procs.boot_id(), record.boot)
+    starts = (start, record.agent_start)
+    # Another boot or another start time proves that the pid was reused. An unreadable value proves nothing.
     if any(UNREADABLE_FIELD not in pair and pair[0] != pair[1] for pair in (boots, starts)):
         return True
     return UNREADABLE_FIELD not in {*boots, *starts} and not _is_agent_alive(procs, record)
@@ -103,6 +107,5 @@ def _write_run_record(disk: Disk, row: str, record: run_folder.AgentRunRecord) -
 def _is_agent_alive(procs: ProcessInfoProvider, record: run_folder.AgentRunRecord) -> bool:
     if procs.boot_id() != record.boot or procs.read_process_start_time(record.agent) != record.agent_start:
         return False
-    return (
-        procs.read_process_status(record.agent) is not None
-    )  # an exited agent may stay a zombie, as its parent was the capsule
+    # An exited agent may stay a zombie, as its parent was the capsule.
+    return procs.read_process_status(record.agent) is not None

@@ -101,6 +101,7 @@ class Row:
     @property
     def started_at(self) -> float:
         """The time at which the agent was last started, decoded from its run id; 0 if the id holds no time."""
+        # A run id is a version 7 UUID, whose first twelve digits are the Unix time in milliseconds.
         match = re.match(r"([0-9a-f]{8})-([0-9a-f]{4})-7", self.run)
         return int(match[1] + match[2], 16) / 1000 if match else 0.0
 
@@ -110,8 +111,10 @@ class Row:
         That is the case if the shell has stopped or the agent's terminal is gone. `ids` are the existing terminals'
         ids.
         """
+        # `beside` is either a terminal's id or a folder.
         is_orphan = not self.beside.startswith("/") and self.beside not in ids
-        return bool(self.beside) and (is_orphan or self.phase in FINAL_PHASES or self.phase is TerminalPhase.STOPPED)
+        has_stopped = self.phase in FINAL_PHASES or self.phase is TerminalPhase.STOPPED
+        return bool(self.beside) and (is_orphan or has_stopped)
 
     @property
     def legacy_session_name(self) -> str:
@@ -125,6 +128,7 @@ def generate_run_id(now: float, random: bytes) -> str:
     `random` must be ten bytes.
     """
     number = int.from_bytes(int(now * 1000).to_bytes(6, "big") + random[:10], "big")
+    # Set the version and variant bits.
     number = (number & ~(0xF << 76)) | (0x7 << 76)
     number = (number & ~(0x3 << 62)) | (0x2 << 62)
     text = f"{number:032x}"

@@ -13,7 +13,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry
 from sot_tui.comm.registry_json import Registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
-from sot_tui.engine.rows import launch
+from sot_tui.engine.rows.environment import agent_environment
 from sot_tui.engine.rows.row import FINAL_PHASES, RUNNING_PHASES, Row
 from sot_tui.session import identity
 
@@ -31,11 +31,14 @@ class RowAddresses:
     def __init__(
         self,
         home: CommHome,
-        engine_info: launch.EngineLocations,
+        engine_info: agent_environment.EngineLocations,
         rows: Mapping[str, ManagedTerminal],
         blocking: ThreadRunner,
     ) -> None:
-        self._home, self._engine_info, self._rows, self._blocking = home, engine_info, rows, blocking
+        self._home = home
+        self._engine_info = engine_info
+        self._rows = rows
+        self._blocking = blocking
         self._self_file_handles: dict[str, str] = {}
 
     def forget(self, row_id: str) -> None:
@@ -51,6 +54,7 @@ class RowAddresses:
             return row.agent_handle
         name = self._self_file_handles.get(row.id, "") or row.agent_name
         others = (managed.row for managed in self._rows.values() if managed.row.id != row.id)
+        # Another terminal may have declared that address since.
         return "" if any(other.agent_handle == name for other in others) else name
 
     def find_row_id_by_handle(self, handle: str) -> str:
@@ -70,26 +74,29 @@ class RowAddresses:
         """
         await self.reload()
         running = [managed.row for managed in self._rows.values() if managed.row.phase in RUNNING_PHASES]
-        return tuple(sorted({handle for row in running if (handle := self.get_mail_address(row))}))
+        handles = (self.get_mail_address(row) for row in running)
+        return tuple(sorted({handle for handle in handles if handle}))
 
     async def reload(self) -> None:
         """Reread the files that store the agents' mail addresses (identity files).
 
         Agents that have declared an address are skipped, because a declared address overrides the file.
         """
-        if ids := [row_id for row_id, managed in self._rows.items() if not managed.row.agent_handle]:
+        ids = [row_id for row_id, managed in self._rows.items() if not managed.row.agent_handle]
+        if ids:
             handles = await self._blocking(lambda: read_identity_file_addresses(self._home, self._engine_info, ids))
+            # A terminal may have been removed during the read.
             self._self_file_handles |= {row_id: handles.get(row_id, "") for row_id in ids if row_id in self._rows}
 
 
 def read_identity_file_addresses(
-    home: CommHome, engine_info: launch.EngineLocations, ids: Iterable[str]
+    home: CommHome, engine_info: agent_environment.EngineLocations, ids: Iterable[str]
 ) -> dict[str, str]:
     """Return the mail address (handle) stored in each agent's identity file, keyed by terminal id."""
     handles: dict[str, str] = {}
     for row_id in ids:
         with suppress(SotError):
-            handle = identity.read_self_file_handle(home, launch.get_address_file_path(engine_info, row_id))
+            handle = identity.read_self_file_handle(home, agent_environment.get_address_file_path(engine_info, row_id))
             if names.is_file_safe_handle(handle):
                 handles[row_id] = handle
     return handles

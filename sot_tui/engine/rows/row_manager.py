@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 from sot_tui.agents import catalog
 from sot_tui.base import paths
 from sot_tui.comm import names, registry
-from sot_tui.engine.rows import capsule_start, launch, row_handles, start_checks
+from sot_tui.engine.rows import capsule_start, row_handles, start_checks
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.engine.rows.capsule_manager import CapsuleManager
 from sot_tui.engine.rows.row import (
@@ -36,7 +36,8 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.rows.agent_shell import AgentShell
+    from sot_tui.engine.rows.environment import agent_environment
+    from sot_tui.engine.rows.environment.agent_shell import AgentShell
 
 
 class RowManager:
@@ -49,13 +50,16 @@ class RowManager:
         self,
         home: CommHome,
         environ: Mapping[str, str],
-        engine_info: launch.EngineLocations,
+        engine_info: agent_environment.EngineLocations,
         *,
         blocking: ThreadRunner,
         starting: ThreadRunner,
         log: Callable[[str, bool], None],
     ) -> None:
-        self._home, self._environ, self._blocking, self._log = home, dict(environ), blocking, log
+        self._home = home
+        self._environ = dict(environ)
+        self._blocking = blocking
+        self._log = log
         self.engine_info = replace(engine_info, path=environ.get("PATH", ""))
         self._store = TerminalRecordStore(home, environ, engine_info.host)
         self._table = RowTable(self._store, blocking)
@@ -136,8 +140,11 @@ class RowManager:
     ) -> Row | TerminalRequestRefused:
         """Create a terminal and start its agent. A refused request changes nothing (docs/reference/socket.md)."""
         environ = caller_env or await self.capsules.resolve_agent_environment(spec.asker)
-        spec = replace(spec, agent=spec.agent or (catalog.DEFAULT if spec.autostart_claude else catalog.SHELL).key)
+        if not spec.agent:
+            definition = catalog.DEFAULT if spec.autostart_claude else catalog.SHELL
+            spec = replace(spec, agent=definition.key)
         shell = await self.capsules.read_shell(environ, spec)
+        # One creation at a time, or two requests could pass the checks for the same folder or address.
         async with self._create_lock:
             present = self.list_rows()
             checked = await self._blocking(
@@ -146,13 +153,17 @@ class RowManager:
             if isinstance(checked, TerminalRequestRefused):
                 return checked
             ended = await self._blocking(lambda: start_checks.find_ended_terminal_of_project(present, spec.root))
-            if spec.replaces_ended and ended and (refused := await self._remove_ended_terminal(ended)):
-                return refused
+            if spec.replaces_ended and ended:
+                refused = await self._remove_ended_terminal(ended)
+                if refused:
+                    return refused
             before = self._table.by_id.get(checked.id)
             managed = before or ManagedTerminal(checked)
             async with managed.lock:
                 previous = managed.row
-                managed.row, managed.environ, managed.size = checked, environ, spec.size
+                managed.row = checked
+                managed.environ = environ
+                managed.size = spec.size
                 self._table.by_id[checked.id] = managed
                 refused = await self._save_and_start_terminal(managed, shell)
                 if refused is not None:
@@ -160,6 +171,7 @@ class RowManager:
                     return refused
         self._monitor.watch(managed)
         self._table.notify_listeners("created", managed.row)
+        # The shells of the replaced terminal now belong to the new one.
         for side in self.list_rows():
             if spec.replaces_ended and ended and side.beside == ended.cwd:
                 await self.change_launch_settings(side.id, beside=checked.id)
@@ -171,14 +183,17 @@ class RowManager:
         A shell that was opened next to the agent may hold unsaved work. It is kept, and linked to the agent's folder.
         """
         for shell in self.list_rows():
-            if shell.beside == old.id and (refused := await self.change_launch_settings(shell.id, beside=old.cwd)):
-                return refused
+            if shell.beside == old.id:
+                refused = await self.change_launch_settings(shell.id, beside=old.cwd)
+                if refused:
+                    return refused
         result = await self.stop_and_remove_terminal(old.id, only_if_ended=True)
         return result if isinstance(result, TerminalRequestRefused) else None
 
     async def stop_and_remove_terminal(self, key: str, *, only_if_ended: bool = False) -> Row | TerminalRequestRefused:
         """Stop an agent, verify that it has exited, and remove its terminal (docs/reference/socket.md)."""
-        if (managed := self._table.find(key)) is None:
+        managed = self._table.find(key)
+        if managed is None:
             return build_unknown_terminal_refusal(key)
         async with managed.lock:
             row = managed.row
@@ -191,15 +206,12 @@ class RowManager:
                 return TerminalRequestRefused(
                     "capsule_end_not_reached", f"capsule workspace could not be safely deleted: {stop_error}"
                 )
-            registry_error = (
-                ""
-                if row.beside
-                else await self._blocking(
+            if not row.beside:  # a side shell has no address
+                registry_error = await self._blocking(
                     lambda: row_handles.remove_terminal_registry_entries(self._home, self.engine_info.host, row)
                 )
-            )
-            if registry_error:
-                self._log(f"row {row.id}: its registry entry stays: {registry_error}", False)
+                if registry_error:
+                    self._log(f"row {row.id}: its registry entry stays: {registry_error}", False)
             try:
                 await self._blocking(lambda: self._store.remove(row))
             except OSError as error:
@@ -216,7 +228,8 @@ class RowManager:
 
     async def stop_agent(self, key: str, reason: str, *, keeps_shells: bool = False) -> Row | TerminalRequestRefused:
         """Stop an agent but keep its terminal (row) in the list."""
-        if (managed := self._table.find(key)) is None:
+        managed = self._table.find(key)
+        if managed is None:
             return build_unknown_terminal_refusal(key)
         async with managed.lock:
             stop_error = await self.capsules.stop_agent_and_verify_exit(managed, reason)
@@ -235,7 +248,8 @@ class RowManager:
 
     async def change_launch_settings(self, key: str, **changes: Any) -> TerminalRequestRefused | None:
         """Change and save the settings that an agent uses at its next start."""
-        if (managed := self._table.find(key)) is None:
+        managed = self._table.find(key)
+        if managed is None:
             return build_unknown_terminal_refusal(key)
         async with managed.lock:
             try:
@@ -280,9 +294,11 @@ class RowManager:
 
         See docs/reference/socket.md.
         """
-        if (managed := self._table.find(key)) is None:
+        managed = self._table.find(key)
+        if managed is None:
             return ""
-        handle, host = self.addresses.get_mail_address(managed.row), self.engine_info.host
+        handle = self.addresses.get_mail_address(managed.row)
+        host = self.engine_info.host
         if handle:
             await self._blocking(lambda: registry.clear_done_flag(self._home, handle, host))
         if managed.client is not None:

@@ -26,8 +26,12 @@ HEALTHY_POLLS_PER_SEC = 2
 
 
 class RowMonitor:
+    """Runs one polling task for each terminal, which restarts a crashed capsule and removes an unneeded shell."""
+
     def __init__(self, table: RowTable, capsules: CapsuleManager, remove: Callable[[str], Awaitable[object]]) -> None:
-        self._table, self._capsules, self._remove = table, capsules, remove
+        self._table = table
+        self._capsules = capsules
+        self._remove = remove
 
     async def start(self) -> None:
         semaphore = asyncio.Semaphore(STARTUP_CONCURRENCY)

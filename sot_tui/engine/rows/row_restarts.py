@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.engine.command_types.rows import ResumeCommandLine
-from sot_tui.engine.rows import environment_origin, last_session, launch
+from sot_tui.engine.rows import last_session, launch
+from sot_tui.engine.rows.environment import environment_origin
 from sot_tui.engine.rows.row import (
     FINAL_PHASES,
     Row,
@@ -28,14 +29,20 @@ if TYPE_CHECKING:
 
 
 class RowRestarts:
+    """Stops and starts the agents of existing terminals, each under its terminal's lock. It keeps no state."""
+
     def __init__(self, home: CommHome, table: RowTable, capsules: CapsuleManager, blocking: ThreadRunner) -> None:
-        self._home, self._table, self._capsules, self._blocking = home, table, capsules, blocking
+        self._home = home
+        self._table = table
+        self._capsules = capsules
+        self._blocking = blocking
 
     async def restart_agent(
         self, key: str, caller_pid: int = 0, size: tuple[int, int] | None = None
     ) -> Row | TerminalRequestRefused:
         """Restart an agent in its previous conversation, with the environment of process `caller_pid`."""
-        if (managed := self._table.find(key)) is None:
+        managed = self._table.find(key)
+        if managed is None:
             return build_unknown_terminal_refusal(key)
         async with managed.lock:
             phase = managed.row.phase
@@ -49,21 +56,28 @@ class RowRestarts:
             refused = await self._capsules.start_capsule(managed, resumes=bool(managed.row.run))
         return refused or managed.row
 
-    async def rest_agent(self, key: str, session: Session, is_still_finished: Callable[[], bool]) -> None:
-        """Stop an agent so that it stays listed with its session until it is restarted."""
-        if (managed := self._table.find(key)) is None:
-            return
+    async def rest_agent(self, key: str, session: Session, is_still_finished: Callable[[], bool]) -> bool:
+        """Stop an agent, but keep it listed with its session until it is restarted. Return whether it was stopped.
+
+        `is_still_finished` is asked just before the stop, and can call it off.
+        """
+        managed = self._table.find(key)
+        if managed is None:
+            return False
         async with managed.lock:
             session = session._replace(pid=0, door="", maybe_left=False, unseen=False)
             folder = self._capsules.get_terminal_state_folder(managed)
             try:
                 await self._blocking(last_session.write, self._home.disk, folder, managed.row.run, session)
             except OSError:
-                return
+                return False
+            # A prompt may have arrived while the file was written.
             if is_still_finished():
                 self._table.update(managed, last_session=session)  # from here on, a prompt waits for a restart
-                if await self._capsules.stop_agent_and_verify_exit(managed, last_session.REASON):
+                stop_error = await self._capsules.stop_agent_and_verify_exit(managed, last_session.REASON)
+                if stop_error:
                     self._table.update(managed, last_session=None)
+            return managed.row.last_session is not None
 
     async def change_account(
         self, key: str, account: str, caller_pid: int, copy_conversation: Callable[[Mapping[str, str]], None]
@@ -72,13 +86,15 @@ class RowRestarts:
 
         If copying or saving fails, the agent is resumed under its old account.
         """
-        managed, refused = self._table.find(key), None
+        managed = self._table.find(key)
+        refused = None
         if managed is None:
             return build_unknown_terminal_refusal(key)
         async with managed.lock:
-            if managed.row.id not in self._table.by_id:
+            if managed.row.id not in self._table.by_id:  # removed while this call waited for the lock
                 return build_unknown_terminal_refusal(key)
-            if stop_error := await self._capsules.stop_agent_and_verify_exit(managed, "moved to another account"):
+            stop_error = await self._capsules.stop_agent_and_verify_exit(managed, "moved to another account")
+            if stop_error:
                 return TerminalRequestRefused(
                     "capsule_end_not_reached", f"agent '{managed.row.slug}' has not ended: {stop_error}"
                 )
@@ -90,18 +106,21 @@ class RowRestarts:
                 refused = TerminalRequestRefused(
                     "persist_failed", f"{managed.row.label} keeps its account: {error.strerror or error}"
                 )
-            return await self._capsules.start_capsule(managed, resumes=True) or refused
+            start_refused = await self._capsules.start_capsule(managed, resumes=True)
+            return start_refused or refused
 
     async def replace_agent(
         self, key: str, changes: Mapping[str, Any], caller_pid: int, *, resumes: bool
     ) -> TerminalRequestRefused | None:
         """Stop what runs in a terminal, save other launch settings, and start the agent that they name."""
-        if (managed := self._table.find(key)) is None:
+        managed = self._table.find(key)
+        if managed is None:
             return build_unknown_terminal_refusal(key)
         async with managed.lock:
-            if managed.row.id not in self._table.by_id:
+            if managed.row.id not in self._table.by_id:  # removed while this call waited for the lock
                 return build_unknown_terminal_refusal(key)
-            if stop_error := await self._capsules.stop_agent_and_verify_exit(managed, "handed over"):
+            stop_error = await self._capsules.stop_agent_and_verify_exit(managed, "handed over")
+            if stop_error:
                 return TerminalRequestRefused("capsule_end_not_reached", stop_error)
             environ = await self.choose_successor_environment(key, changes["agent"], caller_pid)
             try:
@@ -114,9 +133,14 @@ class RowRestarts:
             return await self._capsules.start_capsule(managed, resumes=resumes)
 
     async def choose_successor_environment(self, key: str, agent: str, caller_pid: int) -> Mapping[str, str]:
-        """The work keeps its provider. Only an agent of another kind gets more variables from the caller."""
+        """Return the environment for the agent that takes over a terminal.
+
+        It keeps the terminal's variables, so the work stays with its provider. Only an agent of another kind also
+        gets the caller's.
+        """
         caller_env = await self._capsules.resolve_agent_environment(caller_pid)
-        if not (managed := self._table.find(key)):
+        managed = self._table.find(key)
+        if not managed:
             return caller_env
         strip = partial(strip_other_project_variables, caller_env, managed.row.root)
         more = {} if agent == managed.row.agent else await self._blocking(strip)
@@ -124,9 +148,11 @@ class RowRestarts:
 
     async def build_resume_command(self, key: str, caller_pid: int = 0) -> ResumeCommandLine:
         """Return the command that would resume an agent, for display, or an error message."""
-        if (managed := self._table.find(key)) is None:
+        managed = self._table.find(key)
+        if managed is None:
             return ResumeCommandLine("", build_unknown_terminal_refusal(key).sentence)
-        row, environ = managed.row, await self._capsules.resolve_agent_environment(caller_pid)
+        row = managed.row
+        environ = await self._capsules.resolve_agent_environment(caller_pid)
         shell = await self._capsules.read_shell(environ, row)
         plan = partial(launch.plan_launch, self._home, row, shell, self._capsules.engine_info, resumes=bool(row.run))
         try:

@@ -34,21 +34,24 @@ class RowScreens:
     """The screens and keyboards of all rows. `find` returns the row with an id or a short name."""
 
     def __init__(self, find: Callable[[str], ManagedTerminal | None], clock: Clock) -> None:
-        self._find, self._clock = find, clock
+        self._find = find
+        self._clock = clock
 
     async def type_input(self, key: str, data: bytes, *, enter: bool) -> TerminalInputResult | TerminalRequestRefused:
         """Type bytes into an agent's terminal. With `enter`, press Enter once the screen has stopped changing.
 
         See docs/reference/socket.md.
         """
-        if (managed := self._find(key)) is None:
+        managed = self._find(key)
+        if managed is None:
             return build_unknown_terminal_refusal(key)
         if managed.row.phase is not TerminalPhase.READY or managed.client is None:
             return _build_not_ready_refusal(managed.row)
         client = managed.client
         try:
-            if data and (refused := await client.send_raw_input(data)):
-                return TerminalRequestRefused("capsule_input_failed", refused)
+            error_message = await client.send_raw_input(data) if data else ""
+            if error_message:
+                return TerminalRequestRefused("capsule_input_failed", error_message)
         except CapsuleUnreachable as error:
             phase = (("phase", managed.row.phase.value), ("submitted", False))
             return TerminalRequestRefused("capsule_input_unknown", error.message, phase)
@@ -62,7 +65,8 @@ class RowScreens:
         return TerminalInputResult(len(data), "not_sent" if refused else "sent")
 
     async def read_screen(self, key: str) -> TerminalSnapshot | TerminalRequestRefused:
-        if (managed := self._find(key)) is None:
+        managed = self._find(key)
+        if managed is None:
             return build_unknown_terminal_refusal(key)
         if managed.client is None:
             return _build_not_ready_refusal(managed.row)
@@ -74,7 +78,7 @@ class RowScreens:
     async def type_if_screen_unchanged(self, key: str, data: bytes, snapshot: TerminalSnapshot) -> str | None:
         """Type bytes into an agent's terminal only if its screen still matches a snapshot.
 
-        Returns "" on success, an error message on refusal, or None if the terminal host process did not respond and the
+        Returns "" on success, an error message on refusal, or None if the capsule did not respond and the
         outcome is unknown.
         """
         managed = self._find(key)

@@ -25,7 +25,9 @@ class ManagedTerminal:
     client: CapsuleClient | None = None
     status: CapsuleStatus | None = None
     failures: int = 0
+    """How many polls in a row have failed."""
     crashes: deque[float] = field(default_factory=deque)
+    """The monotonic times of the recent crashes, which limit the restarts."""
     poll_now: asyncio.Event = field(default_factory=asyncio.Event)
     monitor_task: asyncio.Task[None] | None = None
     environ: Mapping[str, str] = field(default_factory=dict, repr=False)
@@ -34,8 +36,11 @@ class ManagedTerminal:
 
 
 class RowTable:
+    """The terminals by id. It applies changes to them, in memory or also on disk, and notifies the listeners."""
+
     def __init__(self, store: TerminalRecordStore, blocking: ThreadRunner) -> None:
-        self._store, self._blocking = store, blocking
+        self._store = store
+        self._blocking = blocking
         self.by_id: dict[str, ManagedTerminal] = {}
         self.listeners: list[Callable[[str, Row], None]] = []
 
@@ -48,6 +53,7 @@ class RowTable:
         """Save changes to an agent terminal's settings, and apply them in memory only if that succeeds."""
         updated = replace(managed.row, **changes)
         await self._blocking(lambda: self._store.save(updated))
+        # Other fields may have changed during the save, so `updated` itself could be out of date.
         managed.row = replace(managed.row, **changes)
 
     def update(self, managed: ManagedTerminal, **changes: object) -> None:

@@ -1,7 +1,7 @@
 """The files of one run of an agent, from start to exit: its record, terminal recording and last screen.
 
 `drawer.voyage` holds the id of the terminal's current run, and each run is stored in `voyages/<uuid>/`
-(docs/reference/socket.md). `run.json` is written durably, because a terminal host process exits only once the agent's
+(docs/reference/socket.md). `run.json` is written durably, because a capsule exits only once the agent's
 exit is recorded in that file. The recording is best effort and never blocks the agent. It contains output and resizes,
 never input.
 
@@ -19,7 +19,7 @@ import stat
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.base import json_file
+from sot_tui.base import config, json_file
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.json_values import decode_stored
 from sot_tui.base.paths import make_folder
@@ -41,7 +41,11 @@ PAUSE_SECS = 10.0
 
 _SEGMENT_BYTES = RUN_LIMIT_BYTES // 2 - (1 << 19)
 """The size at which a recording file is rotated. The margin fits one fully escaped read of agent output."""
-_CAST, _PREVIOUS_CAST, _RECORD, _LOCK, _REPORTED = "run.cast", "run.before.cast", "run.json", "writer.lock", "told"
+_CAST = "run.cast"
+_PREVIOUS_CAST = "run.before.cast"
+_RECORD = "run.json"
+_LOCK = "writer.lock"
+_REPORTED = "told"
 SESSION_FILE = "session.json"
 _POINTER = "drawer.voyage"
 _TEMP_SUFFIX = ".draft"
@@ -103,8 +107,6 @@ def recording_file_path(row: str, run: str) -> str:
 
 def is_recording_enabled(disk: Disk) -> bool:
     """Return whether terminal output may be saved to disk. False if the setting could not be read or understood."""
-    from sot_tui.base import config  # noqa: PLC0415  (a capsule calls this in a separate process)
-
     settings = config.load_config(os.environ, disk)
     return (
         settings.get_bool("recordings")
@@ -139,7 +141,8 @@ def mark_agent_exit_reported(disk: Disk, row: str, ended: AgentRunRecord) -> boo
     Each engine finds the ended agents again at startup, and uses this to avoid repeating the report. If the record
     cannot be written, the exit is reported again rather than lost.
     """
-    path, content = f"{run_folder_path(row, ended.run)}/{_REPORTED}", f"{ended.ended}\n"
+    path = f"{run_folder_path(row, ended.run)}/{_REPORTED}"
+    content = f"{ended.ended}\n"
     with suppress(OSError):
         if disk.read_with_size_limit(path, _POINTER_LIMIT) == content.encode():
             return False
@@ -179,7 +182,7 @@ class RunFolderWriter:
         return None
 
     def close(self) -> None:
-        """Release the lock on the run's folder. A terminal host process keeps that lock until it exits."""
+        """Release the lock on the run's folder. A capsule keeps that lock until it exits."""
         if self._lock >= 0:
             self.disk.close(self._lock)
             self._lock = -1
@@ -229,7 +232,9 @@ class RunFolderWriter:
         """Remove an agent run's folder, unless it is locked or contains files that this module did not create."""
         disk = self.disk
         info = disk.stat(path)
-        names = set(disk.listdir(path)) if stat.S_ISDIR(info.st_mode) and info.st_uid == os.geteuid() else {""}
+        if not stat.S_ISDIR(info.st_mode) or info.st_uid != os.geteuid():
+            return
+        names = set(disk.listdir(path))
         if not names <= _OWN_FILES or any(not stat.S_ISREG(disk.stat(f"{path}/{name}").st_mode) for name in names):
             return
         json_file.JsonFile(disk, f"{path}/{_RECORD}").raise_if_newer_format()
@@ -262,8 +267,11 @@ class AsciicastRecorder:
     """
 
     def __init__(self, disk: Disk, clock: Clock, path: str, columns: int, lines: int) -> None:
-        self._disk, self._clock, self._path = disk, clock, path
-        self._columns, self._lines = columns, lines
+        self._disk = disk
+        self._clock = clock
+        self._path = path
+        self._columns = columns
+        self._lines = lines
         self._decode = codecs.getincrementaldecoder("utf-8")("replace").decode
         self._descriptor = -1
         self._length = 0
@@ -278,13 +286,15 @@ class AsciicastRecorder:
 
         An incomplete UTF-8 character is held until its remaining bytes arrive.
         """
-        if text := self._decode(data):
+        text = self._decode(data)
+        if text:
             self._buffer.append((self._clock.monotonic(), "o", text))
         if not later:
             self.flush()
 
     def record_resize(self, columns: int, lines: int) -> None:
-        self._columns, self._lines = columns, lines
+        self._columns = columns
+        self._lines = lines
         self._buffer.append((self._clock.monotonic(), "r", f"{columns}x{lines}"))
         self.flush()
 
@@ -296,15 +306,16 @@ class AsciicastRecorder:
 
     def flush(self) -> None:
         """Write the buffered events in one system call."""
-        events, self._buffer = self._buffer, []
+        events = self._buffer
+        self._buffer = []
         if not self._path or not events:
             return
-        now = events[0][0]
+        now, _, _ = events[0]
         if now < self._resume_at:
             self.lost += sum(len(text) for _, _, text in events)
             return
         try:
-            if not 0 < self._length < _SEGMENT_BYTES:
+            if not 0 < self._length < _SEGMENT_BYTES:  # there is no file yet, or it is full
                 self._start_recording_file(now)
             if self.lost:
                 self._write_events([(now, "m", f"{self.lost} characters could not be recorded here")])

@@ -14,6 +14,7 @@ from sot_tui.agents import arguments, catalog
 from sot_tui.base import paths
 from sot_tui.comm import names
 from sot_tui.engine.rows import launch, store
+from sot_tui.engine.rows.environment import agent_accounts, agent_environment
 from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.session import spawning
 from sot_tui.session.rows import SIDE_SHELL_SUFFIX
@@ -22,7 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.engine.rows.agent_shell import AgentShell
+    from sot_tui.engine.rows.environment.agent_shell import AgentShell
 
 _SLUG_IN_ID = 40
 """Maximum characters of the slug in a row id. The number after them makes the id unique."""
@@ -33,13 +34,14 @@ _SLUG_CHARS = 200
 def validate_new_terminal(
     home: CommHome,
     shell: AgentShell,
-    engine_info: launch.EngineLocations,
+    engine_info: agent_environment.EngineLocations,
     existing: Sequence[Row],
     spec: NewTerminalSpec,
 ) -> Row | TerminalRequestRefused:
     """Return the agent terminal (row) to create, or the first reason to refuse it."""
     environ = shell.call.environ
-    if refused := check_folder_path_valid(spec.root) or _check_folder_inside_project(spec):
+    refused = check_folder_path_valid(spec.root) or _check_folder_inside_project(spec)
+    if refused:
         return refused
     if spec.beside:
         return _build_companion_shell_record(home, environ, existing, spec)
@@ -49,11 +51,12 @@ def validate_new_terminal(
     ended = find_ended_terminal_of_project(existing, spec.root) if spec.replaces_ended else None
     existing = [row for row in existing if row is not ended]
     same = next((row for row in existing if row.slug == slug), None)
-    refused = (
-        _check_folder_not_in_use(spec.root, slug, existing)
-        or (None if ended and ended.slug == slug else _check_label_not_in_use(home, environ, engine_info, slug, same))
-        or _check_terminal_spec_fields(spec, environ)
-    )
+    refused = _check_folder_not_in_use(spec.root, slug, existing)
+    # The terminal that is being replaced still has its file, which must not count against its successor.
+    if not refused and not (ended and ended.slug == slug):
+        refused = _check_label_not_in_use(home, environ, engine_info, slug, same)
+    if not refused:
+        refused = _check_terminal_spec_fields(spec, environ)
     if refused:
         return refused
     row = Row(
@@ -74,10 +77,11 @@ def validate_new_terminal(
         past=spec.past,
         phase=TerminalPhase.STARTING,
     )
+    refused = _check_agent_can_start(home, shell, engine_info, row)
+    if refused:
+        return refused
     others = [other for other in existing if other is not same]
-    return _check_agent_can_start(home, shell, engine_info, row) or _resolve_address_conflict(
-        row, others, engine_info, names.get_case_preserved_host_name(environ, home.procs)
-    )
+    return _resolve_address_conflict(row, others, engine_info, names.get_case_preserved_host_name(environ, home.procs))
 
 
 def find_ended_terminal_of_project(existing: Iterable[Row], root: str) -> Row | None:
@@ -96,7 +100,7 @@ def _build_companion_shell_record(
     row_id = _generate_terminal_id(
         home, environ, names.slugify(spec.label), {row.id for row in existing}, SIDE_SHELL_SUFFIX
     )
-    row = Row(row_id, row_id, f"{spec.label} shell", spec.root, int(home.clock.now()))
+    row = Row(id=row_id, slug=row_id, label=f"{spec.label} shell", root=spec.root, created=int(home.clock.now()))
     return replace(row, folder=spec.folder, beside=spec.beside, phase=TerminalPhase.STARTING)
 
 
@@ -105,17 +109,19 @@ def _choose_slug(spec: NewTerminalSpec, existing: Sequence[Row]) -> str:
 
     If a terminal in another repository already has that name, append the parent folder's name or a hash.
     """
-    real, plain = os.path.realpath(spec.root), names.slugify(spec.label)[:_SLUG_CHARS]
+    real = os.path.realpath(spec.root)
+    plain = names.slugify(spec.label)[:_SLUG_CHARS]
     if spawning.explain_invalid_terminal_label(spec.label, os.path.basename(real)):
         return plain
     parent = names.slugify(os.path.basename(os.path.dirname(real))[: names.BASE_LIMIT])
     tiers = (plain, f"{plain}-{parent}", f"{plain}-{names.short_name_hash(real)}")
     roots = {row.slug: os.path.realpath(row.root) for row in existing if row.slug in tiers}
+    # Prefer the slug that this project already has, then the first free one.
     return min(tiers, key=lambda slug: (roots.get(slug) != real, slug in roots))
 
 
 def _resolve_address_conflict(
-    row: Row, others: Sequence[Row], engine_info: launch.EngineLocations, raw_host: str
+    row: Row, others: Sequence[Row], engine_info: agent_environment.EngineLocations, raw_host: str
 ) -> Row | TerminalRequestRefused:
     """Check that a new agent's mail address (handle) was not already generated for another agent.
 
@@ -131,11 +137,9 @@ def _resolve_address_conflict(
         for other in others
         if other.agent == row.agent
     )
-    return (
-        replace(row, agent_name=tiers[-1])
-        if joins_as and launch.generate_default_agent_address(row, joins_as, engine_info) in other_handles
-        else row
-    )
+    if joins_as and launch.generate_default_agent_address(row, joins_as, engine_info) in other_handles:
+        return replace(row, agent_name=tiers[-1])
+    return row
 
 
 def check_folder_path_valid(root: str) -> TerminalRequestRefused | None:
@@ -152,12 +156,13 @@ def check_folder_path_valid(root: str) -> TerminalRequestRefused | None:
 def _check_folder_inside_project(spec: NewTerminalSpec) -> TerminalRequestRefused | None:
     if not spec.folder:
         return None
-    if refused := check_folder_path_valid(spec.folder):
+    refused = check_folder_path_valid(spec.folder)
+    if refused:
         return refused
     inside = f"{os.path.realpath(spec.folder)}/".startswith(f"{os.path.realpath(spec.root)}/")
-    return (
-        None if inside else TerminalRequestRefused("no_such_path", f"folder is not inside project_root: {spec.folder}")
-    )
+    if not inside:
+        return TerminalRequestRefused("no_such_path", f"folder is not inside project_root: {spec.folder}")
+    return None
 
 
 def _check_folder_not_in_use(root: str, slug: str, existing: Sequence[Row]) -> TerminalRequestRefused | None:
@@ -172,7 +177,11 @@ def _check_folder_not_in_use(root: str, slug: str, existing: Sequence[Row]) -> T
 
 
 def _check_label_not_in_use(
-    home: CommHome, environ: Mapping[str, str], engine_info: launch.EngineLocations, slug: str, same: Row | None
+    home: CommHome,
+    environ: Mapping[str, str],
+    engine_info: agent_environment.EngineLocations,
+    slug: str,
+    same: Row | None,
 ) -> TerminalRequestRefused | None:
     if same is not None and same.phase is not TerminalPhase.STOPPED:
         phase = same.phase.value
@@ -200,9 +209,9 @@ def _check_terminal_spec_fields(spec: NewTerminalSpec, environ: Mapping[str, str
         )
     if spec.arguments and spec.agent == catalog.SHELL.key:
         return TerminalRequestRefused("bad_arguments", "a shell takes no arguments")
-    if problem := arguments.find_agent_start_argument_error(
-        catalog.get_agent_definition(spec.agent), spec.arguments, from_user=True
-    ):
+    definition = catalog.get_agent_definition(spec.agent)
+    problem = arguments.find_agent_start_argument_error(definition, spec.arguments, from_user=True)
+    if problem:
         return TerminalRequestRefused("bad_arguments", problem)
     if spec.runtime not in {"", "capsule"}:
         return TerminalRequestRefused("bad_runtime", f'unknown runtime "{spec.runtime}" (want "capsule" or "")')
@@ -212,7 +221,7 @@ def _check_terminal_spec_fields(spec: NewTerminalSpec, environ: Mapping[str, str
 
 
 def _check_agent_can_start(
-    home: CommHome, shell: AgentShell, engine_info: launch.EngineLocations, row: Row
+    home: CommHome, shell: AgentShell, engine_info: agent_environment.EngineLocations, row: Row
 ) -> TerminalRequestRefused | None:
     environ = shell.call.environ
     try:
@@ -222,9 +231,9 @@ def _check_agent_can_start(
     folder = paths.row_folder(environ, row.id)
     if f"{os.path.realpath(folder)}/".startswith(f"{os.path.realpath(row.root).rstrip('/')}/"):
         return TerminalRequestRefused("state_root_inside_project", f"the state root lies inside the project: {folder}")
-    login = launch.get_account_config_folder(environ, row.account)
-    exists = catalog.get_agent_definition(row.agent).accounts and os.path.isdir(login)
-    if row.account not in {"", launch.DEFAULT_ACCOUNT} and not exists:
+    login = agent_accounts.get_account_config_folder(environ, row.account)
+    exists = bool(catalog.get_agent_definition(row.agent).accounts) and os.path.isdir(login)
+    if row.account not in {"", agent_accounts.DEFAULT_ACCOUNT} and not exists:
         return TerminalRequestRefused(
             "unknown_account", f"there is no account '{row.account}' for {row.agent}: {login}"
         )

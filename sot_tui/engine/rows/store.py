@@ -102,12 +102,14 @@ def parse_terminal_record(text: str, slug: str) -> Row:
     """Parse an agent terminal's TOML file. Raises ValueError if it is invalid."""
     data = config.parse_toml(text)
     own = data.get(_OWN_TABLE)
-    own = own if isinstance(own, dict) else {}
+    if not isinstance(own, dict):
+        own = {}
     try:
         json_file.require_supported_format(own)
     except json_file.NewerFormatError as error:
         raise ValueError(error.strerror) from error
-    command, extra = _get_string_list(own, "command"), _get_string_list(own, "arguments")
+    command = _get_string_list(own, "command")
+    extra = _get_string_list(own, "arguments")
     row_id = _get_string(data, "workspace_id")
     if not row_id or not names.is_file_safe_handle(row_id):
         raise ValueError("it has no workspace_id")
@@ -116,17 +118,21 @@ def parse_terminal_record(text: str, slug: str) -> Row:
     root = _get_string(data, "project_root")
     if not root.startswith("/") or "\0" in root:
         raise ValueError("its project_root is no absolute path")
-    agent = (
-        _get_string(data, "agent") or (catalog.DEFAULT if data.get("autostart_claude") is True else catalog.SHELL).key
-    )
+    default_definition = catalog.DEFAULT if data.get("autostart_claude") is True else catalog.SHELL
+    agent = _get_string(data, "agent") or default_definition.key
     if not names.is_file_safe_handle(agent):
         raise ValueError("its agent is no agent's name")
     program = _get_string(own, "program")
     # Earlier releases stored `claude --model opus` as a plain command.
-    if agent == catalog.SHELL.key and (table := arguments.find_interactive_agent_in_command(command, catalog.BUILT_IN)):
-        agent, program, extra, command = table.key, command[0], command[1:], ()
+    definition = arguments.find_interactive_agent_in_command(command, catalog.BUILT_IN)
+    if agent == catalog.SHELL.key and definition:
+        agent = definition.key
+        program = command[0]
+        extra = command[1:]
+        command = ()
     created = data.get("created", 0)
-    handle, name = _get_string(data, "agent_handle"), _get_string(data, "agent_name")
+    handle = _get_string(data, "agent_handle")
+    name = _get_string(data, "agent_name")
     return Row(
         id=row_id,
         slug=slug,
@@ -178,9 +184,10 @@ def extract_third_party_toml_tables(text: str) -> str:
 
     A table that has the same name as one of sot-tui's keys is left out.
     """
-    ours = config.parse_toml(format_terminal_record(Row("", "", "", "", 0)))
+    ours = config.parse_toml(format_terminal_record(Row(id="", slug="", label="", root="", created=0)))
     lines: list[str] = []
-    is_other_table, depth = False, 0
+    is_other_table = False
+    depth = 0
     for line, bare in zip(text.split("\n"), config.strip_toml_strings_and_comments(text).split("\n"), strict=True):
         if not depth and bare.lstrip().startswith("["):  # inside brackets, "[" starts a nested array
             is_other_table = config.parse_toml(f"{line}\n").keys().isdisjoint(ours)

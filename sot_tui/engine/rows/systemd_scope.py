@@ -1,6 +1,6 @@
 """Puts each agent terminal (row) in its own systemd scope, because systemd-oomd kills whole cgroups.
 
-The terminal host process moves itself before it starts the agent, so all of the row's processes are in the scope. If
+The capsule moves itself before it starts the agent, so all of the row's processes are in the scope. If
 there is no user manager, or it refuses or does not respond, the row stays in the cgroup where it was started.
 """
 
@@ -9,11 +9,9 @@ from __future__ import annotations
 import os
 import re
 from contextlib import suppress
-from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base import runner
-from sot_tui.base.lean_imports import run_predicate_in_child_process
 from sot_tui.base.process_backends import procfs
 
 if TYPE_CHECKING:
@@ -22,7 +20,8 @@ if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
     from sot_tui.base.disk import Disk
 
-CALL_SECS, MOVE_SECS = 4.0, 2.0
+CALL_SECS = 4.0
+MOVE_SECS = 2.0
 _CALL = ("--user", "call", "org.freedesktop.systemd1", "/org/freedesktop/systemd1", "org.freedesktop.systemd1.Manager")
 
 
@@ -37,7 +36,7 @@ def enter_systemd_scope(disk: Disk, clock: Clock, environ: Mapping[str, str], ro
     with suppress(OSError):
         if "/session-" in _read_cgroup(disk):
             _keep_login_session_open()
-        if run_predicate_in_child_process(partial(_request_systemd_scope, name, os.getpid(), bus_env)):
+        if _request_systemd_scope(name, os.getpid(), bus_env):
             deadline = clock.monotonic() + MOVE_SECS  # the reply only says that the job is queued
             while name not in _read_cgroup(disk) and clock.monotonic() < deadline:
                 clock.sleep(0.01)

@@ -1,6 +1,6 @@
 """Value types for an agent's terminal: input events, input modes, screen snapshots and scrollback.
 
-Keys, mouse events and pastes are encoded in the terminal host process, because only it knows the terminal's modes. That
+Keys, mouse events and pastes are encoded in the capsule, because only it knows the terminal's modes. That
 process imports this module, which therefore avoids third-party packages and dataclasses. The dashboard's screens import
 it too, so it must not import the terminal emulator.
 """

@@ -15,13 +15,14 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.agents.channels import mail_signals
 from sot_tui.agents.definition import DAY_S
-from sot_tui.agents.doors import mail_signals
 from sot_tui.agents.sessions.session import BY_SERVER, BY_SIGNAL_FILE, Session
 from sot_tui.base import paths
 from sot_tui.comm import inbox
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
+from sot_tui.engine.terminals.mail_admission import admit_mail
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.roster import get_roster
 from sot_tui.session import announced_mail
@@ -33,9 +34,11 @@ if TYPE_CHECKING:
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.sessions.session_watch import SessionWatcher
 
-PAUSE_SECS, TICK_SECS = 0.1, 1.0
+PAUSE_SECS = 0.1
+TICK_SECS = 1.0
 """The minimum interval between checks, and the maximum while some mail is unread."""
-FIRST_RETRY_SECS, MAX_RETRY_SECS = 3.0, 300.0
+FIRST_RETRY_SECS = 3.0
+MAX_RETRY_SECS = 300.0
 
 
 @dataclass(slots=True)
@@ -55,37 +58,34 @@ class MailNoticeService:
     """The background service that notifies idle sessions of unread mail."""
 
     def __init__(self, core: EngineCore, sessions: SessionWatcher, blocking: ThreadRunner) -> None:
-        self._core, self._home, self._sessions, self._blocking = core, core.home, sessions, blocking
+        self._core = core
+        self._home = core.home
+        self._sessions = sessions
+        self._blocking = blocking
         self._batches: dict[str, _MailNoticeState] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         """Run until cancelled. Each session has its own task, so a slow one does not delay the others."""
-        core, changed = self._core, asyncio.Event()
+        core = self._core
+        changed = asyncio.Event()
         unsubscribe = core.subscribe_to_changes(changed.set)
         try:
             await self._sessions.rescan_and_wait()
             sweep_at = 0.0
             while True:
                 if self._home.clock.now() >= sweep_at:
-                    sweep_at, known = self._home.clock.now() + DAY_S, {item.id for item in core.fleet.sessions.values()}
-                    for folder in (
-                        mail_signals.mail_signal_folder(core.environ),
-                        paths.usage_data_folder(core.environ),
-                    ):
-                        await self._blocking(
-                            mail_signals.remove_ended_session_files, self._home, core.environ, known, folder
-                        )
+                    sweep_at = self._home.clock.now() + DAY_S
+                    await self._remove_files_of_ended_sessions()
                 changed.clear()
                 for handle in [handle for handle, task in self._tasks.items() if task.done()]:
-                    self._tasks.pop(handle).result()
-                due = {
-                    name: item
-                    for name, item in notice_policy.find_sessions_notifiable_without_typing(core.fleet).items()
-                    if core.fleet.get_mail(name).unread
-                }
+                    self._tasks.pop(handle).result()  # raises a task's error, so that the service reports it
+                notifiable = notice_policy.find_sessions_notifiable_without_typing(core.fleet)
+                due = {handle: session for handle, session in notifiable.items() if core.fleet.get_mail(handle).unread}
                 self._batches = {
-                    name: item for name, item in self._batches.items() if name in due and due[name].id == item.session
+                    handle: batch
+                    for handle, batch in self._batches.items()
+                    if handle in due and due[handle].id == batch.session
                 }
                 for handle in due.keys() - self._tasks.keys():
                     self._tasks[handle] = asyncio.create_task(
@@ -98,17 +98,32 @@ class MailNoticeService:
             unsubscribe()
             await cancel_and_wait(*self._tasks.values())
 
+    async def _remove_files_of_ended_sessions(self) -> None:
+        environ = self._core.environ
+        running = {session.id for session in self._core.fleet.sessions.values()}
+        for folder in (mail_signals.mail_signal_folder(environ), paths.usage_data_folder(environ)):
+            await self._blocking(mail_signals.remove_ended_session_files, self._home, environ, running, folder)
+
     async def _notify_session_of_mail_if_due(self, handle: str, session: Session) -> None:
-        fleet, batch = self._core.fleet, self._batches.setdefault(handle, _MailNoticeState(session.id))
+        """Send one notice if the session is idle, has unannounced mail, and its backoff has passed.
+
+        An agent that is woken by typing gets this notice only as a fallback, after the typing has had time to work.
+        """
+        fleet = self._core.fleet
+        batch = self._batches.setdefault(handle, _MailNoticeState(session.id))
         count = await self._blocking(
             self._count_unread_if_notice_is_due, handle, session, batch, fleet.get_mail(handle).total
         )
         if count is None or handle not in fleet.agents:
-            batch.idle_since, batch.tries, batch.not_before = None, 0, 0.0
+            batch.idle_since = None
+            batch.tries = 0
+            batch.not_before = 0.0
             return
         now = self._home.clock.monotonic()
         batch.idle_since = batch.idle_since or now
         is_typed = notice_policy.is_notified_by_typed_prompt(get_roster(fleet).at_address(handle))
+        if admit_mail(self._core, handle):
+            return
         if now < batch.not_before or (is_typed and now - batch.idle_since < notice_policy.FALLBACK_AFTER_SECS):
             return
         if session.door != BY_SIGNAL_FILE:  # no hook checks again, and the last scan may be seconds old
@@ -116,11 +131,13 @@ class MailNoticeService:
             if session not in self._core.fleet.sessions.values():
                 return
         batch.not_before = now + min(MAX_RETRY_SECS, FIRST_RETRY_SECS * 2 ** min(batch.tries, 9))
-        batch.tries = batch.tries + 1
+        batch.tries += 1
         try:
-            description, succeeded = await self._send_mail_notice(session, count), True
+            description = await self._send_mail_notice(session, count)
+            succeeded = True
         except OSError as error:
-            description, succeeded = f"not told of its mail by its {session.door}: {error.strerror or error}", False
+            description = f"not told of its mail by its {session.door}: {error.strerror or error}"
+            succeeded = False
         if description and batch.tries == 1:
             self._core.log_event(EventTopic.WAKE, f"@{handle}: {description}, {count.unread} unread", succeeded)
 
@@ -142,9 +159,12 @@ class MailNoticeService:
         count = inbox.count_unread(self._home, handle)
         if not isinstance(count, inbox.UnreadCount):
             return None
+        # The earlier mail has been announced, so this is new mail and the backoff starts again.
         if batch.count and not announced_mail.has_mail_since_last_notice(self._home, session.id, batch.count):
-            batch.tries, batch.not_before = 0, 0.0
-        batch.total, batch.count = total, count
+            batch.tries = 0
+            batch.not_before = 0.0
+        batch.total = total
+        batch.count = count
         return count if announced_mail.has_mail_since_last_notice(self._home, session.id, count) else None
 
     async def _send_mail_notice(self, session: Session, count: inbox.UnreadCount) -> str:
@@ -160,20 +180,21 @@ class MailNoticeService:
             if not announced_mail.try_claim_unread_mail_notice(self._home, session.id, count):
                 return ""
             try:
-                if not (
-                    self._queue_via_server(session)
-                    if by_server
-                    else get_adapter(session.agent).queue_message(session, announced_mail.NOTICE)
-                ):
+                if by_server:
+                    is_accepted = self._queue_via_server(session)
+                else:
+                    is_accepted = get_adapter(session.agent).queue_message(session, announced_mail.NOTICE)
+                if not is_accepted:
                     raise ConnectionError("Codex did not take the notice")
-            except TimeoutError:
+            except TimeoutError:  # the notice may still arrive, so the claim stays
                 return "queued a notice that Codex has not confirmed yet"
             except OSError:
                 announced_mail.forget_last_mail_notice(self._home, session.id)
                 raise
             return "told it by its server" if by_server else "told it by codex queue"
 
-        return await (self._sessions.run_in_server_thread if by_server else self._blocking)(queue_notice)
+        run_in_thread = self._sessions.run_in_server_thread if by_server else self._blocking
+        return await run_in_thread(queue_notice)
 
     def _queue_via_server(self, session: Session) -> bool:
         servers = self._sessions.list_servers()

@@ -32,7 +32,6 @@ from sot_tui.engine.sessions.process_exits import ProcessExitWatcher
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import session_matching
 from sot_tui.fleet.turns import SESSION_FILES_SERVICE
-from sot_tui.fleet.values import EngineRole, Fleet
 from sot_tui.setup import missing_steps
 
 if TYPE_CHECKING:
@@ -44,6 +43,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.rows.dialogs import TerminalDialogController
     from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.fleet.values import Fleet
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -75,9 +75,11 @@ class SessionWatcher:
         dialogs: TerminalDialogController,
         rows: Callable[[], RowManager | None],
     ) -> None:
-        self._core, self._tick_s = core, tick_s
-        self._machine = SessionScanner(core.home, core.environ, more_folders)
+        self._core = core
+        self._tick_s = tick_s
+        self._scanner = SessionScanner(core.home, core.environ, more_folders)
         self._hint = asyncio.Event()
+        """Set when something may have changed, which starts the next scan early."""
         self._exits = ProcessExitWatcher(self._hint.set)
         self._idle_pauses = 1
         """How many pauses the last wait for a change in idle sessions could take."""
@@ -96,7 +98,7 @@ class SessionWatcher:
 
     async def rescan_and_wait(self) -> None:
         """Request a scan for agent sessions, and wait for one that began after this call."""
-        self._machine.request_process_scan()
+        self._scanner.request_process_scan()
         self._hint.set()
         await self._next_scan.wait()
 
@@ -115,17 +117,20 @@ class SessionWatcher:
 
         Use them only through the thread that scans for sessions, which owns them.
         """
-        return list(self._machine.servers.values())
+        return list(self._scanner.servers.values())
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         """Scan for sessions until cancelled."""
-        core, watched = self._core, set[str]()
+        core = self._core
+        watched = set[str]()
         watcher: asyncio.Task[bool] | None = None
         unsubscribe = core.subscribe_to_changes(self._rescan_if_fleet_changed)
         try:
             while True:
                 self._hint.clear()
-                scan_done, self._next_scan = self._next_scan, asyncio.Event()
+                # A caller of `rescan_and_wait` from now on waits for the scan after this one.
+                scan_done = self._next_scan
+                self._next_scan = asyncio.Event()
                 try:
                     sessions, linked, requests = await core.run_in_thread("sessions", self._scan_sessions, core.fleet)
                 finally:
@@ -136,16 +141,17 @@ class SessionWatcher:
                     core.update_fleet(sessions=by_line, links=linked)
                 self._server_channel.sync_with_open_requests(requests)
                 await self._sync_plans(sessions)
-                if self._machine.error:
-                    core.apply_event(ServiceFailed(SESSION_FILES_SERVICE, self._machine.error, core.home.clock.now()))
+                if self._scanner.error:
+                    core.apply_event(ServiceFailed(SESSION_FILES_SERVICE, self._scanner.error, core.home.clock.now()))
                 elif core.fleet.faults:
                     core.apply_event(ServiceRecovered(SESSION_FILES_SERVICE))
                 await self._mark_turns_seen_if_user_watched()
                 mark_healthy()
-                folders = set(self._machine.watched_folders)
+                folders = set(self._scanner.watched_folders)
                 if folders != watched or (watcher and watcher.done() and watcher.result()):
                     await _cancel_folder_watcher(watcher)
-                    watched, watcher = folders, asyncio.create_task(self._watch_folders(folders)) if folders else None
+                    watched = folders
+                    watcher = asyncio.create_task(self._watch_folders(folders)) if folders else None
                     self._hint.set()  # catch changes made before the watcher starts
                 is_watching = watcher is not None and not watcher.done()
                 await self._wait_for_next_scan(sessions, has_changed=has_changed, is_watching_files=is_watching)
@@ -153,23 +159,25 @@ class SessionWatcher:
             unsubscribe()
             self._exits.close()
             await _cancel_folder_watcher(watcher)
-            self._machine.close()
+            self._scanner.close()
 
     async def _sync_plans(self, sessions: list[Session]) -> None:
         core = self._core
-        may_have_one = core.fleet.stance is EngineRole.HOST and any(session.finished for session in sessions)
+        may_have_one = core.fleet.is_host and any(session.finished for session in sessions)
         plans = await core.run_in_thread("sessions", self._find_plans, sessions) if may_have_one else []
         await self._plan_channel.sync_with_proposed_plans(plans, core.fleet)
 
     def _find_plans(self, sessions: list[Session]) -> list[ProposedPlan]:
-        files, environ = self._plan_files, self._core.environ
+        files = self._plan_files
+        environ = self._core.environ
         files.evict_files_unused_in_last_scan()
         plans = (get_adapter(session.agent).find_pending_plan(files, session, environ) for session in sessions)
         return [plan for plan in plans if plan]
 
     async def _mark_turns_seen_if_user_watched(self) -> None:
         """Clear the registry's `done` flag for turns that ended while the user was watching."""
-        core, ids = self._core, {session.id for session in self._watched}
+        core = self._core
+        ids = {session.id for session in self._watched}
         for handle, session in core.fleet.sessions.items():
             if session.id in ids and handle in core.fleet.agents:
                 clear = partial(registry.clear_done_flag, core.home, handle, core.fleet.host)
@@ -179,42 +187,46 @@ class SessionWatcher:
     def _rescan_if_fleet_changed(self) -> None:
         """Request a session scan if an agent or terminal was added or removed, or a terminal's state has changed."""
         fleet = self._core.fleet
-        lines = (len(fleet.agents), [(row.report.state, row.screen.kind) for row in fleet.rows.values()])
-        if lines != self._fleet_summary:
-            self._fleet_summary = lines
+        summary = (len(fleet.agents), [(row.report.state, row.screen.kind) for row in fleet.rows.values()])
+        if summary != self._fleet_summary:
+            self._fleet_summary = summary
             self._hint.set()
 
     def _scan_sessions(
         self, fleet: Fleet
     ) -> tuple[list[Session], dict[str, handle_links.HandleSessionLink], list[tuple[AgentServer, ServerRequest]]]:
-        home, environ = self._core.home, self._core.environ
-        self._machine.track_requests = fleet.stance is EngineRole.HOST
+        """Return the sessions, the session that each address is linked to, and the open requests of agents' servers.
+
+        A hosting engine also records each terminal's current conversation, so that it can be resumed. Blocks.
+        """
+        home = self._core.home
+        environ = self._core.environ
+        self._scanner.track_requests = fleet.is_host
         sessions = [
-            missing_steps.annotate_with_missing_setup_step(home, environ, item)
-            for item in self._machine.scan_sessions()
+            missing_steps.annotate_with_missing_setup_step(home, environ, session)
+            for session in self._scanner.scan_sessions()
         ]
-        self._watched = (
-            self._turns.mark_focused_turns_seen(sessions, away=fleet.away) if fleet.stance is EngineRole.HOST else []
-        )
-        sessions = [item._replace(unseen=False) if item in self._watched else item for item in sessions]
-        if fleet.stance is EngineRole.HOST:
+        self._watched = self._turns.mark_focused_turns_seen(sessions, away=fleet.away) if fleet.is_host else []
+        sessions = [session._replace(unseen=False) if session in self._watched else session for session in sessions]
+        if fleet.is_host:
             by_row = {
-                item.row: item
-                for item in sessions
-                if item.row in fleet.rows and self._is_main_agent_of_terminal(item, fleet)
+                session.row: session
+                for session in sessions
+                if session.row in fleet.rows and self._is_main_agent_of_terminal(session, fleet)
             }
-            for row, item in by_row.items():
-                if self._row_conversations.get(row) != (item.pid, item.id):
+            for row, session in by_row.items():
+                if self._row_conversations.get(row) != (session.pid, session.id):
                     agent = fleet.rows[row].agent
                     conversations.store_reported_conversation_id(
-                        home, paths.row_folder(environ, row), agent, item.id, _get_conversation_folder(item)
+                        home, paths.row_folder(environ, row), agent, session.id, _get_conversation_folder(session)
                     )
-            self._row_conversations = {row: (item.pid, item.id) for row, item in by_row.items()}
-        requests = [(server, item) for server in self.list_servers() for item in server.requests.values()]
+            self._row_conversations = {row: (session.pid, session.id) for row, session in by_row.items()}
+        requests = [(server, request) for server in self.list_servers() for request in server.requests.values()]
         links = handle_links.read_address_to_session_links(home, environ, fleet.agents)
+        links_folder = handle_links.handle_session_links_folder(environ)
         # One missing folder would make the watch of all of them fail.
-        if links and os.path.isdir(links_folder := handle_links.handle_session_links_folder(environ)):
-            self._machine.watched_folders.add(links_folder)
+        if links and os.path.isdir(links_folder):
+            self._scanner.watched_folders.add(links_folder)
         return sessions, links, requests
 
     def _is_main_agent_of_terminal(self, session: Session, fleet: Fleet) -> bool:
@@ -223,24 +235,22 @@ class SessionWatcher:
         The terminal's agent may be a user's wrapper script around a known agent. The wrapped session is then recognised
         by the conversation id that was chosen for the terminal.
         """
-        agent, core = fleet.rows[session.row].agent, self._core
-        if (
-            session.agent in inferred_sessions.TABLES
-        ):  # their conversation is found when the run ends, with better evidence
-            return False
+        agent = fleet.rows[session.row].agent
+        core = self._core
+        if session.agent in inferred_sessions.TABLES:
+            return False  # their conversation is found when the run ends, with better evidence
         if agent in catalog.BUILT_IN:
             return agent == session.agent
         if session.row in self._row_conversations:
-            return self._row_conversations[session.row][0] == session.pid
+            pid, _ = self._row_conversations[session.row]
+            return pid == session.pid
         try:
-            return conversations.read_conversation_id(
+            stored_id = conversations.read_conversation_id(
                 core.home, paths.row_folder(core.environ, session.row), agent
-            ) in {
-                "",
-                session.id,
-            }
+            )
         except OSError:
             return False
+        return stored_id in {"", session.id}
 
     async def _wait_for_next_scan(self, sessions: list[Session], *, has_changed: bool, is_watching_files: bool) -> None:
         """Wait until a change is reported or the next periodic scan is due.
@@ -248,12 +258,13 @@ class SessionWatcher:
         The interval grows while all sessions are idle and unchanged. The more sessions there are, the longer it may
         get.
         """
-        pids = {session.pid for session in sessions} | {
-            link.pid for link in self._core.fleet.links.values() if not link.gone
-        }
+        pids = {session.pid for session in sessions}
+        pids |= {link.pid for link in self._core.fleet.links.values() if not link.gone}
         is_watching_exits = self._exits.set_watched_pids(pids - {0})
-        previous_pauses, self._idle_pauses = self._idle_pauses, 1
+        previous_pauses = self._idle_pauses
+        self._idle_pauses = 1
         all_idle = all(session.report.state == IDLE for session in sessions)
+        # The interval may only grow if every change would be reported as an event.
         if has_changed or not (all_idle and is_watching_files and folder_changes.REPORTS_OPEN_FILES):
             await self._wait_for_change(min(self._tick_s, FOLLOW_UP_SECS) if has_changed else self._tick_s)
             return
@@ -263,11 +274,12 @@ class SessionWatcher:
             await self._wait_for_change(2 * self._tick_s)
             if self._hint.is_set() or not pauses_left:
                 return
-            if await self._core.run_in_thread("sessions", self._machine.may_have_new_sessions):
+            if await self._core.run_in_thread("sessions", self._scanner.may_have_new_sessions):
                 return
 
     async def _wait_for_change(self, secs: float) -> None:
-        loop, servers = asyncio.get_running_loop(), self._machine.server_descriptors
+        loop = asyncio.get_running_loop()
+        servers = self._scanner.server_descriptors
         began = loop.time()
         for descriptor in servers:
             loop.add_reader(descriptor, self._hint.set)
@@ -301,9 +313,9 @@ class SessionWatcher:
 
 def _get_conversation_folder(session: Session) -> str:
     """Return the folder in which a session's process stores its conversations; empty if unknown."""
-    table = catalog.get_agent_definition(session.agent)
-    variables = processes.read_selected_env_vars(session.pid, ("HOME", table.folder_variable))
-    return os.path.join(session.folder, table.config_folder(variables)) if variables else ""
+    definition = catalog.get_agent_definition(session.agent)
+    variables = processes.read_selected_env_vars(session.pid, ("HOME", definition.folder_variable))
+    return os.path.join(session.folder, definition.config_folder(variables)) if variables else ""
 
 
 async def _cancel_folder_watcher(watcher: asyncio.Task[bool] | None) -> None:
@@ -313,7 +325,8 @@ async def _cancel_folder_watcher(watcher: asyncio.Task[bool] | None) -> None:
 
 
 def create_session_watcher(core: EngineCore) -> SessionWatcher:
-    terminals, folders = core.get(TerminalServices), core.settings.config.get_str("agent_folders")
+    terminals = core.get(TerminalServices)
+    folders = core.settings.config.get_str("agent_folders")
     requests = core.get(PendingRequests)
     return SessionWatcher(core, requests, folders, core.options.tick_s, terminals.dialogs, lambda: terminals.rows)
 
@@ -330,7 +343,8 @@ class FocusedPaneTurnTracker:
     """Marks just-finished turns as seen if their tmux pane has focus. It queries tmux once per turn."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str]) -> None:
-        self._home, self._environ = home, environ
+        self._home = home
+        self._environ = environ
         self._checked: set[tuple[str, float]] = set()
         self._has_stored = False
 
@@ -350,10 +364,10 @@ class FocusedPaneTurnTracker:
         focused = {(socket, pane) for socket in sockets for pane in tmux_panes.focused_pane_ids(socket, self._environ)}
         watched = [session for session in new if (session.tmux_socket, session.pane) in focused]
         # The first write sets the time from which finished turns count as unseen.
-        is_first = (
-            sessions and not self._has_stored and not seen_turns.read_seen_turns(self._home, self._environ).is_stored
-        )
-        self._has_stored = self._has_stored or bool(sessions)
+        is_first = False
+        if sessions and not self._has_stored:
+            is_first = not seen_turns.read_seen_turns(self._home, self._environ).is_stored
+            self._has_stored = True
         with suppress(OSError):  # on failure the turns stay unseen
             if watched or is_first:
                 seen_turns.mark_last_turns_seen(self._home, self._environ, watched)

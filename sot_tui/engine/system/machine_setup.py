@@ -65,7 +65,7 @@ async def _handle_apply_push_setup_command(context: CommandContext, command: App
 
 
 def _format_agent_names(targets: list[InstallTarget]) -> str:
-    return ", ".join(dict.fromkeys(target.table.name for target in targets))
+    return ", ".join(dict.fromkeys(target.definition.name for target in targets))
 
 
 # -- hooks -------------------------------------------------------------------------------------------------------------
@@ -91,10 +91,14 @@ def _summarize_setup_plan(plan: AgentSetupPlan, environ: Mapping[str, str]) -> t
     parts = {part for change in plan.changes for part in change.parts}
     user_home = paths.home_folder(environ)
     folders = ", ".join(paths.abbreviate_home(change.target.folder, user_home) for change in plan.changes)
-    files = (folders and f"Edits {folders}.", plan.scripts and "Adds messaging scripts.")
+    file_changes = []
+    if folders:
+        file_changes.append(f"Edits {folders}.")
+    if plan.scripts:
+        file_changes.append("Adds messaging scripts.")
     lines = (
         *(summary for part, summary in _CHANGE_SUMMARIES.items() if part in parts),
-        ("Files", " ".join(filter(None, files))),
+        ("Files", " ".join(file_changes)),
         ("Undo", "sot-tui setup --remove"),
     )
     return tuple(line for line in lines if line[1])
@@ -109,7 +113,11 @@ def _apply_hook_setup(home: CommHome, environ: Mapping[str, str], command: Apply
     except SotError as error:
         return CommandOutcome(good=False, sentence=error.message)
     names = _format_agent_names([change.target for change in result.done])
-    done = [f"Setup done for {names}"] if names else [] if result.problems else ["Added the scripts"]
+    done = []
+    if names:
+        done.append(f"Setup done for {names}")
+    elif not result.problems:
+        done.append("Added the scripts")
     problems = (*plan.problems, *result.problems)
     messages = (*done, *problems, *result.next_steps, *plan.notes)
     return CommandOutcome(not problems, ". ".join(message.removesuffix(".") for message in messages))
@@ -120,11 +128,12 @@ def _apply_hook_setup(home: CommHome, environ: Mapping[str, str], command: Apply
 
 def _find_accounts_without_push_hooks(home: CommHome, environ: Mapping[str, str]) -> list[InstallTarget]:
     targets = missing_steps.find_accounts_without_hooks(home, environ, notify=True)
-    return [target for target in targets if target.table.push_hooks]
+    return [target for target in targets if target.definition.push_hooks]
 
 
 def _preview_push_setup(home: CommHome, environ: Mapping[str, str]) -> PushSetupPreview:
-    if reason := missing_steps.explain_why_push_setup_has_no_effect(environ):
+    reason = missing_steps.explain_why_push_setup_has_no_effect(environ)
+    if reason:
         return PushSetupPreview(unavailable=reason)
     return PushSetupPreview(
         settings.read_saved_topic(home, environ),
@@ -138,7 +147,8 @@ def _save_topic_and_send_test_push(
 ) -> CommandOutcome:
     from sot_tui.notify import sample_push  # noqa: PLC0415  (most users do not use push notifications)
 
-    if reason := missing_steps.explain_why_push_setup_has_no_effect(environ):
+    reason = missing_steps.explain_why_push_setup_has_no_effect(environ)
+    if reason:
         raise RefusedError(reason)
     if not missing_steps.is_ntfy_topic_url(command.address):
         raise RefusedError("That is not an address like https://server/topic")
@@ -165,17 +175,18 @@ def _save_topic_and_send_test_push(
 
 
 def _install_push_hooks(home: CommHome, targets: list[InstallTarget]) -> CommandOutcome:
-    installed, errors = [], []
+    installed = []
+    errors = []
     for target in targets:
         try:
             install_targets.install_hooks_and_skills(home, target, notify=True)
         except SotError as error:
-            errors.append(f"{target.table.name}: {error.message}")
+            errors.append(f"{target.definition.name}: {error.message}")
         else:
             installed.append(target)
             errors += [
                 f"But {off.reason}; next: {off.fix}"
-                for off in disabled_hooks.find_settings_that_disable_hooks(home, target.environ, target.table)
+                for off in disabled_hooks.find_settings_that_disable_hooks(home, target.environ, target.definition)
             ]
     added = [f"Added hooks to {_format_agent_names(installed)}"] if installed else []
     steps = dict.fromkeys(

@@ -34,7 +34,10 @@ def read_agent_conversation(
         excerpt = read_excerpt(logs.open_transcript(kind, path, conversation), kinds, max_chars)
     except FileNotFoundError:  # an agent creates its log at the first prompt
         return ConversationExcerpt()
-    if agent.row and (folder := hand_over_folder(core.environ, agent.row.id)) in excerpt.first_prompt:
+    if not agent.row:
+        return excerpt
+    folder = hand_over_folder(core.environ, agent.row.id)
+    if folder in excerpt.first_prompt:
         # A successor's first prompt only points to the task.
         with suppress(FileNotFoundError), open(f"{folder}/{TASK_FILE}", encoding="utf-8", errors="replace") as task:
             newest = (TranscriptEntry(PROMPT, excerpt.first_prompt), *excerpt.newest)
@@ -47,7 +50,8 @@ def read_prompts_since(core: EngineCore, agent: AgentView, since: float) -> list
     kind, path, conversation = find_transcript(core.home, core.environ, agent)
     if not path:
         return None
-    log, position = logs.open_transcript(kind, path, conversation), None
+    log = logs.open_transcript(kind, path, conversation)
+    position = None
     prompts: list[str] = []
     while True:
         page = log.read_page_before(position)

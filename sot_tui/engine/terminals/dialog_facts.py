@@ -47,7 +47,8 @@ def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent
         entry = agent.entry
         if entry.fact not in {"floor", "dialog"}:
             continue
-        evidence, row = agent.evidence, agent.row
+        evidence = agent.evidence
+        row = agent.row
         report = evidence.best_status_report
         is_screen_read = row is not None and catalog.get_agent_definition(row.agent).woken
         if report.is_blocked or evidence.screen.is_blocked:
@@ -57,24 +58,29 @@ def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent
                     facts.StatusSubcommand.DIALOG, (evidence.screen.says or report.says)[:MAX_LINE_CHARS]
                 )
         elif entry.fact == "dialog":
+            # A report from before the dialog opened does not show that it has closed.
             newer = entry.handle in waited or report.since >= (parse_timestamp(entry.status_at) or 0.0)
             has_stopped = bool(report.state) and not report.unsure and newer
-            if has_stopped or evidence.ended or evidence.link.gone or (is_screen_read and evidence.screen.source):
+            is_screen_clear = is_screen_read and evidence.screen.source
+            if has_stopped or evidence.ended or evidence.link.gone or is_screen_clear:
                 missing[entry] = entry_updates.StatusUpdate(facts.StatusSubcommand.RESUMED)
     return missing
 
 
 async def record_dialog_changes_forever(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
     """Record opened and closed dialogs in the registry whenever an agent's state changes, until cancelled."""
-    changed, waited = asyncio.Event(), set[str]()
+    changed = asyncio.Event()
+    waited = set[str]()
     with core.listening(changed.set):
         while True:
             changed.clear()
             before = find_unrecorded_dialog_changes(core.fleet, waited)
             await asyncio.sleep(DEBOUNCE_SECS)
-            for entry, fact in find_unrecorded_dialog_changes(core.fleet, waited).items() if before else ():
-                if before.get(entry) == fact:
-                    await _write_status_to_registry(core, entry, fact)
+            if before:
+                # Only a change that has lasted through the delay is written.
+                for entry, fact in find_unrecorded_dialog_changes(core.fleet, waited).items():
+                    if before.get(entry) == fact:
+                        await _write_status_to_registry(core, entry, fact)
             mark_healthy()
             if not before:
                 await changed.wait()
@@ -82,10 +88,9 @@ async def record_dialog_changes_forever(core: EngineCore, mark_healthy: Callable
 
 async def _write_status_to_registry(core: EngineCore, entry: Agent, fact: entry_updates.StatusUpdate) -> None:
     def apply_status_if_entry_unchanged(stored: dict[str, Any], now: Timestamp) -> dict[str, Any] | None:
-        is_unchanged = (
-            from_registry.parse_agent(entry.handle, stored) == entry
-        )  # otherwise a hook has updated the entry since
-        return facts.apply_status_to_registry_entry(stored, fact.verb, fact.text, "", now) if is_unchanged else None
+        if from_registry.parse_agent(entry.handle, stored) != entry:  # a hook has updated the entry since
+            return None
+        return facts.apply_status_to_registry_entry(stored, fact.verb, fact.text, "", now)
 
     await core.may_write.wait()
     write = partial(

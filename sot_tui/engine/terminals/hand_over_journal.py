@@ -16,7 +16,10 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.core import EngineCore
 
-STOPPING, STARTING, PROMPTING, RETURNING = "stopping", "starting", "prompting", "returning"
+STOPPING = "stopping"
+STARTING = "starting"
+PROMPTING = "prompting"
+RETURNING = "returning"
 
 
 class AgentLaunch(NamedTuple):
@@ -29,6 +32,11 @@ class AgentLaunch(NamedTuple):
 
 
 class HandOver(NamedTuple):
+    """One hand-over of a terminal from its `first` agent to a `successor`, and the step that it has reached.
+
+    The steps are `STOPPING`, `STARTING` and `PROMPTING`. `RETURNING` restores the first agent after a failure.
+    """
+
     row: str
     first: AgentLaunch
     successor: AgentLaunch
@@ -43,15 +51,17 @@ class HandOver(NamedTuple):
     run: str = ""
     """The run that this step replaces. Once the terminal has another, the step's agent has been started."""
     conversation: str = ""
-    """The first agent's."""
+    """The id of the first agent's conversation."""
     failure: str = ""
 
 
 class HandOverJournal:
-    """Its methods raise UnreadableError."""
+    """Stores the hand-overs in progress. `load` and `save` raise UnreadableError."""
 
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._lock, self._is_loaded = core, asyncio.Lock(), False
+        self._core = core
+        self._lock = asyncio.Lock()
+        self._is_loaded = False
         self._file = JsonFile(core.home.disk, f"{paths.tui_state_folder(core.environ)}/hand-overs.json")
         self.by_row: Mapping[str, HandOver] = {}
 

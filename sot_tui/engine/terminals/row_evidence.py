@@ -46,12 +46,15 @@ class _TrackedAgentProcess:
     """The latest terminal signals and screen state of one agent process."""
 
     id: str
-    table: AgentDefinition = ANY_AGENT
+    definition: AgentDefinition = ANY_AGENT
     signs: TerminalStatus = NO_TERMINAL_STATUS
     running: str | None = None
+    """What runs in the foreground: None for an agent, "" for a shell at its prompt, or else a program's name."""
     since: float = 0.0
     report: StatusReport = NO_REPORT
+    """The state that the program has reported to its terminal."""
     screen: StatusReport = NO_REPORT
+    """The state that was read from the screen."""
     dialog_reads: dialog.DialogDebouncer = field(default_factory=dialog.DialogDebouncer)
     needs_read: asyncio.Event = field(default_factory=asyncio.Event)
     """Set when the screen needs to be read."""
@@ -70,9 +73,12 @@ class TerminalStateTracker:
         blocking: ThreadRunner,
         changed: Callable[[], None],
     ) -> None:
-        self._home, self._environ, self._rows = home, environ, rows
-        self._blocking, self._changed = blocking, changed
-        self._tables = custom_agents.LoadedAgentDefinitions().tables
+        self._home = home
+        self._environ = environ
+        self._rows = rows
+        self._blocking = blocking
+        self._changed = changed
+        self._definitions = custom_agents.LoadedAgentDefinitions().tables
         self._runs: dict[str, _TrackedAgentProcess] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self.turns = UnfinishedTurnStore(home, environ, blocking)
@@ -103,49 +109,56 @@ class TerminalStateTracker:
                 started=row.started_at,
                 task=row.task,
                 title=row.title,
+                is_unchecked=row.phase is TerminalPhase.STOPPED and not self._rows.has_finished_startup_checks,
             )
             for row in rows
         )
 
     def _build_terminal_state(self, row: Row) -> RowSnapshot:
         agent = os.path.basename(row.command[0]) if row.command else row.agent
-        identity = (
-            row.id,
-            row.slug,
-            row.label,
-            row.root,
-            agent,
-            row.phase.value,
-            self._rows.addresses.get_mail_address(row),
+        is_agent = row.agent != catalog.SHELL.key
+        state = RowSnapshot(
+            id=row.id,
+            slug=row.slug,
+            label=row.label,
+            root=row.root,
+            agent=agent,
+            phase=row.phase.value,
+            handle=self._rows.addresses.get_mail_address(row),
+            ended=row.ended,
+            error=row.activation_error,
+            crashed=row.crashed,
+            since=row.ended_at,
+            folder=row.folder,
         )
-        ending = (row.ended, row.activation_error, row.crashed)
-        run, is_agent = self._runs.get(row.id), row.agent != catalog.SHELL.key
-        if row.last_session:
+        if row.last_session:  # stopped because its task is finished, and still listed as it was
             report = self.turns.report_last_turn(row.id, row.last_session.finished)
-            return RowSnapshot(*identity, *ending, row.ended_at, report=report, folder=row.folder, is_agent=True)
+            return state._replace(report=report, is_agent=True)
+        state = state._replace(beside=row.beside, is_agent=is_agent)
+        run = self._runs.get(row.id)
         if run is None or (row.phase not in RUNNING_PHASES and row.phase is not TerminalPhase.ENDING):
-            return RowSnapshot(
-                *identity, *ending, row.ended_at, folder=row.folder, beside=row.beside, is_agent=is_agent
-            )
+            return state
         report = run.report
         if is_agent and run.id == row.run:
-            if run.table.reports_done:
+            if run.definition.reports_done:
                 report = self.turns.carry_over_unseen_turn(row, report)
             self.turns.record_turn_start_or_end(row, run.report if run.report.state else run.screen)
-        runs = "" if run.table is ANY_AGENT or run.running is not None else run.table.key
-        state = RowSnapshot(*identity, *ending, run.since, run.running, report, run.screen, row.folder, row.beside)
-        return state._replace(is_agent=is_agent, runs=runs)
+        runs = "" if run.definition is ANY_AGENT or run.running is not None else run.definition.key
+        return state._replace(since=run.since, running=run.running, report=report, screen=run.screen, runs=runs)
 
     def _start_tracking_terminal(self, row_id: str, capsule: CapsuleClient) -> None:
         row = self._rows.find_terminal(row_id)
-        run = self._runs[row_id] = _TrackedAgentProcess(row.run if row else "")
+        run = _TrackedAgentProcess(row.run if row else "")
+        self._runs[row_id] = run
         task = asyncio.create_task(self._track_agent_process(row_id, capsule, run), name=f"sot-evidence-{row_id}")
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
+        # This wakes the tracking loop, so that it sees the closed connection and ends.
         capsule.on_closed(run.needs_read.set)
 
     async def _track_agent_process(self, row_id: str, capsule: CapsuleClient, run: _TrackedAgentProcess) -> None:
-        self._tables = (
+        """Follow one run's status reports until it disconnects, and read its screen when they are not enough."""
+        self._definitions = (
             await self._blocking(custom_agents.load_agent_definitions, self._home.disk, self._environ)
         ).tables
         row = self._rows.find_terminal(row_id)
@@ -165,11 +178,9 @@ class TerminalStateTracker:
                 # ago.
                 if not sends_signals and (row.command or row.agent != catalog.SHELL.key):
                     self._update_from_terminal_status(row, run, snapshot.signs)
+                is_unsettled = self._update_from_screen(run, snapshot)
                 read_again_soon = (
-                    self._update_from_screen(run, snapshot)
-                    or run.screen.is_blocked
-                    or run.report.is_blocked
-                    or run.table.screen
+                    is_unsettled or run.screen.is_blocked or run.report.is_blocked or bool(run.definition.screen)
                 )
                 await asyncio.sleep(dialog.RECHECK_SECS)
                 if not read_again_soon:
@@ -178,48 +189,69 @@ class TerminalStateTracker:
     def _update_from_terminal_status(self, row: Row, run: _TrackedAgentProcess, signs: TerminalStatus) -> None:
         """Update an agent's tracked state from the signals that its terminal reported."""
         is_agent = row.agent != catalog.SHELL.key
-        table = self._tables.get(row.agent) if is_agent else catalog.find_agent_by_program(signs.program, self._tables)
-        report = terminal_status.terminal_status_to_status_report(signs, table or ANY_AGENT)
+        definition = (
+            self._definitions.get(row.agent)
+            if is_agent
+            else catalog.find_agent_by_program(signs.program, self._definitions)
+        )
+        report = terminal_status.terminal_status_to_status_report(signs, definition or ANY_AGENT)
         if report.source != REPORT and report.state == run.report.state:  # a spinner in the title is not a change
             report = report._replace(since=run.report.since)
-        running = "" if signs.at_prompt else None if is_agent or table else signs.program or "a program"
-        is_new_state = signs.program != run.signs.program or _get_open_dialog_fingerprint(
-            report
-        ) != _get_open_dialog_fingerprint(run.report)
+        running: str | None
+        if signs.at_prompt:
+            running = ""
+        elif is_agent or definition:
+            running = None
+        else:
+            running = signs.program or "a program"
+        has_dialog_changed = _get_open_dialog_fingerprint(report) != _get_open_dialog_fingerprint(run.report)
+        is_new_state = signs.program != run.signs.program or has_dialog_changed
+        # What was read from the screen belongs to the earlier program or dialog.
         if is_new_state:
-            run.screen, run.dialog_reads = NO_REPORT, dialog.DialogDebouncer()
+            run.screen = NO_REPORT
+            run.dialog_reads = dialog.DialogDebouncer()
         if is_new_state or report.state != run.report.state:
             run.needs_read.set()
             if report.is_blocked or report.source != REPORT:
                 run.urgent.set()
-        run.table, run.signs = table or ANY_AGENT, signs
+        run.definition = definition or ANY_AGENT
+        run.signs = signs
         if is_new_state or (report, running) != (run.report, run.running):
-            run.since = run.since if running == run.running else signs.since
-            run.report, run.running = report, running
+            if running != run.running:
+                run.since = signs.since
+            run.report = report
+            run.running = running
             self._changed()
 
     def _update_from_screen(self, run: _TrackedAgentProcess, snapshot: TerminalSnapshot) -> bool:
         """Update an agent's tracked state from a screen snapshot. Return whether the screen must be read again soon."""
         if not (snapshot.lag or snapshot.synchronizing):
-            open_dialog, now = dialog.detect_dialog(snapshot.screen), self._home.clock.now()
-            run.dialog_reads = (
-                dialog.DialogDebouncer(open_dialog, open_dialog)
-                if run.report.is_blocked
-                else run.dialog_reads.record_detected_dialog(open_dialog)
-            )
+            open_dialog = dialog.detect_dialog(snapshot.screen)
+            now = self._home.clock.now()
+            if run.report.is_blocked:  # the agent's own report confirms the dialog, so one read is enough
+                run.dialog_reads = dialog.DialogDebouncer(settled=open_dialog, last=open_dialog)
+            else:
+                run.dialog_reads = run.dialog_reads.record_detected_dialog(open_dialog)
             if run.dialog_reads.last == run.dialog_reads.settled:
-                hints = (
-                    terminal_status.infer_agent_status_from_screen(read_screen_lines(snapshot.screen), run.table, now)
-                    if run.table.screen
-                    else NO_REPORT
+                shown = (
+                    open_dialog.to_status_report(now)
+                    if open_dialog
+                    else _read_screen_hints(snapshot, run.definition, now)
                 )
-                shown = open_dialog.to_status_report(now) if open_dialog else hints if hints.state else _NO_DIALOG
                 if shown._replace(since=0.0) != run.screen._replace(since=0.0):
                     run.screen = shown
                     self._changed()
                 return False
         run.needs_read.set()
         return bool(run.dialog_reads.last or run.dialog_reads.settled)
+
+
+def _read_screen_hints(snapshot: TerminalSnapshot, definition: AgentDefinition, now: float) -> StatusReport:
+    """Return the state that a screen without a dialog suggests, for an agent whose state is read from there."""
+    if not definition.screen:
+        return _NO_DIALOG
+    hints = terminal_status.infer_agent_status_from_screen(read_screen_lines(snapshot.screen), definition, now)
+    return hints if hints.state else _NO_DIALOG
 
 
 def _get_open_dialog_fingerprint(report: StatusReport) -> tuple[object, ...]:
@@ -231,6 +263,6 @@ def _needs_screen_read(row: Row, run: _TrackedAgentProcess) -> bool:
     """Return whether an agent's screen must be read to learn its state, because its own status reports may miss it."""
     if run.report.source == REPORT:
         # Codex reports the end of a turn, but not the menu that follows a plan.
-        may_show_plan = run.report.state != WORKING and "plan" in dict(run.table.headings)
-        return run.report.is_blocked or run.table.woken or run.screen.is_blocked or may_show_plan
+        may_show_plan = run.report.state != WORKING and "plan" in dict(run.definition.headings)
+        return run.report.is_blocked or run.definition.woken or run.screen.is_blocked or may_show_plan
     return run.running is None or bool(run.report.state) or bool(run.running and row.command)

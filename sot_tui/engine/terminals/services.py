@@ -20,8 +20,8 @@ from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.rows.dialogs import TerminalDialogController
 from sot_tui.engine.rows.row import STARTUP_CONCURRENCY
 from sot_tui.engine.service_supervisor import wait_for_next_poll
+from sot_tui.engine.terminals.mail_admission import admit_mail
 from sot_tui.fleet import notice_policy, scan
-from sot_tui.fleet.values import EngineRole, RowSnapshot
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.engine.terminals.row_evidence import TerminalStateTracker
     from sot_tui.engine.waking import WakeService
+    from sot_tui.fleet.values import RowSnapshot
 
 
 WAKE_THREADS = 4
@@ -40,11 +41,15 @@ class TerminalServices:
     """Runs the supervisor of this machine's agent terminals, and dependent services such as waking agents for mail."""
 
     def __init__(self, core: EngineCore) -> None:
-        self._core, self._home, self._environ = core, core.home, core.environ
-        self._scanner, self._stamps = core.get(MessageFolderScanner), core.get(RegistryHeartbeatSender)
+        self._core = core
+        self._home = core.home
+        self._environ = core.environ
+        self._scanner = core.get(MessageFolderScanner)
+        self._stamps = core.get(RegistryHeartbeatSender)
         self.on_loaded: list[Callable[[RowManager], None]] = []
         """Each is called once the terminals are loaded, and again after each restart of their service."""
-        self.dialogs, self.opening_shell = TerminalDialogController(core.home.clock), asyncio.Lock()
+        self.dialogs = TerminalDialogController(core.home.clock)
+        self.opening_shell = asyncio.Lock()
         self.wake_pool = GrowingThreadPool("wake", WAKE_THREADS)
         self._start_pool = GrowingThreadPool("start", STARTUP_CONCURRENCY)
         self.rows: RowManager | None = None
@@ -82,14 +87,14 @@ class TerminalServices:
         if not self._core.fleet.host:
             raise UnreadableError("this machine has no host name, so it cannot run agents; set SOT_SELF_HOST")
         await self._scanner.wait_briefly_for_first_scan()
-        from sot_tui.engine.rows import launch  # noqa: PLC0415  (as below)
+        from sot_tui.engine.rows.environment import agent_environment  # noqa: PLC0415  (as below)
         from sot_tui.engine.rows.row_manager import RowManager  # noqa: PLC0415  (not needed to draw the first list)
         from sot_tui.engine.terminals.row_evidence import TerminalStateTracker  # noqa: PLC0415  (as below)
 
         rows = RowManager(
             self._home,
             self._environ,
-            launch.make_engine_paths(self._home.path, self._core.fleet.host, self._core.options.socket_path),
+            agent_environment.make_engine_paths(self._home.path, self._core.fleet.host, self._core.options.socket_path),
             blocking=self._core.pool.run,
             starting=self._start_pool.run,
             log=lambda message, good: self._core.log_event(EventTopic.ROW, message, good),
@@ -147,6 +152,7 @@ class TerminalServices:
             log=lambda message, good: self._core.log_event(EventTopic.WAKE, message, good),
             on_reasons=lambda unwoken: self._core.update_fleet(unwoken=unwoken),
             get_notifiable=lambda: notice_policy.find_sessions_notifiable_without_typing(self._core.fleet),
+            explain_hold=lambda address: admit_mail(self._core, address),
         )
         try:
             await self.wakes.run(self._scanner.mail_changed, mark_healthy)
@@ -180,7 +186,7 @@ class TerminalServices:
         self._core.update_fleet(rows={row.id: row for row in rows})
 
     def _is_main_engine(self) -> bool:
-        return self._core.fleet.stance is EngineRole.HOST
+        return self._core.fleet.is_host
 
 
 add_service("rows", lambda core, healthy: core.get(TerminalServices).supervise(healthy))
@@ -191,7 +197,7 @@ add_service(
     "rows elsewhere",
     lambda core, healthy: core.get(TerminalServices).poll_daemon_terminals(healthy),
     writes=False,
-    only_if=lambda core: core.fleet.stance is not EngineRole.HOST,
+    only_if=lambda core: not core.fleet.is_host,
 )
 
 
@@ -210,7 +216,8 @@ async def record_conversation_switches(core: EngineCore, mark_healthy: Callable[
             for session in core.fleet.sessions.values():
                 row = rows.get(session.row)
                 if session.elsewhere and row and row.is_agent and last_ids.setdefault(row.id, session.id) != session.id:
-                    last_ids[row.id], folder = session.id, paths.row_folder(core.environ, row.id)
+                    last_ids[row.id] = session.id
+                    folder = paths.row_folder(core.environ, row.id)
                     await core.run_in_thread(
                         "sessions",
                         conversations.store_reported_conversation_id,

@@ -27,8 +27,9 @@ if TYPE_CHECKING:
 async def start_terminal(
     core: EngineCore, rows: RowManager, command: CreateRow, planned_env: Mapping[str, str] | None = None
 ) -> StartRowResult:
-    """A planned task brings its environment, and changes none of the project's defaults."""
-    home, environ = core.home, core.environ
+    """Start an agent. A planned task passes `planned_env`, and changes none of the project's defaults."""
+    home = core.home
+    environ = core.environ
     command, program = await core.pool.run(new_row.convert_command_to_agent_request, home, environ, command)
     tries = len(names.TIERS)  # a concurrent spawn may take the planned handle first
     while True:
@@ -52,7 +53,8 @@ async def start_terminal(
     log_warnings(core, await core.pool.run(spawning.preregister_agent_address, home, plan, row.id, row.agent))
     if not (command.past or planned_env):
         # Going back to an existing worktree says nothing about where the next task should start.
-        worktree = None if split_worktree_path(row.root)[0] and not command.worktree else bool(command.worktree)
+        is_existing_worktree = bool(split_worktree_path(row.root)[0]) and not command.worktree
+        worktree = None if is_existing_worktree else bool(command.worktree)
         try:
             await core.pool.run(
                 start_defaults.save_start_defaults,

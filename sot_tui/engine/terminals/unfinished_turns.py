@@ -29,10 +29,13 @@ class UnfinishedTurnStore:
     """Records in `tui/turns.json` which agents are in the middle of a turn, and when each turn started."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], blocking: ThreadRunner) -> None:
-        self._home, self._blocking = home, blocking
+        self._home = home
+        self._blocking = blocking
         self._file = JsonFile(home.disk, f"{paths.tui_state_folder(environ)}/turns.json")
         self._turns: _Turns = {}
+        """For each terminal that is in the middle of a turn, the run's id and when the turn began."""
         self._unseen: _Turns = {}
+        """For each terminal with a finished turn that the user has not seen, the run's id and when it finished."""
         self._stopped: _Turns = {}
         """For each terminal whose turn we have stopped, the reason and the time."""
         self._saving: asyncio.Task[None] | None = None
@@ -53,9 +56,12 @@ class UnfinishedTurnStore:
         if row.phase is not TerminalPhase.READY:
             return
         state = report.state
-        if report.kind == SETTING_UP and row.id in self._stopped and report.since > self._stopped[row.id][1]:
-            self._update(self._turns, self._unseen, _without(self._stopped, row.id))
-        in_this_run = row.id in self._turns and self._turns[row.id][0] == row.run
+        if report.kind == SETTING_UP and row.id in self._stopped:
+            _, stopped_at = self._stopped[row.id]
+            if report.since > stopped_at:
+                self._update(self._turns, self._unseen, _without(self._stopped, row.id))
+        turn_run, _ = self._turns.get(row.id, ("", 0.0))
+        in_this_run = row.id in self._turns and turn_run == row.run
         if state == WORKING and not in_this_run:
             self._update({**self._turns, row.id: (row.run, self._home.clock.now())}, self._unseen)
         elif state == DONE or (state in {IDLE, ERROR} and in_this_run):  # a quick turn may never show as working
@@ -83,7 +89,8 @@ class UnfinishedTurnStore:
         self._update(self._turns, self._unseen, {**self._stopped, row_id: (reason, since)})
 
     def get_stop_reason(self, row_id: str) -> str:
-        return self._stopped.get(row_id, ("", 0.0))[0]
+        reason, _ = self._stopped.get(row_id, ("", 0.0))
+        return reason
 
     def forget_unseen_turn(self, row_id: str) -> None:
         self._update(self._turns, _without(self._unseen, row_id))
@@ -101,9 +108,11 @@ class UnfinishedTurnStore:
     def get_interrupted_turn_start(self, row: Row) -> float:
         """Return the start time of the turn that was interrupted when the agent's process ended; 0 if there is none."""
         if row.id in self._stopped:
-            return self._stopped[row.id][1]
+            _, stopped_at = self._stopped[row.id]
+            return stopped_at
         run, since = self._turns.get(row.id, ("", 0.0))
-        return since if row.run and (run != row.run or row.phase in FINAL_PHASES) else 0.0
+        has_run_ended = run != row.run or row.phase in FINAL_PHASES
+        return since if row.run and has_run_ended else 0.0
 
     def _update(self, turns: _Turns, unseen: _Turns, stopped: _Turns | None = None) -> None:
         records = (turns, unseen, self._stopped if stopped is None else stopped)

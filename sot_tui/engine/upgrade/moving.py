@@ -34,7 +34,8 @@ def rewrite_paths_after_folder_move(home: CommHome, environ: Mapping[str, str], 
 
     Return a message for the user. Raises RefusedError and OSError.
     """
-    old, new = os.path.abspath(old), os.path.realpath(new or paths.home_folder(environ))
+    old = os.path.abspath(old)
+    new = os.path.realpath(new or paths.home_folder(environ))
     if not os.path.isdir(new):
         raise RefusedError(f"{new} is not a folder; nothing was changed")
     if old == new or (os.path.exists(old) and os.path.realpath(old) != new):
@@ -62,7 +63,10 @@ class _MovedFolderPathRewriter:
     """Rewrites the paths under a moved folder, with one method per kind of file."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], old: str, new: str) -> None:
-        self._home, self._environ, self._old, self._new = home, environ, old, new
+        self._home = home
+        self._environ = environ
+        self._old = old
+        self._new = new
         self._host = names.get_configured_host_name(environ, home.procs)
         self.found = False
 
@@ -82,9 +86,9 @@ class _MovedFolderPathRewriter:
         def update_moved_project_roots(current: Registry) -> bool:
             for handle in current.entries_by_handle:
                 entry = current.entry(handle) or {}
-                if registry.entry_belongs_to_host(entry, self._host) and (
-                    root := self._translate_old_path_to_new(get_str(entry, "root"))
-                ):
+                if not registry.entry_belongs_to_host(entry, self._host):
+                    continue  # the same path on another machine has not moved
+                if root := self._translate_old_path_to_new(get_str(entry, "root")):
                     current.entries_by_handle[handle] = {**entry, "root": root}
             return self.found
 
@@ -94,7 +98,8 @@ class _MovedFolderPathRewriter:
                 raise RefusedError(written.message)
 
     def update_identity_files(self) -> None:
-        home, state = self._home, paths.tui_state_folder(self._environ)
+        home = self._home
+        state = paths.tui_state_folder(self._environ)
         for folder, start in ((home.session_identity_files_folder, f"{self._host}__"), (f"{state}/threads", "")):
             for path in (f"{folder}/{name}" for name in self._list_files(folder, ".txt") if name.startswith(start)):
                 claim = self_files.parse_self_file(home.disk.read_with_size_limit(path, self_files.MAX_SELF_FILE_BYTES))

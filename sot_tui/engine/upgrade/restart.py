@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base import about, paths, peers, processes, runner
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.comm import names
-from sot_tui.engine.rows import environment_origin
+from sot_tui.engine.rows.environment import environment_origin
 from sot_tui.fleet import scan
 from sot_tui.session import ancestry, user_check
 from sot_tui.setup import services
@@ -32,12 +32,14 @@ if TYPE_CHECKING:
 
 EXIT_TIMEOUT_SECS = 15.0
 """How long a daemon gets to exit; it drains for ten seconds at most."""
-_START_SECS, _QUERY_SECS, _POLL_SECS = 60.0, 2.0, 0.05
+_START_SECS = 60.0
+_QUERY_SECS = 2.0
+_POLL_SECS = 0.05
 _RECONNECT_SECS = 1.5
 """Hooks and prompt channels look for a new engine at least once a second."""
 _REQUESTS_SECS = 8.0
 _SSH_VARIABLES = frozenset({"SSH_CLIENT", "SSH_CONNECTION", "SSH_ORIGINAL_COMMAND"})
-"""They describe one ssh session, which the daemon outlives."""
+"""The variables that describe one ssh session. The daemon outlives that session, so it does not get them."""
 
 
 def start_daemon(
@@ -63,7 +65,7 @@ def start_daemon(
 def start_daemon_if_absent(home: CommHome, environ: Mapping[str, str]) -> None:
     """Start a daemon unless one is listening. Raises SotError and OSError.
 
-    One that another machine asked for stays. Any other exits once nothing needs it.
+    A daemon that is started for another machine keeps running. Any other exits once nothing needs it.
     """
     if _get_socket_listener_pid(home, environ) is not None:
         return
@@ -74,7 +76,8 @@ def start_daemon_if_absent(home: CommHome, environ: Mapping[str, str]) -> None:
     ):
         return  # one was starting
     login = environment_origin.resolve_agent_environment(home, environ, 0)
-    args = () if environ.keys() & _SSH_VARIABLES and "SSH_TTY" not in environ else ("--while-rows",)
+    is_for_other_machine = bool(environ.keys() & _SSH_VARIABLES) and "SSH_TTY" not in environ
+    args = () if is_for_other_machine else ("--while-rows",)
     kept = {name: login[name] for name in login.keys() - _SSH_VARIABLES}
     daemon = start_daemon(home, kept, _find_daemon_command(), args)
     _wait_for_new_engine(home, environ, daemon_lock.DaemonLockHolder(""), daemon)
@@ -82,7 +85,18 @@ def start_daemon_if_absent(home: CommHome, environ: Mapping[str, str]) -> None:
 
 def stop_daemon(home: CommHome, environ: Mapping[str, str]) -> str:
     """Stop the daemon and return a message for the user. Raises RefusedError if there is none, or it does not exit."""
-    pid, held = _get_socket_listener_pid(home, environ), daemon_lock.find_current_lock_holder(home, environ)
+
+    def is_starting() -> bool:
+        """An engine takes the lock some time before it listens, as after `q` on a busy machine."""
+        has_holder = bool(daemon_lock.find_current_lock_holder(home, environ).pid)
+        return has_holder and _get_socket_listener_pid(home, environ) is None
+
+    if not _wait_until(home, lambda: not is_starting(), EXIT_TIMEOUT_SECS):
+        raise RefusedError(
+            f"the background service does not answer; nothing was stopped. See {paths.daemon_log_path(environ)}"
+        )
+    pid = _get_socket_listener_pid(home, environ)
+    held = daemon_lock.find_current_lock_holder(home, environ)
     if pid is None:
         raise RefusedError("no background service is running")
     if held.pid != str(pid):
@@ -105,9 +119,10 @@ def stop_daemon(home: CommHome, environ: Mapping[str, str]) -> str:
     if rows is None:
         return "Background service stopped. Any agents are still running"
     count = sum(row.phase in {"starting", "ready", "unreachable"} for row in rows)
-    return "Background service stopped" + (
-        f". {count} {'agents are' if count > 1 else 'agent is'} still running" if count else ""
-    )
+    if not count:
+        return "Background service stopped"
+    agents = "1 agent is" if count == 1 else f"{count} agents are"
+    return f"Background service stopped. {agents} still running"
 
 
 def restart_daemon(home: CommHome, environ: Mapping[str, str]) -> str:
@@ -115,7 +130,8 @@ def restart_daemon(home: CommHome, environ: Mapping[str, str]) -> str:
 
     Raises SotError and OSError.
     """
-    command, old = _find_daemon_command(), daemon_lock.find_current_lock_holder(home, environ)
+    command = _find_daemon_command()
+    old = daemon_lock.find_current_lock_holder(home, environ)
     if old.pid and os.path.isdir(old.home) and os.path.realpath(old.home) != os.path.realpath(home.path):
         raise RefusedError(
             f"the background service serves {old.home}: set SOT_COMM_HOME to that, or run `sotd stop` first"
@@ -172,9 +188,12 @@ def _replace_daemon(home: CommHome, environ: Mapping[str, str], old: DaemonLockH
 
     Return the process that holds the daemon lock afterwards.
     """
-    command, pid, daemon = _find_daemon_command(), int(old.pid), None
+    command = _find_daemon_command()
+    pid = int(old.pid)
+    daemon = None
     lineage = [process.args for process in ancestry.read_process_and_ancestors(home, pid).chain]
-    if pid == 1 or (len(lineage) == 2 and services.NAME in map(os.path.basename, lineage[1])):
+    is_child_of_init_wrapper = len(lineage) == 2 and services.NAME in map(os.path.basename, lineage[1])
+    if pid == 1 or is_child_of_init_wrapper:
         raise RefusedError(
             "it is this container's main process, so your agents would end with it; restart the container"
         )
@@ -234,7 +253,7 @@ def _wait_for_new_engine(
     new = daemon_lock.find_current_lock_holder(home, environ)
     if daemon and new.pid == str(daemon.pid):
         daemon.returncode = 0  # it outlives this process, so nobody waits for it
-    elif daemon:
+    elif daemon:  # it lost the race for the lock, and would go on waiting for it
         daemon.terminate()
         daemon.wait()
     if not is_new_engine_listening():
@@ -250,11 +269,10 @@ def _find_daemon_command() -> str:
 
 def _build_daemon_arguments(home: CommHome, environ: Mapping[str, str], old: DaemonLockHolder) -> list[str]:
     chain = ancestry.read_process_and_ancestors(home, int(old.pid)).chain if old.pid else ()
-    return [
-        "--socket",
-        endpoints.local_socket_path(home, environ),
-        *{"--while-rows"}.intersection(chain and chain[0].args),
-    ]
+    args = ["--socket", endpoints.local_socket_path(home, environ)]
+    if chain and "--while-rows" in chain[0].args:
+        args.append("--while-rows")
+    return args
 
 
 def _find_service_restart_command(old: DaemonLockHolder) -> tuple[str, ...]:
@@ -313,6 +331,8 @@ def _hold_upgrade_lock(home: CommHome, environ: Mapping[str, str]) -> Iterator[N
 
 def _wait_until(home: CommHome, condition: Callable[[], bool], seconds: float) -> bool:
     deadline = home.clock.monotonic() + seconds
-    while not (is_met := condition()) and home.clock.monotonic() < deadline:
+    while not condition():
+        if home.clock.monotonic() >= deadline:
+            return False
         home.clock.sleep(_POLL_SECS)
-    return is_met
+    return True

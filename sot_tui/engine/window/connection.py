@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from contextlib import suppress
+from contextlib import closing, suppress
 from typing import TYPE_CHECKING, Self, TypeVar
 
 from sot_tui.base import config
@@ -25,11 +25,14 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import Command, TerminalUnavailable, TerminalViewer
     from sot_tui.engine.service import Engine
     from sot_tui.engine.socket_client import EngineSocketClient
+    from sot_tui.engine.window.host_or_client import EngineProvider
 
 T = TypeVar("T")
 
 TAKEOVER_SECS = 5.0
 """How long a command waits for the next engine after one was lost."""
+CLOSE_SECS = 25.0
+"""How long a closing dashboard waits for its engine. The bounded steps of a normal stop add up to less."""
 REFRESH_SECS = 1.0
 """The fleet is also copied this often, because its "last read" times change without a notification."""
 
@@ -52,7 +55,10 @@ class EngineConnection:
 
         Tests can pass `why_not_user` to replace the check that the user, not an agent, started a dashboard.
         """
-        self._home, self._environ, self._readonly, self._why_not_user = home, environ, readonly, why_not_user
+        self._home = home
+        self._environ = environ
+        self._readonly = readonly
+        self._why_not_user = why_not_user
         self.fleet = Fleet(home=home.path)
         """The newest fleet. It is replaced only between callbacks of the UI loop, never during one."""
         self.parting_message = ""
@@ -69,12 +75,18 @@ class EngineConnection:
         self._preview: Fleet | None = None
         # Written by the engine thread, read by both.
         self._transport: Engine | EngineSocketClient | None = None
-        """The UI thread may use only its `fleet`."""
+        """The current engine, or the client of another process's. The UI thread may use only its `fleet`."""
+        self._provider: EngineProvider | None = None
         self._notified = False
         # Used on the engine thread only.
         self._loop = asyncio.new_event_loop()
-        self._settled, self._available = asyncio.Event(), asyncio.Event()
-        self._closing, self._released = asyncio.Event(), asyncio.Event()
+        self._settled = asyncio.Event()
+        """Set once the first engine is available, or it is clear that none will be."""
+        self._available = asyncio.Event()
+        """Set while an engine can take commands."""
+        self._closing = asyncio.Event()
+        self._released = asyncio.Event()
+        """Set by `close` once the engine has stopped, which ends the thread's event loop."""
         self._finished = False
         self._unsubscribe: Callable[[], None] = lambda: None
         self._thread = threading.Thread(target=self._run_engine_event_loop, name="sot-engine", daemon=True)
@@ -87,7 +99,8 @@ class EngineConnection:
         Return whether they were loaded.
         """
         if not self._readonly:
-            home, environ = self._home, self._environ
+            home = self._home
+            environ = self._environ
             self._preview = await self._pool.run(
                 lambda: from_registry.build_startup_agent_snapshot(home, environ, config.load_config(environ))
             )
@@ -104,7 +117,10 @@ class EngineConnection:
 
             return scan.add_external_agents_to_startup_snapshot(self._home, self._environ, self._preview)
 
-        if self._readonly or (preview := await self._pool.run(read_sessions)) is None:
+        if self._readonly:
+            return False
+        preview = await self._pool.run(read_sessions)
+        if preview is None:
             return False
         self.fleet = self._preview = preview
         self._call_listeners()
@@ -125,7 +141,8 @@ class EngineConnection:
     async def close(self) -> None:
         """Disconnect from the engine. If it runs in this process, stop it and let another process take over.
 
-        If the engine crashed, raises the error that caused it.
+        If the engine crashed, raises the error that caused it. If it does not stop in time, it is left running, and the
+        process must exit: that frees the lock, and every stored step survives a kill.
         """
         if self._closed:
             return
@@ -135,14 +152,16 @@ class EngineConnection:
             self._pool.close()
             return
         self._loop.call_soon_threadsafe(self._closing.set)
-        try:
-            await self.ended
-        finally:
+        if self._refresh_timer is not None:
+            self._refresh_timer.cancel()
+        with closing(self._pool):
+            await asyncio.wait([self.ended], timeout=CLOSE_SECS)
+            if not self.ended.done():
+                self.parting_message = self._provider.describe_unfinished_exit() if self._provider else ""
+                return
             self._loop.call_soon_threadsafe(self._released.set)
             await self._pool.run(lambda: self._thread.join(TAKEOVER_SECS))
-            self._pool.close()
-            if self._refresh_timer is not None:
-                self._refresh_timer.cancel()
+            self.ended.result()
 
     async def __aenter__(self) -> Self:
         """Start the engine thread, and wait until an engine is available."""
@@ -206,13 +225,14 @@ class EngineConnection:
 
     async def _run_engine(self) -> None:
         try:
-            home, environ = self._home, self._environ
+            home = self._home
+            environ = self._environ
             from sot_tui.engine.upgrade import restart  # noqa: PLC0415  (slow: after the first frame)
             from sot_tui.engine.window.host_or_client import EngineProvider  # noqa: PLC0415  (see above)
 
             if not self._readonly:
                 self.upgrade_news = await asyncio.to_thread(restart.upgrade_daemon, home, environ)
-            role = EngineProvider(
+            self._provider = EngineProvider(
                 home,
                 environ,
                 self._set_transport,
@@ -220,7 +240,7 @@ class EngineConnection:
                 readonly=self._readonly,
                 why_not_user=self._why_not_user,
             )
-            self.parting_message = await role.run(self._preview)
+            self.parting_message = await self._provider.run(self._preview)
         finally:
             self._set_transport(None)
             self._finished = True
@@ -236,7 +256,8 @@ class EngineConnection:
             self._unsubscribe = lambda: None
             self._available.clear()
             return
-        self._transport, self._unsubscribe = transport, transport.subscribe_to_changes(self._notify_ui)
+        self._transport = transport
+        self._unsubscribe = transport.subscribe_to_changes(self._notify_ui)
         self._notify_ui()
         self._available.set()
         self._settled.set()
@@ -258,6 +279,7 @@ class EngineConnection:
             ):
                 return command.build_failure(f"this dashboard cannot answer: {reason}")
         with suppress(TimeoutError):
+            # Between two engines, the command waits for the next. After the last, none will come.
             async with asyncio.timeout(0 if self._finished else TAKEOVER_SECS):
                 await self._available.wait()
         if self._transport is None or not self._available.is_set():

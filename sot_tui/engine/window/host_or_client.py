@@ -13,7 +13,7 @@ from __future__ import annotations
 from contextlib import asynccontextmanager, closing
 from typing import TYPE_CHECKING
 
-from sot_tui.base import processes
+from sot_tui.base import processes, start_lock
 from sot_tui.engine import socket_client
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.hand_over import DaemonHandover
@@ -37,6 +37,8 @@ RACE_SECS = 0.1
 """Pause between attempts to find an engine; a lost one must be replaced within three seconds."""
 RECONNECT_SECS = 1.0
 """Pause between the connection attempts of a window that only observes."""
+LOAD_SECS = 3.0
+"""How long a closing dashboard waits for an engine that has just started, to learn whether a daemon is needed."""
 
 
 class EngineProvider:
@@ -55,13 +57,19 @@ class EngineProvider:
         readonly: bool,
         why_not_user: Callable[[CommHome, int], str] | None,
     ) -> None:
-        self._home, self._environ, self._set_transport, self._closed = home, environ, use, closed
+        self._home = home
+        self._environ = environ
+        self._set_transport = use
+        self._closed = closed
         self._why_not_user = why_not_user or ancestry.explain_why_process_is_not_user
         read_only_reason = get_read_only_reason(home, requested=readonly) if readonly or why_not_user is None else ""
         self._hosting = EngineWriteLock(home, environ, read_only_reason)
         self._pool = GrowingThreadPool("connect", 4)
         self._handover = DaemonHandover(home, environ, self._pool.run)
         self._last_fleet: Fleet | None = None
+        self._hosted: Engine | None = None
+        """The engine that held the lock when this dashboard closed."""
+        self._expects_other_dashboard = False
 
     async def run(self, initial_fleet: Fleet | None) -> str:
         """Supply the dashboard with an engine until it closes, and return the message to print on exit.
@@ -74,24 +82,30 @@ class EngineProvider:
                 await self._run_or_connect_to_engine()
             finally:
                 self._hosting.release()
+            if self._hosted and not self._handover.has_started_daemon:
+                await self._reconsider_daemon(self._hosted)
             await self._handover.wait_for_daemon()
         return self._handover.exit_message
 
+    def describe_unfinished_exit(self) -> str:
+        """Return the message to print if the dashboard exits before `run` has returned. Any thread may call this."""
+        return self._handover.describe_unfinished_exit()
+
     async def _run_or_connect_to_engine(self) -> None:
+        """Host the engine if its lock is free, or else be the holder's client. Decide again whenever that is lost."""
         clock = self._home.clock
         deadline = clock.monotonic() + SETTLE_SECS
         while not self._closed.is_set():
-            if (await self._pool.run(self._hosting.try_lock_and_decide_role)).role is not EngineRole.VIEWER:
+            decided = await self._pool.run(self._hosting.try_lock_and_decide_role)
+            if decided.role is not EngineRole.VIEWER:  # it hosts, or may only ever read
                 async with self._run_local_engine():
                     await self._closed.wait()
                 return
             client: EngineSocketClient | EngineConnectFailure | None = await self._connect()
             if isinstance(client, EngineConnectFailure):
-                if (
-                    client.may_start_soon
-                    and not self._hosting.is_other_daemon_listening
-                    and clock.monotonic() < deadline
-                ):
+                # An engine takes the lock a moment before it listens.
+                is_starting = client.may_start_soon and not self._hosting.is_other_daemon_listening
+                if is_starting and clock.monotonic() < deadline:
                     await wait_for_event(self._closed, RACE_SECS)
                     continue
                 client = await self._run_read_only_engine(client.reason)
@@ -129,11 +143,29 @@ class EngineProvider:
             try:
                 yield engine
             finally:
-                if engine.fleet.stance is EngineRole.HOST and not _can_other_dashboard_take_over(engine):
-                    await self._handover.start_daemon_if_needed(engine.fleet, engine.config.get_str("on_leave"))
+                if engine.fleet.is_host:
+                    await self._prepare_hand_over(engine)
                 self._set_transport(None)
 
+    async def _prepare_hand_over(self, engine: Engine) -> None:
+        self._hosted = engine
+        self._expects_other_dashboard = _can_other_dashboard_take_over(engine)
+        if not self._expects_other_dashboard:
+            is_loaded = await engine.wait_until_loaded(LOAD_SECS)
+            on_leave = engine.config.get_str("on_leave")
+            await self._handover.start_daemon_if_needed(engine.fleet, on_leave, is_complete=is_loaded)
+
+    async def _reconsider_daemon(self, stopped: Engine) -> None:
+        """Decide again, after the engine has stopped, whether a daemon must take over.
+
+        Meanwhile a last request may have planned a task, or the other dashboard may have closed.
+        """
+        if self._expects_other_dashboard and await self._handover.wait_for_other_engine():
+            return
+        await self._handover.start_daemon_if_needed(stopped.fleet, stopped.config.get_str("on_leave"))
+
     async def _run_as_client(self, client: EngineSocketClient) -> None:
+        start_lock.release()
         self._hosting.rejection_reason = ""
         self._set_transport(client)
         # Called as the connection breaks, so that no command is sent into it afterwards.
@@ -161,7 +193,7 @@ class EngineProvider:
                     self._hosting.rejection_reason = client.reason
                 elif _is_read_only_engine(engine):
                     return client
-                else:
+                else:  # the local engine became the host while we connected
                     await client.close()
             await self._closed.wait()
         return None

@@ -5,7 +5,6 @@ from __future__ import annotations
 from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.evidence import SETTLE_SECS
-from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import State
 
 if TYPE_CHECKING:
@@ -21,7 +20,9 @@ def identify_last_turn(agent: AgentView, now: float) -> float:
     if agent.session and agent.session.transcript:
         return max(agent.session.turn_started, agent.session.finished)
     status = agent.status(now)
-    return (status.since or 0.0) if status.reported is State.DONE and not agent.session else 0.0
+    if status.reported is State.DONE and not agent.session:
+        return status.since or 0.0
+    return 0.0
 
 
 def get_current_check(agent: AgentView, now: float) -> WorkCheck | None:
@@ -39,18 +40,8 @@ def get_check_to_show(agent: AgentView, now: float) -> WorkCheck | None:
     return agent.check.without_result(CheckState.AFTER_TURN)
 
 
-def list_passed_agents(fleet: Fleet, repository: str, now: float) -> list[AgentView]:
-    """List the agents whose branch passed its check in the repository with that git folder, in merge order."""
-    checks = {agent: get_current_check(agent, now) for agent in get_roster(fleet).listed}
-    passed = {
-        agent: check.merge_order
-        for agent, check in checks.items()
-        if check and check.has_passed and check.base and check.repository == repository
-    }
-    return sorted(passed, key=passed.__getitem__)
-
-
 def has_local_work(agent: AgentView) -> bool:
+    """Return whether an agent has a work folder of its own on this machine, so that git can be run there."""
     if agent.is_user or (agent.row and agent.row.beside) or (agent.session and agent.session.elsewhere):
         return False
     return agent.is_local and agent.work_folder.startswith("/") and "\0" not in agent.work_folder
@@ -58,7 +49,8 @@ def has_local_work(agent: AgentView) -> bool:
 
 def has_finished_turn(agent: AgentView, now: float) -> bool:
     """Return whether an agent's last turn ended normally. False before its first turn."""
-    status, session = agent.status(now), agent.session
+    status = agent.status(now)
+    session = agent.session
     if status.reported in UNFINISHED or (agent.row and agent.row.interrupted):
         return False
     is_done = status.reported is State.DONE or agent.entry.done

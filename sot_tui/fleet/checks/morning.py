@@ -9,6 +9,8 @@ from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.wording import explain_check
+from sot_tui.fleet.lifecycle.phases import Cause, Phase
+from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.merges import MergeState
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.usage import format_local_time
@@ -19,6 +21,7 @@ if TYPE_CHECKING:
 
     from sot_tui.base.git.check import WorkCheck
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.lifecycle.phases import TaskStatus
     from sot_tui.fleet.merges import MergedTask
     from sot_tui.fleet.values import Absence, Fleet
 
@@ -28,7 +31,7 @@ _MARGIN_SECS = 1800.0
 
 
 class TaskOutcome(Enum):
-    """In the order of the summary."""
+    """What became of a task. The members are in the order in which the summary counts them."""
 
     MERGED = "merged"
     PASSED = "passed"
@@ -39,12 +42,26 @@ class TaskOutcome(Enum):
     BASE_FAILS = "on a failing base"
     UNCHECKED = "not checked"
     NO_CHANGES = "with nothing to merge"
+    REJECTED = "rejected"
     CHECKING = "checking"
     WORKING = "working"
     NOT_STARTED = "did not start"
 
 
 _BY_CHECK = {state: TaskOutcome[state.name] for state in CheckState if state.name in TaskOutcome.__members__}
+_BY_PHASE = {
+    Phase.WORKING: TaskOutcome.WORKING,
+    Phase.CHECKING: TaskOutcome.CHECKING,
+    Phase.REJECTED: TaskOutcome.REJECTED,
+}
+_BY_CAUSE = {
+    Cause.DIALOG: TaskOutcome.ASKS,
+    Cause.QUESTION: TaskOutcome.ASKS,
+    Cause.LOST_TESTS: TaskOutcome.UNFINISHED,
+    Cause.HANGING_COMMAND: TaskOutcome.UNFINISHED,
+    Cause.DEAD_END: TaskOutcome.UNFINISHED,
+    Cause.PAUSED_PROMPTS: TaskOutcome.UNFINISHED,
+}
 _BY_STATE = {
     State.BLOCKED: TaskOutcome.ASKS,
     State.DONE: TaskOutcome.UNCHECKED,
@@ -54,8 +71,10 @@ _BY_STATE = {
 
 
 class TaskResult(NamedTuple):
+    """One line of the summary: a task's outcome, when that came about, and the text that explains it."""
+
     agent: AgentView | None
-    """None if it was merged and removed."""
+    """None if the task was merged and its agent removed. `merged` then describes it."""
     outcome: TaskOutcome
     at: float
     detail: str
@@ -74,17 +93,24 @@ def read_cost(agent: AgentView) -> float | None:
     return max(filter(None, reported), default=None)
 
 
-def find_result(agent: AgentView, now: float) -> TaskResult | None:
-    if task := agent.planned:
-        return TaskResult(agent, TaskOutcome.NOT_STARTED, task.held_since, task.describe_wait(now))
-    if check := get_current_check(agent, now):
-        outcome = TaskOutcome.WORKING if check.will_retry else _BY_CHECK.get(check.state, TaskOutcome.UNCHECKED)
-        if check.held:
-            outcome = TaskOutcome.ASKS if check.turn_end.asks else TaskOutcome.UNFINISHED
-        return TaskResult(agent, outcome, check.finished_at, explain_check(check))
-    status, row = agent.status(now), agent.row
-    if status.state is State.DONE and agent.check and not agent.stuck_queue:  # its check is about to begin
-        return TaskResult(agent, TaskOutcome.CHECKING, status.since or 0.0, "")
+def find_result(fleet: Fleet, agent: AgentView, now: float) -> TaskResult | None:
+    """Return an agent's outcome as of now, or None if it has nothing to report.
+
+    The task's phase is the best source, then the check of its last turn, and last the agent's bare state.
+    """
+    if planned := agent.planned:
+        return TaskResult(agent, TaskOutcome.NOT_STARTED, planned.held_since, planned.describe_wait(now))
+    task = get_task_status(fleet, agent, now)
+    check = get_current_check(agent, now)
+    status = agent.status(now)
+    outcome = _name_outcome(task) if task else None
+    if check:
+        outcome = outcome or _BY_CHECK.get(check.state, TaskOutcome.UNCHECKED)
+        return TaskResult(agent, outcome, check.finished_at, explain_check(check, task))
+    if task and outcome and agent.is_local:
+        return TaskResult(agent, outcome, status.since or task.since, task.detail or status.summary)
+    row = agent.row
+    # What is left is no task, or one that was started by hand and has no checked result.
     if status.state is State.ENDED and row and (agent.check or row.crashed or row.interrupted):
         return TaskResult(agent, TaskOutcome.STOPPED, status.since or 0.0, status.summary)
     if agent.stuck_queue:
@@ -96,6 +122,13 @@ def find_result(agent: AgentView, now: float) -> TaskResult | None:
     return TaskResult(agent, _BY_STATE[status.state], status.since or 0.0, status.summary)
 
 
+def _name_outcome(task: TaskStatus) -> TaskOutcome | None:
+    """Return the outcome that a task's phase implies, or None if it has finished and its check says more."""
+    if task.phase is Phase.NEEDS_YOU and not task.is_finished:
+        return _BY_CAUSE.get(task.cause, TaskOutcome.STOPPED)
+    return _BY_PHASE.get(task.phase) or _BY_CAUSE.get(task.cause)
+
+
 def has_tasks(fleet: Fleet) -> bool:
     """Return whether there is anything that a summary could count."""
     return bool(fleet.checks or fleet.planned or fleet.merged_tasks)
@@ -105,9 +138,11 @@ def list_results(fleet: Fleet, absence: Absence, now: float) -> list[TaskResult]
     """Return the results of an absence. There are none unless a task was planned or its work was to be checked."""
     if not absence.since or not has_tasks(fleet):
         return []
-    until, results = absence.until or float("inf"), []
+    until = absence.until or float("inf")
+    results = []
     for agent in get_roster(fleet).listed:
-        if result := find_result(agent, now):
+        if result := find_result(fleet, agent, now):
+            # Work that is still open counts even if its state dates from before the absence.
             is_ongoing = result.outcome in {TaskOutcome.WORKING, TaskOutcome.NOT_STARTED}
             is_ongoing |= result.outcome is TaskOutcome.ASKS and bool(agent.check and not agent.check.is_final)
             at = agent.planned.planned_at if agent.planned else result.at
@@ -128,9 +163,13 @@ def _allow_late_finish(absence: Absence, started: float, finished: float) -> flo
 
 
 def _list_merged_results(fleet: Fleet, absence: Absence) -> list[TaskResult]:
+    """List the tasks that finished during an absence and have since been merged and removed, unless that was undone."""
     undone = {merge.commit for merge in fleet.merges.values() if merge.state is MergeState.UNDONE}
-    until, results = absence.until or float("inf"), []
+    until = absence.until or float("inf")
+    results = []
     for agent_id, task in fleet.merged_tasks.items():
+        if task.check.state is CheckState.NO_CHANGES and not task.check.is_merged:
+            continue  # its landing only cleaned it up
         at = _allow_late_finish(absence, task.started, task.check.finished_at)
         if int(absence.since) <= at <= until and task.commit not in undone and not get_roster(fleet).find(agent_id):
             results.append(TaskResult(None, TaskOutcome.MERGED, task.check.finished_at, "", task))
@@ -145,7 +184,8 @@ def format_absence(absence: Absence, now: float) -> str:
 
 def format_counts(results: Sequence[TaskResult]) -> list[str]:
     """Return phrases such as `14 passed` and `1 asks`."""
-    counts, phrases = Counter(result.outcome for result in results), []
+    counts = Counter(result.outcome for result in results)
+    phrases = []
     passes = (result.agent.check for result in results if result.agent and result.outcome is TaskOutcome.PASSED)
     flagged = sum(bool(check and check.has_doubtful_tests) for check in passes)
     for outcome in filter(counts.get, TaskOutcome):
@@ -158,9 +198,11 @@ def format_counts(results: Sequence[TaskResult]) -> list[str]:
 def format_total_cost(results: Iterable[TaskResult]) -> str:
     """Return such as `$4.20`, or `$4.20 for 3 of 5 agents` if some agents report no cost. Empty if none does."""
     costs = [result.cost for result in results if result.outcome is not TaskOutcome.NOT_STARTED]
-    if not (known := list(filter(None, costs))):
+    known = list(filter(None, costs))
+    if not known:
         return ""
-    return f"${sum(known):,.2f}" + f" for {len(known)} of {len(costs)} agents" * (len(known) < len(costs))
+    total = f"${sum(known):,.2f}"
+    return f"{total} for {len(known)} of {len(costs)} agents" if len(known) < len(costs) else total
 
 
 def add_merge_order(checks: Mapping[str, WorkCheck]) -> dict[str, WorkCheck]:
@@ -171,6 +213,7 @@ def add_merge_order(checks: Mapping[str, WorkCheck]) -> dict[str, WorkCheck]:
         stack = [check]
         while (below := by_branch.get((check.repository, stack[-1].base))) and below not in stack:
             stack.append(below)
+        # Adding the depth puts a task strictly after every task below it, even one that finished later.
         return max(item.finished_at + depth for depth, item in enumerate(stack))
 
     return {key: check._replace(merge_order=place(check)) for key, check in checks.items()}

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.git.check import CheckState, UntestedSearch, WorkCheck, describe_skipped_tests
+from sot_tui.base.plurals import pluralize
+from sot_tui.fleet.lifecycle.phases import Cause, TaskStatus
 
 _SENTENCE_ENDS = (".", "?", "!", "…", '."')
 _WORDS = {
@@ -15,7 +17,7 @@ _WORDS = {
 }
 
 
-def describe_check(check: WorkCheck | None) -> str:
+def describe_check(check: WorkCheck | None, task: TaskStatus | None = None) -> str:
     """Return a few words, such as `check failed`. Empty if there is nothing to say."""
     if check is None:
         return ""
@@ -23,72 +25,101 @@ def describe_check(check: WorkCheck | None) -> str:
         return f"try {check.attempt + 1} of {check.tries}"
     if check.state is CheckState.AFTER_TURN and check.has_tries_left:
         return f"try {check.attempt} of {check.tries}"
-    if check.state is CheckState.PASSED and not check.held and (notes := _list_notes(check)):
-        return f"passed · {notes[0][0]}"
-    return check.held or _WORDS.get(check.state, "")
+    if task and (task.is_unfinished_result or task.cause is Cause.NO_CHANGES):
+        return task.cause.value
+    if check.state is CheckState.PASSED and (notes := _list_notes(check, task)):
+        summary, _ = notes[0]
+        return f"passed · {summary}"
+    return _WORDS.get(check.state, "")
 
 
-def _list_notes(check: WorkCheck) -> list[tuple[str, str]]:
-    """Return what qualifies a pass, in a few words and in full. The most important comes first."""
-    evidence, notes = check.evidence, []
+def _list_notes(check: WorkCheck, task: TaskStatus | None, *, is_held: bool = False) -> list[tuple[str, str]]:
+    """Return what qualifies a pass, as pairs of a few words and a full sentence. The most important comes first.
+
+    `is_held` means that the caller also shows the text of `_explain_hold`, which is then not repeated.
+    """
+    evidence = check.evidence
+    notes = []
     if strays := ", ".join(check.doubts.main_checkout_changes):
         notes.append(("main checkout changed", f"Changed in the main checkout while it worked: {strays}"))
     if check.has_doubtful_tests:
-        notes.append(_describe_changed_tests(check))
+        notes.append(_describe_changed_tests(check, is_held=is_held))
     if evidence.first_failure:
         notes.append(("second run", f"Its first run failed: {evidence.first_failure}"))
     if search := evidence.search:
         if count := len(search.changes):
             files = ", ".join(dict.fromkeys(hunk.path for hunk in search.changes))
-            notes.append((f"{count} change{'s' * (count > 1)} untested", f"No test noticed undoing changes in {files}"))
+            notes.append((f"{pluralize(count, 'change')} untested", f"No test noticed undoing changes in {files}"))
         if search.is_running:
             notes.append(("searching…", "Looking for untested changes"))
         if search.unreached:
             notes.append(("search cut short", f"Not searched, since {search.reason}: {', '.join(search.unreached)}"))
-    if check.changed_tests and not check.has_doubtful_tests:
-        notes.append(_describe_changed_tests(check))
+    is_rejected = task is not None and task.cause is Cause.REJECTED
+    if check.has_base_moved and not is_rejected:
+        notes.append((f"{check.base} has moved", f"Checked before {check.base} moved; its landing checks it again"))
     return notes
 
 
-def _explain_hold(check: WorkCheck) -> str:
-    if not check.held:
+def _explain_hold(check: WorkCheck, task: TaskStatus | None) -> str:
+    """Say why a checked task does not count as finished (its "hold"), or return "" if it does.
+
+    If the agent's answer ends with a question, that comes first. Otherwise the answer is quoted after the causes.
+    """
+    if not (task and task.is_unfinished_result):
         return ""
-    end, lost = check.turn_end, ", ".join(check.doubts.lost_tests)
-    causes = (end.hanging_command and f"Still running: {end.hanging_command}", lost and f"Tests lost in {lost}")
+    end = check.turn_end
+    lost = ", ".join(check.doubts.lost_tests)
+    causes = (end.hanging_command and f"Left running: {end.hanging_command}", lost and f"Tests lost in {lost}")
     quoted = end.answer_end and f'"{end.answer_end}"'
     return " · ".join(filter(None, (end.answer_end, *causes) if end.asks else (*causes, quoted)))
 
 
-def _describe_changed_tests(check: WorkCheck) -> tuple[str, str]:
-    base, files = check.evidence.base_tests, f"Changed {', '.join(check.changed_tests)}"
-    if check.held and set(check.changed_tests) <= set(check.doubts.lost_tests):
+def _describe_changed_tests(check: WorkCheck, *, is_held: bool) -> tuple[str, str]:
+    """Return a few words and a full sentence about the existing tests that the agent has changed."""
+    base = check.evidence.base_tests
+    files = f"Changed {', '.join(check.changed_tests)}"
+    if is_held and set(check.changed_tests) <= set(check.doubts.lost_tests):
         files = ""  # the hold names them
     if base is None:
         return "tests changed", files
-    if not base.failure:
-        return "tests changed", f"{files}; the base's tests still pass" if files else "The base's tests still pass"
-    count = f"{base.total} test{'s' * (base.total > 1)}" if base.total else "tests"
+    count = pluralize(base.total, "test") if base.total else "tests"
     return (
         f"{count} changed",
-        f"The base's tests now fail: {', '.join(base.names) or base.failure}. {files}".removesuffix(". "),
+        f"The original tests fail on this work: {', '.join(base.names) or base.failure}. {files}".removesuffix(". "),
     )
 
 
-def explain_check(check: WorkCheck) -> str:
+def _describe_harmless_changes(check: WorkCheck) -> str:
+    """Name the changed test files if the base's version of them still passes. Otherwise return ""."""
+    if not check.changed_tests or check.has_doubtful_tests or check.doubts.lost_tests:
+        return ""
+    return f"Changed {', '.join(check.changed_tests)}; the original tests still pass"
+
+
+def explain_check(check: WorkCheck, task: TaskStatus | None = None) -> str:
     """Return what the user should look at: the failure, or what a pass does not cover."""
     skipped = describe_skipped_tests(check.evidence.skipped)
     parts = (
-        _explain_hold(check) or check.summary,
-        *(text for _, text in _list_notes(check)),
+        _explain_hold(check, task) or check.summary,
+        *(text for _, text in _list_notes(check, task, is_held=task is not None and task.is_unfinished_result)),
+        _describe_harmless_changes(check),
         skipped,
         check.evidence.warning,
     )
     *earlier, last = [part for part in parts if part] or [""]
-    return "".join(f"{part}{'.' * (not part.endswith(_SENTENCE_ENDS))} " for part in earlier) + last
+    return "".join(f"{part} " if part.endswith(_SENTENCE_ENDS) else f"{part}. " for part in earlier) + last
 
 
-def describe_check_in_full(check: WorkCheck) -> str:
-    return ": ".join(filter(None, (describe_check(check), explain_check(check))))
+def needs_a_look(check: WorkCheck, task: TaskStatus | None = None) -> bool:
+    """Return whether a check is shown as a warning: for its result, or for what its turn has left open."""
+    is_in_doubt = check.has_doubtful_tests or check.evidence.first_failure or check.doubts.main_checkout_changes
+    has_problem = task is not None and task.is_unfinished_result
+    has_passed = check.state in {CheckState.PASSED, CheckState.NO_CHANGES}
+    return has_problem or (check.is_final and bool(is_in_doubt or check.doubts.lost_tests or not has_passed))
+
+
+def describe_check_in_full(check: WorkCheck, task: TaskStatus | None = None) -> str:
+    return ": ".join(filter(None, (describe_check(check, task), explain_check(check, task))))
 
 
 def _search_as_json(search: UntestedSearch | None) -> dict[str, object] | None:
@@ -109,7 +140,14 @@ def _search_as_json(search: UntestedSearch | None) -> dict[str, object] | None:
     }
 
 
-def check_as_json(check: WorkCheck | None) -> dict[str, object] | None:
+def _explain_why_not_finished(check: WorkCheck | None, task: TaskStatus | None) -> str | None:
+    """Return why work that failed no check is no finished task."""
+    has_not_failed = check and check.state in {CheckState.PASSED, CheckState.NOT_RUN, CheckState.NO_CHANGES}
+    return task.cause.value if task and has_not_failed and not task.is_sound else None
+
+
+def check_as_json(check: WorkCheck | None, task: TaskStatus | None) -> dict[str, object] | None:
+    """Return the `check` object of `--json` output (docs/reference/json.md), or None without a check."""
     base = check.evidence.base_tests if check else None
     return check and {
         "state": check.state.value,
@@ -117,7 +155,7 @@ def check_as_json(check: WorkCheck | None) -> dict[str, object] | None:
         "at": format_timestamp(check.at) if check.at else None,
         "commit": check.commit or None,
         "changed_tests": list(check.changed_tests),
-        "held": check.held or None,
+        "held": _explain_why_not_finished(check, task),
         "lost_tests": list(check.doubts.lost_tests),
         "main_checkout_changes": list(check.doubts.main_checkout_changes),
         "base_tests": base and {"failure": base.failure or None, "failed": list(base.names), "count": base.total},
@@ -126,6 +164,7 @@ def check_as_json(check: WorkCheck | None) -> dict[str, object] | None:
         "skipped": check.evidence.skipped,
         "warning": check.evidence.warning or None,
         "conflicts": None if check.conflicts is None else list(check.conflicts),
+        "base_moved": check.has_base_moved,
         "attempt": check.attempt,
         "tries": max(1, check.tries),
         "will_retry": check.will_retry,

@@ -12,20 +12,30 @@ from sot_tui.base.errors import UsageError
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.text import sanitize_line
 
-IN_TURN, AFTER, MERGED, AT, RESET = "turn", "after", "merged", "at", "reset"
+IN_TURN = "turn"
+AFTER = "after"
+MERGED = "merged"
+AT = "at"
+RESET = "reset"
 NEXT_TURN = "next"
 """Like `AFTER`, but only for a turn that ends after the wait began."""
 KINDS = ("", IN_TURN, AFTER, MERGED, AT, RESET, NEXT_TURN)
 EXAMPLES = "now, in turn, after @NAME, after @NAME is merged, at 02:00, or when the limit resets"
 
 _WORDS = {"": "now", IN_TURN: "in turn", RESET: "when the limit resets"}
-_TIME = r"(?:at )?(?:(\d{4})-(\d\d)-(\d\d)[ t])?(\d\d?)(?:[:.]([0-5]\d))? ?([ap]m)?"
+_TIME = (
+    r"(?:at )?"
+    r"(?:(?P<year>\d{4})-(?P<month>\d\d)-(?P<day>\d\d)[ t])?"
+    r"(?P<hour>\d\d?)(?:[:.](?P<minute>[0-5]\d))? ?(?P<am_or_pm>[ap]m)?"
+)
 DAY_SECS = 86400
 
 
 class StartCondition(NamedTuple):
+    """When a planned task or a queued prompt may start."""
+
     kind: str = ""
-    """Empty for "now"."""
+    """One of `KINDS`. It is empty for "now"."""
     at: float = 0.0
     """The time for `AT` and `RESET`. For `AFTER` and `MERGED`, when the wait began."""
     name: str = ""
@@ -38,13 +48,15 @@ NOW = StartCondition()
 
 
 class ConditionVerdict(NamedTuple):
+    """Whether a start condition is met, what is in its way if not, and which work a follower starts from."""
+
     is_met: bool = False
     obstacle: str = ""
     """What is in the way, such as "shop/tax failed its check". Empty if it only takes time."""
     needs_user: bool = False
     """Only the user can remove the obstacle, and no other line of the list asks them to."""
     repository: str = ""
-    """The shared git folder of a predecessor. A follower in the same repository starts from the next two."""
+    """The shared git folder of a predecessor. A follower in the same repository starts from `base` and `stack_on`."""
     base: str = ""
     stack_on: str = ""
     """The commit with the predecessor's checked work; empty once that is merged into `base`."""
@@ -62,7 +74,9 @@ def parse_condition(text: str, now: float) -> StartCondition:
         return StartCondition(RESET)
     if match := re.fullmatch(r"(?i)(?:after|when) @?(.+?)(?: is)? merged", text):
         return StartCondition(MERGED, name=match[1])
-    if (match := re.fullmatch(_TIME, words.removeprefix("after "))) and (match[5] or match[6]):
+    match = re.fullmatch(_TIME, words.removeprefix("after "))
+    # A bare number could be an agent's name, so a time needs its minutes, or am or pm.
+    if match and (match["minute"] or match["am_or_pm"]):
         return StartCondition(AT, _find_next_time(match, now))
     if match := re.fullmatch(r"(?i)after @?([^@].*)", text):
         return StartCondition(AFTER, name=match[1])
@@ -70,22 +84,35 @@ def parse_condition(text: str, now: float) -> StartCondition:
 
 
 def _find_next_time(match: re.Match[str], now: float) -> float:
-    hour, minute = int(match[4]), int(match[5] or 0)
-    year, month, day = map(int, match.group(1, 2, 3)) if match[1] else time.localtime(now)[:3]
+    """Return the time that a match of `_TIME` means. Raises UsageError if it is invalid, or a date in the past.
+
+    A time without a date that has passed today means tomorrow.
+    """
+    hour = int(match["hour"])
+    minute = int(match["minute"] or 0)
+    am_or_pm = match["am_or_pm"]
+    has_date = bool(match["year"])
+    if has_date:
+        year, month, day = map(int, match.group("year", "month", "day"))
+    else:
+        year, month, day = time.localtime(now)[:3]
     invalid = UsageError(f"'{match[0]}' is not a valid time")
-    if hour > (12 if match[6] else 23):
+    if hour > (12 if am_or_pm else 23):
         raise invalid
-    if match[6]:
-        hour = hour % 12 + 12 * (match[6] == "pm")
+    if am_or_pm == "am":
+        hour %= 12
+    elif am_or_pm == "pm":
+        hour = hour % 12 + 12
     try:
         at, next_day = (time.mktime((year, month, day + days, hour, minute, 0, 0, 0, -1)) for days in (0, 1))
     except OverflowError:
         raise invalid from None
+    # `mktime` turns a date such as February 30 into one in the next month.
     if time.localtime(at)[:3] != (year, month, day):
         raise invalid
     if at + 60 > now:  # the current minute means now, not tomorrow
         return at
-    if match[1]:
+    if has_date:
         raise UsageError(f"'{match[0]}' is in the past")
     return next_day
 
@@ -96,5 +123,10 @@ def format_condition(condition: StartCondition, now: float) -> str:
         is_near = abs(condition.at - now) < DAY_SECS
         return time.strftime("at %H:%M" if is_near else "at %Y-%m-%d %H:%M", time.localtime(condition.at))
     if condition.kind in {AFTER, MERGED, NEXT_TURN}:
-        return f"after {condition.name}" + " is merged" * (condition.kind == MERGED)
+        return f"after {condition.name} is merged" if condition.kind == MERGED else f"after {condition.name}"
     return _WORDS.get(condition.kind, "on a condition that this version does not know")
+
+
+def format_condition_in_plan(when: StartCondition, now: float) -> str:
+    """Return what a task waits for besides a free place. On every row, "in turn" would read as one after another."""
+    return "" if when.kind == IN_TURN else format_condition(when, now)

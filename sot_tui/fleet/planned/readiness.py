@@ -1,20 +1,24 @@
-"""What the fleet says about start conditions: who works, which account is at its limit, how a predecessor is doing."""
+"""What the fleet says about start conditions: who takes a place, and which account is at its limit.
+
+A "place" is one of the `max_working` slots for agents that work at the same time.
+"""
 
 from __future__ import annotations
 
+from sot_tui.agents.report import WORKING
+from sot_tui.agents.sessions.session import BY_SERVER
 from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.checks.current import get_current_check, has_local_work
-from sot_tui.fleet.planned.conditions import AFTER, NEXT_TURN, ConditionVerdict
+from sot_tui.fleet.evidence import NO_REASON, SETTLE_SECS
+from sot_tui.fleet.planned.conditions import IN_TURN
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.status.attention import get_attention_item_ignoring_snooze
 from sot_tui.fleet.status.stopped_agents import group_usage_limited_agents_by_plan
 from sot_tui.fleet.usage import find_highest_usage_window_per_plan
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values import MAIL, State
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.planned.conditions import StartCondition
     from sot_tui.fleet.usage import UsagePlan
     from sot_tui.fleet.values import Fleet
 
@@ -23,18 +27,15 @@ _DECISION_SECS = 10.0
 """How long it may take until an agent's "continue" is queued, or its check begins."""
 _SOON_SECS = 900.0
 """A limited agent takes its place again this long before the reset, so that the place is free by then."""
-_STOPS = {
-    State.BLOCKED: "asks a question",
-    State.ERROR: "has failed",
-    State.LIMITED: "is at its usage limit",
-    State.INTERRUPTED: "was interrupted",
-}
-_CHECK_STOPS = {
-    CheckState.FAILED: "failed its check",
-    CheckState.BASE_FAILS: "has a base that fails the check",
-    CheckState.NO_CHANGES: "changed nothing",
-    CheckState.NOT_RUN: "could not be checked",
-}
+_STOPS = frozenset({State.BLOCKED, State.ERROR, State.LIMITED, State.INTERRUPTED})
+
+
+def is_at_work(agent: AgentView, now: float) -> bool:
+    """Return whether an agent's turn or set-up runs at this moment."""
+    status = agent.status(now)
+    if status.state is State.BLOCKED and status.source == MAIL:  # a question to the user does not end its turn
+        return agent.evidence.best_status_report.state == WORKING
+    return status.state is State.WORKING or agent.is_setting_up
 
 
 def has_work_ahead(agent: AgentView, now: float) -> bool:
@@ -44,19 +45,32 @@ def has_work_ahead(agent: AgentView, now: float) -> bool:
         return not status.is_doubted
     if agent.is_setting_up:
         return True
-    if status.state is State.BLOCKED or agent.ended or agent.stuck_queue:
+    if status.state is State.BLOCKED:
+        return _goes_on_although_blocked(agent, now)
+    if agent.ended or agent.stuck_queue:
         return False
+    # Just after a temporary stop, the engine may be about to queue a "continue". The place is not given away meanwhile.
     is_undecided = status.is_temporary_stop and now < (status.since or 0.0) + _DECISION_SECS
     if status.state in _STOPS and (agent.will_continue(now) or is_undecided):
         return status.until <= now + _SOON_SECS
     return bool(agent.queue.due_prompts) and not agent.queue.paused and status.state is not State.LIMITED
 
 
+def _goes_on_although_blocked(agent: AgentView, now: float) -> bool:
+    """Return whether an agent that is shown as blocked still works, or will in a moment without the user."""
+    status = agent.status(now)
+    if status.source == MAIL:
+        return is_at_work(agent, now)
+    # An agent with a server shows a dialog for each of its task's message commands, until we have approved it.
+    is_approved_by_us = agent.started is not None and agent.evidence.session.door == BY_SERVER
+    return is_approved_by_us and now < (status.since or 0.0) + _DECISION_SECS
+
+
 def takes_a_place(agent: AgentView, now: float) -> bool:
     """Return whether an agent counts towards `max_working`. It keeps its place while its check may send it back."""
     if not agent.is_local or agent.is_user:
         return False
-    if has_work_ahead(agent, now):
+    if has_work_ahead(agent, now) or _is_failure_unexplained(agent, now):
         return True
     if not (agent.check and agent.check.has_tries_left) or agent.ended or agent.queue.paused:
         return False
@@ -66,10 +80,33 @@ def takes_a_place(agent: AgentView, now: float) -> bool:
     return status.state in {State.DONE, State.IDLE} and now < (status.since or 0.0) + _DECISION_SECS
 
 
+def _is_failure_unexplained(agent: AgentView, now: float) -> bool:
+    """Return whether a turn has failed, and its log has yet to say why. The cause may hold the next task too."""
+    status = agent.status(now)
+    return status.summary == NO_REASON and now < (status.since or 0.0) + SETTLE_SECS
+
+
+def can_take_prompt(agent: AgentView, now: float) -> bool:
+    """Return whether a waiting prompt would be sent to an agent as soon as it is released."""
+    status = agent.status(now)
+    queue = agent.queue
+    is_limited = status.state is State.LIMITED and now < status.until
+    return not (status.is_mid_turn or is_limited or queue.paused or queue.due_prompts)
+
+
+def count_prompts_awaiting_place(fleet: Fleet, now: float) -> int:
+    """Count the agents with a prompt that waits for nothing but a place."""
+    agents = (
+        agent for agent in get_roster(fleet) if any(prompt.when.kind == IN_TURN for prompt in agent.queue.prompts)
+    )
+    return sum(can_take_prompt(agent, now) for agent in agents)
+
+
 def has_unattended_work(fleet: Fleet, now: float, *, counts_running: bool) -> bool:
     """Return whether a task or prompt can start without the user or, with `counts_running`, work goes on."""
     waits = [task.when for task in fleet.planned.values() if not task.held_since]
     waits += [prompt.when for queue in fleet.queues.values() for prompt in queue.prompts if prompt.when.kind]
+    # A wait without a predecessor ends by itself. One with a predecessor ends only if some agent still works.
     if any(not when.folder for when in waits) or any(queue.continuation for queue in fleet.queues.values()):
         return True
     agents = get_roster(fleet) if waits or counts_running else ()
@@ -93,41 +130,17 @@ def find_limit_reset(fleet: Fleet, plan: UsagePlan, now: float) -> float:
 
 
 def find_agent_in_folder(fleet: Fleet, folder: str) -> AgentView | None:
+    """Return the local agent that works in a folder. Of several, prefer a checked one, then one that takes prompts."""
     agents = [agent for agent in get_roster(fleet) if agent.work_folder == folder and has_local_work(agent)]
     return max(agents, key=lambda agent: (agent.check is not None, agent.accepts_prompts), default=None)
-
-
-def judge_predecessor(fleet: Fleet, condition: StartCondition, agent: AgentView, now: float) -> ConditionVerdict:
-    """Judge "after" or "after it is merged" by the agent of work that is not merged."""
-    state, check = agent.status(now).reported, get_current_check(agent, now)
-    if has_work_ahead(agent, now) or (check and not check.is_final) or agent.will_continue(now):
-        return ConditionVerdict()
-    stop = _STOPS.get(state, "")
-    if not stop and agent.queue.due_prompts:
-        stop = "has prompts that are not sent"
-    elif check and condition.kind == NEXT_TURN:
-        if check.finished_at < int(condition.at) or any(item.when.kind == NEXT_TURN for item in agent.queue.prompts):
-            return ConditionVerdict()
-        if check.conflicts == () and check.state in {CheckState.PASSED, CheckState.NOT_RUN}:  # it may have no check
-            return ConditionVerdict(is_met=True)
-        stop = "still has a conflict" if check.conflicts else _CHECK_STOPS.get(check.state, "")
-    elif check and check.held:
-        stop = check.held
-    elif check and (check.state is CheckState.PASSED or check.project_has_none) and condition.kind == AFTER:
-        return ConditionVerdict(is_met=True, repository=check.repository, base=check.branch, stack_on=check.commit)
-    elif check and (condition.kind == AFTER or check.state is not CheckState.NOT_RUN):
-        stop = _CHECK_STOPS.get(check.state, "")
-    elif not stop and condition.kind == AFTER and state in {State.ENDED, State.IDLE}:
-        stop = "has not finished a turn"
-    is_flagged = get_attention_item_ignoring_snooze(fleet, agent, now) is not None
-    return ConditionVerdict(obstacle=stop and f"{condition.name} {stop}", needs_user=bool(stop) and not is_flagged)
 
 
 def would_wait_for_itself(fleet: Fleet, waiter: str, predecessor: str) -> bool:
     """Return whether the work in the folder `predecessor` waits, through tasks or prompts, for that in `waiter`."""
     waits = [(task.folder, task.when.folder) for task in fleet.planned.values()]
     waits += [(agent.work_folder, prompt.when.folder) for agent in get_roster(fleet) for prompt in agent.queue.prompts]
-    reached, newest = set[str](), {predecessor}
+    reached = set[str]()
+    newest = {predecessor}
     while newest:
         reached |= newest
         newest = {awaited for folder, awaited in waits if folder in newest and awaited} - reached

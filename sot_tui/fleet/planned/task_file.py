@@ -8,6 +8,9 @@ from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.fleet.lifecycle.records import StartedTask, identify_list
+from sot_tui.fleet.planned.agents import TaskAgent
 from sot_tui.fleet.planned.conditions import ConditionVerdict
 from sot_tui.fleet.planned.values import PlannedTask  # noqa: TC001  (decoding uses it)
 
@@ -16,12 +19,15 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
 
-WAITING, STARTING, FAILED, RUNNING = "waiting", "starting", "failed", "running"
+WAITING = "waiting"
+STARTING = "starting"
+FAILED = "failed"
+RUNNING = "running"
 _FILE_BYTES = 1 << 26
 
 
 class KeptEnvironment(NamedTuple):
-    """How to find the planner's environment again. It has no variable's value."""
+    """How to find the environment in which the user planned a task. No variable's value is stored."""
 
     pid: int = 0
     """The process that holds the variables, if it also has the `token`."""
@@ -30,40 +36,63 @@ class KeptEnvironment(NamedTuple):
     """Empty if the shell could not be asked."""
     names: tuple[str, ...] = ()
     set_by_hand: tuple[str, ...] = ()
-    """Those to which a new shell gives another value."""
+    """The names among `names` to which a new shell gives another value."""
 
 
 class StoredTask(NamedTuple):
+    """A planned task, with all that the engine needs to start it, or to pick it up again after a restart."""
+
     task: PlannedTask
     stage: str = WAITING
-    """Saved before it is acted on. A task is `RUNNING` until its agent's work has a result, and is then forgotten."""
+    """The stage is saved before it is acted on. A task is `RUNNING` until its agent's work has a result."""
     owns_folder: bool = False
-    """Its folder was free when a start began, so a worktree or an agent that is there now is the task's own."""
+    """The task's folder was free when a start began, so a worktree or an agent that is there now is the task's own."""
     row: str = ""
     verdict: ConditionVerdict = ConditionVerdict()
-    """The one on which it started."""
+    """The verdict on the task's start condition at the time when it started."""
     run_started: float = 0.0
-    """When the process started that was last given the work."""
+    """The start time of the agent process that was last given the work."""
     restarts: int = 0
     keys: tuple[str, ...] = ()
     """The fingerprints of the list's items that it was made of."""
     commit: str = ""
-    """Once it is finished, its checked work."""
+    """The commit with the task's checked work, once it has finished."""
     login: str = ""
-    """Its account, as in `Session.account`."""
+    """The account that the task's agent uses, as in `Session.account`."""
     variables: tuple[tuple[str, str], ...] = ()
     """The few variables of the planner's environment that choose programs and accounts. None holds a secret."""
     size: tuple[int, int] | None = None
     environment: KeptEnvironment = KeptEnvironment()
     lacks: str = ""
-    """Why it was held for its environment. If the user starts it all the same, this is no obstacle."""
+    """What the task's environment lacked when it was held. If the user starts it all the same, this is no obstacle."""
     worked: float = 0.0
     """The seconds that count towards its time limit."""
     was_entered: bool = False
     """The user has entered its terminal, so its agent is left running."""
+    ended_exchanges: tuple[str, ...] = ()
+    """The addresses with which it has exchanged messages without any work. It may not write to them any more."""
+    exchange_ended_at: float = 0.0
+    """A prompt after this time lets it write to them again."""
+    other: TaskAgent | None = None
+    """How to start `task.other_agent`."""
+
+    def give_to(self, agent: TaskAgent, other: TaskAgent | None = None) -> StoredTask:
+        task = self.task._replace(
+            agent=agent.key, account=agent.account, arguments=agent.arguments, other_agent=other.key if other else ""
+        )
+        return self._replace(task=task, login=agent.login, other=other)
+
+    def swap_agents(self) -> StoredTask | None:
+        """Return the task as its other agent would run it; None if it has none, or a start has already begun."""
+        if self.other is None or self.owns_folder:
+            return None
+        task = self.task
+        return self.give_to(self.other, TaskAgent(task.agent, task.account, task.arguments, self.login))
 
 
 class TaskFileContents(NamedTuple):
+    """The contents of `tui/tasks.json`. `tasks` are those that wait, start, or run without a result yet."""
+
     tasks: tuple[StoredTask, ...]
     plans: tuple[str, ...] = ()
     """The ids of the latest plans, so that a repeated command is recognised."""
@@ -73,6 +102,25 @@ class TaskFileContents(NamedTuple):
     @property
     def planned(self) -> dict[str, PlannedTask]:
         return {stored.task.id: stored.task for stored in self.tasks if stored.stage != RUNNING}
+
+    @property
+    def started(self) -> dict[str, StartedTask]:
+        """The tasks that have a terminal, by their agent's id."""
+        started = {}
+        for group, is_looked_after in ((self.finished, False), (self.tasks, True)):
+            for stored in group:
+                task = stored.task
+                if stored.row and stored.stage == RUNNING:
+                    started[make_terminal_agent_id(stored.row)] = StartedTask(
+                        task.id,
+                        identify_list(task),
+                        is_looked_after,
+                        stored.run_started,
+                        task.prompt_id,
+                        task.planned_at,
+                        stored.ended_exchanges,
+                    )
+        return started
 
 
 def task_file_path(environ: Mapping[str, str]) -> str:
@@ -84,7 +132,7 @@ def _open_file(home: CommHome, environ: Mapping[str, str]) -> JsonFile:
 
 
 def read_task_file(home: CommHome, environ: Mapping[str, str]) -> TaskFileContents:
-    """Raises UnreadableError, also for a damaged file."""
+    """Read the planned tasks. A missing file has none. Raises UnreadableError, also for a damaged file."""
     parse = partial(decode_stored, TaskFileContents)
     return _open_file(home, environ).read_or_default_only_if_missing(parse, TaskFileContents(()))
 

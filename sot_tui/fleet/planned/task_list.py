@@ -21,7 +21,9 @@ BY_USER = "by you"
 """Why a line in `TaskList.skip` is left out."""
 
 _ITEM = re.compile(r"(?:[-*+•◦▪‣●○–—]|\d{1,4}[.)])\s+\S|(?P<box>[-*]?\s*\[[ xX]\]|[☐⬜])")
+"""The start of a list item, such as `- Fix it`, `2. Fix it` or `[ ] Fix it`."""
 _FILE = re.compile(r"""(?i)@?(["']?)((?:[~.]?/[^\n]*|\S+)\.(?:md|markdown|txt)|(?:\S*/)?(?-i:TODO))\1""")
+"""The path of a task list, such as `@notes/plan.md`, `"./my tasks.txt"` or `TODO`."""
 
 
 class ListedTask(NamedTuple):
@@ -31,11 +33,13 @@ class ListedTask(NamedTuple):
 
 
 class TaskList(NamedTuple):
+    """A list of tasks as the user gave it, with their choices about how to read it."""
+
     text: str = ""
-    """Empty to have the engine read `path`."""
+    """The list itself. If it is empty, the engine reads the file at `path`."""
     path: str = ""
     run: str = ""
-    """One of `RUNS`. Like `nested`, it is empty to go by the list's shape."""
+    """One of `RUNS`. `nested` is one of `NESTINGS`. If either is empty, the list's shape decides."""
     nested: str = ""
     skip: tuple[int, ...] = ()
     """The lines to leave out."""
@@ -44,12 +48,14 @@ class TaskList(NamedTuple):
 
 
 class ListLine(NamedTuple):
+    """What became of one item of a list: a task, a step of a task, or nothing."""
+
     line: int
     title: str
     left_out: str = ""
-    """Why it is not planned."""
+    """Why the item is not planned; empty if it is."""
     is_step: bool = False
-    """It is a part of the task above it."""
+    """The item is a part of the task above it, not a task of its own."""
 
     @property
     def is_task(self) -> bool:
@@ -60,9 +66,9 @@ class ListReport(NamedTuple):
     """How a list was read."""
 
     source: TaskList
-    """With the choices that were made. It has a text only if the engine read the file."""
+    """The list, with the choices that were made. It has a text only if the engine read the file."""
     lines: tuple[ListLine, ...]
-    """The tasks among them are in the order of the plan's."""
+    """The list's items. Those that are tasks have the same order as the tasks of the plan."""
     note: str = ""
     first_nested: int = 0
     """The line of the first nested item; 0 if there is none."""

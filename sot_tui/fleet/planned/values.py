@@ -18,7 +18,7 @@ PROMPT_CHARS = 100_000
 """The longest prompt or task that is accepted."""
 MAX_TASKS = 500
 MAX_TASK_CHARS = 2_000_000
-"""For all planned tasks together, because they share one file."""
+"""The limit for the text of all planned tasks together, because they share one file."""
 TITLE_CHARS = 200
 STARTING_NOTE = "starting"
 
@@ -48,13 +48,15 @@ class PlannedTask(NamedTuple):
     note: str = ""
     """More about the wait, such as "next" or "held: shop/tax failed its check"."""
     is_held: bool = False
-    """Its predecessor has stopped."""
+    """Something other than time is in the task's way, such as a predecessor that has stopped. `note` says what."""
     held_since: float = 0.0
-    """Since when it needs the user; 0 if it does not."""
+    """Since when the task has needed the user; 0 if it does not."""
     list_title: str = ""
-    """Its heading, bold lead or first line in the user's list. Its agent keeps it, as `RowSnapshot.title`."""
+    """The task's heading, bold lead or first line in the user's list. Its agent keeps it, as `RowSnapshot.title`."""
     time_limit: int = 0
-    """The seconds that it may work before it is stopped; 0 for no limit."""
+    """The seconds that the task may work before it is stopped; 0 for no limit."""
+    other_agent: str = ""
+    """The agent that takes it if its own cannot, as at a usage limit."""
 
     @property
     def has_worktree(self) -> bool:
@@ -87,13 +89,28 @@ class PlanWarning(NamedTuple):
     topic: str
     problem: str
     remedy: str = ""
-    """Empty where a dashboard and a command each have their own."""
+    """What the user can do about it. Empty where a dashboard and a command each give their own advice."""
     line: int = 0
     """The line of the list that it is about."""
+    agent: str = ""
+    """The agent that it is about."""
 
 
-TRUST, MODE, SETUP, CHECK, MACHINE, REFUSAL = "trust", "mode", "set-up", "check", "machine", "refusal"
-NESTING, PROSE, OUTWARD, RED_TEST, COMMAND, FILES = "nesting", "prose", "outward", "red test", "command", "files"
+TRUST = "trust"
+MODE = "mode"
+SANDBOX = "sandbox"
+SETUP = "set-up"
+CHECK = "check"
+MACHINE = "machine"
+REFUSAL = "refusal"
+NESTING = "nesting"
+PROSE = "prose"
+OUTWARD = "outward"
+RED_TEST = "red test"
+DEPENDENCY = "dependency"
+TABLE = "table"
+COMMAND = "command"
+FILES = "files"
 """The values of `PlanWarning.topic`."""
 DOUBTS = frozenset({NESTING, PROSE})
 """A list with one of these warnings is planned only once the user has said how to read it."""
@@ -118,7 +135,9 @@ def parse_tries(text: str) -> int:
 
 def parse_time_limit(text: str) -> int:
     """Return the seconds of a limit, or 0 for `none`. Raises UsageError, also for a number with no unit."""
-    secs = 0 if text in {"none", "0"} else None if text.strip().isdigit() else parse_seconds(text)
+    if text in {"none", "0"}:
+        return 0
+    secs = None if text.strip().isdigit() else parse_seconds(text)
     if secs is None:
         raise UsageError("give the time limit as in 45m, 2h or 1h30m, or none")
     return secs

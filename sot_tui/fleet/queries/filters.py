@@ -6,7 +6,7 @@ from sot_tui.base import user_input
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.checks.current import get_check_to_show
 from sot_tui.fleet.checks.wording import describe_check
-from sot_tui.fleet.overview import AgentListEntry, AgentListSection
+from sot_tui.fleet.overview import UNMERGED_SECTIONS, AgentListEntry
 from sot_tui.fleet.status.display import AgentDisplayStatus, build_display_status
 
 if TYPE_CHECKING:
@@ -32,10 +32,12 @@ def parse_filter(text: str, fields: frozenset[str] = _FILTER_FIELDS) -> tuple[Fi
     for word in text.casefold().split():
         bare = user_input.parse_handle(word.removeprefix("!"))
         field, colon, value = bare.partition(":")
-        has_field = bool(colon) and field in fields
+        if not (colon and field in fields):
+            field = ""
+            value = bare
         # An incomplete term (`!`, `state:`) is ignored, because the user is still typing it.
-        if value if has_field else bare:
-            parsed.append(FilterTerm(field if has_field else "", value if has_field else bare, word.startswith("!")))
+        if value:
+            parsed.append(FilterTerm(field, value, negated=word.startswith("!")))
     return tuple(parsed)
 
 
@@ -68,13 +70,17 @@ def _matches_all_terms(
 
 
 def _matches_term(term: FilterTerm, entry: AgentListEntry, status: AgentDisplayStatus, now: float) -> bool:
-    agent, check = entry.agent, get_check_to_show(entry.agent, now)
+    """Return whether an entry matches a term, ignoring negation. A field matches by prefix, plain text anywhere."""
+    agent = entry.agent
+    check = get_check_to_show(entry.agent, now)
     if term.field == "host":
         return any(name.casefold().startswith(term.text) for name in (agent.host, entry.machine))
     if term.field == "is":
-        section = entry.sort_key[0]
+        section = entry.sort_key.section
         words = [section.label, section.name.lower(), check.state.value if check else ""]
-        words += ["inactive", "quiet"] * (section is AgentListSection.UNMERGED)  # scripts have always found them so
+        if section in UNMERGED_SECTIONS:
+            # Releases listed such work as a need until it was seen, and then under the other names.
+            words += ["unmerged", "needs"] if entry.why else ["unmerged", "inactive", "quiet"]
         return any(word.startswith(term.text) for word in words)
     states = (entry.state.value, status.word, entry.state_label.lower())
     if term.field == "state":
@@ -92,7 +98,7 @@ def _matches_term(term: FilterTerm, entry: AgentListEntry, status: AgentDisplayS
         agent.host,
         agent.repo,
         entry.mark.note,
-        describe_check(check),
+        describe_check(check, entry.task),
         check.summary if check else "",
     )
     return any(term.text in text.casefold() for text in texts)

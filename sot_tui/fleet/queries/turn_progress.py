@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet import notice_policy
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.wording import describe_check, describe_check_in_full
+from sot_tui.fleet.lifecycle.phases import Cause, Phase
+from sot_tui.fleet.lifecycle.status import decide_agent_phase, get_task_status
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.turns import is_between_turns
 from sot_tui.fleet.values import Fleet, State
@@ -29,12 +30,6 @@ class TurnWaitStatus(NamedTuple):
     text: str = ""
 
 
-def does_new_mail_start_turn(agent: AgentView) -> bool:
-    """Return whether this agent gets notified of new mail, which makes it start a turn."""
-    has_channel = agent.is_registered and agent.session and agent.session.door
-    return bool(has_channel) or notice_policy.is_notified_by_typed_prompt(agent)
-
-
 def check_whether_turn_has_ended(
     fleet: Fleet, agent: AgentView, now: float, *, turn_is_due: bool, awaits_reply: bool
 ) -> TurnWaitStatus:
@@ -42,31 +37,46 @@ def check_whether_turn_has_ended(
 
     The agent is not done while unread mail is about to start a turn, or while prompts are queued for it.
     """
-    status, evidence = build_display_status(fleet, agent, now), agent.evidence
+    status = build_display_status(fleet, agent, now)
+    evidence = agent.evidence
     words = ": ".join(filter(None, (status.word, "it has unread messages" if turn_is_due else status.summary)))
     if status.state is State.YOU:
         return TurnWaitStatus("no answer yet", None if agent.is_live(now) else "ended", "nobody is there")
     if status.state in {State.ENDED, State.STALE}:
         return TurnWaitStatus(words, "ended", status.summary)
-    if is_between_turns(agent, now) and not (awaits_reply or turn_is_due):
+    task = None if awaits_reply or turn_is_due else get_task_status(fleet, agent, now)
+    if task and task.cause is Cause.WAKE_UP:
+        return TurnWaitStatus(words)
+    if task and task.cause is Cause.DEAD_END:
+        return TurnWaitStatus(words, "blocked", task.reason)
+    is_wait_over = task is not None and status.state is State.WAITING and task.phase is not Phase.WORKING
+    if is_wait_over or (is_between_turns(agent, now) and not (awaits_reply or turn_is_due)):
         queue = agent.queue
         return TurnWaitStatus(words, None if queue.prompts and not queue.paused else "done", status.summary)
     if evidence.link.gone and not evidence.best_status_report.state:  # the dashboard still shows its last turn's result
         return TurnWaitStatus(words, "ended", "its session has ended")
     is_retried = status.state is State.ERROR and agent.will_continue(now)
-    is_about_to_work = turn_is_due and not (evidence.best_status_report.is_blocked or evidence.screen.is_blocked)
-    return TurnWaitStatus(words, None if is_about_to_work or is_retried else _STOPPED.get(status.state), status.summary)
+    has_dialog = evidence.best_status_report.is_blocked or evidence.screen.is_blocked
+    is_about_to_work = turn_is_due and not has_dialog
+    outcome = None if is_about_to_work or is_retried else _STOPPED.get(status.state)
+    return TurnWaitStatus(words, outcome, status.summary)
 
 
-def include_check(turn: TurnWaitStatus, agent: AgentView, now: float) -> TurnWaitStatus:
-    """Extend the wait for a finished turn to its check and its tries."""
+def include_check(turn: TurnWaitStatus, fleet: Fleet, agent: AgentView, now: float) -> TurnWaitStatus:
+    """Extend the wait for a finished turn until its task has a result: past its check and its tries."""
     check = get_current_check(agent, now)
     if turn.outcome != "done" and not (turn.outcome == "ended" and check):
         return turn
     if agent.check is None:
         reason = "it needs the background service, and a project that checks each turn or spawn --tries"
         return turn._replace(outcome="failed", text=f"not checked: {reason}")
-    if check is None or not check.is_final:
+    task = decide_agent_phase(fleet, agent, now)
+    if check is None and task.phase in {Phase.NEEDS_YOU, Phase.REJECTED}:
+        return TurnWaitStatus(task.reason, "failed", task.reason)
+    if check is None or not check.is_final or task.is_under_way:
         return TurnWaitStatus(describe_check(check) or "no finished turn has been checked yet")
-    text = describe_check_in_full(check)
-    return TurnWaitStatus(text, "done" if check.state in {CheckState.PASSED, CheckState.NO_CHANGES} else "failed", text)
+    text = describe_check_in_full(check, task)
+    if task.cause is Cause.QUESTION:
+        return TurnWaitStatus(text, "blocked", text)
+    has_passed = task.is_sound and check.state in {CheckState.PASSED, CheckState.NO_CHANGES}
+    return TurnWaitStatus(text, "done" if has_passed else "failed", text)

@@ -11,14 +11,17 @@ from types import MappingProxyType
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.evidence import NONE, REGISTRY, derive_lasting_state
+from sot_tui.fleet.lifecycle.phases import Cause, Phase
+from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.status.stopped_agents import is_first_to_hit_usage_limit
+from sot_tui.fleet.status.stopped_agents import is_first_to_hit_usage_limit, list_agents_with_same_expired_login
 from sot_tui.fleet.values import BETWEEN_TURNS, MAIL, AgentStateWhenSnoozed, Fleet, RegistryLockPhase, State
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.lifecycle.phases import TaskStatus
 
 
 _STOPPED = frozenset({State.BLOCKED, State.ERROR, State.INTERRUPTED})
@@ -36,6 +39,7 @@ class AttentionReason(Enum):
     INTERRUPTED = "its turn was cut off"
     UNDELIVERED = "a queued prompt could not be delivered"
     HELD = "its task cannot start"
+    STALLED = "its task is not finished, and will not go on by itself"
     FEEDBACK = "its pull request has failed checks or new comments"
     DONE = "it is done and nobody has viewed it"
     MAIL = "you have a new message"
@@ -76,13 +80,17 @@ def get_reason_agent_needs_user(fleet: Fleet, agent: AgentView, now: float) -> A
 
 def capture_state_for_snooze(agent: AgentView) -> AgentStateWhenSnoozed:
     """Record the agent's state, mail and pull request feedback. The snooze ends when any of them changes."""
-    status, entry = derive_lasting_state(agent.evidence), agent.entry
+    status = derive_lasting_state(agent.evidence)
+    entry = agent.entry
     if status.source in {REGISTRY, NONE} or status.fact:
-        state, stamp = entry.state.value if entry.state else "", entry.status_at
+        state = entry.state.value if entry.state else ""
+        stamp = entry.status_at
     else:
         newest_question = agent.mailed_questions[-1].id if status.source == MAIL else ""
-        state, stamp = status.state.value, newest_question or f"{status.since}"
-    if (pull := agent.pull_request.pull) and pull.new_feedback:
+        state = status.state.value
+        stamp = newest_question or f"{status.since}"
+    pull = agent.pull_request.pull
+    if pull and pull.new_feedback:
         stamp = f"{stamp} {pull.feedback_at}"
     return AgentStateWhenSnoozed(state, stamp, agent.mail.unseen_count, agent.mail.oldest_unseen_at)
 
@@ -97,11 +105,44 @@ def get_attention_item_ignoring_snooze(fleet: Fleet, agent: AgentView, now: floa
     if agent.is_user:
         since = parse_timestamp(agent.mail.oldest_unseen_at)
         return AttentionItem(agent, AttentionReason.MAIL, since) if agent.mail.unseen_count else None
-    if task := agent.planned:
+    task = agent.planned
+    if task:
         return AttentionItem(agent, AttentionReason.HELD, task.held_since) if task.held_since else None
+    if agent.status(now).is_logged_out and list_agents_with_same_expired_login(fleet, agent, now)[0].id != agent.id:
+        return None  # one login is one need
+    need = _find_need_of_agent(fleet, agent, now)
+    task_status = get_task_status(fleet, agent, now)
+    return _follow_phase(agent, task_status, need) if task_status else need
+
+
+def _follow_phase(agent: AgentView, task: TaskStatus, need: AttentionItem | None) -> AttentionItem | None:
+    """Return the need of an agent that has a task. `need` is what its state alone would give."""
+    why = need.why if need else None
+    if task.phase is Phase.REJECTED or task.cause is Cause.RESUMING:
+        return None
+    if task.phase is Phase.WORKING:  # a limit is news even if it passes, and a stuck prompt stays so
+        return need if why in {AttentionReason.LIMITED, AttentionReason.UNDELIVERED} else None
+    if task.phase is not Phase.NEEDS_YOU or task.is_users_doing:
+        return need
+    if task.cause is Cause.LIMIT:  # one need stands for all the agents at a limit
+        return need
+    if why not in {None, AttentionReason.DONE, AttentionReason.DEAF}:
+        return need
+    if task.is_finished:  # unlike a result without a problem, it stays a need after the user has looked at it
+        finished_at = agent.check.finished_at if agent.check else task.since
+        return AttentionItem(agent, AttentionReason.DONE, finished_at or None)
+    return AttentionItem(agent, AttentionReason.STALLED, task.since or None)
+
+
+def _find_need_of_agent(fleet: Fleet, agent: AgentView, now: float) -> AttentionItem | None:
+    """Return the most urgent need that an agent's own state gives, whatever its task's phase is."""
     status = agent.status(now)
-    state, row, pull = status.reported, agent.row, agent.pull_request.pull
+    state = status.reported
+    row = agent.row
+    pull = agent.pull_request.pull
+    # All agents of a plan stop at its limit together, so only the first of them is a need.
     is_stopped = state in _STOPPED or (state is State.LIMITED and is_first_to_hit_usage_limit(fleet, agent, now))
+    # A stop that a queued "continue" will end does not need the user.
     if is_stopped and not (agent.queue.continuation and status.is_temporary_stop):
         return AttentionItem(agent, AttentionReason[state.name], status.since)
     if row and state is State.ENDED and (row.crashed or row.interrupted):
@@ -111,8 +152,7 @@ def get_attention_item_ignoring_snooze(fleet: Fleet, agent: AgentView, now: floa
         return AttentionItem(agent, AttentionReason.UNDELIVERED, agent.stuck_queue.prompts[0].queued_at)
     if pull and pull.new_feedback and status.state in BETWEEN_TURNS:
         return AttentionItem(agent, AttentionReason.FEEDBACK, pull.feedback_at or None)
-    will_retry = agent.check and agent.check.will_retry
-    if state is State.DONE and agent.is_local and agent.has_unseen_result(now) and not will_retry:
+    if state is State.DONE and agent.is_local and agent.has_unseen_result(now):
         return AttentionItem(agent, AttentionReason.DONE, status.since)
     if agent.mail.unread and status.is_offline:
         return AttentionItem(agent, AttentionReason.DEAF, parse_timestamp(agent.entry.last_seen))
@@ -156,6 +196,7 @@ def compute_dashboard_header_counts(fleet: Fleet, now: float) -> DashboardHeader
     for agent in get_roster(fleet):
         status = agent.status(now)
         by_state[status.state] += 1
-        doubted += status.state is State.WORKING and status.is_doubted
+        if status.state is State.WORKING and status.is_doubted:
+            doubted += 1
     mail = fleet.get_mail(fleet.operator).unseen_count
     return DashboardHeaderCounts(len(collect_attention_items(fleet, now)), MappingProxyType(by_state), mail, doubted)

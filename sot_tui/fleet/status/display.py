@@ -4,7 +4,13 @@ from __future__ import annotations
 
 from sot_tui.base.clock import format_age, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet.status.stopped_agents import is_first_to_hit_usage_limit, list_agents_at_same_usage_limit
+from sot_tui.fleet.lifecycle.phases import Cause
+from sot_tui.fleet.lifecycle.status import get_task_status
+from sot_tui.fleet.status.stopped_agents import (
+    is_first_to_hit_usage_limit,
+    list_agents_at_same_usage_limit,
+    list_agents_with_same_expired_login,
+)
 from sot_tui.fleet.terminals import ACTIVE_PHASES
 from sot_tui.fleet.usage import format_local_time, format_usage_limit_summary
 from sot_tui.fleet.values import BETWEEN_TURNS, Fleet, State
@@ -14,6 +20,8 @@ from sot_tui.github.values import MERGED
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
 
+_UNSEEN_CAUSES = frozenset({Cause.WAKE_UP, Cause.DEAD_END, Cause.NO_TURN, Cause.REJECTED})
+"""The causes that an agent's state does not reveal, so that the summary must name them."""
 DONE_ON_OTHER_MACHINE = "done, its machine clears it"
 """The summary of a finished agent on another machine."""
 
@@ -33,7 +41,7 @@ class AgentDisplayStatus(NamedTuple):
 def build_display_status(fleet: Fleet, agent: AgentView, now: float) -> AgentDisplayStatus:
     """Return the state, summary and age that the list displays for an agent."""
     derived = agent.status(now)
-    state, summary = derived.state, derived.summary
+    state = derived.state
     if state is State.YOU:
         return _build_status_for_users_own_inbox(agent)
     if agent.entry.malformed:
@@ -42,21 +50,9 @@ def build_display_status(fleet: Fleet, agent: AgentView, now: float) -> AgentDis
         )
     if state is State.STALE:
         return _build_stale_agent_status(agent, now)
-    if state is State.LIMITED:
-        others = (
-            len(list_agents_at_same_usage_limit(fleet, agent, now))
-            if is_first_to_hit_usage_limit(fleet, agent, now)
-            else 0
-        )
-        summary = _describe_limit(agent, now) + f", with {others} more" * bool(others)
-    elif fleet.allowed and fleet.has_allowed(agent.all_requests):
-        summary = f"Allowed, and waits for a place: {summary}"
-    elif agent.stuck_queue and state in {State.DONE, State.IDLE, State.WAITING, State.SILENT, State.WORKING}:
-        queue = agent.stuck_queue
-        summary = f"a prompt was not delivered: {queue.waiting}" if queue.waiting else queue.paused
-    elif agent.stuck_queue and state is State.INTERRUPTED and agent.stuck_queue.paused.startswith("held: "):
-        summary = agent.stuck_queue.paused
-    if (retry := agent.queue.continuation) and retry.retry and derived.is_temporary_stop and derived.until < retry.at:
+    summary = _choose_summary(fleet, agent, now)
+    retry = agent.queue.continuation
+    if retry and retry.retry and derived.is_temporary_stop and derived.until < retry.at:
         summary = f"retry {retry.retry} of {retry.max_retries} at {format_local_time(retry.at, now)}: {derived.summary}"
     if derived.is_doubted:
         return AgentDisplayStatus(state, "working?", summary, derived.since, doubtful=True)
@@ -68,6 +64,8 @@ def build_display_status(fleet: Fleet, agent: AgentView, now: float) -> AgentDis
             derived.since,
             doubtful=True,
         )
+    if agent.evidence.session.ended_commands:
+        summary = " · ".join(filter(None, (f"Ended {agent.evidence.session.ended_commands}", summary)))
     row = agent.row
     if row is not None and state is not State.ENDED and row.phase not in ACTIVE_PHASES and not agent.is_resting:
         summary = " · ".join(filter(None, (row.phase, row.error, summary)))
@@ -76,12 +74,49 @@ def build_display_status(fleet: Fleet, agent: AgentView, now: float) -> AgentDis
     return AgentDisplayStatus(state, state.value, summary, derived.since, dim)
 
 
+def _choose_summary(fleet: Fleet, agent: AgentView, now: float) -> str:
+    """Return an agent's summary. A limit, an expired login or a stuck prompt comes before what it last said."""
+    derived = agent.status(now)
+    state = derived.state
+    queue = agent.stuck_queue
+    if state is State.LIMITED:
+        return _describe_limit(agent, now) + _describe_others_at_limit(fleet, agent, now)
+    if derived.is_logged_out:
+        return _describe_expired_login(fleet, agent, now)
+    if fleet.allowed and fleet.has_allowed(agent.all_requests):
+        return f"Allowed, and waits for a place: {derived.summary}"
+    if queue and state in {State.DONE, State.IDLE, State.WAITING, State.SILENT, State.WORKING}:
+        return f"a prompt was not delivered: {queue.waiting}" if queue.waiting else queue.paused
+    if queue and state is State.INTERRUPTED and queue.paused.startswith("held: "):
+        return queue.paused
+    return _describe_phase(fleet, agent, now) or derived.summary
+
+
+def _describe_phase(fleet: Fleet, agent: AgentView, now: float) -> str:
+    task = get_task_status(fleet, agent, now)
+    return task.reason.removeprefix("it ") if task and task.cause in _UNSEEN_CAUSES else ""
+
+
 def _describe_limit(agent: AgentView, now: float) -> str:
     status = agent.status(now)
     summary = format_usage_limit_summary(status.until, status.summary, now)
     if not agent.will_continue(now):
         return summary
     return "about to continue" if status.has_usage_limit_reset(now) else f"{summary}, then continues"
+
+
+def _describe_expired_login(fleet: Fleet, agent: AgentView, now: float) -> str:
+    first, *others = list_agents_with_same_expired_login(fleet, agent, now)
+    summary = agent.status(now).summary
+    return f"{len(others) + 1} agents need a new login: {summary}" if others and first.id == agent.id else summary
+
+
+def _describe_others_at_limit(fleet: Fleet, agent: AgentView, now: float) -> str:
+    """Return ", with 2 more" for the agent that stands for all those at its plan's limit, and "" for the others."""
+    if not is_first_to_hit_usage_limit(fleet, agent, now):
+        return ""
+    others = list_agents_at_same_usage_limit(fleet, agent, now)
+    return f", with {len(others)} more" if others else ""
 
 
 def _build_status_for_users_own_inbox(agent: AgentView) -> AgentDisplayStatus:
@@ -93,13 +128,15 @@ def _build_status_for_users_own_inbox(agent: AgentView) -> AgentDisplayStatus:
 
 
 def _build_stale_agent_status(agent: AgentView, now: float) -> AgentDisplayStatus:
+    """Return the status of an agent that is no longer seen, with its unread mail and its last state."""
     last_seen = parse_timestamp(agent.entry.last_seen)
     parts = [f"last seen {format_age(now - last_seen)} ago" if last_seen is not None else "never seen"]
     unread = agent.mail.unread
     if unread:
         parts.insert(0, f"{unread} unread")
     if agent.entry.state is not None and agent.entry.state is not State.IDLE:
-        parts.append(f"was {agent.entry.state.value}{': ' + agent.entry.summary if agent.entry.summary else ''}")
+        summary = f": {agent.entry.summary}" if agent.entry.summary else ""
+        parts.append(f"was {agent.entry.state.value}{summary}")
     return AgentDisplayStatus(State.STALE, State.STALE.value, " · ".join(parts), last_seen, doubtful=True)
 
 

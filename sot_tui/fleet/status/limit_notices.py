@@ -35,15 +35,19 @@ def find_unreported_usage_limits(
     A plan is reported once until its limit resets, even if more of its agents stop in the meantime.
     """
     for plan, stopped in group_usage_limited_agents_by_plan(fleet, now).items():
-        agent, verdict = stopped[0], stopped[0].status(now)
-        since, prefix = verdict.since or 0.0, f"limit:{plan.agent}:{plan.account!a}"
-        ends = (
-            end for name, _, end in (key.rpartition(":") for key in reported_keys) if name == prefix and end.isdecimal()
-        )
+        agent = stopped[0]
+        verdict = agent.status(now)
+        since = verdict.since or 0.0
+        prefix = f"limit:{plan.agent}:{plan.account!a}"
+        # A key ends with the time at which its limit was expected to reset.
+        split_keys = (key.rpartition(":") for key in reported_keys)
+        ends = (end for name, _, end in split_keys if name == prefix and end.isdecimal())
         is_due = not plan.host and SETTLE_SECS <= now - since < _LIMIT_SECS
         if is_due and all(float(end) < since for end in ends):
             end = max(verdict.until or since + _LIMIT_SECS, since + 60)
-            names = labels.display_name(fleet, agent) + (f" and {len(stopped) - 1} more" if stopped[1:] else "")
+            names = labels.display_name(fleet, agent)
+            if len(stopped) > 1:
+                names += f" and {len(stopped) - 1} more"
             message = f"{names}: {usage.format_usage_limit_summary(verdict.until, verdict.summary, now)}"
             yield UsageLimitNotice(
                 f"{prefix}:{end:.0f}",

@@ -13,7 +13,10 @@ if TYPE_CHECKING:
     from sot_tui.base.git.status import GitStatus
     from sot_tui.comm.home import CommHome
 
-AFTER_CHECK, RUNNING, DONE, FAILED = "after_check", "running", "done", "failed"
+AFTER_CHECK = "after_check"
+RUNNING = "running"
+DONE = "done"
+FAILED = "failed"
 
 
 class AgentReview(NamedTuple):
@@ -22,7 +25,7 @@ class AgentReview(NamedTuple):
     id: str = ""
     state: str = ""
     reviewer: str = ""
-    """The agent's key. Empty until the review starts, if the user chose none."""
+    """The reviewing agent's key. Empty until the review starts, if the user chose none."""
     findings: int = 0
     open_findings: int = 0
     """The findings that the user has neither sent nor dropped."""
@@ -74,7 +77,7 @@ NO_REVIEW = AgentReview()
 
 
 def _count_findings(count: int) -> str:
-    return f"{count or 'no'} finding{'s' * (count != 1)}"
+    return "1 finding" if count == 1 else f"{count or 'no'} findings"
 
 
 def review_as_json(review: AgentReview | None) -> dict[str, object] | None:

@@ -1,4 +1,4 @@
-"""Finds the agents that a usage limit has stopped, grouped by plan, and those whose turn was interrupted. No I/O."""
+"""Finds the agents that a usage limit or an expired login has stopped, and those whose turn was cut off. No I/O."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ if TYPE_CHECKING:
 
 
 _last_limited: list[tuple[Fleet, int, dict[UsagePlan, list[AgentView]]]] = []
+"""The last result, with its fleet and second. It also depends on the time, which `cache_last_result` cannot express."""
 
 
 def group_usage_limited_agents_by_plan(fleet: Fleet, now: float) -> Mapping[UsagePlan, list[AgentView]]:
@@ -28,6 +29,7 @@ def group_usage_limited_agents_by_plan(fleet: Fleet, now: float) -> Mapping[Usag
             return plans
 
     def rank(agent: AgentView) -> tuple[bool, bool, float, str]:
+        """Put first the agent that stands for the limit: one without a queued "continue", still limited, and oldest."""
         status = agent.status(now)
         return bool(agent.queue.continuation), status.has_usage_limit_reset(now), status.since or 0.0, agent.mention
 
@@ -41,8 +43,10 @@ def group_usage_limited_agents_by_plan(fleet: Fleet, now: float) -> Mapping[Usag
 def find_usage_plan(agent: AgentView) -> UsagePlan:
     if agent.session:
         return UsagePlan(agent.session.agent, agent.session.account)
-    table = catalog.find_agent_by_app_name(agent.evidence.report.app) or catalog.DEFAULT
-    return UsagePlan(table.key, "", "" if agent.is_local else agent.host or "?")
+    definition = catalog.find_agent_by_app_name(agent.evidence.report.app) or catalog.DEFAULT
+    if agent.is_local:
+        return UsagePlan(definition.key)
+    return UsagePlan(definition.key, host=agent.host or "?")  # an empty host would mean this machine
 
 
 def list_local_usage_limited_agents(fleet: Fleet, now: float) -> list[AgentView]:
@@ -55,6 +59,20 @@ def list_local_interrupted_agents(fleet: Fleet, now: float) -> list[AgentView]:
     """Return the local agents whose turn was interrupted, whether or not they have been restarted."""
     agents = (get_roster(fleet).find_in_terminal(row.id) for row in fleet.rows.values() if row.interrupted)
     return [agent for agent in agents if agent and agent.status(now).reported in {State.INTERRUPTED, State.ENDED}]
+
+
+def list_local_logged_out_agents(fleet: Fleet, now: float) -> list[AgentView]:
+    """Return the local agents whose login was refused, in the order in which that happened."""
+    agents = (agent for agent in get_roster(fleet) if agent.is_local and agent.status(now).is_logged_out)
+    return sorted(agents, key=lambda agent: (agent.status(now).since or 0.0, agent.id))
+
+
+def list_agents_with_same_expired_login(fleet: Fleet, agent: AgentView, now: float) -> list[AgentView]:
+    """Return a logged-out agent together with the others of its account. The first reports the need for all."""
+    if not agent.is_local:
+        return [agent]
+    account = find_usage_plan(agent)
+    return [other for other in list_local_logged_out_agents(fleet, now) if find_usage_plan(other) == account]
 
 
 def list_agents_at_same_usage_limit(fleet: Fleet, agent: AgentView, now: float) -> list[AgentView]:

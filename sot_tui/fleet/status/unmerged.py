@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.fleet.identity_cache import cache_last_result
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -10,16 +11,21 @@ if TYPE_CHECKING:
     from sot_tui.base.git.status import GitStatus
     from sot_tui.fleet.values import Fleet
 
-_cached: list[tuple[Mapping[str, GitStatus], Mapping[str, str]]] = []
+
+def get_git_facts_of_task(fleet: Fleet, folder: str) -> tuple[object, ...]:
+    """Return the parts of a folder's git status that the phase of its task depends on."""
+    git = fleet.git.get(folder)
+    return (find_unmerged_work(fleet).get(folder), git.is_merged, git.clean, git.head) if git else ()
 
 
 def find_unmerged_work(fleet: Fleet) -> Mapping[str, str]:
     """Return {folder: the folder that it is stacked on, or ""}. Cached, since it is called once per agent."""
-    for statuses, found in _cached:
-        if statuses is fleet.git:
-            return found
-    unmerged = {folder: git for folder, git in fleet.git.items() if git.can_merge and git.common != f"{git.top}/.git"}
+    return _find_unmerged_work(fleet.git)
+
+
+@cache_last_result
+def _find_unmerged_work(statuses: Mapping[str, GitStatus]) -> Mapping[str, str]:
+    # A folder that holds the repository's own `.git` is the main checkout, not a worktree.
+    unmerged = {folder: git for folder, git in statuses.items() if git.can_merge and git.common != f"{git.top}/.git"}
     by_branch = {(git.common, git.branch): folder for folder, git in unmerged.items() if git.branch}
-    found = {folder: by_branch.get((git.common, git.base), "") for folder, git in unmerged.items()}
-    _cached[:] = [(fleet.git, found)]
-    return found
+    return {folder: by_branch.get((git.common, git.base), "") for folder, git in unmerged.items()}

@@ -13,8 +13,8 @@ import json
 import re
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents.doors import effects
-from sot_tui.agents.doors.request_form import NO, PERMISSION, QUESTION
+from sot_tui.agents.channels import effects
+from sot_tui.agents.channels.request_form import NO, PERMISSION, QUESTION
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet.values import KEYS
 from sot_tui.notify import sender, text
@@ -33,16 +33,21 @@ FIREBASE_BYTES = 4000
 _OTHER_FIELDS_BYTES = 1000
 """An allowance for field names, ids, tags and the topic name, all twice, and the alert's own fields."""
 _ALERT_BYTES = 100
-_CODE, _ACTION_ID = "0" * 32, "0" * 10
+_CODE = "0" * 32
+_ACTION_ID = "0" * 10
 MAX_BUTTONS = 3
 LABEL_CHARS = 40
-ASK_TO_ALLOW, CONFIRM = "Allow…", "Confirm"
+ASK_TO_ALLOW = "Allow…"
+CONFIRM = "Confirm"
 
 _LASTING = re.compile(
     r"(?i)always (allow|approve|accept|block|deny)|allow (always|all)|(n.?t|not|never) ask (me )?again"
 )
+"""An option that also applies to later requests, such as `Always allow` or `Yes, and don't ask again`."""
 _OPENS_INPUT = re.compile(r"Type (something|your own)|Tell \w+ what|Chat about|Enter a custom|\[.\] ")
-_AT_DESK, _MORE_AT_DESK = "Answer this at your desk.", "To choose anything else, go to your desk."
+"""An option that needs further input, such as `Type something` or the checkbox `[ ] Tests`."""
+_AT_DESK = "Answer this at your desk."
+_MORE_AT_DESK = "To choose anything else, go to your desk."
 _TOO_LONG = "This is too long to show here."
 _ALLOW_AT_DESK = "To allow it, go to your desk."
 
@@ -72,18 +77,20 @@ class PushTitleAndReplyTopic(NamedTuple):
             [{"id": _ACTION_ID, **self._build_ntfy_button_action(label, _CODE)} for label in labels]
         )
         alert = body.encode()[:_ALERT_BYTES].decode(errors="ignore")
-        size = len(
-            _encode_json_like_go([*2 * [self.numbered_title, body, actions], self.numbered_title, alert]).encode()
-        )
+        repeated_fields = [self.numbered_title, body, actions]  # once for Android and once for iOS
+        firebase_fields = [*repeated_fields, *repeated_fields, self.numbered_title, alert]
+        size = len(_encode_json_like_go(firebase_fields).encode())
         return len(body.encode()) <= TEXT_BYTES and size + _OTHER_FIELDS_BYTES <= FIREBASE_BYTES
 
     def _build_ntfy_button_action(self, label: str, code: str) -> dict[str, object]:
-        login = {"headers": headers} if (headers := sender.build_auth_headers(self.answer_topic)) else {}
+        headers = sender.build_auth_headers(self.answer_topic)
+        login = {"headers": headers} if headers else {}
         action = {"action": "http", "method": "POST", "url": self.answer_topic.url, "clear": True, **login}
         return {**action, "label": f"{label} ({self.tag})" if self.tag else label, "body": code}
 
 
 def _encode_json_like_go(value: object) -> str:
+    """Encode JSON as the ntfy server does. Go escapes a few more characters than Python, which takes more bytes."""
     text = json.dumps(value, ensure_ascii=False, separators=(",", ":"))
     return re.sub("[<>&\u2028\u2029]", lambda match: f"\\u{ord(match[0]):04x}", text)
 
@@ -107,15 +114,17 @@ def build_push_content(
 
     With `confirming`, build the second push that asks the user to confirm, if the request needs one.
     """
+    # `door` says how a request is answered. `KEYS` means a dialog that was read from the agent's terminal.
     on_screen = request.door == KEYS
     options = {
         number: label
         for number, label in enumerate(request.options, 1)
         if label.strip() and not _LASTING.search(label) and not (on_screen and _OPENS_INPUT.match(label))
     }
-    lines = (
-        [line for line in (item.strip(" │─╌") for item in request.lines) if line] if on_screen else list(request.lines)
-    )
+    lines = list(request.lines)
+    if on_screen:
+        without_borders = (line.strip(" │─╌") for line in lines)
+        lines = [line for line in without_borders if line]
     option_effects = dict(
         enumerate(request.effects or map(effects.classify_option_effect_by_label, request.options), 1)
     )
@@ -126,10 +135,8 @@ def build_push_content(
             for position, item in options.items()
             if option_effects.get(position) == effects.CHOICE
         }
-    is_question = request.kind == QUESTION and not (
-        (on_screen or request.effects) and effects.ALLOW_ONCE in option_effects.values()
-    )
-    if not is_question:
+    can_allow = bool(on_screen or request.effects) and effects.ALLOW_ONCE in option_effects.values()
+    if request.kind != QUESTION or can_allow:
         first, second = _build_permission_pushes(
             _sanitize_and_join_lines(lines),
             _find_allow_and_deny_options(request, options, option_effects),
@@ -151,11 +158,21 @@ def build_push_content(
 def _build_question_push(
     request: PendingAgentRequest, full_text: str, options: dict[int, str], envelope: PushTitleAndReplyTopic
 ) -> PushContent:
+    """Return the push for a question, with a button for each of the first options.
+
+    A button sends a single option, so for a question with several answers it reads "Only …". A question that would be
+    truncated gets no buttons.
+    """
     labels = _format_button_labels(
         {number: f"Only {label}" if request.several else label for number, label in options.items()}
     )
     has_more = request.several or len(labels) < len(request.options)
-    body = "\n".join([full_text, *([_MORE_AT_DESK] * has_more if labels else [_AT_DESK])])
+    if not labels:
+        body = f"{full_text}\n{_AT_DESK}"
+    elif has_more:
+        body = f"{full_text}\n{_MORE_AT_DESK}"
+    else:
+        body = full_text
     if envelope.can_send_body_untruncated(body, labels.values()):
         return PushContent(body, labels)
     return _build_truncated_push(_TOO_LONG, full_text, {}, envelope)
@@ -184,10 +201,13 @@ def _build_permission_pushes(
 
     If the answer needs no confirmation, the same push is returned twice.
     """
-    (allowing, refusing), (approval, reason) = options, assessment
+    allowing, refusing = options
+    approval, reason = assessment
     first_refusal = dict([*refusing.items()][:1])
+    can_allow = bool(allowing) and approval is not PhoneApprovalLevel.DESK_ONLY
     # A third button leaves less space for text, so drop it if the Yes button would otherwise be lost.
-    for refusals in (refusing, first_refusal) if allowing and approval is not PhoneApprovalLevel.DESK_ONLY else ():
+    refusal_choices = (refusing, first_refusal) if can_allow else ()
+    for refusals in refusal_choices:
         first = second = PushContent(full_text, _format_button_labels(allowing | refusals))
         if approval is PhoneApprovalLevel.CONFIRM:
             (number,) = allowing
@@ -213,6 +233,7 @@ def _build_truncated_push(
 ) -> PushContent:
     """Return a push with the request truncated to what the phone can receive."""
     body = ""
+    # The encoded size depends on the characters, so shorten the text step by step until it fits.
     for size in range(TEXT_BYTES, 0, -50):
         body = "\n".join(filter(None, (note, text.truncate_end(full_text, size), "" if labels else _AT_DESK)))
         if envelope.can_send_body_untruncated(body, labels.values()):

@@ -20,12 +20,16 @@ if TYPE_CHECKING:
 
     from sot_tui.notify.phone.project_paths import ProjectPathChecker
 
-MAX_CHARS, MAX_MATCHES, MAX_FOLDERS = 2000, 500, 8
+MAX_CHARS = 2000
+MAX_MATCHES = 500
+MAX_FOLDERS = 8
 """Limits on the work for one command. A command that exceeds them is not considered harmless."""
 
 _TRUSTED_BIN_PREFIX = re.compile(r"(/usr/bin|/bin|(\./)?(\.?venv/bin|node_modules/\.bin))/(?=[\w.-]+$)")
+"""The folder of a system or project program, as in `/usr/bin/git` or `.venv/bin/pytest`."""
 _SPACES = re.compile(r"[ \t]+")
 _SEPARATOR = re.compile(r"&&|\|\||\|(?!&)|;|\n")
+"""What separates two commands: `&&`, `||`, `|`, `;` or a newline."""
 _REDIRECTION = re.compile(
     r"([12]?>&[12]|([12]?>|<) ?/dev/null)(?=[ \t\n;|]|&&|\Z)"
     r"|&> ?/dev/null *(?=[\n;|]|&&|\Z)"  # in sh, a word after this would be a command of its own
@@ -38,23 +42,30 @@ _WORD_PART = re.compile(
     |\\(?P<escaped>[^\n])""",
     re.VERBOSE,
 )
+"""One piece of a shell word: plain text, a wildcard, a quoted string such as `'a b'`, or an escaped character."""
 
 
 def is_harmless_command(
     line: str, folder: str, project: ProjectPathChecker, user_allow_list: Sequence[str] = ()
 ) -> bool:
     """Return whether a command line that is run in `folder` is known to be harmless."""
+    if len(line) > MAX_CHARS:
+        return False
     try:
-        return len(line) <= MAX_CHARS and _HarmlessCommandChecker(
-            folder, project, user_allow_list
-        ).is_command_line_allowed(line)
+        return _HarmlessCommandChecker(folder, project, user_allow_list).is_command_line_allowed(line)
     except UnsupportedShellSyntax:
         return False
 
 
 class _HarmlessCommandChecker:
+    """Checks one command line, and collects the folders that its `cd` commands may have entered.
+
+    Use a new checker for each line. Whatever the checker does not recognise counts as not harmless.
+    """
+
     def __init__(self, folder: str, project: ProjectPathChecker, user_allow_list: Sequence[str]) -> None:
-        self._project, self._user_allow_list = project, user_allow_list
+        self._project = project
+        self._user_allow_list = user_allow_list
         # A `cd` may fail, be skipped or run in a subshell, so each path must be harmless from every folder so far.
         self._folders = {folder}
 
@@ -85,13 +96,18 @@ class _HarmlessCommandChecker:
         return expanded
 
     def _is_simple_command_allowed(self, words: list[str]) -> bool:
+        """Return whether one program call, without separators and with its wildcards expanded, is harmless."""
         if not words:
             return False
+        # The user's list is tried before anything is stripped, so that an entry can name a path or a wrapper. The
+        # recursion below tries it again on the wrapped command.
         if any(self._matches_user_allow_list(entry, words) for entry in self._user_allow_list):
             return True
-        if prefix := _TRUSTED_BIN_PREFIX.match(words[0]):
+        prefix = _TRUSTED_BIN_PREFIX.match(words[0])
+        if prefix:
             words = [words[0][prefix.end() :], *words[1:]]
-        if (inner := self._strip_wrapper_command(words)) is not None:
+        inner = self._strip_wrapper_command(words)
+        if inner is not None:
             return self._is_simple_command_allowed(inner)
         match words:
             case ["bash" | "sh" | "zsh", "-c" | "-lc", line]:
@@ -118,12 +134,17 @@ class _HarmlessCommandChecker:
             case ["pnpm", "--filter", name, *rest] if re.fullmatch(r"[\w@][\w/-]*", name):
                 return ["pnpm", *rest]
             case _:
-                starts = (count for count in (1, 2) if count < len(words))
-                return next((words[at:] for at in starts if words[at] in LAUNCHERS.get(" ".join(words[:at]), ())), None)
+                # A launcher, such as `npx` or `uv run`, has one or two words and is followed by the tool.
+                for count in (1, 2):
+                    if count < len(words) and words[count] in LAUNCHERS.get(" ".join(words[:count]), ()):
+                        return words[count:]
+                return None
 
     def _is_known_harmless_invocation(self, words: list[str]) -> bool:
+        """Look up the longest program name, such as `git status`, in `PROGRAMS`, and check the remaining arguments."""
         for count in (3, 2, 1):
             name = " ".join(words[:count])
+            # The second test rejects a single quoted word that contains a space, such as "git status".
             if name in PROGRAMS and name.split(" ") == words[:count]:
                 return PROGRAMS[name].are_all_arguments_allowed(words[count:], self._is_allowed_path)
         return False
@@ -135,17 +156,21 @@ class _HarmlessCommandChecker:
             return False
         start = [word.text for word in listed]
         if len(start) > 1 and listed[-1].pattern == "*":
-            more = (re.sub(r"^-(-[\w-]+=?|\w)", "", word) for word in words[len(start) - 1 :])
-            return words[: len(start) - 1] == start[:-1] and all(map(self._is_allowed_path, more))
+            # A trailing `*` allows any further arguments. Each must be an allowed path once its option name is removed.
+            values = (re.sub(r"^-(-[\w-]+=?|\w)", "", word) for word in words[len(start) - 1 :])
+            return words[: len(start) - 1] == start[:-1] and all(map(self._is_allowed_path, values))
         return words == start
 
     def _is_cd_allowed(self, target: str) -> bool:
+        """Return whether `cd target` stays in readable, unprotected folders, and remember those that it may reach."""
         joined = [os.path.join(folder, target) for folder in self._folders]
+        # A shell may resolve `..` before or after it follows symlinks, so both results count.
         reached = {resolve(path) for path in joined for resolve in (os.path.normpath, os.path.realpath)}
         self._folders |= reached
         is_inside = all(
             self._project.is_safe_to_read(path) and not self._project.is_protected(path) for path in reached
         )
+        # A target that starts with - or + is an option or an earlier folder of the shell, which is unknown here.
         return is_inside and not target.startswith(("-", "+")) and len(self._folders) <= MAX_FOLDERS
 
     def _is_allowed_path(self, text: str) -> bool:
@@ -188,7 +213,11 @@ def parse_shell_command(line: str) -> list[list[ShellWord]]:
 
 
 def _read_shell_word(line: str, start: int) -> tuple[ShellWord, int]:
-    text, pattern, has_wildcard, position = "", "", False, start
+    """Read the word at `start`, joining its quoted and unquoted parts. Return it and the position after it."""
+    text = ""
+    pattern = ""
+    has_wildcard = False
+    position = start
     while match := _WORD_PART.match(line, position):
         kind = match.lastgroup or ""
         part = re.sub(r'\\(["$`\\])', r"\1", match[kind]) if kind == "double" else match[kind]

@@ -12,7 +12,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
 ANY_TEXT = r"(?s).*"
-_FLAG, _PATH, _TEXT, _NUMBER = "", "=", ":", "#"
+_FLAG = ""
+_PATH = "="
+_TEXT = ":"
+_NUMBER = "#"
 
 
 class HarmlessProgramArguments(NamedTuple):
@@ -35,22 +38,28 @@ class HarmlessProgramArguments(NamedTuple):
 
     def are_all_arguments_allowed(self, arguments: Sequence[str], is_allowed_path: Callable[[str], bool]) -> bool:
         """Return whether every argument is allowed for this program."""
-        known, operands, first = self._map_options_to_value_kinds(), [], self.first
+        known = self._map_options_to_value_kinds()
+        operands: list[str] = []
+        first = self.first
         if self.first_leads and not (arguments and re.fullmatch(first, arguments[0])):
             return False
         remaining = iter(arguments)
         for argument in remaining:
             if argument == "--":
-                operands += [] if self.forwards else list(remaining)
+                if not self.forwards:
+                    operands.extend(remaining)
             elif argument == "-" or not argument.startswith("-"):
                 operands.append(argument)
-            elif (option := _parse_allowed_option(argument, remaining, known)) is None:
-                return False
             else:
+                option = _parse_allowed_option(argument, remaining, known)
+                if option is None:
+                    return False
                 name, value = option
                 if value and known[name] != _TEXT and not is_allowed_path(value):
                     return False
-                first = "" if name in {"-e", "--regexp", "--files"} and first == ANY_TEXT else first
+                # With these options a search takes no pattern as an operand, so its first operand is a path too.
+                if name in {"-e", "--regexp", "--files"} and first == ANY_TEXT:
+                    first = ""
         if self.most_operands is not None and len(operands) > self.most_operands:
             return False
         if first and operands and not re.fullmatch(first, operands.pop(0)):
@@ -75,12 +84,14 @@ def _parse_allowed_option(argument: str, remaining: Iterator[str], known: dict[s
 
     For combined short options like `-rnA3`, return the last option (`-A`) and its value.
     """
-    if re.fullmatch(r"-[0-9]+", argument):
+    if re.fullmatch(r"-[0-9]+", argument):  # a count, as in `head -20`
         return "", ""
     name, equals, value = argument.partition("=")
     if name not in known:
         for end, letter in enumerate(argument[1:], 2):
-            name, equals, value = f"-{letter}", "", argument[end:]
+            name = f"-{letter}"
+            equals = ""
+            value = argument[end:]
             if name not in known:
                 return None
             if known[name] != _FLAG:

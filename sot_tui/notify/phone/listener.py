@@ -42,8 +42,12 @@ class PhoneTapListener(Thread):
         self, topic: PushTarget, on_message: Callable[[str, str], object], on_status: Callable[[str], object]
     ) -> None:
         super().__init__(name="sot-answers", daemon=True)
-        self._topic, self._on_message, self._on_status = topic, on_message, on_status
-        self._since, self._last_error, self._stopped = "all", "", Event()
+        self._topic = topic
+        self._on_message = on_message
+        self._on_status = on_status
+        self._since = "all"
+        self._last_error = ""
+        self._stopped = Event()
         self._socket: socket.socket | None = None
 
     def stop(self) -> None:
@@ -55,24 +59,32 @@ class PhoneTapListener(Thread):
 
     def run(self) -> None:
         """Listen until stopped. Each new connection resumes after the last message received."""
-        tries, pause, limit = 0, 0.0, RateLimitPause()
+        tries = 0
+        pause = 0.0
+        limit = RateLimitPause()
         with suppress(RuntimeError):  # the event loop that receives the callbacks has closed
             while not self._stopped.wait(pause):
-                started_at, outcome = monotonic(), self._listen_for_taps()
+                started_at = monotonic()
+                outcome = self._listen_for_taps()
                 if outcome.delivered:
-                    tries, limit = 0 if monotonic() - started_at > PAUSES[-1] else min(tries, 3), RateLimitPause()
+                    # A connection that ends again at once must not reset the backoff entirely.
+                    has_lasted = monotonic() - started_at > PAUSES[-1]
+                    tries = 0 if has_lasted else min(tries, 3)
+                    limit = RateLimitPause()
                 else:
                     self._report_status(outcome.failure_description)
                 if outcome.status == http.client.TOO_MANY_REQUESTS:
                     limit = limit.extend_after_http_429(monotonic(), "")
-                pause, tries = max(PAUSES[tries], limit.seconds_left(monotonic())), min(tries + 1, len(PAUSES) - 1)
+                pause = max(PAUSES[tries], limit.seconds_left(monotonic()))
+                tries = min(tries + 1, len(PAUSES) - 1)
 
     def _listen_for_taps(self) -> PushSendResult:
         """Read the topic until the connection ends, and return whether the subscription was accepted."""
         status = 0
         try:
             with _subscribe_to_ntfy_topic(self._topic, f"since={self._since}") as (self._socket, stream):
-                if (status := stream.status) == http.client.OK:
+                status = stream.status
+                if status == http.client.OK:
                     self._report_status("")
                     self._socket.settimeout(SILENCE_SECS)
                     while not self._stopped.is_set() and (line := stream.readline(LINE_BYTES)):
@@ -89,11 +101,11 @@ class PhoneTapListener(Thread):
     def _handle_ntfy_stream_line(self, line: bytes) -> None:
         with suppress(ValueError, RecursionError):
             match json.loads(line):
-                case {"event": "message", "id": str(name), "message": str(code)} if re.fullmatch(
-                    r"(?a)[\w-]{1,64}", name
-                ):
-                    self._since = name
-                    self._on_message(name, code)
+                case {"event": "message", "id": str(message_id), "message": str(code)}:
+                    # The id is untrusted, and goes into the URL of the next connection.
+                    if re.fullmatch(r"(?a)[\w-]{1,64}", message_id):
+                        self._since = message_id
+                        self._on_message(message_id, code)
 
 
 def check_topic_is_readable(topic: PushTarget) -> PushSendResult:

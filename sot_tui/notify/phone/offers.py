@@ -32,7 +32,11 @@ INTERRUPTED = "The daemon stopped while it passed on your answer. If the agent s
 
 @dataclass(slots=True)
 class PushWithButtonsRecord:
-    """The stored record of one push notification with answer buttons (an offer)."""
+    """The stored record of one push notification with answer buttons (an offer).
+
+    `made` is when the push was recorded. `used` means that its buttons no longer work, and `under_way` that a tap was
+    accepted and is being acted on. `taps` holds the ntfy message ids of the taps that have been handled.
+    """
 
     need: str
     """A hash of the request's full content."""
@@ -41,7 +45,7 @@ class PushWithButtonsRecord:
     answers: dict[str, int]
     """Answer numbers, keyed by the hash of each button's code."""
     stands: bool = False
-    """Whether it was delivered and not yet tapped, so that its need is not pushed again."""
+    """Whether the push was delivered and not yet tapped, so that its request is not pushed again."""
     used: bool = False
     under_way: bool = False
     taps: tuple[str, ...] = ()
@@ -65,12 +69,17 @@ class StoredButtons(NamedTuple):
 
 
 class PushedButtonRegistry:
-    """The record of pushes with answer buttons."""
+    """The record of pushes with answer buttons ("offers"), oldest first in `all`.
+
+    A "need" is the key of the agent's request that a push is about, and `waiting` holds the needs that are still open.
+    """
 
     def __init__(self, saved: StoredButtons) -> None:
-        self.all, self.notes = list(saved.offers), list(saved.notes)
-        """The notes are feedback about taps that has yet to be pushed to the user."""
+        self.all = list(saved.offers)
+        self.notes = list(saved.notes)
+        """Feedback about taps that has yet to be pushed to the user, as (title, text) pairs."""
         for offer in self.all:
+            # The previous daemon stopped while it was acting on a tap, so the result is unknown.
             if offer.under_way:
                 self.mark_button_tap_handled(offer, INTERRUPTED)
 
@@ -95,7 +104,8 @@ class PushedButtonRegistry:
         )
         for earlier in self.all:
             if earlier.need == need and earlier.sequence and not earlier.used:  # it may have arrived: replace it
-                offer.sequence, earlier.sequence = earlier.sequence, ""
+                offer.sequence = earlier.sequence
+                earlier.sequence = ""
         self.all.append(offer)
         return offer, list(codes)
 
@@ -103,7 +113,8 @@ class PushedButtonRegistry:
         """Record that the server accepted a push."""
         offer.stands = not offer.used
         for earlier in self.all:
-            earlier.awaits_confirmation &= earlier is offer or earlier.need != offer.need
+            if earlier is not offer and earlier.need == offer.need:
+                earlier.awaits_confirmation = False
 
     def get_requests_awaiting_confirmation(self) -> set[str]:
         """Return the keys of the agent requests whose tapped answer still needs a confirming tap."""
@@ -138,7 +149,9 @@ class PushedButtonRegistry:
         """
         code_hash = hash_secret(code)
         match = next((offer for offer in self.all if code_hash in offer.answers), None)
-        return match if match and message_id not in match.taps and len(match.taps) < MAX_TAPS else None
+        if match is None or message_id in match.taps or len(match.taps) >= MAX_TAPS:
+            return None
+        return match
 
     def accept_button_tap(
         self, offer: PushWithButtonsRecord, message_id: str, waiting: Container[str], now: float
@@ -148,12 +161,27 @@ class PushedButtonRegistry:
         A tap is refused if the buttons were already used or have expired, or if the request is gone. After an accepted
         tap, the caller must act on it and then call `mark_button_tap_handled`.
         """
+        # The clock may have been set back, so a time far in the future also counts as expired.
         is_fresh = abs(now - offer.made) <= BUTTON_TTL_SECS
-        reason = USED if offer.used else GONE if offer.need not in waiting else "" if is_fresh else EXPIRED
+        if offer.used:
+            reason = USED
+        elif offer.need not in waiting:
+            reason = GONE
+        elif is_fresh:
+            reason = ""
+        else:
+            reason = EXPIRED
         offer.taps += (message_id,)
-        for related in [offer] if reason else [related for related in self.all if related.need == offer.need]:
-            related.used, related.stands = True, False
-            related.awaits_confirmation &= bool(reason)
+        if reason:
+            offer.used = True
+            offer.stands = False
+        else:
+            # A request is answered once, so the buttons of its other pushes stop working too.
+            for related in self.all:
+                if related.need == offer.need:
+                    related.used = True
+                    related.stands = False
+                    related.awaits_confirmation = False
         self.mark_button_tap_handled(offer, reason)
         offer.under_way = not reason
         return reason
@@ -161,7 +189,8 @@ class PushedButtonRegistry:
     def mark_button_tap_handled(self, offer: PushWithButtonsRecord, note: str) -> None:
         """Record that a button tap has been handled. A non-empty `note` is queued as feedback for the user's phone."""
         offer.under_way = False
-        self.notes += [(offer.title, note)] if note else []
+        if note:
+            self.notes.append((offer.title, note))
 
 
 def generate_secret_button_code() -> str:

@@ -25,6 +25,7 @@ _CREDENTIALS = re.compile(
     r"|\.(env|ssh|aws|kube|gnupg|netrc|npmrc|pypirc|pgpass|pem|p12|key|tfvars|tfstate)(/|$)"
     r"|(^|[/._-])(credentials?|secrets?|token|passwords?)(\.(json|ya?ml|toml|txt|ini))?$|(^|/)\.?secrets/"
 )
+"""A path that probably holds secrets, such as `.env`, `.ssh/config` or `config/secrets.yml`."""
 _PROTECTED_NAME = re.compile(
     # Agents, editors, Git and most CI services keep their settings under a name that starts with a dot.
     r"\.(?!(gitignore|dockerignore|editorconfig|env\.example|env\.sample)$).*"
@@ -46,7 +47,8 @@ class ProjectPathChecker:
     """Checks paths against an agent's project folder, as it is on disk now."""
 
     def __init__(self, root: str, environ: Mapping[str, str]) -> None:
-        self._environ, self._home = environ, environ.get("HOME") or os.path.expanduser("~")
+        self._environ = environ
+        self._home = environ.get("HOME") or os.path.expanduser("~")
         self.root = root
         self._real_root = os.path.realpath(root) if os.path.isabs(root) else ""
 
@@ -76,6 +78,7 @@ class ProjectPathChecker:
         ):
             return True
         real = PurePath(_normalize_case_and_unicode(os.path.realpath(path)))
+        # A hard link may be another name for a protected file.
         has_other_names = os.path.isfile(path) and os.stat(path).st_nlink > 1
         return (
             has_other_names
@@ -91,8 +94,10 @@ class ProjectPathChecker:
         return [_normalize_case_and_unicode(name) for name in spellings if name]
 
     def _make_relative_to_project_root(self, path: str) -> str | None:
+        if not self._real_root:
+            return None
         full_path = PurePath(path)
-        for folder in reversed((full_path, *full_path.parents)) if self._real_root else ():
+        for folder in reversed((full_path, *full_path.parents)):
             with suppress(OSError):
                 if str(folder) == self._real_root or os.path.samefile(folder, self._real_root):
                     return "/".join(full_path.relative_to(folder).parts)

@@ -22,7 +22,9 @@ if TYPE_CHECKING:
 
 MAX_CHARS = 10_000
 """A longer request is not assessed, since it cannot fit in a push."""
-CREDENTIALS, OUTSIDE, DELETE = "credentials", "outside the project", "delete"
+CREDENTIALS = "credentials"
+OUTSIDE = "outside the project"
+DELETE = "delete"
 
 _RISKY_KEYWORDS = {
     DELETE: r"\b(rm\w{0,4}|rimraf|del|shred|unlink\w*|trash|mkfs|wipe\w*|erase|drop(db)?|truncate|dd|flush(all|db))\b"
@@ -68,6 +70,7 @@ _ESCALATES = RiskAssessment(PhoneApprovalLevel.CONFIRM, "it asks for more rights
 _EDIT_DIALOG = re.compile(
     r"(?m)^(Do you want to (make this edit|create|overwrite) |Would you like to make the following)"
 )
+"""The question of a dialog that asks to change a file, such as `Do you want to create app.py?`"""
 
 
 def assess_risk(
@@ -77,6 +80,8 @@ def assess_risk(
     if sum(map(len, (request.command, *request.lines))) > MAX_CHARS:
         return RiskAssessment(PhoneApprovalLevel.DESK_ONLY)
     try:
+        # Only a request that reports its paths or its command can be found harmless. Any other is just searched for
+        # warning signs, and needs two taps at best.
         if request.action in {"edit", "read"} and request.paths:
             return _assess_file_access_risk(request, project)
         if request.action == "command" and request.command:
@@ -94,8 +99,11 @@ def _assess_file_access_risk(request: PendingAgentRequest, project: ProjectPathC
     files = [os.path.join(request.folder, path) for path in request.paths]
     if not all(map(os.path.isabs, files)):
         return _UNKNOWN
-    signs = [DELETE] * ("+++ /dev/null" in request.lines)
-    signs += [CREDENTIALS] * any(map(project.looks_like_credentials_path, files))
+    signs = []
+    if "+++ /dev/null" in request.lines:  # how a diff shows a deleted file
+        signs.append(DELETE)
+    if any(map(project.looks_like_credentials_path, files)):
+        signs.append(CREDENTIALS)
     # An agent may expand ~, and may resolve `..` before or after it follows symlinks.
     files += [os.path.normpath(path) for path in files]
     is_outside = any(path.startswith("~") for path in request.paths) or not all(map(project.is_inside_project, files))
@@ -103,21 +111,25 @@ def _assess_file_access_risk(request: PendingAgentRequest, project: ProjectPathC
         return _assess_risk_from_warning_signs(signs, is_outside=is_outside)
     if request.action == "edit" and any(map(project.is_protected, files)):
         return RiskAssessment(PhoneApprovalLevel.CONFIRM, "it changes settings, instructions, hooks, Git or CI")
-    return _ESCALATES if request.escalates else _UNKNOWN if project.contains_home_directory else _HARMLESS
+    if request.escalates:
+        return _ESCALATES
+    return _UNKNOWN if project.contains_home_directory else _HARMLESS
 
 
 def _assess_command_risk(
     request: PendingAgentRequest, project: ProjectPathChecker, user_allow_list: Sequence[str]
 ) -> RiskAssessment:
-    command, folder = request.command, request.folder
-    is_placed = os.path.isabs(folder) and project.is_safe_to_read(folder) and not project.contains_home_directory
-    may_be_harmless = is_placed and not request.escalates
+    command = request.command
+    folder = request.folder
+    runs_in_project = os.path.isabs(folder) and project.is_safe_to_read(folder) and not project.contains_home_directory
+    may_be_harmless = runs_in_project and not request.escalates
     if may_be_harmless and harmless_commands.is_harmless_command(command, folder, project):
         return _HARMLESS
     signs = find_risky_keywords("\n".join((command, *request.lines)))
     is_outside = mentions_location_outside_project(command, project.root, folder)
     if signs or is_outside:
         return _assess_risk_from_warning_signs(signs, is_outside=is_outside)
+    # The user's list is tried last, so that it cannot allow a command with a warning sign.
     if may_be_harmless and harmless_commands.is_harmless_command(command, folder, project, user_allow_list):
         return _HARMLESS
     return _ESCALATES if request.escalates else _UNKNOWN
@@ -125,7 +137,7 @@ def _assess_command_risk(
 
 def _assess_risk_from_warning_signs(signs: list[str], *, is_outside: bool) -> RiskAssessment:
     """Forbid approval from the phone if the request shows any sign of danger. Otherwise require a confirmation."""
-    reasons = signs + [OUTSIDE] * is_outside
+    reasons = [*signs, OUTSIDE] if is_outside else signs
     return RiskAssessment(PhoneApprovalLevel.DESK_ONLY, ", ".join(reasons)) if reasons else _UNKNOWN
 
 

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.base.plurals import pluralize
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import ActionGroup, BaseScreen, in_worker
 from sot_tui.screens.changes.findings import FindingTriage
 from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous
-from sot_tui.screens.text_box.box import TextBox
 from sot_tui.work.review.comments import create_empty_comment, format_comments, format_location
 from sot_tui.work.review.values import ReviewComment
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.changes.comments import ReviewComments
     from sot_tui.screens.changes.diff_view import DiffView
     from sot_tui.screens.changes.file_list import ChangedFileList
-    from sot_tui.screens.text_box.attaching import Destination
+    from sot_tui.screens.text_box.box import TextBox
     from sot_tui.screens.window_state import WindowState
 
 _MAX_EDITOR_ROWS = 8
@@ -32,15 +32,19 @@ class CommentEditor:
     """Edits one review comment at a time inside the diff, and saves it after every change."""
 
     def __init__(
-        self, comments: ReviewComments, view: DiffView, redraw_comments: Callable[[], None], destination: Destination
+        self, comments: ReviewComments, view: DiffView, redraw_comments: Callable[[], None], field: TextBox
     ) -> None:
-        self._comments, self._view, self._redraw_comments = comments, view, redraw_comments
-        self.field = TextBox(KeyContext.COMMENT, lambda: [destination], id="comment")
+        self._comments = comments
+        self._view = view
+        self._redraw_comments = redraw_comments
+        self.field = field
         self.editing_id = ""
         """The id of the open comment; empty while the editor is closed."""
 
     def open(self, comment: ReviewComment) -> None:
-        self._comments.by_id[comment.id], self.editing_id, self._view.range_from = comment, comment.id, None
+        self._comments.by_id[comment.id] = comment
+        self.editing_id = comment.id
+        self._view.range_from = None
         self.field.set_text(show.sanitize_for_editing(comment.text))
         self.field.display = True
         self.field.screen.set_focus(self.field, scroll_visible=False)
@@ -48,7 +52,8 @@ class CommentEditor:
 
     def save_typed_text(self) -> None:
         """Save the text of the comment being edited, and resize the text field to fit it."""
-        if key := self.editing_id:
+        key = self.editing_id
+        if key:
             self._comments.save_comment(self._with_typed_text(self._comments.by_id[key]))
             if len(self._view.find_screen_rows_of_comment(key)) != len(self.wrap_comment(key, self._view.code_width)):
                 self._redraw_comments()
@@ -60,7 +65,8 @@ class CommentEditor:
         return comment._replace(text=self.field.text, edited=comment.edited or edits_finding)
 
     async def edit_in_editor(self, window_state: WindowState) -> None:
-        if error := await self.field.edit_in_editor(window_state):
+        error = await self.field.edit_in_editor(window_state)
+        if error:
             window_state.show_error(error)
 
     def close(self, *, is_finished: bool) -> None:
@@ -68,9 +74,13 @@ class CommentEditor:
 
         A new comment stays a draft unless `is_finished` is true.
         """
-        comment, self.editing_id = self._comments.by_id[self.editing_id], ""
+        comment = self._comments.by_id[self.editing_id]
+        self.editing_id = ""
         comment = self._with_typed_text(comment)._replace(draft=comment.draft and not is_finished)
-        (self._comments.save_comment if comment.text.strip() else self._comments.delete_comment)(comment)
+        if comment.text.strip():
+            self._comments.save_comment(comment)
+        else:
+            self._comments.delete_comment(comment)
         if self.field.screen.focused is self.field:
             self.field.screen.set_focus(self._view)
         self.field.display = False
@@ -78,9 +88,12 @@ class CommentEditor:
 
     def place_over_comment(self) -> None:
         """Move and resize the field so that it covers the open comment's rows."""
-        if rows := self._view.find_screen_rows_of_comment(self.editing_id)[1:]:
+        # The first row is the comment's heading, which stays visible.
+        rows = self._view.find_screen_rows_of_comment(self.editing_id)[1:]
+        if rows:
             self.field.styles.offset = (self._view.gutter_width, rows[0] - self._view.scroll_offset.y)
-            self.field.styles.width, self.field.styles.height = self._view.code_width, len(rows)
+            self.field.styles.width = self._view.code_width
+            self.field.styles.height = len(rows)
 
     def wrap_comment(self, key: str, width: int) -> list[str]:
         """Return a comment's heading and text, wrapped to `width`.
@@ -96,10 +109,15 @@ class CommentEditor:
         return [*show.wrap_text(heading, width), *rows]
 
     def _format_heading(self, comment: ReviewComment) -> str:
+        """Return the line above a comment. A finding names its file too if that file is not in the view."""
         if not comment.author:
             return f"Your comment on {comment.line_range}"
-        place = comment.line_range if comment.path in self._view.rows else comment.path and format_location(comment)
-        parts = (comment.author + ", edited" * comment.edited, comment.severity or "summary", place)
+        if comment.path in self._view.rows:
+            place = comment.line_range
+        else:
+            place = format_location(comment) if comment.path else ""
+        author = f"{comment.author}, edited" if comment.edited else comment.author
+        parts = (author, comment.severity or "summary", place)
         return show.sanitize(" · ".join(filter(None, parts)))
 
 
@@ -107,6 +125,8 @@ _TEST_REQUEST = "The tests still pass without this change. Please add one that w
 
 
 class CommentActions(ActionGroup):
+    """Runs the review screen's actions on comments. It owns the comment editor and the triage of findings."""
+
     def __init__(
         self,
         screen: BaseScreen[None],
@@ -114,11 +134,14 @@ class CommentActions(ActionGroup):
         view: DiffView,
         files: ChangedFileList,
         redraw: Callable[[], None],
-        destination: Destination,
+        field: TextBox,
     ) -> None:
         super().__init__(screen)
-        self.comments, self.diff, self.files, self.redraw = comments, view, files, redraw
-        self.editor = CommentEditor(comments, view, redraw, destination)
+        self.comments = comments
+        self.diff = view
+        self.files = files
+        self.redraw = redraw
+        self.editor = CommentEditor(comments, view, redraw, field)
         self.findings = FindingTriage(comments, view, redraw)
 
     def close_editor(self, action: str) -> None:
@@ -131,16 +154,23 @@ class CommentActions(ActionGroup):
             self._screen.refresh_from_agent_snapshot()
 
     def find_selected_comment(self) -> ReviewComment | None:
+        """Return the comment that is selected in the file list if that has focus, else the one under the cursor."""
         if self._screen.focused is self.files:
             return self.comments.by_id.get((self.files.selected_key or "").partition(":")[2])
-        return (
-            self.comments.by_id.get(self.diff.screen_row_at_cursor.comment) if self.diff.screen_row_at_cursor else None
-        )
+        spot = self.diff.screen_row_at_cursor
+        return self.comments.by_id.get(spot.comment) if spot else None
 
     def action_comment(self) -> None:
         """Start a comment on the current line or range, or edit the unsent comment that is already there."""
-        view, comment = self.diff, None if self.diff.range_from else self.find_selected_comment()
+        view = self.diff
+        comment = None if self.diff.range_from else self.find_selected_comment()
         if comment is None or comment.sent:
+            if view.screen_row_at_cursor is None:
+                onward, reply = (key_label_for(name, KeyContext.CHANGES) for name in ("next_change", "reply"))
+                self.window_state.show_error(
+                    f"A comment is about a line of code. Press {onward} to go to one, or {reply} to write to the agent"
+                )
+                return
             if not view.selected_code_rows():
                 self.window_state.show_error("Select lines of code in one file first")
                 return
@@ -148,6 +178,7 @@ class CommentActions(ActionGroup):
             blob = next(file.blobs[1] for file in view.files if file.path == path)
             new = create_empty_comment(path, view.selected_code_rows())._replace(blob=blob)
             own = (old for old in self.comments.by_id.values() if not (old.sent or old.author))
+            # A comment of the user's on the same lines is reopened, so that they do not get a second one.
             comment = next((old for old in own if old[1:6] == new[1:6]), new)
         if self.findings.scroll_to_unseen_part(comment):
             return
@@ -160,21 +191,26 @@ class CommentActions(ActionGroup):
 
     def action_untested(self) -> None:
         """Put a comment that asks for a test on each untested change that has no unsent comment yet."""
-        view, taken = self.diff, {old[1:5] for old in self.comments.by_id.values() if not old.sent}
-        blobs, count = {file.path: file.blobs[1] for file in view.files}, 0
+        view = self.diff
+        taken = {old[1:5] for old in self.comments.by_id.values() if not old.sent}
+        blobs = {file.path: file.blobs[1] for file in view.files}
+        count = 0
         for hunk in view.untested:
             rows = [view.rows[hunk.path][at] for at in view.find_rows_of_hunk(hunk)]
-            if rows and (new := create_empty_comment(hunk.path, rows))[1:5] not in taken:
+            if not rows:
+                continue
+            new = create_empty_comment(hunk.path, rows)
+            if new[1:5] not in taken:
                 count += 1
                 new = new._replace(id=f"{new.id}{count}", text=_TEST_REQUEST, draft=False, blob=blobs[hunk.path])
                 self.comments.save_comment(new)
         self.redraw()
         send = key_label_for("send", KeyContext.CHANGES)
-        self.window_state.show_success(f"Added {show.pluralize(count, 'comment')}. Press {send} to send")
+        self.window_state.show_success(f"Added {pluralize(count, 'comment')}. Press {send} to send")
 
     @in_worker("delete")
     async def action_delete(self) -> None:
-        """Delete the selected comment. Asks first, if that would lose words of the user's."""
+        """Delete the selected comment. Asks first if that would lose text that the user has not sent."""
         comment = self.find_selected_comment()
         if comment is None:
             return

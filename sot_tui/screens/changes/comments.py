@@ -7,10 +7,10 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import UnreadableError
+from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import short_hash
 from sot_tui.engine.client import HEAD_CHARS, MarkChangesReviewed, MarkFileViewed, ReadInbox, SaveReviewComment
-from sot_tui.screens import show
-from sot_tui.screens.changes.loading import DiffLoader, LoadedDiff, run_in_daemon_thread
+from sot_tui.screens.changes.threads import run_in_daemon_thread
 from sot_tui.screens.messages import message_list
 from sot_tui.screens.prompts.sending import describe_successful_send, send_to_agent
 from sot_tui.work.review.comments import format_comments, move_comment
@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.client import Command, CommandOutcome
     from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.changes.loading import DiffLoader, LoadedDiff
     from sot_tui.screens.window_state import WindowState
     from sot_tui.work.review.values import ReviewComment, ReviewedVersion
 
@@ -31,7 +32,8 @@ class ReviewComments:
     """The user's comments and viewed-file marks on one agent's diff. `by_id` holds the comments oldest first."""
 
     def __init__(self, window_state: WindowState, folder: str) -> None:
-        self._window_state, self._folder = window_state, folder
+        self._window_state = window_state
+        self._folder = folder
         self.by_id: dict[str, ReviewComment] = {}
         self.viewed: set[str] = set()
         """The fingerprints of the file changes that are marked as viewed."""
@@ -39,7 +41,7 @@ class ReviewComments:
         self._changed: set[str] = set()
         self._save_task: asyncio.Task[None] | None = None
         self._delivery_status: dict[str, str] = {}
-        self.send_task: asyncio.Task[None] | None = None
+        self.send_task: asyncio.Task[bool] | None = None
 
     @property
     def comments_ready_to_send(self) -> list[ReviewComment]:
@@ -52,18 +54,15 @@ class ReviewComments:
 
     def get_delivery_status_label(self, comment: ReviewComment) -> str:
         """Return a comment's status label, such as "Draft", "Queued" or "Delivered"."""
+        # A comment with an author is a reviewer's finding. `sent` names the prompt or message that carried a comment.
         if comment.author and not comment.sent:
             return "Draft" if comment.draft else "Kept, not sent yet"
         if comment.sent.startswith(_PROMPT_PREFIX):
             queued = {prompt.id for queue in self._window_state.fleet.queues.values() for prompt in queue.prompts}
             return "Queued" if comment.sent.removeprefix(_PROMPT_PREFIX) in queued else "Sent"
-        return (
-            self._delivery_status.get(comment.sent, "Delivered")
-            if comment.sent
-            else "Draft"
-            if comment.draft
-            else "Not sent yet"
-        )
+        if comment.sent:
+            return self._delivery_status.get(comment.sent, "Delivered")
+        return "Draft" if comment.draft else "Not sent yet"
 
     def merge_stored(self, stored: Iterable[ReviewComment]) -> None:
         """Take in the saved comments, but keep what the user has written, kept or deleted on this screen."""
@@ -105,6 +104,7 @@ class ReviewComments:
                     f"Not saved: {outcome.sentence}. Send or copy your comments before you leave"
                 )
                 return
+            # The user may have typed on during the save. That newer command stays queued.
             if self._unsaved[key] is write:
                 del self._unsaved[key]
 
@@ -116,25 +116,27 @@ class ReviewComments:
             await self._save_task
         await self._save_unsaved_review_changes()
 
-    async def send(self, line: AgentListEntry) -> None:
-        """Send the finished comments to the agent. On success, delete the older comments that had been sent before."""
+    async def send(self, line: AgentListEntry) -> bool:
+        """Send the finished comments to the agent, and return whether that worked. Those sent before are deleted."""
         ready = self.comments_ready_to_send
         text = format_comments(ready)
         outcome = await send_to_agent(self._window_state, line, text, " ".join(comment.id for comment in ready))
         if not outcome.good:
             self._window_state.show_error(f"Your comments are kept. Not sent: {outcome.sentence}")
-            return
+            return False
         sent = _PROMPT_PREFIX + outcome.id if outcome.id else short_hash(text[:HEAD_CHARS])
         for comment in list(self.by_id.values()):
-            is_summary = comment.is_undecided and not comment.severity  # of the work as it was until now
+            # A reviewer's summary describes the work as it was before these comments, so it goes too.
+            is_summary = comment.is_undecided and not comment.severity
             if comment.sent or is_summary:
                 self.delete_comment(comment)
             elif comment in ready:
                 self.save_comment(comment._replace(sent=sent))
         self._window_state.show_success(
-            describe_successful_send(outcome, show.pluralize(len(ready), "comment"), line.caption)
+            describe_successful_send(outcome, pluralize(len(ready), "comment"), line.caption)
         )
         await self.update_delivery_status(line.agent.address)
+        return True
 
     async def update_delivery_status(self, handle: str) -> None:
         """Read the agent's inbox to update the delivery status of comments that were sent as a message."""
@@ -151,7 +153,10 @@ async def move_comments_with_their_lines(comments: ReviewComments, loaded: Loade
     """Keep the line numbers of unsent comments true while the agent goes on changing their files."""
     files = {path: entry.file for entry in loaded.diff.files for path in (entry.file.old_path, entry.file.path)}
     for comment in list(comments.by_id.values()):
-        file = files.get(comment.path) if comment.first and not (comment.sent or comment.removed) else None
+        if not comment.first or comment.sent or comment.removed:
+            continue
+        file = files.get(comment.path)
+        # git gives a deleted file a blob id of all zeros.
         if file is None or not file.blobs[1].strip("0") or (file.path, file.blobs[1]) == (comment.path, comment.blob):
             continue
         with suppress(UnreadableError):
@@ -160,7 +165,8 @@ async def move_comments_with_their_lines(comments: ReviewComments, loaded: Loade
             with suppress(UnreadableError):  # git may have dropped that version
                 earlier = await loader.load_file_lines(comment.blob, 0, 0) if comment.blob else ()
             moved = await run_in_daemon_thread(move_comment, comment, earlier, lines)
-            if moved and (current := comments.by_id.get(comment.id)):  # its text may have been edited meanwhile
+            current = comments.by_id.get(comment.id)  # its text may have been edited meanwhile
+            if moved and current:
                 comments.save_comment(
                     current._replace(path=file.path, blob=file.blobs[1], first=moved[0], last=moved[1])
                 )

@@ -7,15 +7,17 @@ import re
 import shlex
 from typing import TYPE_CHECKING
 
-from sot_tui.screens.changes.loading import LoadedDiff, run_in_daemon_thread
+from sot_tui.screens.changes.threads import run_in_daemon_thread
 from sot_tui.screens.messages.editor import split_editor_command, suspend_dashboard_and_run_program
 from sot_tui.work.review.values import DiffRange
 
 if TYPE_CHECKING:
     from sot_tui.screens.changes.diff_view import DiffView
+    from sot_tui.screens.changes.loading import LoadedDiff
     from sot_tui.screens.window_state import WindowState
 
 _PLACEHOLDER = re.compile(r"\{(file|line|base|folder)\}")
+"""A placeholder in the editor command, such as `{file}`."""
 _GOTO_LINE_ARGS = {
     **dict.fromkeys(("code", "code-insiders", "codium", "cursor", "windsurf"), ("--goto", "{file}:{line}")),
     **dict.fromkeys(("subl", "zed", "hx", "helix"), ("{file}:{line}",)),
@@ -36,7 +38,9 @@ def build_open_in_editor_command(
     argv = split_editor_command(viewer or editor)
     if isinstance(argv, str):
         return argv
-    program, is_bare = os.path.basename(argv[0]), not any(map(_PLACEHOLDER.search, argv))
+    program = os.path.basename(argv[0])
+    # A command with placeholders is run as the user wrote it. Others get the arguments that their program expects.
+    is_bare = not any(map(_PLACEHOLDER.search, argv))
     if is_bare and not viewer:
         if is_deleted:
             return "That file no longer exists"
@@ -51,12 +55,14 @@ async def open_line_at_cursor(
     window_state: WindowState, view: DiffView, shown: LoadedDiff, diff_range: DiffRange
 ) -> None:
     """Open the line under the cursor in the external editor or diff viewer."""
-    status, (path, line) = shown.status, view.get_path_and_line_at_cursor()
+    status = shown.status
+    path, line = view.get_path_and_line_at_cursor()
     base = status.head if diff_range is DiffRange.UNCOMMITTED and status.head else shown.version.fork
     values = {"file": f"{status.top}/{path}", "line": str(line), "base": base, "folder": status.top}
     is_deleted = any(file.path == path and file.status == "deleted" for file in view.files)
     commands = window_state.editor, window_state.viewer
     argv = await run_in_daemon_thread(lambda: build_open_in_editor_command(*commands, is_deleted=is_deleted, **values))
-    window_state.show_error(
-        argv if isinstance(argv, str) else await suspend_dashboard_and_run_program(view.app, argv, status.top)
-    )
+    if isinstance(argv, str):
+        window_state.show_error(argv)
+    else:
+        window_state.show_error(await suspend_dashboard_and_run_program(view.app, argv, status.top))

@@ -25,16 +25,19 @@ class ChangedFileList(LineList):
 
     def show_files_and_comments(self, files: tuple[FileDiff, ...], comments: ReviewComments, editing_id: str) -> None:
         """List the files and comments, except the comment that is being edited."""
-        spans, last_folder = {}, ""
+        spans = {}
+        last_folder = ""
         for number, entry in enumerate(files):
             folder, name = os.path.split(diff.reveal_hidden_characters(entry.file.path))
             if folder != last_folder:
-                spans[f"folder:{number}"], last_folder = [StyledTextSpan(folder, "dim")], folder
+                spans[f"folder:{number}"] = [StyledTextSpan(folder, "dim")]
+                last_folder = folder
             is_viewed = entry.fingerprint in comments.viewed
-            label = StyledTextSpan(
-                "  " * bool(folder) + "✓ " * is_viewed + name, "dim" if is_viewed or entry.generated else ""
-            )
+            indent = "  " if folder else ""
+            tick = "✓ " if is_viewed else ""
+            label = StyledTextSpan(indent + tick + name, "dim" if is_viewed or entry.generated else "")
             spans[f"file:{number}"] = [label, *format_line_counts_or_git_status(entry.file)]
+        # The comments are grouped by their delivery status, and each takes two rows: its place and its text.
         listed = sorted(
             (item for item in comments.by_id.values() if item.id != editing_id),
             key=comments.get_delivery_status_label,
@@ -59,9 +62,11 @@ class ChangedFileList(LineList):
 
     def move_by_lines(self, lines: int) -> None:
         """Move the selection, skipping rows that are not a file or a comment."""
-        stops = [at for at, key in enumerate(self.line_keys) if key.startswith(("file:", "comment:"))][
-            :: 1 if lines > 0 else -1
-        ]
+        stops = [index for index, key in enumerate(self.line_keys) if key.startswith(("file:", "comment:"))]
+        if not stops:
+            return
+        if lines <= 0:
+            stops.reverse()
         target = self._index_by_key.get(self.selected_key or "", 0) + lines
-        if stops:
-            self.select_key(self.line_keys[next((at for at in stops if (at - target) * lines >= 0), stops[-1])])
+        at_or_past_target = (index for index in stops if (index - target) * lines >= 0)
+        self.select_key(self.line_keys[next(at_or_past_target, stops[-1])])

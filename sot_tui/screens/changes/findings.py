@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.base.plurals import pluralize
 from sot_tui.screens.actions import KeyContext, format_shortest_key
 
 if TYPE_CHECKING:
@@ -18,8 +19,16 @@ if TYPE_CHECKING:
 
 
 class FindingTriage:
+    """Moves the diff's cursor from finding to finding, and keeps or drops each one.
+
+    A finding is a comment by the reviewing agent. It stays a draft, or "undecided", until the user keeps it. This class
+    has no state of its own: the comments are in `ReviewComments`, and the view knows which rows it has painted.
+    """
+
     def __init__(self, comments: ReviewComments, view: DiffView, redraw_comments: Callable[[], None]) -> None:
-        self._comments, self._view, self._redraw_comments = comments, view, redraw_comments
+        self._comments = comments
+        self._view = view
+        self._redraw_comments = redraw_comments
 
     @property
     def at_cursor(self) -> ReviewComment | None:
@@ -33,6 +42,7 @@ class FindingTriage:
         return {comment.id for comment in self._comments.by_id.values() if comment.is_undecided and comment.severity}
 
     def toggle_kept(self, comment: ReviewComment) -> None:
+        """Keep a finding and go to the next, or make a kept one undecided again. An unread part is shown instead."""
         if not self.scroll_to_unseen_part(comment):
             self._comments.save_comment(comment._replace(draft=not comment.draft))
             self._redraw_comments()
@@ -53,6 +63,7 @@ class FindingTriage:
         unseen = [at for part, at in enumerate(rows) if (comment.id, part) not in view.painted_comment_rows]
         if unseen:
             view.move_cursor(unseen[0], 0)
+        # A finding that has no rows in the view cannot have been read either.
         return bool(unseen) or not rows
 
     def go_to_next(self, start: int, direction: int = 1) -> None:
@@ -64,7 +75,10 @@ class FindingTriage:
 
     def describe(self, review: AgentReview, git: GitStatus, session: Session | None) -> str:
         """Return the sentence above the diff, or "" if there is nothing to say."""
-        count, is_outdated = len(self.undecided_ids), review.is_outdated(git)
+        count = len(self.undecided_ids)
+        # A review that is running, has failed or has found nothing describes itself. Otherwise the sentence counts the
+        # findings that are left to decide, and names the keys.
+        is_outdated = review.is_outdated(git)
         if (
             review.is_pending
             or review.has_current_error(git, session)
@@ -75,5 +89,7 @@ class FindingTriage:
             return ""
         names = ("next_change", "fold", "comment", "delete")
         onward, keep, edit, drop = (format_shortest_key(name, KeyContext.CHANGES) for name in names)
-        findings = f"{count} finding{'s' * (count > 1)}{' on an earlier version' * is_outdated}"
+        findings = pluralize(count, "finding")
+        if is_outdated:
+            findings += " on an earlier version"
         return f"{findings}: {onward} next, {keep} keep, {edit} edit, {drop} drop"

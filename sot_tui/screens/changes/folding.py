@@ -14,35 +14,50 @@ if TYPE_CHECKING:
     from sot_tui.screens.changes.loading import DiffLoader, LoadedDiff
     from sot_tui.work.review.values import FileDiff
 
+_OTHER_ROWS = 8
+"""The rows of the window that the view may lose to bars and notes. It has no size of its own yet when it opens."""
+
 
 class DiffFolding:
     """Folds viewed and generated files, unless the user has chosen otherwise. `rewrap` lays the view out again."""
 
     def __init__(self, view: DiffView, comments: ReviewComments, rewrap: Callable[[], None]) -> None:
-        self._view, self._comments, self._rewrap = view, comments, rewrap
+        self._view = view
+        self._comments = comments
+        self._rewrap = rewrap
         self.files: Sequence[FileDiff] = ()
         self._folded_by_user: dict[tuple[str, str], bool] = {}
         """Whether the user has folded or unfolded a file, by its path and fingerprint."""
 
     def show_diff(self, loaded: LoadedDiff) -> None:
         """Display a newly loaded diff, keeping the cursor on the same line of code."""
-        view, spot = self._view, self._view.screen_row_at_cursor
+        view = self._view
+        spot = self._view.screen_row_at_cursor
         row = view.get_diff_line_for_screen_row(spot)
-        path, above = view.files[spot.file].path if spot else "", view.cursor_screen_row_index - view.scroll_offset.y
-        self.files, view.range_from, view.screen_rows = loaded.diff.files, None, []
-        view.files, view.rows = tuple(entry.file for entry in loaded.diff.files), loaded.rows
+        path = view.files[spot.file].path if spot else ""
+        above = view.cursor_screen_row_index - view.scroll_offset.y
+        self.files = loaded.diff.files
+        view.range_from = None
+        view.screen_rows = []
+        view.files = tuple(entry.file for entry in loaded.diff.files)
+        view.rows = loaded.rows
         self._rewrap()
         if path in loaded.rows:
             rows = enumerate(() if path in view.collapsed else loaded.rows[path])
             near = (at for at, item in rows if row and (item.new >= row.new if row.new else item.old >= row.old))
-            view.move_cursor(
+            view.follow_moved_row(
                 view.find_screen_row_of_diff_line(list(loaded.rows).index(path), next(near, HEADER_ROW)), above
             )
-        elif view.files:
+        elif view.files and (spot or not view.cursor_screen_row_index):
+            # The cursor's file is gone, or this is the first diff: go to the first change that is not folded.
             first = next((at for at, file in enumerate(view.files) if file.path not in view.collapsed), 0)
             rows = enumerate(() if view.files[first].path in view.collapsed else loaded.rows[view.files[first].path])
             changed = (at for at, item in rows if item.sign in "+-")
-            view.move_cursor(view.find_screen_row_of_diff_line(first, next(changed, HEADER_ROW)), len(view.screen_rows))
+            target = view.find_screen_row_of_diff_line(first, next(changed, HEADER_ROW))
+            # A page is read from its top, so the cursor must not scroll that away.
+            if spot or not view.page or target < view.app.size.height - _OTHER_ROWS:
+                view.move_cursor(target, len(view.screen_rows))
+            view.keeps_top_in_view = bool(view.page) and not spot
 
     def apply(self) -> None:
         """Tell the view which files are folded, and why."""
@@ -92,4 +107,5 @@ class DiffFolding:
 
 
 def _make_file_collapse_state_key(entry: FileDiff) -> tuple[str, str]:
+    """Return a file's path and fingerprint, so that the user's folding is forgotten when the file changes again."""
     return entry.file.path, entry.fingerprint

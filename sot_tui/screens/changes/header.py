@@ -1,17 +1,17 @@
-"""What stands above the diff: the task's title and result, the progress of the pass, and the lines about the diff."""
+"""The lines above the page: the task's title and state, the round's progress, and notes about the diff."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from textual.containers import VerticalScroll
 from textual.content import Content
 
 from sot_tui.base.git.status import GitStatus, sum_changed_files_and_lines
+from sot_tui.base.plurals import pluralize
 from sot_tui.screens import show
 from sot_tui.screens.list.accepted import is_accepted
+from sot_tui.screens.list.entry_text import format_states
 from sot_tui.screens.list.headings import name_projects
-from sot_tui.screens.results.view import TaskResultView
 from sot_tui.work import summary
 from sot_tui.work.review.values import DiffRange
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.changes.loading import LoadedDiff
     from sot_tui.screens.window_state import WindowState
 
-_WHOLE_ROWS = 2000
+_STATE_STYLES = {"warn": "b $error", "removed": "$state-error", "blocked": "b $state-blocked", "done": "$state-done"}
 
 
 def format_line_counts(loaded: LoadedDiff, cells: int) -> Content:
@@ -30,7 +30,7 @@ def format_line_counts(loaded: LoadedDiff, cells: int) -> Content:
     totals = sum_changed_files_and_lines(tuple(entry.file for entry in loaded.diff.files))
     plus, minus = summary.format_line_counts(totals.added, totals.removed)
     size = Content.assemble((f" {plus}", "$state-done"), (f" {minus:>3}", "$state-error"))
-    return Content.styled(show.fit_to_width(show.pluralize(totals.files, "file"), cells - len(size)), "$faint") + size
+    return Content.styled(show.fit_to_width(pluralize(totals.files, "file"), cells - len(size)), "$faint") + size
 
 
 def _get_base_branch_name(status: GitStatus) -> str:
@@ -54,11 +54,12 @@ def format_diff_range_tabs(status: GitStatus, selected: DiffRange, cells: int) -
 
 def format_branch_status_line(loaded: LoadedDiff, viewed_marks: Collection[str], now: float) -> Content:
     """Return the branch and its distance from the base branch, the number of viewed files, and the diff's age."""
-    status, files = loaded.status, loaded.diff.files
+    status = loaded.status
+    files = loaded.diff.files
     viewed = sum(entry.fingerprint in viewed_marks for entry in files)
     parts = (
         status.branch,
-        f"{viewed} of {len(files)} viewed" * bool(viewed),
+        f"{viewed} of {len(files)} viewed" if viewed else "",
         *summary.list_git_status_notes_for_display(status),
         *summary.describe_branch_status(status),
         f"updated {summary.format_age(status.at, now)}",
@@ -68,38 +69,25 @@ def format_branch_status_line(loaded: LoadedDiff, viewed_marks: Collection[str],
 
 def list_notices_above_diff(loaded: LoadedDiff, selected: DiffRange, seen_at: float, now: float) -> list[str]:
     """Return the sentence above the diff: what the diff leaves out or why it is empty."""
-    status, note = loaded.status, loaded.diff.note
+    status = loaded.status
+    note = loaded.diff.note
     if loaded.version.tree and not loaded.diff.files:
         base = _get_base_branch_name(status) if selected is not DiffRange.UNCOMMITTED else ""
         note = f"Nothing has changed since {base}" if base else "Everything is committed"
         if loaded.diff.is_since_seen:
             note = f"Nothing has changed since you last looked, {summary.format_age(seen_at, now)}"
-    return [note] * bool(note)
+    return [note] if note else []
 
 
-class TaskPanel(VerticalScroll, can_focus=False):
-    """Takes a fifth of the window, or all of it on request. `heading` goes above it."""
-
-    def __init__(self, machine: WindowState) -> None:
-        self.heading, self._result = show.SanitizedTextWidget(id="changes-title"), TaskResultView(is_in_review=True)
-        super().__init__(self._result, id="changes-result")
-        self._machine = machine
-        self.is_whole = False
-
-    def toggle_whole(self) -> None:
-        self.is_whole = self.can_focus = not self.is_whole
-        self.set_class(self.is_whole, "whole")
-
-    def show_task(self, line: AgentListEntry | None, progress: str) -> None:
-        """Update it. A task that has left the list keeps its title."""
-        self.display = self.is_whole or bool(line and line.has_result)
-        if line is None:
-            return
-        machine, (width, height) = self._machine, self.app.size
-        project = name_projects(machine.all_agents.entries.values()).get(line.project, "")
-        right = "  " + " · ".join(filter(None, (project, progress)))
-        title = "Accepted: " * is_accepted(machine, line) + show.sanitize(line.label.title or line.caption)
-        title = show.fit_to_width(title, width - 2 - show.cell_width(right))
-        self.heading.set_content(Content.assemble((title, "b"), (right, "$second")))
-        if self.display:
-            self._result.show_result(machine, line, width - 3, _WHOLE_ROWS if self.is_whole else max(2, height // 5))
+def format_title(machine: WindowState, line: AgentListEntry, progress: str, width: int) -> Content:
+    """Return a task's title with its state, so that a warning is in sight wherever the page is scrolled to."""
+    project = name_projects(machine.all_agents.entries.values()).get(line.project, "")
+    right = show.make_sanitized_content("  " + " · ".join(filter(None, (project, progress))), "$second")
+    spans = format_states(machine.fleet, line, machine.now(), narrow=True) if line.has_result else []
+    state = Content.assemble(" ", *((text, _STATE_STYLES.get(part, "$second")) for text, part in spans))
+    title = show.sanitize(line.label.title or line.caption)
+    if is_accepted(line):
+        title = f"Accepted: {title}"
+    room = max(1, width - right.cell_length)
+    left = Content.styled(show.fit_to_width(title, max(1, room - state.cell_length)).rstrip(), "b") + state
+    return left.truncate(room, pad=True) + right

@@ -2,22 +2,15 @@
 
 from __future__ import annotations
 
-import asyncio
-import threading
-from concurrent.futures import Future
 from dataclasses import replace
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.git.status import GitStatus
 from sot_tui.engine.client import DiffResult, EngineClient, ReadDiff, ReadFileLinesForDiff
+from sot_tui.screens.changes.threads import run_in_daemon_thread
 from sot_tui.work import diff
 from sot_tui.work.review.values import DiffRange, ReviewDiff, ReviewedVersion
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-T = TypeVar("T")
 
 
 class LoadedDiff(NamedTuple):
@@ -40,7 +33,8 @@ class DiffLoader:
     """Loads the diffs of one folder through an engine, which may be on another machine."""
 
     def __init__(self, client: EngineClient, folder: str) -> None:
-        self._client, self._folder = client, folder
+        self._client = client
+        self.folder = folder
         self.range = DiffRange.SINCE_SEEN
         self.seen = ReviewedVersion()
         """What the user had seen before this screen was opened."""
@@ -54,34 +48,42 @@ class DiffLoader:
         note.
         """
         known_version = current.status.version if current and current.version.tree else ""
-        result = await self._client.run_command(ReadDiff(self._folder, self.range, self.seen, quick, known_version))
+        result = await self._client.run_command(ReadDiff(self.folder, self.range, self.seen, quick, known_version))
+        # A status without a time was never read.
         if not result.status.at:
             raise UnreadableError(result.fault)
-        if result.diff and not result.diff.files and self.range is DiffRange.SINCE_SEEN:  # the review opens on this
+        # The review opens on this tab, so it should not be empty while there is older work to read.
+        if result.diff and not result.diff.files and self.range is DiffRange.SINCE_SEEN:
             result = await self._read_older_changes(result)
         if result.diff is not None:
             files = sorted(result.diff.files, key=lambda entry: entry.file.path not in self.first_paths)
             ordered = result.diff._replace(files=tuple(files))
             return LoadedDiff(result.status, result.shown, ordered, await run_in_daemon_thread(_parse_diff, ordered))
+        # The engine sends no diff if the version that we named is still the current one.
         if current and not result.fault:
             return current._replace(status=result.status, version=result.shown)
-        return make_empty_diff_with_note(f"{self._folder}: {result.fault}", result.status)
+        return make_empty_diff_with_note(f"{self.folder}: {result.fault}", result.status)
 
     async def _read_older_changes(self, empty: DiffResult) -> DiffResult:
         """Return the changes that are not new, with a note that says so, or `empty` if there are none."""
         if empty.status.totals and empty.status.totals.files:
-            diff_range, note = DiffRange.SINCE_BASE, "Nothing has changed since you last looked, so this is everything"
+            diff_range = DiffRange.SINCE_BASE
+            note = "No new changes since you last looked. Showing all changes"
         elif empty.status.earlier_files:
-            diff_range, note = DiffRange.UNCOMMITTED, "These changes were there before the agent started"
+            diff_range = DiffRange.UNCOMMITTED
+            note = "These changes were there before the agent started"
         else:
             return empty
-        older = await self._client.run_command(ReadDiff(self._folder, diff_range, self.seen, quick=True))
-        is_same_version = older.status.version == empty.status.version
-        return replace(older, diff=older.diff._replace(note=note * is_same_version)) if older.diff else empty
+        older = await self._client.run_command(ReadDiff(self.folder, diff_range, self.seen, quick=True))
+        if not older.diff:
+            return empty
+        if older.status.version != empty.status.version:
+            note = ""  # the files changed between the two reads, so the note may no longer be true
+        return replace(older, diff=older.diff._replace(note=note))
 
     async def load_file_lines(self, blob: str, start: int, count: int) -> tuple[str, ...]:
         """Return `count` lines of a file from index `start`, or all the rest for 0. Raises UnreadableError."""
-        result = await self._client.run_command(ReadFileLinesForDiff(self._folder, blob, start, count))
+        result = await self._client.run_command(ReadFileLinesForDiff(self.folder, blob, start, count))
         if result.fault:
             raise UnreadableError(result.fault)
         return result.lines
@@ -89,18 +91,3 @@ class DiffLoader:
 
 def _parse_diff(review_diff: ReviewDiff) -> dict[str, list[diff.DiffLine]]:
     return {entry.file.path: diff.parse_patches(entry.file, entry.patches) for entry in review_diff.files}
-
-
-async def run_in_daemon_thread(function: Callable[..., T], *args: object) -> T:
-    """Run a function in a daemon thread. Unlike `asyncio.to_thread`, this does not delay the dashboard's exit."""
-    future: Future[T] = Future()
-    future.set_running_or_notify_cancel()
-
-    def call_and_resolve_future() -> None:
-        try:
-            future.set_result(function(*args))
-        except Exception as error:  # noqa: BLE001  (re-raised in the awaiting caller)
-            future.set_exception(error)
-
-    threading.Thread(target=call_and_resolve_future, name="sot-diff", daemon=True).start()
-    return await asyncio.wrap_future(future)

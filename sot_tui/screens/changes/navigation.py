@@ -33,26 +33,37 @@ if TYPE_CHECKING:
 
 
 class DiffNavigation(ActionGroup):
+    """Runs the review screen's actions that move the cursor or change what is folded."""
+
     def __init__(
         self,
         screen: BaseScreen[None],
         view: DiffView,
         files: ChangedFileList,
+        search: DiffSearchBar,
         folding: DiffFolding,
         findings: FindingTriage,
         loader: DiffLoader,
     ) -> None:
         super().__init__(screen)
-        self.diff, self.files, self._folding, self._findings, self._loader = view, files, folding, findings, loader
-        self.search = DiffSearchBar(view, folding.go_to_row)
-
-    def action_to_files(self) -> None:
-        self._screen.set_focus(self.files)
+        self.diff = view
+        self.files = files
+        self._folding = folding
+        self._findings = findings
+        self._loader = loader
+        self.search = search
 
     def action_to_diff(self) -> None:
         self._screen.set_focus(self.diff)
 
+    def action_switch_view(self) -> None:
+        """Go from the page to the diff, or back to the top of the page."""
+        self.action_to_diff()
+        is_in_diff = self.diff.screen_row_at_cursor is not None
+        self.diff.move_cursor(0 if is_in_diff else len(self.diff.page), 0)
+
     def action_next_change(self, direction: int = 1) -> None:
+        """Go to the next search match while searching, else to the next undecided finding, else to the next change."""
         self.action_to_diff()
         if self.search.display:
             self.search.go_to_next_match(direction)
@@ -62,10 +73,13 @@ class DiffNavigation(ActionGroup):
             self.window_state.show_success(f"That was the {'last' if direction > 0 else 'first'} change")
 
     def go_to_first_concern(self) -> None:
-        """Go to the first finding, or else to the first untested change."""
+        """Go to the first finding, or else to the first untested change. A page is read from its top instead."""
+        if self.diff.page:
+            return
         paths = [file.path for file in self.diff.files]
         for hunk in self.diff.untested:
-            if rows := self.diff.find_rows_of_hunk(hunk):
+            rows = self.diff.find_rows_of_hunk(hunk)
+            if rows:
                 self._folding.go_to_row(paths.index(hunk.path), rows[0])
                 break
         self._findings.go_to_next(0)
@@ -116,7 +130,8 @@ class DiffSearchBar(Horizontal):
     def __init__(self, view: DiffView, go_to: Callable[[int, int], None]) -> None:
         """Create a search bar for `view`. It calls `go_to(file index, row index)` to move the cursor to a match."""
         super().__init__(id="changes-search")
-        self._view, self._go_to = view, go_to
+        self._view = view
+        self._go_to = go_to
         self.field = TextField(placeholder="Search", compact=True, max_length=200)
         self.field.intercepted_keys = frozenset({"escape", "enter", "up", "down"})
         self.field.key_handler = self._handle_key
@@ -128,7 +143,8 @@ class DiffSearchBar(Horizontal):
         yield self._count
 
     def open(self) -> None:
-        self.display, self._start = True, self._get_file_and_row_at_diff_cursor()
+        self._start = self._get_file_and_row_at_diff_cursor()
+        self.display = True
         self.screen.set_focus(self.field)
         self._highlight_matches()
 
@@ -140,7 +156,8 @@ class DiffSearchBar(Horizontal):
 
     def go_to_next_match(self, direction: int) -> None:
         """Move to the match after the cursor (`direction` 1) or before it (-1), wrapping around at the ends."""
-        matches, here = self._highlight_matches(), self._get_file_and_row_at_diff_cursor()
+        matches = self._highlight_matches()
+        here = self._get_file_and_row_at_diff_cursor()
         self._show_match(matches, bisect_right(matches, here) if direction > 0 else bisect_left(matches, here) - 1)
 
     @on(Input.Changed)
@@ -166,10 +183,11 @@ class DiffSearchBar(Horizontal):
     def _highlight_matches(self) -> list[tuple[int, int]]:
         """Highlight the search text, and return the file index and row of each line that contains it."""
         text = self.field.value
-        pattern = re.compile(re.escape(text), re.IGNORECASE if text == text.lower() else 0) if text else None
-        self._view.highlight_matches(pattern)
-        if pattern is None:
+        if not text:
+            self._view.highlight_matches(None)
             return []
+        pattern = re.compile(re.escape(text), re.IGNORECASE if text == text.lower() else 0)
+        self._view.highlight_matches(pattern)
         return [
             (number, row)
             for number, file in enumerate(self._view.files)

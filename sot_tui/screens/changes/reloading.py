@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.client import LoadReview
 from sot_tui.fleet.checks.current import get_current_check
-from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING, ActionGroup, BaseScreen, in_worker
 from sot_tui.screens.changes.comments import move_comments_with_their_lines
@@ -22,25 +21,35 @@ from sot_tui.work.review.values import DiffRange
 if TYPE_CHECKING:
     from sot_tui.screens.changes.comment_actions import CommentActions
     from sot_tui.screens.changes.folding import DiffFolding
+    from sot_tui.screens.changes.read_ahead import TaskReading
 
 
 class DiffReloader(ActionGroup):
-    """Begins to load at once, so that git runs while the screen is built. `key` is the agent's key in the list."""
+    """Loads the review's diff and keeps it up to date.
+
+    Loading begins in the constructor, so that git runs while the screen is built. `shown` is the diff on the screen.
+    """
 
     def __init__(
         self,
         screen: BaseScreen[None],
-        key: str,
-        folder: str,
+        reading: TaskReading,
         loader: DiffLoader,
         commenting: CommentActions,
         folding: DiffFolding,
     ) -> None:
         super().__init__(screen)
-        self._key, self._folder, self._loader, self._folding = key, folder, loader, folding
-        self._commenting, self._comments, self._view = commenting, commenting.comments, commenting.diff
+        self._key = reading.key
+        self._reading = reading
+        self._folder = loader.folder
+        self._loader = loader
+        self._folding = folding
+        self._commenting = commenting
+        self._comments = commenting.comments
+        self._view = commenting.diff
         self.shown = make_empty_diff_with_note("Reading the changes …")
-        self._lock, self._reload_count = asyncio.Lock(), 0
+        self._lock = asyncio.Lock()
+        self._reload_count = 0
         self._failed_at_version = ""
         """The version whose automatic reload failed. It is not tried again unasked."""
         self.requested = asyncio.Event()
@@ -50,9 +59,17 @@ class DiffReloader(ActionGroup):
     def _is_user_busy(self) -> bool:
         return bool(self._commenting.editor.editing_id or self._view.range_from)
 
+    def stop(self) -> None:
+        """Take the diff off the screen for good."""
+        self._folder = ""
+        self.show_diff(make_empty_diff_with_note(""))
+
     def follow_git_status(self) -> None:
         """Reload if the agent has made new changes."""
-        status, shown = self.window_state.fleet.git.get(self._folder), self.shown.status
+        status = self.window_state.fleet.git.get(self._folder)
+        shown = self.shown.status
+        # A newer status of the same version only refreshes the header. Another version is reloaded, unless loading it
+        # has failed before.
         if status and status.at >= shown.at and not (self._is_user_busy or self._lock.locked()):
             if status.version == shown.version:
                 self.shown = self.shown._replace(status=status)
@@ -65,11 +82,20 @@ class DiffReloader(ActionGroup):
         In a large repository this diff covers only the files already known to have changed. A later load finds the
         rest.
         """
+        if not self._folder:  # a task that has not started
+            self.requested.set()
+            return make_empty_diff_with_note("")
         await self._load_review()
         self.mark_untested_changes()
-        if self._commenting.findings.undecided_ids or self._view.untested:  # they are about all of the work
+        # Findings and untested changes refer to all of the work, not only to what is new.
+        if self._commenting.findings.undecided_ids or self._view.untested:
             self._loader.range = DiffRange.SINCE_BASE
         self.requested.set()
+        # Comments may have to follow their lines, and untested changes decide the order of the files.
+        if not (self._comments.by_id or self._view.untested):
+            read_ahead = self._reading.find_diff(self._loader.range, self._loader.seen)
+            if read_ahead:
+                return read_ahead
         try:
             return await self._load_diff(quick=True)
         except UnreadableError as error:
@@ -80,14 +106,17 @@ class DiffReloader(ActionGroup):
 
     def mark_untested_changes(self) -> None:
         line = self.window_state.find_agent_list_entry(self._key)
-        check = line and get_current_check(line.agent, self.window_state.now())
-        if (untested := check.evidence.untested if check else ()) != self._view.untested:
-            self._view.untested, self._loader.first_paths = untested, {hunk.path for hunk in untested}
+        check = get_current_check(line.agent, self.window_state.now()) if line else None
+        untested = check.evidence.untested if check else ()
+        if untested != self._view.untested:
+            self._view.untested = untested
+            self._loader.first_paths = {hunk.path for hunk in untested}
             self._view.repaint()
 
     async def _load_diff(self, *, quick: bool = False, current: LoadedDiff | None = None) -> LoadedDiff:
         loaded = await self._loader.load_diff(quick=quick, current=current)
-        if self.window_state.fleet.stance is EngineRole.HOST:
+        # Moving a comment saves it, which a read-only window cannot do.
+        if self.window_state.fleet.is_host:
             await move_comments_with_their_lines(self._comments, loaded, self._loader)
         return loaded
 
@@ -97,10 +126,11 @@ class DiffReloader(ActionGroup):
         self._comments.merge_stored(review.comments)
         self._comments.viewed |= set(review.viewed)
         self._loader.seen = review.seen
-        self.window_state.show_error(review.fault and f"Comments could not be read: {review.fault}")
+        self.window_state.show_error(f"Comments could not be read: {review.fault}" if review.fault else "")
 
     @in_worker("findings")
     async def load_findings(self) -> None:
+        # This screen has since marked its diff as seen, but "since I last looked" must keep its starting point.
         seen = self._loader.seen
         await self._load_review()
         self._loader.seen = seen
@@ -109,7 +139,10 @@ class DiffReloader(ActionGroup):
     @in_worker("changes")
     async def action_reload(self, *, by_user: bool = True) -> None:
         """Reload the changes from git. If several reloads are waiting, only the last one runs."""
-        self._reload_count = request = self._reload_count + 1
+        if not self._folder:
+            return
+        self._reload_count += 1
+        request = self._reload_count
         async with self._lock:
             if request != self._reload_count:
                 return
@@ -122,6 +155,9 @@ class DiffReloader(ActionGroup):
                 self._failed_at_version = status.version if status else ""
                 self.window_state.show_error(f"The changes could not be read: {error.message}")
                 return
+            if not self._folder:  # stopped meanwhile
+                return
+            # The loader reuses the parsed rows if the diff has not changed.
             if loaded.rows is self.shown.rows:
                 self.shown = loaded
                 self.mark_shown_diff_seen(by_user=by_user)
@@ -134,7 +170,8 @@ class DiffReloader(ActionGroup):
         """Switch to the next diff tab (such as uncommitted changes), or to the tab with the given number."""
         async with self._lock:
             previous = self._loader.range
-            self._loader.range = DiffRange((int(number) - 1 if number else previous.value + 1) % len(DiffRange))
+            index = int(number) - 1 if number else previous.value + 1
+            self._loader.range = DiffRange(index % len(DiffRange))
             try:
                 self.show_diff(await self._load_diff(quick=True))
             except UnreadableError as error:
@@ -149,6 +186,7 @@ class DiffReloader(ActionGroup):
         self._screen.refresh_on_clock_tick()
 
     def mark_shown_diff_seen(self, *, by_user: bool = True) -> None:
-        may_write = self.window_state.fleet.stance is EngineRole.HOST
+        may_write = self.window_state.fleet.is_host
+        # The tab of uncommitted changes shows only a part of the work, so it does not count as seeing it.
         if by_user and may_write and self.shown.version.tree and self._loader.range is not DiffRange.UNCOMMITTED:
             self._comments.mark_diff_version_seen(self.shown.version)

@@ -1,52 +1,180 @@
-"""One pass through the finished tasks: which of them comes next, and how far the user has come."""
+"""One round through the tasks whose move is the user's: which of them comes next, and what has been decided.
+
+It keeps no list of its own, but asks for the phases each time. So a task that finishes or comes back during the round
+joins it.
+"""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from enum import Enum
+from typing import TYPE_CHECKING, NamedTuple
 
+from sot_tui.base.plurals import pluralize
+from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.screens.changes.status_text import find_git_status
 from sot_tui.screens.list import accepted
+from sot_tui.screens.results.page import PagePart
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Iterator
 
+    from sot_tui.fleet.lifecycle.phases import TaskStatus
     from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.changes.read_ahead import TaskReading
     from sot_tui.screens.window_state import WindowState
 
 
+class Verdict(Enum):
+    """What the user did with a task. The values head the parts of the summary."""
+
+    ACCEPTED = "Accepted"
+    SENT_BACK = "Sent back"
+    REJECTED = "Rejected"
+    SKIPPED = "Skipped"
+
+
+class DecidedTask(NamedTuple):
+    key: str
+    verdict: Verdict
+    status: TaskStatus
+    """The task's status when it was decided."""
+
+
 class ReviewPass:
-    """The tasks that were finished when the review began, in list order. `on_visit` follows it in the list."""
+    """One round of the review. It remembers the user's decisions in order, for undo and the final summary.
+
+    `list_keys` returns the listed agents in their order. `on_visit` is called with each one that is shown.
+    """
 
     def __init__(
-        self, state: WindowState, lines: Iterable[AgentListEntry], on_visit: Callable[[AgentListEntry], None]
+        self, state: WindowState, list_keys: Callable[[], Iterable[str]], on_visit: Callable[[AgentListEntry], None]
     ) -> None:
-        self._state, self._on_visit = state.local_machine_state, on_visit
-        self._tasks = [line.identity for line in lines if accepted.find_work_to_accept(state, line)]
-        self._visited: set[str] = set()
+        self._state = state.local_machine_state
+        self._list_keys = list_keys
+        self.on_visit = on_visit
+        self._decided: list[DecidedTask] = []
+        self._latest: dict[str, DecidedTask] = {}
+        self.read_ahead: TaskReading | None = None
+        """The next task, which is read while the user reads this one."""
+        self.waited_until = 0.0
+        """When the last decision that had to wait for the engine left its task (monotonic time)."""
 
-    def visit(self, line: AgentListEntry) -> None:
-        self._visited.add(line.identity)
-        self._on_visit(line)
+    # -- what is left --------------------------------------------------------------------------------------------------
+
+    def is_waiting(self, line: AgentListEntry) -> bool:
+        """Return whether a task waits for a decision in this round."""
+        task = line.task
+        if task is None or not line.awaits_decision:
+            return False
+        if line.mark.accepted and not find_git_status(self._state.machine_state_for_entry(line).fleet, line):
+            return False  # its acceptance shows as soon as its folder has been read
+        # A task that was skipped or sent back rejoins the round only once its status has changed.
+        earlier = self._latest.get(line.identity)
+        if earlier and earlier.verdict in {Verdict.SKIPPED, Verdict.SENT_BACK}:
+            return task.cause is not earlier.status.cause or task.since > earlier.status.since
+        return True
+
+    def list_waiting(self, current: str) -> list[AgentListEntry]:
+        """Return the tasks that wait besides the current one: questions, then failures, then work to review."""
+        return list(self._iter_waiting(current))
 
     def find_next(self, current: str) -> AgentListEntry | None:
-        """Return the next task that is still finished, and was neither shown in this pass nor accepted before."""
-        start = self._tasks.index(current) if current in self._tasks else 0
-        keys = (key for key in self._tasks[start:] + self._tasks[:start] if key not in self._visited)
-        for line in filter(None, map(self._state.find_agent_list_entry, keys)):
-            if accepted.find_work_to_accept(self._state, line) and not accepted.is_accepted(self._state, line):
-                return line
-        return None
+        return next(self._iter_waiting(current), None)
 
-    def describe_progress(self, current: str) -> str:
-        """Return such as `3 of 14 · 2 accepted`."""
-        count = len(accepted.list_accepted(self._state))
-        is_one_of_many = current in self._tasks and self._tasks[1:]
-        place = f"{self._tasks.index(current) + 1} of {len(self._tasks)}" if is_one_of_many else ""
-        return " · ".join(filter(None, (place, f"{count} accepted" * bool(count))))
+    def has_other_tasks(self, current: str) -> bool:
+        """Return whether any task besides the current one waits, or has been decided in this round."""
+        return bool(self._latest.keys() - {current}) or self.find_next(current) is not None
 
-    def describe_end(self) -> str:
-        if not (count := len(accepted.list_accepted(self._state))):
-            return "That was the last task. None is accepted"
-        merge = key_label_for("merge", KeyContext.CHANGES)
-        return f"That was the last task. Press {merge} to merge the {show.pluralize(count, 'accepted task')}"
+    def _iter_waiting(self, current: str) -> Iterator[AgentListEntry]:
+        entries = self._state.all_agents.entries
+        lines = (entries.get(key) for key in self._list_keys() if key != current)
+        return (line for line in lines if line and self.is_waiting(line))
+
+    def describe_progress(self, line: AgentListEntry) -> str:
+        """Return a text such as `3 of 14`. It is empty for an agent that is no part of the round.
+
+        Each task counts once: one that has come back is no longer among the decided.
+        """
+        if not self.is_waiting(line):
+            return ""
+        waiting = {line.identity, *(other.identity for other in self.list_waiting(line.identity))}
+        decided = len(self._latest.keys() - waiting)
+        total = decided + len(waiting)
+        return f"{decided + 1} of {total}" if total > 1 else ""
+
+    def holds_every_need(self) -> bool:
+        """Return whether every agent that needs the user is a task of this round, to be decided or accepted already."""
+        keys = set(self._list_keys())
+        needs = (line for line in self._state.all_agents.entries.values() if line.why)
+        return all(line.identity in keys and (line.awaits_decision or accepted.is_accepted(line)) for line in needs)
+
+    # -- what is decided -----------------------------------------------------------------------------------------------
+
+    def record(self, line: AgentListEntry, verdict: Verdict) -> None:
+        """Remember a decision. `line` is the task as it was before."""
+        if line.task:
+            self._set_decided([*self._decided, DecidedTask(line.identity, verdict, line.task)])
+
+    @property
+    def last_decided(self) -> DecidedTask | None:
+        return self._decided[-1] if self._decided else None
+
+    def forget_last(self) -> None:
+        self._set_decided(self._decided[:-1])
+
+    def forget_skips(self) -> None:
+        self._set_decided([decided for decided in self._decided if decided.verdict is not Verdict.SKIPPED])
+
+    def _set_decided(self, decided: list[DecidedTask]) -> None:
+        self._decided = decided
+        self._latest = {task.key: task for task in decided}
+
+    def list_decided(self, verdict: Verdict) -> list[AgentListEntry]:
+        """Return the tasks for which this is the last decision, unless they wait again."""
+        keys = (key for key, decided in self._latest.items() if decided.verdict is verdict)
+        return [line for line in map(self._state.find_agent_list_entry, keys) if line and not self.is_waiting(line)]
+
+    # -- the end -------------------------------------------------------------------------------------------------------
+
+    def summarize(self) -> list[PagePart]:
+        """Return the page with which the round ends."""
+        waiting = self.list_waiting("")
+        sent_back = self.list_decided(Verdict.SENT_BACK)
+        busy = sum(
+            line.task is not None and line.task.phase in {Phase.WORKING, Phase.CHECKING} and line not in sent_back
+            for line in self._state.all_agents.entries.values()
+        )
+        return [
+            PagePart(Verdict.ACCEPTED.value, self._describe_accepted()),
+            PagePart(Verdict.SENT_BACK.value, _list_titles(sent_back)),
+            PagePart(Verdict.REJECTED.value, _list_titles(self.list_decided(Verdict.REJECTED))),
+            PagePart(Verdict.SKIPPED.value, _list_titles(self.list_decided(Verdict.SKIPPED))),
+            PagePart("Not finished", pluralize(busy, "task") if busy else ""),
+            PagePart("Ready now", _list_titles(waiting), "blocked"),
+            PagePart("Next", self._describe_next_steps(is_any_ready=bool(waiting), is_any_away=bool(sent_back))),
+        ]
+
+    def _describe_accepted(self) -> str:
+        to_merge = {line.identity for line in accepted.list_accepted(self._state)}
+        unchanged = [line for line in self.list_decided(Verdict.ACCEPTED) if accepted.has_nothing_to_merge(line)]
+        counts = [f"{pluralize(len(to_merge), 'task')} to merge"] if to_merge else []
+        if unchanged:
+            counts.append(f"{len(unchanged)} that changed nothing")
+        return ", and ".join(counts) or "none"
+
+    def _describe_next_steps(self, *, is_any_ready: bool, is_any_away: bool) -> str:
+        onward, merge, back = (key_label_for(name, KeyContext.CHANGES) for name in ("next_waiting", "merge", "back"))
+        steps = []
+        if is_any_ready:
+            steps.append(f"Press {onward} to read what is ready.")
+        elif is_any_away:
+            steps.append("What you sent back returns here, once it has finished and is checked.")
+        if accepted.list_accepted(self._state):
+            steps.append(f"Press {merge} to merge what you accepted.")
+        return "\n".join(steps) or f"Press {back} to go back to the list."
+
+
+def _list_titles(lines: Iterable[AgentListEntry]) -> str:
+    return "\n".join(show.sanitize(line.label.title or line.caption) for line in lines)

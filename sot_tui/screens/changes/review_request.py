@@ -17,14 +17,17 @@ if TYPE_CHECKING:
 
 
 async def request_or_cancel_review(screen: BaseScreen[None], machine: WindowState, line: AgentListEntry) -> None:
+    """Offer to stop a pending review of an agent's work or, if there is none, ask which agent should review it."""
     folder = line.agent.work_folder
     review = machine.fleet.reviews.get(folder, NO_REVIEW)
     if review.is_pending:
+        # A review that waits for the check can also be started at once, with the dialog's second button.
         start_now = "Review now" if review.state == AFTER_CHECK else ""
         dialog = ConfirmDialog(
             machine, f"Stop the review of {line.caption}?", (("Now", review.describe()),), "Stop", start_now
         )
-        if choice := await screen.push_screen_and_await_result(dialog):
+        choice = await screen.push_screen_and_await_result(dialog)
+        if choice:
             command = CancelReview(folder) if choice == 1 else RequestReview(folder, review.reviewer)
             await machine.run_and_report(command)
         return
@@ -34,7 +37,7 @@ async def request_or_cancel_review(screen: BaseScreen[None], machine: WindowStat
         machine.show_error(installed.fault or NO_REVIEWER)
         return
     vendors = " or ".join(f"{reviewer.vendor} ({reviewer.name})" for reviewer in reviewers)
-    replaces = " They replace those that you have not kept." * bool(review.open_findings)
+    replaces = " They replace those that you have not kept." if review.open_findings else ""
     facts = (
         ("Reviewer", "Reads a copy of the work, without the files that your rules deny. It cannot write."),
         (
@@ -45,5 +48,6 @@ async def request_or_cancel_review(screen: BaseScreen[None], machine: WindowStat
     )
     names = (reviewer.name for reviewer in reviewers)
     dialog = ChoiceDialog(machine, f"Who should review {line.caption}?", facts, *names)
-    if choice := await screen.push_screen_and_await_result(dialog):
+    choice = await screen.push_screen_and_await_result(dialog)
+    if choice:
         await machine.run_and_report(RequestReview(folder, reviewers[choice - 1].key))

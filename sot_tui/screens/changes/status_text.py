@@ -24,8 +24,9 @@ _PANEL_FILES = 4
 
 def find_agent_folder(line: AgentListEntry | None) -> str:
     """Return the folder that an agent works in, or "" if the agent runs on another machine than `fleet` describes."""
-    is_agent_here = line and line.state is not State.YOU and line.agent.is_local
-    return line.agent.work_folder if line and is_agent_here else ""
+    if line is None or line.state is State.YOU or not line.agent.is_local:
+        return ""
+    return line.agent.work_folder
 
 
 def find_git_status(fleet: Fleet, line: AgentListEntry | None) -> GitStatus | None:
@@ -56,14 +57,22 @@ def get_conflicts_unless_agent_is_busy(status: GitStatus | None, line: AgentList
 
 
 def format_conflict_warning(fleet: Fleet, line: AgentListEntry) -> list[StyledTextSpan]:
-    """Return the word in an agent's list entry that warns of a merge conflict. The pane says with what."""
+    """Return the word in an agent's list entry that warns of a merge conflict. The pane says with what.
+
+    Beside a check's result, the word reads as a conflict with the base, so it is used for nothing else there.
+    """
     conflicts = get_conflicts_unless_agent_is_busy(find_git_status(fleet, line), line)
-    return [StyledTextSpan(" conflicts", "removed")] * bool(conflicts)
+    if line.check:
+        conflicts = tuple(conflict for conflict in conflicts if conflict.is_base)
+    return [StyledTextSpan(" conflicts", "removed")] if conflicts else []
 
 
 def format_review_badge(fleet: Fleet, line: AgentListEntry, *, is_crowded: bool) -> list[StyledTextSpan]:
     review = fleet.reviews.get(find_agent_folder(line)) if fleet.reviews else None
-    if review is None or not (badge := review.format_badge(find_git_status(fleet, line), line.agent.session)):
+    if review is None:
+        return []
+    badge = review.format_badge(find_git_status(fleet, line), line.agent.session)
+    if not badge:
         return []
     if is_crowded and not review.open_findings:
         return []  # the title needs the room
@@ -74,11 +83,15 @@ def format_pr_number_and_line_counts(fleet: Fleet, line: AgentListEntry) -> list
     """Return the end of an agent's list entry: its pull request number and its added and removed line counts."""
     status = find_git_status(fleet, line)
     counts = format_line_counts(status.totals.added, status.totals.removed) if status and status.totals else []
+    return [*format_pull_request_number(line), *counts]
+
+
+def format_pull_request_number(line: AgentListEntry) -> list[StyledTextSpan]:
     if line.state is State.SHELL or describe_pull_request_updates(line.agent, line.state):
-        return counts  # the summary names the pull request already
+        return []  # the summary names the pull request already
     badge = pull_request_text.format_pull_request_badge(line.agent.pull_request)
     style = "removed" if pull_request_text.has_current_failed_checks(line.agent.pull_request) else "dim"
-    return [StyledTextSpan(f" {show.sanitize(badge)}", style), *counts] if badge else counts
+    return [StyledTextSpan(f" {show.sanitize(badge)}", style)] if badge else []
 
 
 def describe_pull_request(line: AgentListEntry, now: float, *, detailed: bool = False) -> str:
@@ -96,10 +109,12 @@ def format_git_summary_for_pane(fleet: Fleet, line: AgentListEntry, now: float) 
 
 def format_git_details(fleet: Fleet, line: AgentListEntry, now: float) -> list[tuple[str, str]]:
     """Return the (label, text) lines about an agent's git status, checks and conflicts, for the details dialog."""
-    if (status := find_git_status(fleet, line)) is None:
+    status = find_git_status(fleet, line)
+    if status is None:
         return []
     conflicts = [summary.describe_conflict(conflict) for conflict in get_conflicts_unless_agent_is_busy(status, line)]
-    conflicts += [f"conflicts not known: {status.conflicts_error}"] * bool(status.conflicts_error)
+    if status.conflicts_error:
+        conflicts.append(f"conflicts not known: {status.conflicts_error}")
     checks = ("checks", describe_pull_request(line, now, detailed=True))
     return [
         ("git", " · ".join(summary.build_git_summary_parts(status, now))),
@@ -114,7 +129,8 @@ def render_changes_panel(fleet: Fleet, line: AgentListEntry, width: int, message
     Conflicting files come first, then those with the most changes. `messages` renders the right column at a given
     width.
     """
-    status, cells = find_git_status(fleet, line), width * 2 // 5
+    status = find_git_status(fleet, line)
+    cells = width * 2 // 5
     if status is None or not (status.totals and status.totals.files):
         return messages(width)
     rows = [Content.styled(show.fit_to_width(summary.format_change_totals(status.totals), cells), "$faint")]

@@ -14,7 +14,9 @@ from sot_tui.fleet.checks.wording import describe_check, explain_check
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING, Dialog
+from sot_tui.screens.checks.sending import send_failure
 from sot_tui.screens.dialogs.project import open_project_dialog
+from sot_tui.screens.list.accepted import is_rejected
 from sot_tui.screens.merging import follow_up
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
@@ -25,18 +27,27 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
 
     from sot_tui.base.git.check import WorkCheck
+    from sot_tui.fleet.lifecycle.phases import TaskStatus
     from sot_tui.screens.window_state import WindowState
 
 
-class CheckDialog(Dialog[None]):
-    WHERE = KeyContext.CHECK
+class CheckDialog(Dialog[bool]):
+    """Follows the check of the agent with the list key `key`. The result is True if a failure was sent to it.
+
+    `_output_of` is the check that the fetched output belongs to, so that the output of an earlier one is not mistaken
+    for it.
+    """
+
+    KEY_CONTEXT = KeyContext.CHECK
     AUTO_FOCUS = "#check-output"
-    OFFERS = True
+    HIDES_UNAVAILABLE_KEYS = True
 
     def __init__(self, window_state: WindowState, key: str) -> None:
         super().__init__(window_state)
-        self._key, self._viewer = key, TextViewer(id="check-output")
-        self._output, self._text = CheckOutput(), ""
+        self._key = key
+        self._viewer = TextViewer(id="check-output")
+        self._output = CheckOutput()
+        self._text = ""
         self._output_of: WorkCheck | None = None
 
     def compose(self) -> ComposeResult:
@@ -50,10 +61,12 @@ class CheckDialog(Dialog[None]):
     @property
     def _check(self) -> WorkCheck | None:
         line = self.window_state.find_agent_list_entry(self._key)
-        return line and get_check_to_show(line.agent, self.window_state.now())
+        return get_check_to_show(line.agent, self.window_state.now()) if line else None
 
     def refresh_on_clock_tick(self) -> None:
-        line, check = self.window_state.find_agent_list_entry(self._key), self._check
+        line = self.window_state.find_agent_list_entry(self._key)
+        check = self._check
+        # A running check keeps writing, so its output is fetched again on every tick.
         is_outdated = check and (check != self._output_of or check.state is CheckState.CHECKING)
         if line and is_outdated and not any(worker.group == "check output" for worker in self.workers):
             self._fetch_output(line.agent.id, check)
@@ -70,16 +83,22 @@ class CheckDialog(Dialog[None]):
     def _show(self) -> None:
         if not self._viewer.is_attached:
             return
-        line, check = self.window_state.find_agent_list_entry(self._key), self._check
+        line = self.window_state.find_agent_list_entry(self._key)
+        check = self._check
+        # The output of an earlier check is not shown as that of the current one.
         output = self._output if check == self._output_of or self._output.fault else CheckOutput()
-        state = describe_check(check)
-        if check and check.is_final:
-            state += f" in try {check.attempt} of {check.tries}" * (bool(state) and check.tries > 1)
+        # This dialog is about the check alone. The phase matters only because a rejected task has no landing ahead.
+        task = line.task if line and is_rejected(line) else None
+        state = describe_check(check, task)
+        if state and check and check.is_final and check.tries > 1:
+            state += f" in try {check.attempt} of {check.tries}"
         name = show.make_sanitized_content(line.caption if line else "It is no longer in the list", "b")
         self.set_widget_text("check-title", name + show.make_sanitized_content(f"  {state}", "$second"))
-        self.set_widget_text("check-facts", show.make_sanitized_content(_describe_result(check, output)))
+        self.set_widget_text("check-facts", show.make_sanitized_content(_describe_result(check, task, output)))
         is_running = check is not None and check.state is CheckState.CHECKING
-        text = "\n".join((*[f"$ {output.command}"] * bool(output.command), *output.lines))
+        command_line = [f"$ {output.command}"] if output.command else []
+        text = "\n".join((*command_line, *output.lines))
+        # While the check runs, new output does not pull back a user who has scrolled up.
         if text != self._text and (self._viewer.is_vertical_scroll_end or not is_running):
             self._text = text
             self._viewer.show_text(text)
@@ -88,7 +107,8 @@ class CheckDialog(Dialog[None]):
 
     def explain_why_action_unavailable(self, name: str) -> str:
         check = self._check
-        if reason := super().explain_why_action_unavailable(name):
+        reason = super().explain_why_action_unavailable(name)
+        if reason:
             return reason
         if name in {"reply", "reload", "untested"} and check and check.will_retry:
             return "Another try is on its way to the agent"
@@ -99,14 +119,12 @@ class CheckDialog(Dialog[None]):
 
     @work(group=OPENING, exit_on_error=False)
     async def action_reply(self) -> None:
-        if check := self._output_of:
-            source, prompt = f"check-{check.commit[:12]}-{check.at:.0f}", self._output.fix_prompt
-            outcome = await follow_up.send_fix_prompt(
-                self.window_state, self._key, prompt, source, "the failure", from_merge=False
-            )
-            if outcome.good and self.is_active:
-                self.dismiss()
-            self.window_state.show_command_result(outcome)
+        line = self.window_state.find_agent_list_entry(self._key)
+        if line is None or self._output_of is None:
+            return
+        is_sent = await send_failure(self.window_state, line, self._output_of, self._output.fix_prompt)
+        if is_sent and self.is_active:
+            self.dismiss(result=True)
 
     def action_reload(self) -> None:
         self._send(RunCheck)
@@ -119,16 +137,18 @@ class CheckDialog(Dialog[None]):
 
     @work(group=OPENING, exit_on_error=False)
     async def _send(self, command: Callable[[str], RunCheck | StopTries]) -> None:
-        if line := self.window_state.find_agent_list_entry(self._key):
+        line = self.window_state.find_agent_list_entry(self._key)
+        if line:
             self.window_state.show_command_result(await self.window_state.client.run_command(command(line.agent.id)))
 
     @work(group=OPENING, exit_on_error=False)
     async def action_set_up_project(self) -> None:
-        if line := self.window_state.find_agent_list_entry(self._key):
+        line = self.window_state.find_agent_list_entry(self._key)
+        if line:
             await open_project_dialog(self, self.window_state, line.agent.work_folder)
 
 
-def _describe_result(check: WorkCheck | None, output: CheckOutput) -> str:
+def _describe_result(check: WorkCheck | None, task: TaskStatus | None, output: CheckOutput) -> str:
     if check is None:
         run, project = (key_label_for(name, KeyContext.CHECK) for name in ("reload", "set_up_project"))
         return (
@@ -136,5 +156,5 @@ def _describe_result(check: WorkCheck | None, output: CheckOutput) -> str:
         )
     if check.state is CheckState.AFTER_TURN:
         return "Its work is checked when it has finished a turn."
-    notes = explain_check(check) if check.state is CheckState.PASSED else ""
+    notes = explain_check(check, task) if check.state is CheckState.PASSED else ""
     return output.fault or ". ".join(filter(None, (notes, output.message)))

@@ -2,31 +2,61 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING
 
-from sot_tui.base.git.check import CheckState
+from sot_tui.base.git.check import CheckState, CheckStep
 from sot_tui.fleet.checks.current import get_check_to_show, get_current_check
-from sot_tui.fleet.checks.wording import describe_check, explain_check
+from sot_tui.fleet.checks.wording import describe_check, explain_check, needs_a_look
+from sot_tui.fleet.identity_cache import cache_last_result
+from sot_tui.fleet.lifecycle.phases import RESULT_PROBLEMS, Cause, Phase
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.screens.widgets.lines import StyledTextSpan
 
 if TYPE_CHECKING:
-    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.fleet.overview import AgentListEntry, AgentListSnapshot
 
-_SHORT = {"check failed": "failed", "base fails too": "base fails", "asks a question": "asks"}
+_SHORT = {
+    "check failed": "failed",
+    "base fails too": "base fails",
+    "asks a question": "asks",
+    "changed nothing": "no change",
+}
+_STEP_WORDS = {
+    CheckStep.WAITING: "check waits",
+    CheckStep.SETUP: "check set-up",
+    CheckStep.BASE: "trying base",
+    CheckStep.BASE_TESTS: "base's tests",
+}
 
 
 def format_check_badge(line: AgentListEntry, now: float, *, narrow: bool) -> list[StyledTextSpan]:
     check = get_check_to_show(line.agent, now)
-    if not check or not (words := describe_check(check)):
+    words = describe_check(check, line.task) if check else ""
+    if line.task and line.task.phase is Phase.REJECTED:
+        return [StyledTextSpan(" rejected", "second")]
+    if check and check.state is CheckState.NO_CHANGES and line.task and line.task.phase is Phase.ACCEPTED:
+        words = Cause.NO_CHANGES.value
+    if not check or not words:
         return []
     if check.state is CheckState.AFTER_TURN and (line.why or (narrow and check.attempt == 1)):
         return []  # a question, an error or the title needs the room
-    style = "warn" if check.needs_a_look else "done" if check.state is CheckState.PASSED else "second"
+    if line.task and line.task.cause is Cause.QUESTION:
+        style = "blocked"
+    elif needs_a_look(check, line.task):
+        style = "warn"
+    elif check.state is CheckState.PASSED:
+        style = "done"
+    else:
+        style = "second"
     words = words.replace("check passed", "passed")
+    if words == CheckState.CHECKING.value:
+        words = _STEP_WORDS.get(check.step, words)
     if narrow:
         words = _SHORT.get(words, words).removeprefix("passed · ")
-    elif check.state is CheckState.CHECKING:
+        words = re.sub(r"^\d+ tests? changed", "tests changed", words)
+        words = re.sub(r" changes? untested", " untested", words)
+    elif words == CheckState.CHECKING.value:
         words += "…"
     return [StyledTextSpan(f" {words}", style)]
 
@@ -34,17 +64,41 @@ def format_check_badge(line: AgentListEntry, now: float, *, narrow: bool) -> lis
 def format_check_summary(line: AgentListEntry, now: float) -> str:
     """Return what to show in place of the agent's answer, or ""."""
     check = get_current_check(line.agent, now)
-    is_shown = check and check.needs_a_look and (check.held or check.state is not CheckState.NOT_RUN)
-    return explain_check(check) if check and is_shown and line.why in {None, AttentionReason.DONE} else ""
+    if not check or not needs_a_look(check, line.task) or line.why not in {None, AttentionReason.DONE}:
+        return ""
+    has_problem = line.task is not None and line.task.cause in RESULT_PROBLEMS
+    return explain_check(check, line.task) if has_problem or check.state is not CheckState.NOT_RUN else ""
+
+
+@cache_last_result
+def describe_unchecked_tasks(agents: AgentListSnapshot) -> str:
+    """Say why checks could not run, or return "". The cause is usually the project's, so it is told only once."""
+    lines = [line for line in agents.entries.values() if _waits_unchecked(line)]
+    if not (lines and lines[0].task):
+        return ""
+    reason = lines[0].task.detail
+    count = sum(line.task is not None and line.task.detail == reason for line in lines)
+    subject = f"{count} tasks" if count > 1 else lines[0].caption
+    return f"{subject} could not be checked. {reason}"
+
+
+def _waits_unchecked(line: AgentListEntry) -> bool:
+    if not (line.task and line.task.cause is Cause.NOT_CHECKED and line.task.detail and line.check):
+        return False
+    # In the main checkout, every edit of the user's own makes the result lapse.
+    return line.check.repository != f"{line.folder}/.git"
 
 
 def is_told_by_check(line: AgentListEntry, now: float) -> bool:
-    """Return whether a line needs no summary: its check has passed, and the pane shows the answer to its task."""
+    """Return whether a line needs no summary: its state says how its check went, and its page has the rest."""
     check = get_current_check(line.agent, now) if line.has_result else None
-    return check is not None and check.has_passed and not line.agent.pull_request.pull
+    if check is None or line.task is None or line.agent.pull_request.pull:
+        return False
+    return line.task.phase in {Phase.CHECKING, Phase.TO_REVIEW, Phase.ACCEPTED, Phase.REJECTED}
 
 
 def prefers_pull_request(line: AgentListEntry, now: float) -> bool:
     """Return whether the feedback key is about the agent's pull request, and not about its local check."""
-    pull, check = line.agent.pull_request.pull, get_current_check(line.agent, now)
-    return bool(pull and pull.is_open and (pull.new_feedback or not (check and check.needs_a_look)))
+    pull = line.agent.pull_request.pull
+    check = get_current_check(line.agent, now)
+    return bool(pull and pull.is_open and (pull.new_feedback or not (check and needs_a_look(check, line.task))))

@@ -10,13 +10,17 @@ class InputPauses:
     """The last long pause between the user's keys and clicks."""
 
     def __init__(self) -> None:
-        self._input_at, self._last = 0.0, Absence()
+        self._input_at = 0.0
+        self._last = Absence()
 
     def note_input(self, now: float) -> None:
-        if (pause := self.find_last(now)) != self._last:
+        pause = self.find_last(now)
+        if pause != self._last:
             self._last = pause._replace(until=now)
         self._input_at = now
 
     def find_last(self, now: float) -> Absence:
-        self._input_at = self._input_at or now
+        """Return the pause that is still going on, if it is long enough, or else the last one that ended."""
+        if not self._input_at:
+            self._input_at = now  # until the first key, a pause counts from when the window opened
         return Absence(self._input_at) if now - self._input_at >= LONG_ABSENCE_SECS else self._last

@@ -61,7 +61,8 @@ class ConversationDocument:
 
     def __init__(self, transcript: Transcript, options: RenderOptions, remote: TranscriptReader | None = None) -> None:
         """Open a conversation. If its log is on another machine, pass the reader for that log as `remote`."""
-        self._transcript, self._options = transcript, options
+        self._transcript = transcript
+        self._options = options
         self._window = LoadedConversationRange(remote or _open_local_log(transcript))
         self._last_frame: VisibleConversationLines | None = None
         self._renderer = EntryRenderer(options, transcript.agent_display_name)
@@ -71,7 +72,8 @@ class ConversationDocument:
         self._offset = 0
         self._visible: list[tuple[ConversationBlock, int]] = []
         """For each visible line, its block and its index within that block."""
-        self._search_terms, self._query = transcript.search_terms, ""
+        self._search_terms = transcript.search_terms
+        self._query = ""
         self._match: tuple[EntryKey, int] | None = None
         self._search_state = ""
         self._task: _Steps[None] | None = self._scroll_to_initial_line() if transcript.line else None
@@ -88,53 +90,68 @@ class ConversationDocument:
     def set_render_options(self, options: RenderOptions) -> None:
         """Apply a new size or theme, and discard the rendered lines if they are affected."""
         if (options.width, options.styles) != (self._options.width, self._options.styles):
-            self._renderer, self._rendered = EntryRenderer(options, self._transcript.agent_display_name), {}
+            self._renderer = EntryRenderer(options, self._transcript.agent_display_name)
+            self._rendered = {}
         self._options = options
 
     def scroll(self, lines: int) -> None:
         """Scroll down, or up for a negative number."""
         if self._is_following and lines < 0:
             self.render_frame()
-            self._is_following = not self._window.blocks
+            if self._window.blocks:
+                self._is_following = False
         self._offset += lines
 
     def go_to_start(self) -> None:
         self._window.reset_to_log_position(0)
-        self._is_following, self._key, self._offset, self._task = False, (0, 0), 0, None
+        self._is_following = False
+        self._key = (0, 0)
+        self._offset = 0
+        self._task = None
 
     def go_to_end(self) -> None:
         """Scroll to the last message, and follow new messages as they arrive."""
         if self._window.has_later:
             self._window.reset_to_log_position(None)
-        self._is_following, self._task = True, None
+        self._is_following = True
+        self._task = None
 
     def set_all_tool_calls_unfolded(self, *, unfolded: bool) -> None:
         self._window.set_all_tool_calls_unfolded(unfolded=unfolded)
 
     def toggle_tool_calls_at_line(self, y: int) -> None:
         """Expand or collapse the group of tool calls whose summary is on visible line `y`."""
-        if y < len(self._visible) and self._visible[y][0].group and self._visible[y][1] == 0:
-            self._window.toggle_tool_call_group(self._visible[y][0])
+        if y >= len(self._visible):
+            return
+        block, line_in_block = self._visible[y]
+        if block.group and line_in_block == 0:
+            self._window.toggle_tool_call_group(block)
             self._is_following = False
 
     # -- searching -----------------------------------------------------------------------------------------------------
 
     def search(self, query: str) -> None:
         """Go to the last match in the whole conversation. An empty query ends the search."""
-        self._query, self._match, self._task, self._search_state = normalize_for_search(query), None, None, ""
+        self._query = normalize_for_search(query)
+        self._match = None
+        self._task = None
+        self._search_state = ""
         self._search_terms = (self._query,) if self._query else ()
         self.go_to_next_match(-1)
 
     def go_to_next_match(self, direction: int) -> None:
         """Scroll to the next search match if `direction` is 1, or to the previous one if it is -1."""
         if self._query and self._task is None:
-            self._task, self._search_state = self._find_next_match(direction), "Searching …"
+            self._task = self._find_next_match(direction)
+            self._search_state = "Searching …"
 
     def _find_next_match(self, direction: int) -> _Steps[None]:
-        log, (key, line) = self._window.log, self._match or (None, 0)
+        log = self._window.log
+        key, line = self._match or (None, 0)
         if key is None:
             page = yield from _retry_until_page_is_ready(partial(log.read_next_page_for_search, None, -1, self._query))
         else:
+            # Look for a further match in the current entry before moving on to other entries.
             yield from self._ensure_entry_loaded(key)
             further = [y for y in self._find_lines_matching_search(key)[::direction] if (y - line) * direction > 0]
             if further:
@@ -172,9 +189,8 @@ class ConversationDocument:
 
     def _scroll_to_initial_line(self) -> _Steps[None]:
         window = self._window
-        window.reset_to_log_position(
-            (yield from _retry_until_page_is_ready(partial(window.log.find_line_offset, self._transcript.line)))
-        )
+        position = yield from _retry_until_page_is_ready(partial(window.log.find_line_offset, self._transcript.line))
+        window.reset_to_log_position(position)
         while window.has_later and not window.blocks:
             yield from _retry_until_page_is_ready(window.load_later_page)
             yield False
@@ -185,7 +201,10 @@ class ConversationDocument:
     def _ensure_entry_loaded(self, key: EntryKey) -> _Steps[None]:
         if not self._window.is_entry_loaded(key):
             yield from _retry_until_page_is_ready(partial(self._window.load_page_at_position, key[0]))
-            self._is_following, self._key, self._offset, self._visible = False, key, 0, []
+            self._is_following = False
+            self._key = key
+            self._offset = 0
+            self._visible = []
         if not self._window.blocks:
             raise LogReplacedError
 
@@ -199,16 +218,22 @@ class ConversationDocument:
         """
         block = self._get_block_containing_entry(key)
         texts = list(enumerate(normalize_for_search(line.text) for line in self._render_block(block)))
-        texts = texts[1:] if block.group or not (block.is_open or block.entry.kind == NOTE) else texts  # skip heading
+        has_heading = bool(block.group) or not (block.is_open or block.entry.kind == NOTE)
+        if has_heading:
+            texts = texts[1:]
         for needle in (*self._search_terms[:1], *" ".join(self._search_terms).split()[:1]):
-            if lines := [y for y, text in texts if needle in text]:
+            lines = [y for y, text in texts if needle in text]
+            if lines:
                 return lines
         return [0]
 
     def _show_match(self, key: EntryKey, line: int) -> None:
-        self._match, self._search_state = (key, line), ""
+        self._match = (key, line)
+        self._search_state = ""
         if not any(block.entry.key == key and y == line for block, y in self._visible):
-            self._is_following, self._key, self._offset = False, key, line - self._options.height // 2
+            self._is_following = False
+            self._key = key
+            self._offset = line - self._options.height // 2
 
     # -- drawing -------------------------------------------------------------------------------------------------------
 
@@ -227,19 +252,25 @@ class ConversationDocument:
             return self._build_visible_frame()
         except OSError as error:
             self._window.reset_to_log_position(None)
-            self._is_following, self._task, self._match, self._visible, self._search_state = True, None, None, [], ""
+            self._is_following = True
+            self._task = None
+            self._match = None
+            self._visible = []
+            self._search_state = ""
             if isinstance(error, LogReplacedError):
                 return VisibleConversationLines(is_partial=True)
-            is_missing = isinstance(error, FileNotFoundError)
-            return self._build_frame_showing_only_notice(
-                f"Its log {'is missing' if is_missing else f'cannot be read: {error.strerror}'}."
-            )
+            if isinstance(error, FileNotFoundError):
+                return self._build_frame_showing_only_notice("Its log is missing.")
+            return self._build_frame_showing_only_notice(f"Its log cannot be read: {error.strerror}.")
 
     def _build_visible_frame(self) -> VisibleConversationLines:
-        window, height = self._window, self._options.height
+        window = self._window
+        height = self._options.height
         is_waiting: bool | None = False
         while self._task is not None and not is_waiting and monotonic() < self._deadline:
-            if (is_waiting := next(self._task, None)) is None:
+            # None means that the task has finished.
+            is_waiting = next(self._task, None)
+            if is_waiting is None:
                 self._task = None
         if self._task is not None and self._task is self._opening:
             if is_waiting:
@@ -252,6 +283,7 @@ class ConversationDocument:
         elif not window.has_later:
             window.load_later_page()
         is_complete = self._is_following or self._fill_viewport(height)
+        # Scrolling down to the last line resumes following new messages.
         if not self._is_following and is_complete and len(self._visible) <= height and not window.has_later:
             self._is_following = True
         if self._is_following:
@@ -281,15 +313,18 @@ class ConversationDocument:
         )
 
     def _render_block(self, block: ConversationBlock) -> list[Strip]:
+        """Return a block's lines, cached: a group's summary and an unfolded tool call, or else a message."""
         if block not in self._rendered:
-            lines = (
-                [self._renderer.render_call_summary(block.group, block.failures, is_open=block.is_open)]
-                if block.group
-                else []
-            )
+            lines = []
+            if block.group:
+                lines.append(self._renderer.render_call_summary(block.group, block.failures, is_open=block.is_open))
             if block.is_open:
                 lines += self._renderer.render_tool_call(block.entry, block.result)
-            self._rendered[block] = (lines or self._renderer.render_message(block.entry)) + [BLANK] * block.is_last
+            if not lines:
+                lines = self._renderer.render_message(block.entry)
+            if block.is_last:
+                lines = [*lines, BLANK]
+            self._rendered[block] = lines
         return self._rendered[block]
 
     def _fill_viewport_from_end(self, height: int) -> bool:
@@ -303,7 +338,8 @@ class ConversationDocument:
             self._visible = []
             return True
         last = window.blocks[-1]
-        self._key, self._offset = last.entry.key, len(self._render_block(last)) - 1 - height
+        self._key = last.entry.key
+        self._offset = len(self._render_block(last)) - 1 - height
         return self._fill_viewport(height, load_later=False)
 
     def _fill_viewport(self, height: int, *, load_later: bool = True) -> bool:
@@ -319,10 +355,14 @@ class ConversationDocument:
             if needs_earlier or (needs_later and window.has_later):
                 if monotonic() > self._deadline:
                     return False
-                (window.load_earlier_page if needs_earlier else window.load_later_page)()
+                if needs_earlier:
+                    window.load_earlier_page()
+                else:
+                    window.load_later_page()
                 continue
             if window.blocks:
-                self._key, self._offset = window.blocks[index].entry.key, max(0, offset)
+                self._key = window.blocks[index].entry.key
+                self._offset = max(0, offset)
             return True
 
     def _resolve_scroll_position(self) -> tuple[int, int, list[tuple[ConversationBlock, int]]]:
@@ -332,7 +372,8 @@ class ConversationDocument:
         pair for each visible line. One extra pair follows if there is more below.
         """
         blocks = self._window.blocks
-        index, offset = self._window.find_block_index_of_entry(self._key), self._offset
+        index = self._window.find_block_index_of_entry(self._key)
+        offset = self._offset
         while offset < 0 and index > 0:
             index -= 1
             offset += len(self._render_block(blocks[index]))
@@ -341,8 +382,11 @@ class ConversationDocument:
             index += 1
         lines: list[tuple[ConversationBlock, int]] = []
         for number in range(index, len(blocks)):
-            block, first = blocks[number], max(0, offset) if number == index else 0
-            count = len(self._render_block(block)) - (number == len(blocks) - 1)  # no empty line after the last
+            block = blocks[number]
+            first = max(0, offset) if number == index else 0
+            count = len(self._render_block(block))
+            if number == len(blocks) - 1:
+                count -= 1  # no empty line after the last block
             lines += [(block, y) for y in range(first, min(count, first + self._options.height + 1 - len(lines)))]
             if len(lines) > self._options.height:
                 break
@@ -351,8 +395,10 @@ class ConversationDocument:
     def _evict_offscreen_blocks(self) -> None:
         window = self._window
         if self._visible:
+            first_block, _ = self._visible[0]
+            last_block, _ = self._visible[-1]
             window.unload_distant_entries(
-                window.find_block_index_of_entry(self._visible[0][0].entry.key),
-                window.find_block_index_of_entry(self._visible[-1][0].entry.key),
+                window.find_block_index_of_entry(first_block.entry.key),
+                window.find_block_index_of_entry(last_block.entry.key),
             )
         self._rendered = {block: self._rendered[block] for block in window.blocks if block in self._rendered}

@@ -39,9 +39,11 @@ class RemoteTranscriptReader(TranscriptReader):
     """Serves a conversation's pages from a cache that another machine's engine fills."""
 
     def __init__(self, client: EngineClient, transcript: Transcript, on_arrival: Callable[[], object]) -> None:
-        self._client, self._on_arrival = client, on_arrival
+        self._client = client
+        self._on_arrival = on_arrival
         self._log = ReadConversationPage(transcript.agent, transcript.path, transcript.id)
-        self._loop, self._lock = asyncio.get_running_loop(), threading.Lock()
+        self._loop = asyncio.get_running_loop()
+        self._lock = threading.Lock()
         self._pages = deque[TranscriptPage](maxlen=CACHED_PAGES)
         self._last_page: TranscriptPage | None = None
         """The newest page that reached the end of the log."""
@@ -50,12 +52,15 @@ class RemoteTranscriptReader(TranscriptReader):
         self._error: OSError | None = None
         self._pending: set[ReadConversationPage] = set()
         self._tasks: set[asyncio.Task[None]] = set()
-        self._may_have_grown = self._is_closed = False
-        self._expired_at, self._seen_revision = monotonic(), client.fleet.revision
+        self._may_have_grown = False
+        self._is_closed = False
+        self._expired_at = monotonic()
+        self._seen_revision = client.fleet.revision
 
     def mark_cache_stale(self) -> None:
         """Make the next read at the end of the log fetch new messages, and retry a read that failed."""
-        self._expired_at, self._seen_revision = monotonic(), self._client.fleet.revision
+        self._expired_at = monotonic()
+        self._seen_revision = self._client.fleet.revision
         with self._lock:
             self._may_have_grown = True
             if not isinstance(self._error, LogReplacedError):
@@ -88,6 +93,7 @@ class RemoteTranscriptReader(TranscriptReader):
             if page is None:
                 self._schedule_page_fetch(request)
                 raise PageNotReadyError
+            # Request the next page before the user scrolls to it.
             if page.has_more and self._find_cached_page_before(page.start) is None:
                 self._schedule_page_fetch(replace(self._log, position=page.start))
             return page
@@ -95,7 +101,8 @@ class RemoteTranscriptReader(TranscriptReader):
     def read_page_after(self, position: int) -> TranscriptPage:
         with self._lock:
             self._raise_stored_error()
-            request, page = replace(self._log, position=position, forward=True), self._find_cached_page_after(position)
+            request = replace(self._log, position=position, forward=True)
+            page = self._find_cached_page_after(position)
             if page is None:
                 self._schedule_page_fetch(request)
                 if self._find_cached_page_before(position) is None:  # after a jump, the lines above are needed too
@@ -151,7 +158,9 @@ class RemoteTranscriptReader(TranscriptReader):
         return self._replies.pop(request)
 
     def _raise_stored_error(self) -> None:
-        if error := self._error:
+        error = self._error
+        if error:
+            # A replaced log is reported once, so that the view starts again. Other errors stay until a retry.
             if isinstance(error, LogReplacedError):
                 self._error = None
             raise error.with_traceback(None)
@@ -178,7 +187,9 @@ class RemoteTranscriptReader(TranscriptReader):
                 if identity in {"", self.file_identity}:  # otherwise it is about a file that has been replaced
                     self._cache_fetched_page(request, reply)
             except OSError as error:
-                self._error, self._last_page, self.file_identity = error, None, ""
+                self._error = error
+                self._last_page = None
+                self.file_identity = ""
                 self._pages.clear()
                 self._replies.clear()
         self._on_arrival()
@@ -189,6 +200,7 @@ class RemoteTranscriptReader(TranscriptReader):
             raise LogReplacedError
         self.file_identity = reply.file_identity
         if request.query or request.position is None:
+            # Keep the three newest replies, since those of an abandoned search are never taken.
             self._replies = {**dict(list(self._replies.items())[-2:]), request: page}
         if request.query:
             return
@@ -208,9 +220,12 @@ def _validate_and_extract_page(request: ReadConversationPage, reply: Conversatio
         raise LogReplacedError
     if reply.fault:
         raise OSError(errno.ENOENT if reply.is_missing else errno.EIO, reply.fault)
-    start, end = reply.start if request.forward or reply.has_more else 0, reply.end
-    if request.position is not None:
-        start, end = (request.position, end) if request.forward else (start, request.position)
+    start = reply.start if request.forward or reply.has_more else 0
+    end = reply.end
+    if request.position is not None and request.forward:
+        start = request.position
+    elif request.position is not None:
+        end = request.position
     if not 0 <= start <= end or (start == end and reply.has_more):
         raise OSError(errno.EIO, "its machine sent an invalid page")
     entries = (entry for entry in reply.entries if entry.kind in ENTRY_KINDS)

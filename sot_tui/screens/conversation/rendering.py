@@ -20,6 +20,7 @@ from textual.strip import Strip
 
 from sot_tui.agents.transcripts.reading import entries
 from sot_tui.agents.transcripts.reading.entries import TRIED, TranscriptEntry
+from sot_tui.base.plurals import pluralize
 from sot_tui.screens import show
 
 if TYPE_CHECKING:
@@ -27,7 +28,8 @@ if TYPE_CHECKING:
 
     from sot_tui.screens.conversation.values import RenderOptions
 
-MARKDOWN_CHARS, MARKDOWN_TOKENS = 30_000, 5000
+MARKDOWN_CHARS = 30_000
+MARKDOWN_TOKENS = 5000
 """Size limits for Markdown. A larger message would take seconds to render, so it is shown as plain text."""
 OUTPUT_LINES = 12
 INDENT = "  "
@@ -77,7 +79,10 @@ class _ChatMarkdown(markdown.Markdown):
                 if token.type == "image":
                     token.content = f"{token.content} ({token.attrs.get('src')})"
                 if token.type in {"html_inline", "image"} or token.markup == "autolink":
-                    token.type, token.tag, token.nesting, token.children = "text", "", 0, None
+                    token.type = "text"
+                    token.tag = ""
+                    token.nesting = 0
+                    token.children = None
                 elif token.type == "softbreak":
                     token.type = "hardbreak"
                 token.content = _sanitize_text(token.content)  # the parser has decoded entities such as &#x202e;
@@ -97,7 +102,8 @@ class EntryRenderer:
     """Renders conversation entries for one width and theme."""
 
     def __init__(self, options: RenderOptions, speaker: str) -> None:
-        self._width, self._styles = max(4, options.width - len(INDENT)), options.styles
+        self._width = max(4, options.width - len(INDENT))
+        self._styles = options.styles
         self._speakers = {entries.PROMPT: "You", entries.ANSWER: speaker, entries.MAIL: "Message"}
         self._console = Console(
             file=StringIO(), width=self._width, theme=_build_markdown_theme(options.styles), legacy_windows=False
@@ -125,11 +131,15 @@ class EntryRenderer:
         """Render consecutive tool calls as one line, such as "▸ Read 4 files · Ran pytest -q"."""
         subjects: dict[str, list[str]] = {}
         for call in calls:
-            has_files = _NOUNS.get(call.verb) == "file"
-            known = subjects.setdefault(call.verb, [])
-            known += [path for path in call.text.split("\n") if path not in known] if has_files else [call.text]
+            verb_subjects = subjects.setdefault(call.verb, [])
+            if _NOUNS.get(call.verb) == "file":
+                # A call can name several files, one on each line. A file counts once, however many calls name it.
+                new_paths = [path for path in call.text.split("\n") if path not in verb_subjects]
+                verb_subjects.extend(new_paths)
+            else:
+                verb_subjects.append(call.text)
         described = " · ".join(starmap(_describe_tool_calls, subjects.items()))
-        text = f"▾ {show.pluralize(len(calls), 'tool call')}" if is_open else f"▸ {described}"
+        text = f"▾ {pluralize(len(calls), 'tool call')}" if is_open else f"▸ {described}"
         failed = f" · {failures} failed" if failures else ""
         text = show.fit_to_width(show.sanitize(text), self._width - len(failed)).rstrip()
         return Strip([Segment(INDENT + text, self._styles["tool"]), Segment(failed, self._styles["failed"])])
@@ -143,7 +153,8 @@ class EntryRenderer:
         return lines + output
 
     def _render_plain_text(self, text: str, role: str = "", depth: int = 1) -> list[Strip]:
-        width, style = self._width - len(INDENT) * (depth - 1), self._styles.get(role)
+        width = self._width - len(INDENT) * (depth - 1)
+        style = self._styles.get(role)
         lines = (
             line for paragraph in _sanitize_text(text.rstrip()).split("\n") for line in show.wrap_text(paragraph, width)
         )
@@ -152,7 +163,7 @@ class EntryRenderer:
 
 def _describe_tool_calls(verb: str, subjects: list[str]) -> str:
     if len(subjects) > 1:
-        return f"{verb} {show.pluralize(len(subjects), _NOUNS.get(verb, 'tool'))}"
+        return f"{verb} {pluralize(len(subjects), _NOUNS.get(verb, 'tool'))}"
     subject = os.path.basename(subjects[0]) if _NOUNS.get(verb) == "file" else subjects[0]
     return " ".join([verb, *subject.split()])
 
@@ -165,7 +176,8 @@ def _format_time_suffix(at: float) -> str:
 
 
 def _build_markdown_theme(styles: Mapping[str, Style]) -> Theme:
-    bold, note = Style(bold=True), styles["note"]
+    bold = Style(bold=True)
+    note = styles["note"]
     markdown_styles = {f"h{level}": bold for level in range(2, 7)} | {
         "code": styles["literal"],
         "code_block": Style(),

@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
-from sot_tui.agents.transcripts.reading import logs
 from sot_tui.base.light_typing import NamedTuple
 
 if TYPE_CHECKING:
@@ -50,7 +49,11 @@ def transcript_for_agent(window_state: WindowState, line: AgentListEntry | None)
     """Return an agent's conversation, or None if it has no log in a supported format."""
     machine = window_state.local_machine_state.machine_state_for_entry(line)
     session = line.agent.session if line else None
-    if session is None or not session.transcript or not logs.has_transcript_reader(session.agent):
+    if session is None or not session.transcript:
+        return None
+    from sot_tui.agents.transcripts.reading import logs  # noqa: PLC0415  (not needed for the first frame)
+
+    if not logs.has_transcript_reader(session.agent):
         return None
     return Transcript(
         session.agent, session.transcript, session.id, remote_client=get_client_if_machine_is_remote(machine)

@@ -32,7 +32,8 @@ if TYPE_CHECKING:
 
     Command = Callable[[ConversationDocument], object]
 
-POLL_SECS, PRELOAD_SECS = 0.5, 1.0
+POLL_SECS = 0.5
+PRELOAD_SECS = 1.0
 WHEEL_LINES = 3
 _ROLES = ("you", "agent", "tool", "note", "failed", "added", "literal", "keyword")
 _WITHOUT_COLOUR = {
@@ -98,24 +99,30 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
         self._document: ConversationDocument | None = None
         self._remote: RemoteTranscriptReader | None = None
         self._commands: list[Command] = []
-        self._is_stale = self._is_updating = self._is_preloaded = False
+        self._is_stale = False
+        self._is_updating = False
+        self._is_preloaded = False
         self._role_styles: dict[str, Style] = {}
         self._poll_timer: Timer | None = None
 
     def show_transcript(self, transcript: Transcript | None, *, is_growing: bool = False) -> None:
         """Show a conversation, or check the current one for new messages. With `is_growing`, keep polling its log."""
         if transcript != self.transcript:
-            self.transcript, self._document, self._commands = transcript, None, []
+            self.transcript = transcript
+            self._document = None
+            self._commands = []
             self._close_remote_log()
             if transcript and transcript.remote_client:
                 self._remote = RemoteTranscriptReader(
                     transcript.remote_client, transcript, self._queue_commands_and_request_redraw
                 )
             self._display_frame(VisibleConversationLines())
-            if unfolded := self.unfolded:
+            unfolded = self.unfolded
+            if unfolded:
                 self._commands.append(lambda document: document.set_all_tool_calls_unfolded(unfolded=unfolded))
         if transcript and is_growing:
-            self._poll_timer = self._poll_timer or self.set_interval(POLL_SECS, self._poll_log)
+            if self._poll_timer is None:
+                self._poll_timer = self.set_interval(POLL_SECS, self._poll_log)
         elif self._poll_timer:
             self._poll_timer.stop()
             self._poll_timer = None
@@ -154,12 +161,17 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
     @work(exit_on_error=False)
     async def _apply_queued_commands_and_redraw(self) -> None:
         try:
-            while self._is_stale and (transcript := self.transcript) and self.size.area:
-                self._is_stale, commands, self._commands = False, self._commands, []
-                options, before = RenderOptions(*self.size, self._get_text_styles_by_name()), self._document
+            while self._is_stale and self.transcript is not None and self.size.area:
+                transcript = self.transcript
+                self._is_stale = False
+                commands = self._commands
+                self._commands = []
+                options = RenderOptions(*self.size, self._get_text_styles_by_name())
+                before = self._document
                 document, frame = await asyncio.to_thread(
                     _apply_commands_and_render, before, transcript, self._remote, options, commands
                 )
+                # The user may have opened another conversation while this frame was being rendered.
                 if transcript is self.transcript and before is self._document:
                     self._document = document
                     self._is_stale |= frame.is_partial
@@ -168,8 +180,10 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
             self._is_updating = False
 
     def _display_frame(self, frame: VisibleConversationLines) -> None:
-        before, self.frame = self.frame, frame
+        before = self.frame
+        self.frame = frame
         if frame != before:
+            # A selection is stored by screen position, so after a scroll it would cover other text.
             if self.is_attached and self.text_selection is not None and frame.lines[:1] != before.lines[:1]:
                 self.screen.clear_selection()
             self.refresh()
@@ -202,13 +216,15 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
 
     def render_line(self, y: int) -> Strip:
         """Return a visible line, with matches and the selection highlighted."""
-        width, base = self.size.width, self.rich_style
+        width = self.size.width
+        base = self.rich_style
         if y >= len(self.frame.lines):
             return Strip.blank(width, base)
         line = self.frame.lines[y].apply_style(base)
         text = line.text
         for start, end, role in self._find_highlighted_spans(text, y):
-            left, right = show.cell_width(text[:start]), show.cell_width(text[:end])
+            left = show.cell_width(text[:start])
+            right = show.cell_width(text[:end])
             highlight = self._get_text_styles_by_name()[role]
             marked = [part._replace(style=(part.style or base) + highlight) for part in line.crop(left, right)]
             line = Strip.join([line.crop(0, left), Strip(marked), line.crop(right)])
@@ -220,8 +236,10 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
             match for word in self.frame.search_terms for match in re.finditer(re.escape(word), text, re.IGNORECASE)
         )
         spans = [(match.start(), match.end(), role) for match in matches]
-        if self.text_selection is not None and (span := self.text_selection.get_span(y)):
-            spans.append((span[0], len(text) if span[1] == -1 else span[1], "selected"))
+        span = self.text_selection.get_span(y) if self.text_selection is not None else None
+        if span:
+            start, end = span
+            spans.append((start, len(text) if end == -1 else end, "selected"))  # -1 means the end of the line
         return spans
 
     def get_selection(self, selection: Selection) -> tuple[str, str] | None:
@@ -235,7 +253,9 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
     @property
     def selected_text(self) -> str:
         """Return the text that the mouse has selected, if any."""
-        selected = self.text_selection and self.get_selection(self.text_selection)
+        if self.text_selection is None:
+            return ""
+        selected = self.get_selection(self.text_selection)
         return selected[0] if selected else ""
 
     @property
@@ -267,11 +287,13 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
 
     def on_click(self, event: events.Click) -> None:
         """Unfold or fold the tool calls that were clicked."""
-        if not self.selected_text and (offset := event.get_content_offset(self)):
+        offset = event.get_content_offset(self)
+        if offset and not self.selected_text:
             self._queue_commands_and_request_redraw(lambda document: document.toggle_tool_calls_at_line(offset.y))
 
     def toggle_tool_calls(self) -> None:
-        unfolded = self.unfolded = not self.unfolded
+        self.unfolded = not self.unfolded
+        unfolded = self.unfolded
         self._queue_commands_and_request_redraw(
             lambda document: document.set_all_tool_calls_unfolded(unfolded=unfolded)
         )

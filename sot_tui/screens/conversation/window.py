@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.transcripts.reading.entries import TranscriptEntry, TranscriptPage, TranscriptReader
 
 EntryKey = tuple[int, int]
+"""The position of an entry's record in the log, and the entry's index within that record."""
 
 MARGIN_BLOCKS = 30
 """Number of blocks kept in memory above and below the visible ones."""
@@ -41,13 +42,19 @@ class ConversationBlock(NamedTuple):
     """Whether a blank line follows this block."""
 
 
+def _get_log_position(entry: TranscriptEntry) -> int:
+    position, _ = entry.key
+    return position
+
+
 class LoadedConversationRange:
     """The part of a conversation log that is in memory. It grows by pages and is trimmed around the visible blocks."""
 
     def __init__(self, log: TranscriptReader) -> None:
         self.log = log
         self.blocks: list[ConversationBlock] = []
-        self.has_earlier, self.has_later = True, False
+        self.has_earlier = True
+        self.has_later = False
         self.unfolded = False
         self._toggled: set[EntryKey] = set()
         """Keys of the calls whose group the user has toggled away from the `unfolded` default."""
@@ -57,15 +64,18 @@ class LoadedConversationRange:
 
     def reset_to_log_position(self, position: int | None) -> None:
         """Discard the loaded entries and continue reading from a log position. None means the end of the log."""
-        self._entries, self.blocks = {}, []
+        self._entries = {}
+        self.blocks = []
         self._start = self._end = position
-        self.has_earlier, self.has_later = position != 0, position is not None
+        self.has_earlier = position != 0
+        self.has_later = position is not None
 
     def load_page_at_position(self, position: int) -> None:
         """Replace the loaded entries by the page that starts at a position. If reading it fails, they are kept."""
         page = self.log.read_page_after(position)
         self.reset_to_log_position(position)
-        self._end, self.has_later = page.end, page.has_more
+        self._end = page.end
+        self.has_later = page.has_more
         self._add_log_page(page)
 
     def is_entry_loaded(self, key: EntryKey) -> bool:
@@ -74,15 +84,18 @@ class LoadedConversationRange:
     def load_earlier_page(self) -> None:
         """Load the page of the log that precedes the loaded entries."""
         page = self.log.read_page_before(self._start)
-        self._start, self.has_earlier = page.start, page.has_more
-        self._end = page.end if self._end is None else self._end
+        self._start = page.start
+        self.has_earlier = page.has_more
+        if self._end is None:
+            self._end = page.end
         self._add_log_page(page)
 
     def load_later_page(self) -> None:
         """Load the page of the log that follows the loaded entries."""
         if self._end is not None:
             page = self.log.read_page_after(self._end)
-            self._end, self.has_later = page.end, page.has_more
+            self._end = page.end
+            self.has_later = page.has_more
             self._add_log_page(page)
 
     def _add_log_page(self, page: TranscriptPage) -> None:
@@ -96,15 +109,18 @@ class LoadedConversationRange:
         Entries that come from the same log record are kept or freed together.
         """
         before = len(self._entries)
+        # Trimming waits for twice the margin, so that it does not happen at every step of scrolling.
         if first > 2 * MARGIN_BLOCKS:
-            start = self._start = self.blocks[first - MARGIN_BLOCKS].entry.key[0]
-            self._entries = {key: entry for key, entry in self._entries.items() if key[0] >= start}
+            start = _get_log_position(self.blocks[first - MARGIN_BLOCKS].entry)
+            self._start = start
+            self._entries = {key: entry for key, entry in self._entries.items() if _get_log_position(entry) >= start}
             self.has_earlier = True
         if last + 2 * MARGIN_BLOCKS < len(self.blocks):
-            end = self.blocks[last + MARGIN_BLOCKS].entry.key[0]
-            if end > self.blocks[last].entry.key[0]:
-                self._entries = {key: entry for key, entry in self._entries.items() if key[0] < end}
-                self._end, self.has_later = end, True
+            end = _get_log_position(self.blocks[last + MARGIN_BLOCKS].entry)
+            if end > _get_log_position(self.blocks[last].entry):
+                self._entries = {key: entry for key, entry in self._entries.items() if _get_log_position(entry) < end}
+                self._end = end
+                self.has_later = True
         if len(self._entries) != before:
             self._rebuild_blocks()
 
@@ -113,7 +129,8 @@ class LoadedConversationRange:
         return max(0, bisect_right(self.blocks, key, key=lambda block: block.entry.key) - 1)
 
     def set_all_tool_calls_unfolded(self, *, unfolded: bool) -> None:
-        self.unfolded, self._toggled = unfolded, set()
+        self.unfolded = unfolded
+        self._toggled = set()
         self._rebuild_blocks()
 
     def toggle_tool_call_group(self, block: ConversationBlock) -> None:
@@ -125,13 +142,21 @@ class LoadedConversationRange:
     def _rebuild_blocks(self) -> None:
         latest: dict[object, TranscriptEntry] = {}
         for key, entry in sorted(self._entries.items()):
-            name = (entry.kind, entry.id) if entry.id else key
-            latest[name] = merge_entry_versions(latest[name], entry) if name in latest else entry
+            # A log can hold several versions of one entry under the same id. They are shown as one.
+            identity = (entry.kind, entry.id) if entry.id else key
+            if identity in latest:
+                latest[identity] = merge_entry_versions(latest[identity], entry)
+            else:
+                latest[identity] = entry
+        # A result has no block of its own. It is shown with its call.
         shown = (entry for entry in latest.values() if entry.kind != RESULT)
         self.blocks = []
         for is_call, run in groupby(shown, lambda entry: entry.kind == CALL):
             entries = tuple(run)
-            self.blocks += self._group_tool_calls(entries, latest) if is_call else map(ConversationBlock, entries)
+            if is_call:
+                self.blocks.extend(self._group_tool_calls(entries, latest))
+            else:
+                self.blocks.extend(ConversationBlock(entry) for entry in entries)
 
     def _group_tool_calls(
         self, calls: tuple[TranscriptEntry, ...], latest: dict[object, TranscriptEntry]
@@ -141,10 +166,17 @@ class LoadedConversationRange:
             results = [latest.get((RESULT, call.id)) for call in group]
             group = tuple(map(label_tool_call_with_outcome, group, results))
             failures = sum(call.verb == TRIED for call in group)
-            if self.unfolded == any(call.key in self._toggled for call in group):
+            is_toggled = any(call.key in self._toggled for call in group)
+            is_open = self.unfolded != is_toggled
+            if not is_open:
                 yield ConversationBlock(group[0], group, failures)
                 continue
             for call, result in zip(group, results, strict=True):
                 yield ConversationBlock(
-                    call, group if call is group[0] else (), failures, True, result, call is group[-1]
+                    call,
+                    group=group if call is group[0] else (),
+                    failures=failures,
+                    is_open=True,
+                    result=result,
+                    is_last=call is group[-1],
                 )

@@ -36,7 +36,7 @@ class Dangerous(str):
 class ConfirmDialog(YesNoDialog[int]):
     """A confirmation dialog. Returns 1 for the main action, 2 for the alternative, `DISCARD`, or 0 if cancelled."""
 
-    WHERE = KeyContext.CONFIRM
+    KEY_CONTEXT = KeyContext.CONFIRM
     AUTO_FOCUS = "#confirm-no"
     MAX_WIDTH = 76
     SCROLLED = "confirm-body"
@@ -60,11 +60,15 @@ class ConfirmDialog(YesNoDialog[int]):
         Set `focus_confirm` for a harmless action: the main button then has focus, so Enter confirms.
         """
         super().__init__(window_state)
-        self._question, self._lines, self._verb, self._other_verb = question, lines, verb, other_verb
-        self._focus_confirm, self._offers_discard = focus_confirm, offers_discard
+        self._question = question
+        self._lines = lines
+        self._verb = verb
+        self._other_verb = other_verb
+        self._focus_confirm = focus_confirm
+        self._offers_discard = offers_discard
 
     def compose(self) -> ComposeResult:
-        with Vertical(id="confirm", classes="dangerous" * isinstance(self._verb, Dangerous)):
+        with Vertical(id="confirm", classes="dangerous" if isinstance(self._verb, Dangerous) else ""):
             yield show.make_text_line(self._question, "b", id="confirm-question")
             with VerticalScroll(id="confirm-body", can_focus=False):
                 yield show.SanitizedTextWidget(id="confirm-lines")
@@ -81,8 +85,10 @@ class ConfirmDialog(YesNoDialog[int]):
             yield KeyHintLine(KeyContext.CONFIRM)
 
     def _make_button(self, verb: str, action_name: str, name: str, choice: int) -> ConfirmationButton:
-        variant: ButtonVariant = "error" if isinstance(verb, Dangerous) else "primary" if choice == 1 else "default"
-        return ConfirmationButton(verb, action_name, id=name, variant=variant, number=choice * self.NUMBERED)
+        variant: ButtonVariant = "primary" if choice == 1 else "default"
+        if isinstance(verb, Dangerous):
+            variant = "error"
+        return ConfirmationButton(verb, action_name, id=name, variant=variant, number=choice if self.NUMBERED else 0)
 
     def on_mount(self) -> None:
         self.on_resize()
@@ -95,12 +101,13 @@ class ConfirmDialog(YesNoDialog[int]):
         question_rows = len(list(show.wrap_text(show.sanitize(self._question), width)))
         room = max(2, self.app.size.height - _FRAME_ROWS - question_rows - self.EXTRA_ROWS)
         text = self._format_consequences(width)
-        if scrolls := len(text.split()) > room:
-            text = self._format_consequences(width - 1)
+        scrolls = len(text.split()) > room
+        if scrolls:
+            text = self._format_consequences(width - 1)  # the scrollbar takes a cell
         self.set_widget_text("confirm-lines", text)
         self._scrollable_body.styles.max_height = room
         self.get_cached_child("keys", KeyHintLine).show_hints(
-            action for action in list_actions_for_key_hints(self.WHERE) if scrolls or action.name != "down"
+            action for action in list_actions_for_key_hints(self.KEY_CONTEXT) if scrolls or action.name != "down"
         )
 
     def _format_consequences(self, width: int) -> Content:
@@ -126,7 +133,7 @@ class ConfirmDialog(YesNoDialog[int]):
         self.dismiss(DISCARD)
 
     def _find_button(self, action_name: str) -> ConfirmationButton | None:
-        """The key of the third button also presses Discard, where that is the third."""
+        """Return an action's button. Without a second verb, the alternative's key belongs to Discard."""
         is_third = action_name == "confirm_alternative" and not self._other_verb
         return super()._find_button("discard" if is_third else action_name)
 

@@ -20,13 +20,15 @@ if TYPE_CHECKING:
 
     from sot_tui.screens.window_state import WindowState
 
-_MAX_WIDTH, _LABEL_CELLS, _MAX_LINES = 90, 11, 12
+_MAX_WIDTH = 90
+_LABEL_CELLS = 11
+_MAX_LINES = 12
 
 
 class AgentDetailsDialog(Dialog[None]):
     """Shows one agent's details and keeps them up to date."""
 
-    WHERE = KeyContext.DETAILS
+    KEY_CONTEXT = KeyContext.DETAILS
 
     def __init__(self, window_state: WindowState, key: str) -> None:
         super().__init__(window_state)
@@ -44,7 +46,8 @@ class AgentDetailsDialog(Dialog[None]):
         if line is None:
             self.set_widget_text("details", Content("It is no longer in the list.\n"))
             return
-        agent, width = line.agent, self.usable_width(_MAX_WIDTH) - 1
+        agent = line.agent
+        width = self.usable_width(_MAX_WIDTH) - 1
         facts = [
             ("status", wording.format_agent_state_and_summary(fleet, line, now)),
             ("your note", line.mark.note),

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from textual import on
 
-from sot_tui.agents.doors.effects import DENY
+from sot_tui.agents.channels.effects import DENY
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
@@ -36,7 +36,7 @@ class FullScreenQuestionScreen(BaseScreen[str]):
     Returns the chosen answer's key, `TERMINAL_KEY` to open the agent's terminal instead, or "" if cancelled.
     """
 
-    WHERE = KeyContext.QUESTION
+    KEY_CONTEXT = KeyContext.QUESTION
     DEFAULT_CSS = """
     FullScreenQuestionScreen > #whole-head {
         height: 1; background: $panel; text-wrap: nowrap; text-overflow: ellipsis;
@@ -47,7 +47,8 @@ class FullScreenQuestionScreen(BaseScreen[str]):
 
     def __init__(self, window_state: WindowState, line: AgentListEntry, question: AgentQuestion) -> None:
         super().__init__(window_state)
-        self._line, self._question = line, question
+        self._line = line
+        self._question = question
         self._view = AgentQuestionView(id="whole-text")
         self._refused_at = 0.0
 
@@ -68,14 +69,16 @@ class FullScreenQuestionScreen(BaseScreen[str]):
 
     @on(AgentQuestionView.Scrolled)
     def _draw_question(self) -> None:
-        view, question = self._view, self._question
+        """Draw the question, its heading and the key hints, and count the rows that are visible now as seen."""
+        view = self._view
+        question = self._question
         if not view.is_attached or not self.size:
             return
         ticks = self.window_state.ticks.list_ticked_option_keys(question)
         view.show_question(question, self.size.width, self.size.height - _OTHER_ROWS, ticks)
         view.mark_visible_rows_seen()
         scrolls = view.total_rows > view.page_rows
-        position = f"lines {view.top + 1}–{view.top + view.page_rows} of {view.total_rows}" * scrolls
+        position = f"lines {view.top + 1}–{view.top + view.page_rows} of {view.total_rows}" if scrolls else ""
         asks = (
             "asks" if sending.is_question_still_open(self.window_state, self._line, question) else "no longer asks this"
         )
@@ -98,12 +101,14 @@ class FullScreenQuestionScreen(BaseScreen[str]):
 
     def action_answer(self, key: str) -> None:
         """Choose an answer, or scroll down if part of the question is still unseen. A held-down key is ignored."""
-        window_state, view, answer = self.window_state, self._view, self._question.answer_for_key(key)
+        window_state = self.window_state
+        view = self._view
+        answer = self._question.answer_for_key(key)
+        # A click may have been aimed at an answer that has just moved. A key names its answer.
+        moved_at = view.moved_at if window_state.was_last_input_a_click else 0.0
         if answer is None:
             window_state.show_error(guards.explain_invalid_answer(self._question, key))
-        elif guards.is_too_soon_to_answer(
-            window_state, max(view.seen_at, self._refused_at, view.moved_at * window_state.was_last_input_a_click)
-        ):
+        elif guards.is_too_soon_to_answer(window_state, max(view.seen_at, self._refused_at, moved_at)):
             self._refused_at = monotonic()
             window_state.show_error("Read it first, then press the number again")
         elif answer.effect == TICK and (view.are_all_answers_visible or view.all_seen):
@@ -118,7 +123,8 @@ class FullScreenQuestionScreen(BaseScreen[str]):
 
     def action_reply(self) -> None:
         """Open the field for an answer in words. Such an answer approves nothing, so it needs no reading first."""
-        if answer := self._question.free_text_answer:
+        answer = self._question.free_text_answer
+        if answer:
             self.dismiss(answer.key)
         else:
             self.window_state.show_error(

@@ -13,6 +13,7 @@ from textual.events import Resize
 
 from sot_tui.agents import catalog
 from sot_tui.base.light_typing import NamedTuple
+from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import short_hash
 from sot_tui.engine.client import UNSENT_PROMPT, HandOverPlan, HandOverWork
 from sot_tui.fleet import usage
@@ -36,7 +37,9 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
 
 
-_MAX_WIDTH, _LABEL_CELLS, _MAX_FACT_LINES = 76, 7, 4
+_MAX_WIDTH = 76
+_LABEL_CELLS = 7
+_MAX_FACT_LINES = 4
 
 
 class Target(NamedTuple):
@@ -55,7 +58,8 @@ def list_targets(
     machine: WindowState, line: AgentListEntry, accounts: Sequence[str], successors: Sequence[str]
 ) -> list[Target]:
     """Return the choices. The first of `accounts` is the default, and counts as current if that is unknown."""
-    agent, now = line.agent, machine.now()
+    agent = line.agent
+    now = machine.now()
     plans = usage.find_highest_usage_window_per_plan(machine.fleet, now)
 
     def name_account(folder: str) -> str:
@@ -69,12 +73,14 @@ def list_targets(
     count = 1 + sum(other.row is not None for other in list_agents_at_same_usage_limit(machine.fleet, agent, now))
     targets = []
     for name in accounts:
-        label = f"Account {name}" + " (now)" * (name == current and agent.session is not None)
+        label = f"Account {name}"
+        if name == current and agent.session is not None:
+            label += " (now)"
         targets.append(Target(label, describe_usage(catalog.DEFAULT.key, name), name, is_current=name == current))
         if count > 1 and name != current:
             targets.append(Target(label, f"for all {count} agents at this limit", name, moves_all=True))
-    for key in sorted(successors, key=lambda key: key == agent.kind):
-        fresh = "a fresh conversation" + ", same limit" * (line.state is State.LIMITED)
+    fresh = "a fresh conversation, same limit" if line.state is State.LIMITED else "a fresh conversation"
+    for key in sorted(successors, key=lambda key: key == agent.kind):  # the agent's own kind comes last
         note = fresh if key == agent.kind else describe_usage(key, name_account(""))
         targets.append(Target(catalog.get_agent_definition(key).name, note, successor=key))
     return targets
@@ -86,9 +92,9 @@ class HandOverDialog(Dialog[Target | None]):
     An edited prompt is kept as a draft until the hand-over has begun.
     """
 
-    WHERE = KeyContext.HAND_OVER
+    KEY_CONTEXT = KeyContext.HAND_OVER
     AUTO_FOCUS = "#accounts"
-    OFFERS = True
+    HIDES_UNAVAILABLE_KEYS = True
     DEFAULT_CSS = """
     HandOverDialog > Vertical.frame { max-width: 76; height: 22; max-height: 100%; }
     HandOverDialog #accounts { max-height: 30%; }
@@ -102,11 +108,14 @@ class HandOverDialog(Dialog[Target | None]):
         self, window_state: WindowState, line: AgentListEntry, plan: HandOverPlan, accounts: Sequence[str]
     ) -> None:
         super().__init__(window_state)
-        self._line, self._plan, self._opened_at = line, plan, monotonic()
+        self._line = line
+        self._plan = plan
+        self._opened_at = monotonic()
         self._targets = list_targets(window_state, line, accounts, plan.successors)
-        self._slot, self._is_sending = f"{UNSENT_PROMPT}hand-over-{short_hash(plan.notes)}", False
+        self._slot = f"{UNSENT_PROMPT}hand-over-{short_hash(plan.notes)}"
+        self._is_sending = False
         self._choices = LineList(self._paint_target, id="accounts")
-        self._field = TextBox(self.WHERE, tuple, id="hand-over-prompt")
+        self._field = TextBox(self.KEY_CONTEXT, tuple, id="hand-over-prompt")
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
@@ -131,7 +140,7 @@ class HandOverDialog(Dialog[Target | None]):
 
     @property
     def active_context(self) -> KeyContext:
-        return self.WHERE if self.focused is self._field else KeyContext.ACCOUNT
+        return self.KEY_CONTEXT if self.focused is self._field else KeyContext.ACCOUNT
 
     def explain_why_action_unavailable(self, name: str) -> str:
         if name == "open_editor" and not self._target.successor:
@@ -149,20 +158,24 @@ class HandOverDialog(Dialog[Target | None]):
     @on(Resize)
     @on(LineList.Moved)
     def _show_facts(self) -> None:
-        width, self._field.visible = self.usable_width(_MAX_WIDTH), bool(self._target.successor)
+        width = self.usable_width(_MAX_WIDTH)
+        self._field.visible = bool(self._target.successor)
         lines = (
             show.format_with_hanging_indent(*fact, width, _LABEL_CELLS, _MAX_FACT_LINES) for fact in self._list_facts()
         )
         self.set_widget_text("hand-over-facts", Content("\n").join(lines))
 
     def _list_facts(self) -> tuple[tuple[str, str], ...]:
-        if account := self._target.account:
+        account = self._target.account
+        if account:
             return (
                 ("Ends", "The agent and all it started, and runs it again. Text in its prompt is not kept."),
                 ("Kept", f"Its conversation, which is copied to {account}."),
             )
-        agent, successor = self._line.agent, catalog.get_agent_definition(self._target.successor)
-        queued = f", {show.pluralize(len(agent.queue.prompts), 'queued prompt')}" * bool(agent.queue.prompts)
+        agent = self._line.agent
+        successor = catalog.get_agent_definition(self._target.successor)
+        prompts = agent.queue.prompts
+        queued = f", {pluralize(len(prompts), 'queued prompt')}" if prompts else ""
         options = "Its options too." if successor.key == agent.kind else "Not its options or permission mode."
         first = catalog.get_agent_definition(agent.kind).name
         sent = "the task, the conversation without tool output, and the files it reads"

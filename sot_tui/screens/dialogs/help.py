@@ -23,10 +23,13 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
 
 _KEY_CELLS = 14
-_MAX_WIDTH, _FRAME_CELLS = 84, 6
+_MAX_WIDTH = 84
+_FRAME_CELLS = 6
 """The dialog's maximum width, as in the style sheet, and the part of it used by border, padding and scrollbar."""
 _MAX_LINES = 4
 _BORDER = Spacing.all(1)
+_DASHBOARD_GROUP = "Keys for the dashboard"
+"""The last group. The keys that work everywhere are added to it."""
 _GROUPS = {
     KeyContext.AGENTS: {
         "Keys to watch agents": "switch_view scroll_back to_terminal tool_calls zoom wall details",
@@ -41,12 +44,12 @@ _GROUPS = {
     KeyContext.CHANGES: {
         "Keys to move around": "next_change previous_change to_files to_diff fold open_editor reload",
         "Keys to manage comments": "review range delete copy",
-        "Keys for troubleshooting": "clear_lock",
+        _DASHBOARD_GROUP: "clear_lock",
     },
     KeyContext.MESSAGES: {
         "Keys to find messages": "search threads sent drafts pane_left pane_right reload",
         "Keys to share messages": "broadcast copy open_editor",
-        "Keys for troubleshooting": "clear_lock",
+        _DASHBOARD_GROUP: "clear_lock",
     },
 }
 """Action names by task, for the screens with many keys. The common actions are in no group, and are listed first."""
@@ -71,7 +74,7 @@ _STATE_DESCRIPTIONS = {
 class HelpScreen(Dialog[None]):
     """Lists the keys and symbols of the screen that it was opened from. For the list, it starts with a few."""
 
-    WHERE = KeyContext.HELP
+    KEY_CONTEXT = KeyContext.HELP
     AUTO_FOCUS = "#help"
 
     def __init__(
@@ -89,7 +92,8 @@ class HelpScreen(Dialog[None]):
         """
         super().__init__(window_state)
         self._below = below
-        self._signs, self._states = signs, states
+        self._signs = signs
+        self._states = states
         self._is_brief = below is KeyContext.AGENTS
         self._click_actions: dict[str, str] = {}
         """The action to run on a click, keyed by the first line of its help entry."""
@@ -101,8 +105,10 @@ class HelpScreen(Dialog[None]):
     def on_mount(self) -> None:
         frame = self.query_one("#help", VerticalScroll)
         frame.border_title = Content("Help · click a key to use it")
-        more = f"{actions.key_label_for('next_view', self.WHERE)} all keys" if self._is_brief else "↑↓ scroll"
-        frame.border_subtitle = Content(f"{more} · ^ is Ctrl · {actions.key_label_for('back', self.WHERE)} closes")
+        more = f"{actions.key_label_for('next_view', self.KEY_CONTEXT)} all keys" if self._is_brief else "↑↓ scroll"
+        frame.border_subtitle = Content(
+            f"{more} · ^ is Ctrl · {actions.key_label_for('back', self.KEY_CONTEXT)} closes"
+        )
         self.on_resize()
 
     def on_resize(self) -> None:
@@ -138,13 +144,14 @@ class HelpScreen(Dialog[None]):
 
     def _build_everyday_text(self) -> Content:
         descriptions = dict(EVERYDAY_ACTIONS)
-        if leave_keys := self.window_state.keys.leave_terminal_keys:
+        leave_keys = self.window_state.keys.leave_terminal_keys
+        if leave_keys:
             descriptions["open"] += f" {' or '.join(map(format_key, leave_keys))} comes back."
         shown = [actions.find_action(self._below, name)._replace(help=text) for name, text in descriptions.items()]
         shown += [
             actions.find_action(KeyContext.EVERYWHERE, "command_palette"),
             actions.find_action(KeyContext.EVERYWHERE, "quit"),
-            actions.find_action(self.WHERE, "next_view")._replace(help="Show all keys."),
+            actions.find_action(self.KEY_CONTEXT, "next_view")._replace(help="Show all keys."),
         ]
         heading = Content.styled(f"Keys {self._below.value}", "b")
         return Content("\n").join([heading, *map(self._format_action_entry, shown)])
@@ -169,7 +176,7 @@ class HelpScreen(Dialog[None]):
                 self._format_entry(" ".join(map(format_key, keys.next_waiting_agent_keys)), next_need, "b $accent")
             )
         if groups:
-            groups["Keys for the dashboard"] = []  # heads the keys that work everywhere, added below
+            groups.setdefault(_DASHBOARD_GROUP, [])
         for heading, entries in groups.items():
             lines += [Content(""), Content.styled(heading, "b"), *entries]
         if self._below in actions.DIALOGS:
@@ -185,15 +192,15 @@ class HelpScreen(Dialog[None]):
             lines += [self._format_entry(sign, meaning, "b $foreground") for sign, meaning in self._signs]
         if self._states:
             lines += [Content(""), Content.styled("Shapes of agents", "b")]
-        for state, meaning in _STATE_DESCRIPTIONS.items() if self._states else ():
-            lines.append(
-                self._format_entry(
-                    f"{show.STATE_SYMBOLS[state]} {STATE_LABELS[state]}",
-                    meaning.format(key=actions.key_label_for("continue_agents")),
-                    f"$state-{show.STATE_STYLES[state]}",
-                )
-            )
+            lines += [self._format_state_entry(state, meaning) for state, meaning in _STATE_DESCRIPTIONS.items()]
         return Content("\n").join(lines)
+
+    def _format_state_entry(self, state: State, meaning: str) -> Content:
+        return self._format_entry(
+            f"{show.STATE_SYMBOLS[state]} {STATE_LABELS[state]}",
+            meaning.format(key=actions.key_label_for("continue_agents")),
+            f"$state-{show.STATE_STYLES[state]}",
+        )
 
     def _format_action_entry(self, action: actions.UserAction) -> Content:
         keys, other_keys = actions.format_main_and_other_keys(action, _KEY_CELLS - 2)

@@ -20,28 +20,32 @@ if TYPE_CHECKING:
 
     from sot_tui.screens.window_state import WindowState
 
+_HEADING = "[b]Name[/] [$second]for $name; it replaces the title[/]"
+
 
 class NameAndNoteDialog(Dialog[None]):
-    WHERE = KeyContext.RENAME
-    DEFAULT_CSS = (
-        "NameAndNoteDialog TextField#name, NameAndNoteDialog TextField#note { background: "
-        "$foreground 10%; margin: 0 0 1 0; }"
-    )
+    """Edits an agent's custom name and note, and saves both on Enter. `agent_key` identifies the agent in the list."""
 
-    def __init__(self, window_state: WindowState, key: str, agent_name: str) -> None:
+    KEY_CONTEXT = KeyContext.RENAME
+    DEFAULT_CSS = """
+    NameAndNoteDialog TextField#name, NameAndNoteDialog TextField#note {
+        background: $foreground 10%;
+        margin: 0 0 1 0;
+    }
+    """
+
+    def __init__(self, window_state: WindowState, agent_key: str, agent_name: str) -> None:
         super().__init__(window_state)
-        self._key, self._agent_name = key, agent_name
+        self._agent_key = agent_key
+        self._agent_name = agent_name
 
     def compose(self) -> ComposeResult:
-        key = self.window_state.prefix_key_with_machine(self._key)
+        key = self.window_state.prefix_key_with_machine(self._agent_key)
         entry = self.window_state.find_agent_list_entry(key)
         mark = entry.mark if entry else self.window_state.marks.get_agent_annotations(key)
+        heading = show.fill_markup_template(_HEADING, name=self._agent_name)
         with Vertical(classes="frame"):
-            yield show.SanitizedTextWidget(
-                show.fill_markup_template(
-                    "[b]Name[/] [$second]for $name; it replaces the title[/]", name=self._agent_name
-                )
-            )
+            yield show.SanitizedTextWidget(heading)
             yield TextField(show.sanitize(mark.name), "Leave empty for the default", id="name", compact=True)
             yield show.SanitizedTextWidget(Content.styled("Note", "b"))
             yield TextField(show.sanitize(mark.note), "Text or #tags", id="note", compact=True, select_on_focus=False)
@@ -52,7 +56,7 @@ class NameAndNoteDialog(Dialog[None]):
 
     @on(Input.Submitted)
     def action_accept(self) -> None:
-        self.window_state.update_agent_marks(
-            self._key, **{name: self.get_cached_child(name, TextField).value.strip() for name in ("name", "note")}
-        )
+        name = self.get_cached_child("name", TextField).value.strip()
+        note = self.get_cached_child("note", TextField).value.strip()
+        self.window_state.update_agent_marks(self._agent_key, name=name, note=note)
         self.dismiss()

@@ -10,10 +10,10 @@ from textual.containers import Vertical
 from textual.content import Content
 from textual.widgets import Input
 
-from sot_tui.agents.doors.request_form import PERMISSION
+from sot_tui.agents.channels.request_form import PERMISSION
 from sot_tui.engine.client import UNSENT_PROMPT
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.prompts.recipients import make_draft_for_agent
 from sot_tui.screens.requests import sending
@@ -31,12 +31,14 @@ if TYPE_CHECKING:
 class TextAnswerDialog(Dialog[bool]):
     """A dialog for typing a one-line answer to an agent's request. Its result is whether the answer was sent."""
 
-    WHERE = KeyContext.ANSWER
+    KEY_CONTEXT = KeyContext.ANSWER
     AUTO_FOCUS = "#own-text"
 
     def __init__(self, window_state: WindowState, line: AgentListEntry, question: AgentQuestion) -> None:
         super().__init__(window_state)
-        self._line, self._question, self._request = line, question, question.request
+        self._line = line
+        self._question = question
+        self._request = question.request
         self._slot = f"{UNSENT_PROMPT}answer-{question.request.id}"
         self._is_sending = False
 
@@ -75,7 +77,7 @@ class TextAnswerDialog(Dialog[bool]):
 
     async def _send_answer(self, text: str) -> None:
         window_state = self.window_state
-        by_number = self._request.several and re.fullmatch(r"[1-9]([, ]+[1-9])*", text)
+        by_number = self._request.several and re.fullmatch(r"[1-9]([, ]+[1-9])*", text) is not None
         keys = tuple(filter(str.isdecimal, text)) if by_number else ()
         try:
             outcome = await sending.send_answer(window_state, self._line, self._question, keys, "" if keys else text)
@@ -83,14 +85,15 @@ class TextAnswerDialog(Dialog[bool]):
             self._is_sending = False
         if outcome.good:
             window_state.unsent_answers.pop(self._request.id, None)
-            if draft := window_state.drafts.get(self._slot):
+            draft = window_state.drafts.get(self._slot)
+            if draft:
                 await window_state.drafts.delete(draft)
             window_state.show_command_result(outcome)
             if self.is_active:
                 self.dismiss(result=True)
             return
         await self._save_draft(text, outcome.sentence)
-        error = f"{outcome.sentence.removesuffix('.')}. Your text is in the drafts (u)"
+        error = f"{outcome.sentence.removesuffix('.')}. Your text is in the drafts ({key_label_for('drafts')})"
         if self.is_open:
             self.set_widget_line("own-fault", error, "$error")
             self.update_status_lines()  # the top bar counts the new draft
@@ -105,7 +108,12 @@ class TextAnswerDialog(Dialog[bool]):
         self.dismiss(result=False)
 
     async def _save_draft(self, text: str, error: str = "") -> None:
-        drafts, about = self.window_state.drafts, f"Answer for {self._line.caption}"
+        drafts = self.window_state.drafts
+        about = f"Answer for {self._line.caption}"
         draft = drafts.get_or_add_draft(make_draft_for_agent(self._line, self._slot, about))
-        draft.text, draft.send_error = text, error or draft.send_error
-        await (drafts.save(draft) if text else drafts.delete(draft))
+        draft.text = text
+        draft.send_error = error or draft.send_error
+        if text:
+            await drafts.save(draft)
+        else:
+            await drafts.delete(draft)

@@ -62,9 +62,8 @@ class ActionAndAgentProvider(Provider):
     async def discover(self) -> Hits:
         """List the actions and then the agents, with unavailable actions last."""
         # Textual sorts hits by their hidden text, so number them to keep this order.
-        for number, (name, run, description, _) in enumerate(
-            sorted(self._iter_entries(MAX_INITIAL_AGENTS), key=lambda entry: entry.is_refused)
-        ):
+        entries = sorted(self._iter_entries(MAX_INITIAL_AGENTS), key=lambda entry: entry.is_refused)
+        for number, (name, run, description, _) in enumerate(entries):
             yield DiscoveryHit(
                 _format_palette_entry(show.make_sanitized_content(name), description), run, f"{number:05}"
             )
@@ -80,6 +79,7 @@ class ActionAndAgentProvider(Provider):
         ]
         for name, run, description, _ in self._iter_entries(None):
             score, offsets = matcher.fuzzy_search.match(query, name)
+            # An action's exact name ranks first, then fuzzy matches on the label, then matches in the description.
             if name in named:
                 yield Hit(math.inf, _format_palette_entry(show.make_sanitized_content(name), description), run, name)
             elif score > 0:
@@ -112,7 +112,9 @@ class ActionAndAgentProvider(Provider):
             window_state = screen.window_state
             for key, line in list(window_state.all_agents.entries.items())[:max_agents]:
                 machine = window_state.machine_state_for_entry(line)
-                name = line.label.name_and_title + f"  {line.agent.mention}" * line.agent.is_registered
+                name = line.label.name_and_title
+                if line.agent.is_registered:
+                    name += f"  {line.agent.mention}"
                 yield _PaletteEntry(
                     show.sanitize(name),
                     partial(_go_to_agent, screen, key),

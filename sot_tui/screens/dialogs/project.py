@@ -1,6 +1,7 @@
 """Asks what a project's worktrees need: the files to copy, and the set-up, check and teardown commands.
 
-Accepting approves the commands, so it is possible only while every one of them is wholly on the screen.
+Accepting approves the commands, so it is possible only while every one of them is wholly on the screen, and
+once the scripts that they run have been shown.
 """
 
 from __future__ import annotations
@@ -11,7 +12,8 @@ from typing import TYPE_CHECKING, Any
 
 from textual import on, work
 from textual.containers import Horizontal, Vertical, VerticalScroll
-from textual.widgets import Button
+from textual.content import Content
+from textual.widgets import Button, OptionList, TextArea
 
 from sot_tui.engine.client import AnswerProjectQuestion, ReadProjectQuestion
 from sot_tui.screens import show
@@ -21,7 +23,7 @@ from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.text_box.sanitized import SanitizedTextArea
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
 from sot_tui.screens.widgets.status_lines import KeyHintLine
-from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
+from sot_tui.work.working_copy.values import OfferedStep, ProjectQuestion, ProjectRecipe
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -39,48 +41,97 @@ _FIELDS = {
 _EXPLANATION = "Each worktree gets these files and runs the set-up. Work is merged only if the check passes."
 _TRIAL_POLL_SECS = 2.0
 _ROOMY_HEIGHT = 30
-_FIXED_ROWS, _BLANK_ROWS = 6, 4
-"""The window's top line, the border, the title, the buttons and the hints; and the margins, unless it is tight."""
+_FIXED_ROWS = 6
+"""The rows of the top bar, the border, the title, the buttons and the key hints."""
+_BLANK_ROWS = 4
+"""The margins between the parts, which a low window leaves out."""
 _WHEN = (
-    RadioOption("merge", "before a merge"),
+    RadioOption("merge", "for planned tasks and merges"),
     RadioOption("turn", "also after each turn"),
     RadioOption("untested", "and then look for untested changes"),
 )
 
 
 class _WrappingField(SanitizedTextArea):
-    """A field that grows to show all of its text. The keys that leave a one-line field leave it too."""
+    """A field that grows to show all of its text. Its keys act as in a one-line field, wherever the text wraps."""
+
+    def get_cursor_line_start_location(self, smart_home: bool = False) -> tuple[int, int]:  # noqa: ARG002
+        return self.cursor_location[0], 0
+
+    def get_cursor_line_end_location(self) -> tuple[int, int]:
+        row = self.cursor_location[0]
+        return row, len(self.document[row])
 
     def on_key(self, event: Key) -> None:
         if event.key in {"enter", "down", "up"}:
             event.stop()
             event.prevent_default()
-            (self.screen.focus_previous if event.key == "up" else self.screen.focus_next)()
+            if event.key == "up":
+                self.screen.focus_previous()
+            else:
+                self.screen.focus_next()
+
+
+class _OfferList(OptionList):
+    """The steps that can be ticked. Moving past either end goes on to the next field."""
+
+    def on_key(self, event: Key) -> None:
+        index = self.highlighted or 0
+        if event.key == "space":
+            self.action_select()
+        elif event.key == "up" and index == 0:
+            self.screen.focus_previous()
+        elif event.key == "down" and index == self.option_count - 1:
+            self.screen.focus_next()
+        elif event.key in {"up", "down"}:
+            self.highlighted = index + (1 if event.key == "down" else -1)
+        else:
+            return
+        event.stop()
+        event.prevent_default()
+
+
+def _format_offer(offer: OfferedStep, *, is_ticked: bool) -> Content:
+    box = "[x]" if is_ticked else "[ ]"
+    source = show.make_sanitized_content(f"  {offer.source}", "$faint")
+    return show.make_sanitized_content(f"{box} {offer.command}") + source
 
 
 class ProjectDialog(YesNoDialog[bool]):
-    """Returns True once the user has accepted or declined, and False if they went back without answering."""
+    """A form with a project's proposed commands, which the user can edit and then accept or decline.
 
-    WHERE = KeyContext.PROJECT
+    The dialog's result is True once the user has accepted or declined, and False if they went back without answering.
+    """
+
+    KEY_CONTEXT = KeyContext.PROJECT
     AUTO_FOCUS = "#project-back"
-    OFFERS = True
+    HIDES_UNAVAILABLE_KEYS = True
 
     def __init__(self, window_state: WindowState, question: ProjectQuestion) -> None:
         super().__init__(window_state)
         self._question = question
+        placeholders = {name: placeholder for name, (_, placeholder) in _FIELDS.items()}
         self._fields = [
             _WrappingField(
                 show.sanitize_for_editing(value),
                 id=f"project-{name}",
-                placeholder=_FIELDS[name][1],
+                placeholder=placeholders[name],
                 compact=True,
                 highlight_cursor_line=False,
             )
             for name, value in question.proposed._asdict().items()
         ]
-        when = "untested" if question.finds_untested else "turn" if question.checks_turns else "merge"
+        if question.finds_untested:
+            when = "untested"
+        elif question.checks_turns:
+            when = "turn"
+        else:
+            when = "merge"
         options = _WHEN[:2] if question.finds_untested is None else _WHEN
         self._when = RadioGroup(options, when, lambda _: None, self._leave_choice)
+
+    def _get_field(self, offer: OfferedStep) -> _WrappingField:
+        return self._fields[ProjectRecipe._fields.index("setup" if offer.setting == "setup" else "check")]
 
     def _leave_choice(self) -> None:
         self.focus_next()
@@ -102,32 +153,63 @@ class ProjectDialog(YesNoDialog[bool]):
                         show.make_sanitized_content("Run check"), classes="project-label"
                     )
                     yield Horizontal(heading, self._when)
-            if notes := self._question.notes:
+            if self._question.offers:
+                with Horizontal(id="project-offers"):
+                    yield show.SanitizedTextWidget(show.make_sanitized_content("Also run"), classes="project-label")
+                    labels = (_format_offer(offer, is_ticked=False) for offer in self._question.offers)
+                    yield _OfferList(*labels, compact=True)
+            if self._question.notes or self._question.offers:
                 with VerticalScroll(id="project-notes"):
-                    yield from (
-                        show.SanitizedTextWidget(show.make_sanitized_content(note, "$second")) for note in notes
-                    )
+                    yield show.SanitizedTextWidget(id="project-scripts", classes="-script")
+                    for note in self._question.notes:
+                        classes = "-script" if note in self._question.scripts else ""
+                        yield show.SanitizedTextWidget(show.make_sanitized_content(note, "$second"), classes=classes)
             with Horizontal(id="project-buttons"):
                 yield ConfirmationButton("Cancel", "back", id="project-back")
                 yield ConfirmationButton("Accept", "confirm", id="project-confirm", variant="primary")
-                yield ConfirmationButton("Decline", "confirm_alternative", id="project-confirm_alternative")
+                yield ConfirmationButton("Do without these", "confirm_alternative", id="project-confirm_alternative")
             yield KeyHintLine(KeyContext.PROJECT)
 
+    @on(OptionList.OptionSelected)
+    def _toggle_offer(self, event: OptionList.OptionSelected) -> None:
+        offer = self._question.offers[event.option_index]
+        field = self._get_field(offer)
+        field.text = show.sanitize_for_editing(offer.toggle_in(field.text))
+        field.move_cursor(field.document.end)
+        self.query_one("#project-notes").scroll_home(animate=False)  # its scripts are shown first
+
+    @on(TextArea.Changed)
+    def _show_added_offers(self) -> None:
+        """Tick the offers that the fields contain, and show what those run."""
+        scripts = []
+        for ticks in self.query(_OfferList):
+            for index, offer in enumerate(self._question.offers):
+                is_ticked = offer.is_in(self._get_field(offer).text)
+                ticks.replace_option_prompt_at_index(index, _format_offer(offer, is_ticked=is_ticked))
+                if is_ticked:
+                    scripts += [script for script in offer.scripts if script not in self._question.notes]
+        for widget in self.query("#project-scripts").results(show.SanitizedTextWidget):
+            widget.display = bool(scripts)
+            widget.set_content(Content("\n").join(map(show.make_sanitized_content, dict.fromkeys(scripts))))
+        self.call_after_refresh(self.refresh_on_clock_tick)
+
     def on_mount(self) -> None:
+        self._show_added_offers()
         for field in self._fields:
             field.move_cursor(field.document.end)
-        self.call_after_refresh(self.refresh_on_clock_tick)
 
     def refresh_on_clock_tick(self) -> None:
         """Give the notes the rows that the commands and the buttons leave."""
         height = self.app.size.height
-        self.set_class(is_tight := height < _ROOMY_HEIGHT, "-tight")
-        above = sum(part.size.height for part in self.query("#project-note, #project-fields"))
+        is_tight = height < _ROOMY_HEIGHT
+        self.set_class(is_tight, "-tight")
+        above = sum(part.size.height for part in self.query("#project-note, #project-fields, #project-offers"))
         for notes in self.query("#project-notes"):
             notes.styles.max_height = max(1, height - above - _FIXED_ROWS - (0 if is_tight else _BLANK_ROWS))
 
     def action_up(self) -> None:
-        self.set_focus(self._when if self._when.is_attached and self.focused is not self._when else self._fields[-1])
+        stops = [self._fields[-1], *self.query(RadioGroup), *self.query(_OfferList)]
+        self.set_focus(self._fields[-1] if self.focused is self._when else stops[-1])
 
     def action_down(self) -> None:
         if self.focused is self._when:
@@ -137,7 +219,7 @@ class ProjectDialog(YesNoDialog[bool]):
 
     @on(Button.Pressed)
     async def _handle_button_press(self, event: Button.Pressed) -> None:
-        await self.action_act(str(event.button.id).removeprefix("project-"))
+        await self.run_action_of_button(event.button)
 
     def action_back(self) -> None:
         self.dismiss(result=False)
@@ -148,11 +230,23 @@ class ProjectDialog(YesNoDialog[bool]):
     def action_confirm(self) -> None:
         if self.get_cached_child("project-fields", VerticalScroll).max_scroll_y:
             self._show_error("This is too long to show whole. Enlarge the window, or move it into a script")
+        elif self._scroll_to_unread_scripts():
+            self._show_error("These scripts run too. Read on, and then accept again")
         else:
             self._send_answer(ProjectRecipe(*(field.text for field in self._fields)))
 
+    def _scroll_to_unread_scripts(self) -> bool:
+        """Turn the page if a script is still below the visible notes, and return whether one was."""
+        for notes in self.query("#project-notes"):
+            end = max(script.virtual_region.bottom for script in notes.query(".-script"))
+            if end > notes.scroll_y + notes.size.height and notes.scroll_y < notes.max_scroll_y:
+                notes.scroll_relative(y=notes.size.height, animate=False, immediate=True)
+                return True
+        return False
+
     @work(group=OPENING, exit_on_error=False)
     async def _send_answer(self, answer: ProjectRecipe | None) -> None:
+        """Send the accepted commands to the engine, or None to decline them. A refusal keeps the dialog open."""
         when = self._when.selected_key
         choices = (when != "merge", when == "untested") if self._when.is_attached else ()
         command = AnswerProjectQuestion(self._question.folder, answer, *choices)
@@ -162,6 +256,8 @@ class ProjectDialog(YesNoDialog[bool]):
         elif self.is_active:
             self.dismiss(result=True)
             self.window_state.show_command_result(outcome)
+            # The engine tries a new check on the base branch. The app owns the worker, because the result comes after
+            # this dialog has closed.
             if answer and answer.check.strip() and answer != self._question.current:
                 self.app.run_worker(_report_trial(self.window_state, self._question.folder), exit_on_error=False)
 
@@ -181,15 +277,18 @@ async def _report_trial(machine: WindowState, folder: str) -> None:
 async def ask_if_due(
     screen: BaseScreen[Any], machine: WindowState, folder: str, *, for_new_worktree: bool, needs_check: bool = False
 ) -> bool | None:
-    """Ask a project's question if it is open, and return whether it was answered; else None. Call it in a worker."""
+    """Show the project dialog if the project is new or a command that is needed now is unapproved.
+
+    Returns True if the user answered, False if they went back, and None if nothing had to be asked. Call it in a
+    worker.
+    """
     question = (await machine.client.run_command(ReadProjectQuestion(folder, only_if_due=True))).question
     if question is None or not screen.is_open:  # an older engine, or an error that the next step reports
         return None
     # A merge's plan shows the set-up, so there it needs no approval beforehand.
-    is_approved = (question.is_setup_approved or not for_new_worktree) and (
-        question.is_check_approved or not needs_check
-    )
-    if question.is_new or not (question.is_teardown_approved and is_approved):
+    is_setup_open = for_new_worktree and not question.is_setup_approved
+    is_check_open = needs_check and not question.is_check_approved
+    if question.is_new or is_setup_open or is_check_open or not question.is_teardown_approved:
         return await screen.push_screen_and_await_result(ProjectDialog(machine, question))
     return None
 

@@ -24,7 +24,7 @@ from sot_tui.engine.client import (
     LockRecoveryStatus,
     PauseRegistryWrites,
 )
-from sot_tui.fleet.values import EngineRole, RegistryLockPhase, RegistryLockState
+from sot_tui.fleet.values import RegistryLockPhase, RegistryLockState
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
@@ -43,7 +43,7 @@ _MAX_WIDTH = 92
 class LockRecoveryDialog(YesNoDialog[None]):
     """Shows the process that holds the registry lock, until this dialog or another process clears it."""
 
-    WHERE = KeyContext.CLEAR_LOCK
+    KEY_CONTEXT = KeyContext.CLEAR_LOCK
     AUTO_FOCUS = "#recover-cancel"
 
     def __init__(self, window_state: WindowState, lock: RegistryLockState) -> None:
@@ -93,6 +93,8 @@ class LockRecoveryDialog(YesNoDialog[None]):
         self._update_for_new_lock_state(await self.window_state.client.run_command(InspectRegistryLock()))
 
     def _update_for_new_lock_state(self, lock: RegistryLockState) -> None:
+        """Follow the lock while the dialog is open. Once it is free or has another holder, show the final message."""
+        # While this dialog clears the lock, a change may be its own doing, and `_clear_lock` reports the result.
         if self._busy or not self.is_open or lock.phase is RegistryLockPhase.UNKNOWN:
             return
         if lock.phase is RegistryLockPhase.FREE:
@@ -156,7 +158,7 @@ class LockRecoveryDialog(YesNoDialog[None]):
 
     def _can_clear_lock(self) -> bool:
         """Return whether the lock's holder is proven dead and this dashboard is allowed to clear the lock."""
-        return self._lock.dead and not self._final_message and self.window_state.fleet.stance is EngineRole.HOST
+        return self._lock.dead and not self._final_message and self.window_state.fleet.is_host
 
     def _describe_next_recovery_step(self) -> str:
         if self._lock.dead:

@@ -16,7 +16,6 @@ from textual.widgets import Input
 from sot_tui.base import user_input
 from sot_tui.engine.client import ApplyHookSetup, ApplyPushSetup, CommandOutcome, PreviewHookSetup, PreviewPushSetup
 from sot_tui.fleet.user_marks import SCREEN
-from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
@@ -48,11 +47,7 @@ async def offer_missing_setup(window_state: WindowState, home: CommHome) -> None
     if is_outdated and not (window_state.last_outcome or window_state.fleet.faults):
         window_state.setup_hints = {"hooks": _UPDATE_OFFER}
         window_state.update_agent_marks(SCREEN, hooks="offered")
-    elif (
-        missing
-        and window_state.fleet.stance is EngineRole.HOST
-        and not (window_state.last_outcome or window_state.fleet.faults)
-    ):
+    elif missing and window_state.fleet.is_host and not (window_state.last_outcome or window_state.fleet.faults):
         window_state.setup_hints = {name: _OFFERS[name] for name in missing}
         window_state.update_agent_marks(SCREEN, **dict.fromkeys(missing, "offered"))
 
@@ -83,6 +78,7 @@ def _show_setup_result(window_state: WindowState, outcome: CommandOutcome, compl
 async def confirm_hook_setup(app: App[object], window_state: WindowState) -> None:
     """Preview `sot-tui setup` and ask for confirmation. A worker applies it, so that input is not blocked."""
     preview = await window_state.client.run_command(PreviewHookSetup())
+    # There is nothing to change: everything is set up already, no agent has settings here, or reading failed.
     if not preview.summary:
         is_done = preview.has_agents and not preview.fault
         done = ". ".join(("Your other terminals are already set up", *preview.notes))
@@ -112,8 +108,9 @@ class PushSetupDialog(ConfirmDialog):
     EXTRA_ROWS = 2
 
     def __init__(self, window_state: WindowState, preview: PushSetupPreview) -> None:
-        saved_address, source = show.sanitize(preview.saved_address), _format_machine_name_suffix(window_state, "from")
-        also = preview.agents_without_hooks and f"; hooks and skills for {preview.agents_without_hooks}"
+        saved_address = show.sanitize(preview.saved_address)
+        source = _format_machine_name_suffix(window_state, "from")
+        also = f"; hooks and skills for {preview.agents_without_hooks}" if preview.agents_without_hooks else ""
         lines = (
             ("Phone", "Subscribe to this address in the ntfy app. Anyone who knows it can read along."),
             ("Sends", "A test now; then your agents' questions, results and messages."),
@@ -134,7 +131,8 @@ class PushSetupDialog(ConfirmDialog):
     @on(Input.Changed)
     def _validate_ntfy_address(self, event: Input.Changed) -> None:
         self.address = user_input.strip_whitespace_and_quotes(event.value)
-        self.query_one("#confirm-yes").disabled = is_invalid = not missing_steps.is_ntfy_topic_url(self.address)
+        is_invalid = not missing_steps.is_ntfy_topic_url(self.address)
+        self.query_one("#confirm-yes").disabled = is_invalid
         text = "Type an address like https://server/topic" if is_invalid else self._question
         self.set_widget_line("confirm-question", text, "b")
 
@@ -146,7 +144,8 @@ class PushSetupDialog(ConfirmDialog):
 async def confirm_push_setup(app: App[object], window_state: WindowState) -> None:
     """Ask for a push notification address, then save it and send a test in a background worker."""
     preview = await window_state.client.run_command(PreviewPushSetup())
-    if reason := preview.fault or preview.unavailable:
+    reason = preview.fault or preview.unavailable
+    if reason:
         _show_setup_result(window_state, CommandOutcome(not preview.fault, reason))
         return
     dialog = PushSetupDialog(window_state, preview)

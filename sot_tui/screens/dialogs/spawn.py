@@ -48,9 +48,9 @@ class _TaskField(PromptField):
         """Take a paste whole or not at all. A list may be longer than any one of its tasks."""
         if len(text) > _LIST_CHARS:
             self.post_message(self.Attached(f"Not pasted: it has over {_LIST_CHARS:,} characters. Split the list"))
-        elif (
-            len(clean := sanitize_lines(text if "\n" in text else text.replace("\r", "\n"), _LIST_CHARS)) > PROMPT_CHARS
-        ):
+            return
+        clean = sanitize_lines(text if "\n" in text else text.replace("\r", "\n"), _LIST_CHARS)
+        if len(clean) > PROMPT_CHARS:
             await paste_text(self, clean)
         else:
             await super().paste(text)
@@ -62,25 +62,30 @@ class StartAgentDialog(Dialog[str]):
     `window_state` is the state of the machine that is currently chosen in the form.
     """
 
-    WHERE = KeyContext.NEW_AGENT
+    KEY_CONTEXT = KeyContext.NEW_AGENT
     AUTO_FOCUS = ""
-    OFFERS = True
+    HIDES_UNAVAILABLE_KEYS = True
 
     def __init__(self, window_state: WindowState, folder: str, size: tuple[int, int]) -> None:
-        form = self._form = window_state.form = window_state.form or StartAgentForm()
+        form = window_state.form or StartAgentForm()
+        window_state.form = form
+        self._form = form
+        # A draft for another machine reopens on that machine, if it is still connected.
         has_other_machine = form.is_draft and form.machine != window_state.machine
         if has_other_machine and form.machine in window_state.machines:
-            window_state, folder = window_state.machines[form.machine], ""
+            window_state = window_state.machines[form.machine]
+            folder = ""
         super().__init__(window_state)
         is_lost = has_other_machine and form.machine != window_state.machine
-        self._error = f"This draft was for {form.machine}, which is no longer connected" * is_lost
+        self._error = f"This draft was for {form.machine}, which is no longer connected" if is_lost else ""
         self._form.select_machine(window_state.machine, folder)
         self._form.prefill_folder(folder)
-        self._form.is_folder_from_draft |= has_other_machine
+        if has_other_machine:
+            self._form.is_folder_from_draft = True
         self._terminal_size = size
         self._fields = StartFormFields(self, self._form, self._redraw)
         self._suggestions = self._fields.suggestions
-        self._task_box = _TaskField(self.WHERE, self._list_destinations, self._form.task, id="spawn-task")
+        self._task_box = _TaskField(self.KEY_CONTEXT, self._list_destinations, self._form.task, id="spawn-task")
 
     def compose(self) -> ComposeResult:
         with Vertical(id="spawn"):
@@ -97,7 +102,8 @@ class StartAgentDialog(Dialog[str]):
 
     def on_mount(self) -> None:
         task = self._task_box
-        task.border_title, task.placeholder = Content("Task"), "A task, a list of tasks, or a file such as TODO.md"
+        task.border_title = Content("Task")
+        task.placeholder = "A task, a list of tasks, or a file such as TODO.md"
         task.move_cursor(task.document.end)
         self.set_focus(task)
         self._fields.attach()
@@ -139,7 +145,7 @@ class StartAgentDialog(Dialog[str]):
 
     @on(Input.Changed)
     def _store_text(self, event: Input.Changed) -> None:
-        self._fields.store_text(str(event.input.id).removeprefix("spawn-"), event.value)
+        self._fields.store_text(self._fields.get_field_name(event.input), event.value)
 
     def on_descendant_focus(self) -> None:
         self._fields.note_focus(self.focused)
@@ -176,8 +182,9 @@ class StartAgentDialog(Dialog[str]):
     # -- drawing -------------------------------------------------------------------------------------------------------
 
     def _redraw(self, error: str | None = None) -> None:
-        """Update all that is not a field. With `error`, it replaces the one that is shown."""
-        self._error = self._error if error is None else error
+        """Update everything but the fields. `error`, if given, replaces the error that is shown."""
+        if error is not None:
+            self._error = error
         if not self.is_attached:
             return
         self._suggestions.refresh_suggestion_lists()
@@ -187,20 +194,25 @@ class StartAgentDialog(Dialog[str]):
 
     @on(PromptField.WarningChanged)
     def _show_progress_or_problem(self) -> None:
-        folders, warning = self._suggestions.folders, self._task_box.warning
+        folders = self._suggestions.folders
+        warning = self._task_box.warning
         note = folders.fault if self._fields.texts["folder"].has_focus else ""
         starts_in_parent_repo = self._form.get_main_repo_for_new_worktree(folders.project)
-        if outage := self.window_state.outage:
+        outage = self.window_state.outage
+        if outage:
             note = outage.format_headline_and_reason(self.window_state.local_machine_time())
-        elif not starts_in_parent_repo and (name := self._suggestions.find_agent_working_in_folder()):
-            note = f"This folder is in use by {name}"
+        elif not starts_in_parent_repo:
+            occupant = self._suggestions.find_agent_working_in_folder()
+            if occupant:
+                note = f"This folder is in use by {occupant}"
+        # Only the first of these that has a text is shown.
         notes = (
-            ("Starting …" * self._fields.is_starting, "$faint"),
+            ("Starting …" if self._fields.is_starting else "", "$faint"),
             (self._error, "b $error"),
             (warning, "b $warning"),
             (self._suggestions.shell_warning, "$warning"),
         )
-        text, style = next((one for one in notes if one[0]), (note, "$second"))
+        text, style = next(((text, style) for text, style in notes if text), (note, "$second"))
         result = self.get_cached_child("spawn-result", show.SanitizedTextWidget)
         result.display = bool(text)
         result.set_content(show.make_sanitized_content(text, style))
@@ -232,15 +244,20 @@ class StartAgentDialog(Dialog[str]):
 
     @work(group=OPENING, exit_on_error=False)
     async def _load_project_defaults_and_start_agent(self, where: str) -> None:
-        """`where` is the folder itself or a new worktree, as shown when the user submitted the form."""
-        typed, machine = self._form.folder, self.window_state
+        """Fetch the typed folder's defaults, and then start unless the folder or the machine has changed.
+
+        `where` is the folder itself or a new worktree, as shown when the user submitted the form.
+        """
+        typed = self._form.folder
+        machine = self.window_state
         await self._suggestions.load_folders(typed)
         is_unchanged = machine is self.window_state and self._suggestions.listed_path == typed
         if self.is_open and is_unchanged and not self._fields.is_starting:
             self._validate_and_start(where)
 
     def _validate_and_start(self, where: str) -> None:
-        folders, texts = self._suggestions.folders, self._fields.texts
+        folders = self._suggestions.folders
+        texts = self._fields.texts
         request = self._form.build_request(folders, get_known_env_vars_of_machine(self.window_state))
         if isinstance(request, CreateRow) and where == WORKTREE and self._suggestions.project and not folders.in_git:
             request = FormError("where", "A worktree needs a git repository, and this folder is not in one")
@@ -258,6 +275,11 @@ class StartAgentDialog(Dialog[str]):
         )
 
     async def _start_agent(self, request: CreateRow) -> None:
+        """Upload the attachments, start or plan the task, and show the outcome.
+
+        The outcome is the new entry's id, a `FormError`, or None if nothing was started and the form stays as it is. If
+        the dialog has been closed meanwhile, an error goes to the status line.
+        """
         starter = AgentStarter(self, self._form, self._suggestions)
         try:
             outcome = await starter.start_or_plan(request) if await self._task_box.upload() else None

@@ -10,11 +10,11 @@ from textual.widgets import Input
 
 from sot_tui.agents import catalog
 from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
+from sot_tui.fleet.planned.agents import describe_mode
 from sot_tui.screens import show
 from sot_tui.screens.dialogs.spawn_form import HERE, WORKTREE, StartAgentForm
 from sot_tui.screens.dialogs.spawn_suggestions import LIST_OF_FIELD, StartFormSuggestions, paint_suggestion
 from sot_tui.screens.planned.when_field import WhenField
-from sot_tui.screens.planned.wording import describe_mode
 from sot_tui.screens.widgets.field import TextField, build_form_row
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
@@ -46,16 +46,24 @@ _HINTS = {
 _ABOVE = ("machine", "folder")
 _OF_PLANS = ("mode", "when", "tries", "review")
 _BELOW = ("agent", "account", "command", "arguments", "where", "branch", "base", "name", *_OF_PLANS)
+_TAB_ORDER = (*_ABOVE, "task", *_BELOW, "start")
+_NAME_BY_WIDGET_ID = {f"spawn-{name}": name for name in _TAB_ORDER}
 _LOCATIONS = (RadioOption(HERE, "this folder"), RadioOption(WORKTREE, "a new worktree"))
 _REVIEWS = (RadioOption("", "no review"), RadioOption("yes", "by another agent, once the check passes"))
 _OWN_MODE = RadioOption("", "as in your settings")
 
 
 class StartFormFields:
-    """Keeps the fields and the form's values in step. `changed` is told the error to show, or None to keep it."""
+    """Keeps the fields and the form's values in step.
+
+    `changed` is called after each change, with the error to show: "" clears the current error, and None keeps it. The
+    `error` parameters below mean the same.
+    """
 
     def __init__(self, dialog: Dialog[str], form: StartAgentForm, changed: Callable[[str | None], None]) -> None:
-        self._dialog, self._form, self._changed = dialog, form, changed
+        self._dialog = dialog
+        self._form = form
+        self._changed = changed
         state = dialog.window_state
         self._machines: Mapping[str, WindowState] = {} if state.only_machine else dict(state.machines)
         self.is_starting = False
@@ -72,7 +80,8 @@ class StartFormFields:
             for name, hint in _HINTS.items()
         }
         for name in ("command", "arguments", "branch", "name", "tries"):
-            self.texts[name].intercepted_keys, self.texts[name].key_handler = frozenset({"tab", "enter"}), self._leave
+            self.texts[name].intercepted_keys = frozenset({"tab", "enter"})
+            self.texts[name].key_handler = self._leave
         machines = [RadioOption(name, name or "this machine") for name in self._machines]
         self._groups = {
             name: RadioGroup(options, chosen, choose, self.focus_next, id=f"spawn-{name}")
@@ -81,7 +90,7 @@ class StartFormFields:
                 ("agent", AGENTS, form.agent, self._choose_agent),
                 ("where", _LOCATIONS, HERE, self._choose_location),
                 ("mode", (), "", self._choose_mode),
-                ("review", _REVIEWS, "yes" * form.review, self._choose_review),
+                ("review", _REVIEWS, "yes" if form.review else "", self._choose_review),
             )
         }
         self._when = WhenField(form.when, lambda: dialog.window_state.fleet, self._leave)
@@ -96,20 +105,27 @@ class StartFormFields:
     def _build_rows(self, names: tuple[str, ...]) -> Iterator[Horizontal]:
         widgets: dict[str, Widget] = {**self.texts, **self._groups, "when": self._when}
         for name in names:
-            prefix = [show.SanitizedTextWidget(Content(WORKTREE_BRANCH_PREFIX), id="spawn-prefix")] * (name == "branch")
-            self._rows[name] = build_form_row(name, *prefix, widgets[name])
+            row = [widgets[name]]
+            if name == "branch":
+                row.insert(0, show.SanitizedTextWidget(Content(WORKTREE_BRANCH_PREFIX), id="spawn-prefix"))
+            self._rows[name] = build_form_row(name, *row)
             yield self._rows[name]
-            if listed := LIST_OF_FIELD.get(name):
+            listed = LIST_OF_FIELD.get(name)
+            if listed:
                 yield build_form_row(listed, LineList(paint_suggestion, id=f"spawn-{listed}"), label=False)
 
     def attach(self) -> None:
-        """Call it once the dialog is mounted."""
+        """Connect the suggestions and load the folder's defaults. Call it once the dialog is mounted."""
         self.suggestions.attach_to_fields()
         self.texts["folder"].select_all()
         self.show_applicable()
         self.suggestions.load_folders_in_background(self.texts["folder"].value)
 
     # -- focus ---------------------------------------------------------------------------------------------------------
+
+    def get_field_name(self, widget: Widget | None) -> str:
+        """Return the name of the field that a widget is, or "" if it is none."""
+        return _NAME_BY_WIDGET_ID.get(widget.id or "", "") if widget is not None else ""
 
     def focus(self, name: str) -> None:
         """Focus a field, and open the fields unless it is the task."""
@@ -119,10 +135,8 @@ class StartFormFields:
 
     def focus_next(self) -> None:
         """Focus the next field that applies, including one that has only just been revealed."""
-        order = [
-            name for name in (*_ABOVE, "task", *_BELOW, "start") if name not in self._rows or self._rows[name].display
-        ]
-        current = str(self._dialog.focused and self._dialog.focused.id).removeprefix("spawn-")
+        order = [name for name in _TAB_ORDER if name not in self._rows or self._rows[name].display]
+        current = self.get_field_name(self._dialog.focused)
         if current in order[:-1]:
             self.focus(order[order.index(current) + 1])
         else:
@@ -138,16 +152,20 @@ class StartFormFields:
         for name, row in self._rows.items():
             has_focus = focused is not None and row in focused.ancestors
             row.query_one(".spawn-label").set_class(has_focus, "here")
-            self._form.visited_location |= has_focus and name in {"where", "branch", "base"}
+            if has_focus and name in {"where", "branch", "base"}:
+                self._form.visited_location = True
 
     # -- changes -------------------------------------------------------------------------------------------------------
 
     def read_condition(self) -> None:
-        self._form.when, self._form.tries = self._when.read_text(), self.texts["tries"].value
+        self._form.when = self._when.read_text()
+        self._form.tries = self.texts["tries"].value
         self.show_applicable()
 
     def store_text(self, name: str, value: str) -> None:
-        form, error = self._form, None
+        """Store the new value of the text field `name` in the form, and update what depends on it."""
+        form = self._form
+        error = None
         if name == "folder":
             if value != form.folder:
                 form.change_folder(value)
@@ -155,26 +173,31 @@ class StartFormFields:
             self.suggestions.load_folders_in_background(value)
         elif name != "arguments":
             setattr(form, name, value)
+        # Only arguments that differ from the proposed ones count as typed, and are then kept for this agent.
         elif value != self._shown_arguments:
-            form.typed_arguments[form.agent] = self._shown_arguments = value
+            form.typed_arguments[form.agent] = value
+            self._shown_arguments = value
         self.show_applicable(error)
         if name == "base":
             self.suggestions.select_best_base_branch()
 
     def _choose_machine(self, name: str) -> None:
+        # The start that is under way belongs to the machine that was chosen, so the choice is put back.
         if self.is_starting:
             self._groups["machine"].set_selected(self._form.machine)
             return
         self._dialog.window_state = self._machines[name]
         self._form.select_machine(name)
         self.suggestions.clear()
-        with (folder := self.texts["folder"]).prevent(Input.Changed):
+        folder = self.texts["folder"]
+        with folder.prevent(Input.Changed):
             folder.value = self._form.folder
         self._show_defaults_of_folder("")
         self.suggestions.load_folders_in_background(folder.value)
 
     def _choose_agent(self, agent: str) -> None:
-        self._form.agent, self._form.chose_agent = agent, True
+        self._form.agent = agent
+        self._form.chose_agent = True
         self._update_arguments()
         self.show_applicable("")
 
@@ -196,8 +219,11 @@ class StartFormFields:
 
     def _show_defaults_of_folder(self, error: str | None) -> None:
         """Show the agent programs and default arguments that the engine reported for the folder."""
-        form, group, folders = self._form, self._groups["agent"], self.suggestions.folders
+        form = self._form
+        group = self._groups["agent"]
+        folders = self.suggestions.folders
         options = [*AGENTS, *(RadioOption(*agent) for agent in folders.agents)]
+        # The selected agent stays on offer if the user chose it, or if it is not known what is installed.
         if form.chose_agent or self.suggestions.listed_path is None or folders.fault:
             options += [option for option in group.options if option.key == form.agent]
         elif form.agent not in dict(options):
@@ -208,37 +234,48 @@ class StartFormFields:
         self.show_applicable(error)
 
     def _update_arguments(self) -> None:
-        field, text = self.texts["arguments"], self._form.get_extra_arguments_text(self.suggestions.folders)
-        if field.value == self._shown_arguments != text or not field.has_focus:
+        field = self.texts["arguments"]
+        text = self._form.get_extra_arguments_text(self.suggestions.folders)
+        # Do not replace what the user is typing.
+        is_unedited_and_outdated = field.value == self._shown_arguments and self._shown_arguments != text
+        if is_unedited_and_outdated or not field.has_focus:
             with field.prevent(Input.Changed):
                 field.value = text
         self._shown_arguments = text
 
     def show_applicable(self, error: str | None = None) -> None:
         """Show the fields that apply to the chosen agent and place."""
-        form, folders, table = self._form, self.suggestions.folders, catalog.get_agent_definition(self._form.agent)
+        form = self._form
+        folders = self.suggestions.folders
+        definition = catalog.get_agent_definition(self._form.agent)
         if not self.is_starting:  # otherwise the new agent itself would count as occupying the folder
             self._propose_location()
-        modes = (_OWN_MODE, *(RadioOption(name, name) for name, _ in table.start_modes))
+        modes = (_OWN_MODE, *(RadioOption(name, name) for name, _ in definition.start_modes))
         if self._groups["mode"].options != modes:
             self._groups["mode"].set_options(modes)
             self._groups["mode"].set_selected(form.modes.get(form.agent, ""))
-        is_agent, has_worktree = form.is_chosen_program_an_agent, form.shown_location == WORKTREE
+        is_agent = form.is_chosen_program_an_agent
+        has_worktree = form.shown_location == WORKTREE
+        can_be_checked = has_worktree or bool(form.tries) or form.review
         applies = {
             "machine": len(self._machines) > 1,
-            "account": table.accounts and (len(folders.accounts) > 1 or form.account),
+            "account": bool(definition.accounts) and (len(folders.accounts) > 1 or bool(form.account)),
             "command": form.agent == "command",
-            "mode": is_agent and table.start_modes,
-            **dict.fromkeys(("arguments", "when"), is_agent),
-            **dict.fromkeys(("branch", "base"), has_worktree),
-            **dict.fromkeys(("tries", "review"), is_agent and (has_worktree or form.tries or form.review)),
+            "mode": is_agent and bool(definition.start_modes),
+            "arguments": is_agent,
+            "when": is_agent,
+            "branch": has_worktree,
+            "base": has_worktree,
+            "tries": is_agent and can_be_checked,
+            "review": is_agent and can_be_checked,
         }
         for name, is_shown in applies.items():
-            self._rows[name].display = bool(is_shown)
+            self._rows[name].display = is_shown
         self._changed(error)
 
     def _propose_location(self) -> None:
-        form, suggestions = self._form, self.suggestions
+        form = self._form
+        suggestions = self.suggestions
         where = form.choose_folder_or_worktree(
             is_in_git=suggestions.folders.in_git if suggestions.project else None,
             is_in_use=bool(suggestions.find_agent_working_in_folder()),
@@ -251,26 +288,32 @@ class StartFormFields:
 
     @property
     def _is_location_known(self) -> bool:
-        """The proposal depends on the folder, so none is shown until the engine has described it."""
+        """Whether to show a location. The proposal depends on the folder, which the engine must describe first."""
         return self.suggestions.listed_path is not None or bool(self._form.where) or self._form.shown_location != HERE
 
     def summarize(self) -> str:
         """Say who works where, when and in which permission mode. The title names the project."""
-        form, base = self._form, self._form.base.strip() or self.texts["base"].placeholder
+        form = self._form
+        base = self._form.base.strip() or self.texts["base"].placeholder
         who = form.command if form.agent == "command" else dict(self._groups["agent"].options).get(form.agent, "")
-        place = f"in a new worktree{base and f' from {base}'}" if form.shown_location == WORKTREE else "in this folder"
-        place *= self._is_location_known
+        if not self._is_location_known:
+            place = ""
+        elif form.shown_location != WORKTREE:
+            place = "in this folder"
+        else:
+            place = f"in a new worktree from {base}" if base else "in a new worktree"
         if len(self._machines) > 1:
             place += f" on {form.machine or 'this machine'}"
         if not form.is_chosen_program_an_agent:
             return f"{who} · {place}"
         extra = form.get_extra_arguments_text(self.suggestions.folders)
+        account = f"as {form.account}" if form.account else ""
         parts = (
-            f"{who} {extra} {form.account and f'as {form.account}'}",
+            f"{who} {extra} {account}",
             place,
             form.when.strip() or ("a plan first" if form.is_list else "now"),
             describe_mode(form.agent, form.modes.get(form.agent, ""), extra.split()),
-            form.tries.strip() and f"up to {form.tries} tries",
-            "then a review" * form.review,
+            f"up to {form.tries} tries" if form.tries.strip() else "",
+            "then a review" if form.review else "",
         )
         return " · ".join(" ".join(part.split()) for part in parts if part)

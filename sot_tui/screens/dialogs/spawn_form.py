@@ -25,7 +25,8 @@ if TYPE_CHECKING:
 
     from sot_tui.fleet.values import Fleet
 
-HERE, WORKTREE = "here", "worktree"
+HERE = "here"
+WORKTREE = "worktree"
 FOLDER_IN_USE_CODES = frozenset({"duplicate_root", "label_in_use", "handle_in_use"})
 """Error codes which mean that the folder already has an agent."""
 
@@ -127,8 +128,10 @@ class StartAgentForm:
         for the new folder.
         """
         has_accepted = self.visited_location or bool(self.task.strip() or self.name or self.branch or self.base)
-        self.keeps_worktree |= has_accepted and self.shown_location == WORKTREE
-        self.folder, self.is_folder_from_draft = folder, False
+        if has_accepted and self.shown_location == WORKTREE:
+            self.keeps_worktree = True
+        self.folder = folder
+        self.is_folder_from_draft = False
 
     def choose_folder_or_worktree(
         self, *, is_in_git: bool | None, is_in_use: bool, was_last_choice: bool = False
@@ -139,6 +142,7 @@ class StartAgentForm:
         project's last agent got one, the task waits, or `keeps_worktree` is set, but never for a folder outside git.
         `is_in_git` is None if that is not known yet.
         """
+        # The field is read while it is being typed, so any beginning of "now" counts as now.
         waits = not "now".startswith(self.when.strip().lower()) or self.is_list
         suits_agent = (was_last_choice or waits) and self.is_chosen_program_an_agent
         wants_worktree = is_in_git is not False and (is_in_use or self.keeps_worktree or suits_agent)
@@ -158,8 +162,8 @@ class StartAgentForm:
             (self.get_main_repo_for_new_worktree(project) or project or self.folder.strip()).rstrip("/")
         )
         place = f"{name}@{self.machine}" if name and self.machine else name
-        title = Content.styled("Start an agent" + " in " * bool(place), "b")
-        source = Content.styled(" (from your draft)" * self.is_folder_from_draft, "$warning")
+        title = Content.styled("Start an agent in " if place else "Start an agent", "b")
+        source = Content.styled(" (from your draft)" if self.is_folder_from_draft else "", "$warning")
         return title + show.make_sanitized_content(place, "b $primary") + source
 
     def _choose_default_folder(self, folder: str) -> str:
@@ -173,9 +177,11 @@ class StartAgentForm:
         The folder changes to the default for that machine, unless the user has typed one.
         """
         if machine != self.machine:
-            self.prefilled_by_machine[self.machine], self.machine = self.prefilled, machine
+            self.prefilled_by_machine[self.machine] = self.prefilled
+            self.machine = machine
             proposed = self._choose_default_folder(folder or self.prefilled_by_machine.get(machine, ""))
-            self.folder, self.prefilled = proposed if self.folder in {"", self.prefilled} else self.folder, proposed
+            self.folder = proposed if self.folder in {"", self.prefilled} else self.folder
+            self.prefilled = proposed
             self.is_folder_from_draft = False
 
     def suggest_branch_name(self, fleet: Fleet, taken: Collection[str]) -> str:
@@ -183,7 +189,8 @@ class StartAgentForm:
 
         A name that is `taken` gets a number, as in `fix-the-tests-2`.
         """
-        if stem := make_worktree_name(self.name or self.task):
+        stem = make_worktree_name(self.name or self.task)
+        if stem:
             return make_unique(stem, taken)
         kind = "shell" if self.agent == catalog.SHELL.key else make_worktree_name(self.agent) or "agent"
         return make_unique(kind, {kind, *taken, *(row.root.rpartition("-wt-")[2] for row in fleet.rows.values())})
@@ -232,8 +239,9 @@ def explain_start_failure(
     """Turn the engine's error into a form error. Unknown error codes keep the engine's message."""
     program = "command" if request.command else "agent"
     missing = result.missing_program
-    there = machine and f" on {machine}"
+    there = f" on {machine}" if machine else ""
     not_found = f"{missing} was not found on your PATH{there}. Install it, or choose another {program}"
+    # Each error code maps to the field that gets the focus ("" for none) and its message.
     field, message = {
         "no_such_path": ("folder", f"There is no folder {request.root}{there}"),
         "not_a_directory": ("folder", f"{request.root} is not a folder"),

@@ -33,7 +33,10 @@ class AgentStarter:
     """Starts the form's agent, or plans its task, on the machine that was chosen when it was submitted."""
 
     def __init__(self, dialog: Dialog[str], form: StartAgentForm, suggestions: StartFormSuggestions) -> None:
-        self._dialog, self._machine, self._form, self._suggestions = dialog, dialog.window_state, form, suggestions
+        self._dialog = dialog
+        self._machine = dialog.window_state
+        self._form = form
+        self._suggestions = suggestions
 
     async def start_or_plan(self, request: CreateRow) -> str | FormError | None:
         """Return the result with which the form closes, an error to show in it, or None if the user went back to it."""
@@ -44,7 +47,8 @@ class AgentStarter:
             return planned if isinstance(planned, str | FormError) else None
         if len(request.task) > PROMPT_CHARS:
             return FormError("task", f"A task has at most {PROMPT_CHARS:,} characters")
-        if (task := await self._confirm_command(request.task)) is None:
+        task = await self._confirm_command(request.task)
+        if task is None:
             return None
         request = replace(request, task=task)
         if (
@@ -64,12 +68,17 @@ class AgentStarter:
 
     async def _plan(self, start: CreateRow) -> str | Unplanned | FormError:
         """Plan the task unless it is an ordinary start, and return the id to select."""
-        form, field = self._form, "when"
+        form = self._form
+        # `field` names the field that the next step reads, so that an error puts the cursor there.
+        field = "when"
         try:
             when = parse_condition(form.when, self._machine.local_machine_time())
             field = "tries"
             request = PlanTasks(
-                *(start.root, (ListedTask(start.task),), when, os.urandom(12).hex()),
+                root=start.root,
+                tasks=(ListedTask(start.task),),
+                when=when,
+                id=os.urandom(12).hex(),
                 agent=start.agent,
                 account=start.account,
                 arguments=start.arguments,
@@ -88,14 +97,19 @@ class AgentStarter:
             return FormError(field, f"Not planned: {error.message}")
 
     async def _confirm_command(self, task: str) -> str | None:
-        """Return the task as it is to be sent, or None to go back. A command alone can mean nothing else."""
-        if not (begins_with_command(task) and task.split()[1:]):
+        """Return the task as it is to be sent, or None to go back.
+
+        Asks only about a command with more text after it, since a command alone can mean nothing else.
+        """
+        if not begins_with_command(task) or len(task.split()) < 2:
             return task
         lines = (("Text", "The model reads all of it as its task"), ("Command", "The agent runs its own command"))
         question = f"Send {task.split(maxsplit=1)[0]} as text, or as a command?"
         dialog = ChoiceDialog(self._machine, question, lines, "Text", "Command", focus_confirm=True)
         choice: int = await self._dialog.push_screen_and_await_result(dialog)
-        return (None, quote_command(task), task)[choice]
+        if not choice:
+            return None
+        return quote_command(task) if choice == 1 else task
 
     async def _request_start(self, request: CreateRow) -> StartRowResult:
         """Ask the engine to start the agent. A branch name that the user typed is never replaced by another."""
@@ -105,31 +119,40 @@ class AgentStarter:
 
     async def _prepare_retry(self, request: CreateRow, result: StartRowResult) -> FormError:
         """Update the form after a failed start, and return the error to show."""
-        form, suggestions, machine = self._form, self._suggestions, self._machine
+        form = self._form
+        suggestions = self._suggestions
+        machine = self._machine
         if result.code in FOLDER_IN_USE_CODES:
             typed = form.folder
             suggestions.folders = await machine.client.run_command(ListFolders(request.root))
             suggestions.listed_path = typed
         occupant = suggestions.find_agent_working_in_folder()
         if result.worktree:  # a retry reuses this worktree instead of creating another
-            form.folder, form.where, form.branch, form.keeps_worktree = result.worktree, "", "", False
+            form.folder = result.worktree
+            form.where = ""
+            form.branch = ""
+            form.keeps_worktree = False
         return explain_start_failure(
             result, request, occupant, in_git=suggestions.folders.in_git, machine=machine.machine
         )
 
     async def _announce_start(self, result: StartRowResult, folder: str) -> str:
         """Name the new agent, wait until it is listed, and return its id."""
-        machine, key = self._machine, make_terminal_agent_id(result.row)
+        machine = self._machine
+        key = make_terminal_agent_id(result.row)
         machine.form = StartAgentForm(agent=self._form.agent)  # default to the same agent next time
-        if name := self._form.name.strip():
+        name = self._form.name.strip()
+        if name:
             machine.update_agent_marks(key, name=name)
         await machine.wait_until_terminal_listed(result.row)
         line = machine.find_agent_list_entry(key)
         started = f"Started {line.name if line else 'an agent'}"
         if result.warnings:
-            machine.show_error("; ".join((f"{started}{result.base and f' from {result.base}'}", *result.warnings)))
+            base = f" from {result.base}" if result.base else ""
+            machine.show_error("; ".join((started + base, *result.warnings)))
         else:
-            machine.show_success(f"{started} in {folder}{result.base and f', from {result.base}'}")
+            base = f", from {result.base}" if result.base else ""
+            machine.show_success(f"{started} in {folder}{base}")
         return key
 
 

@@ -31,7 +31,8 @@ if TYPE_CHECKING:
 
     from sot_tui.screens.window_state import WindowState
 
-_MAX_LINES, _SHORT_WINDOW_MAX_LINES = 6, 3
+_MAX_LINES = 6
+_SHORT_WINDOW_MAX_LINES = 3
 """Maximum number of visible suggestions, in a normal window and in a short one."""
 LIST_OF_FIELD = {"folder": "known", "account": "accounts", "base": "bases"}
 """The name of each field's list of suggestions, as used in the widgets' ids."""
@@ -61,8 +62,10 @@ class StartFormSuggestions:
         on_branches_loaded: Callable[[], None],
         focus_next_field: Callable[[], None],
     ) -> None:
-        self._dialog, self._form = dialog, form
-        self._on_folders_loaded, self._focus_next_field = on_folders_loaded, focus_next_field
+        self._dialog = dialog
+        self._form = form
+        self._on_folders_loaded = on_folders_loaded
+        self._focus_next_field = focus_next_field
         self._on_branches_loaded = on_branches_loaded
         self.folders = FolderSuggestions()
         self.listed_path: str | None = None
@@ -108,7 +111,9 @@ class StartFormSuggestions:
 
     def find_agent_working_in_folder(self) -> str:
         """Return the name of the agent that uses the form's folder; empty if there is none, or it is not known yet."""
-        return self.project and _find_name_of_agent_using_folder(
+        if not self.project:
+            return ""
+        return _find_name_of_agent_using_folder(
             self._dialog.window_state, self.project, counts_outside_agents=self._form.is_chosen_program_an_agent
         )
 
@@ -119,8 +124,10 @@ class StartFormSuggestions:
 
     def clear(self) -> None:
         """Discard everything that was fetched, because another machine was chosen."""
-        self.folders, self.listed_path = FolderSuggestions(), None
-        self._branches, self._branches_project = BranchSuggestions(), ""
+        self.folders = FolderSuggestions()
+        self.listed_path = None
+        self._branches = BranchSuggestions()
+        self._branches_project = ""
         self._dialog.workers.cancel_group(self._dialog, "branches")
         self._get_text_field("base").placeholder = ""
 
@@ -143,10 +150,12 @@ class StartFormSuggestions:
         ):
             # A key becomes part of a click action, so another machine must not be free to choose it.
             agents = tuple(agent for agent in folders.agents if is_file_safe_handle(agent[0]))
-            self.folders, self.listed_path = replace(folders, agents=agents), typed
+            self.folders = replace(folders, agents=agents)
+            self.listed_path = typed
             self._on_folders_loaded()
-            if folders.in_git and (key := (machine.machine, folders.project)) not in self._shell_warnings:
-                self._shell_warnings[key] = ""
+            key = (machine.machine, folders.project)
+            if folders.in_git and key not in self._shell_warnings:
+                self._shell_warnings[key] = ""  # so that it is requested only once
                 self._start_worker(partial(self._load_shell_warning, machine, folders.project), "shell")
 
     async def _load_shell_warning(self, machine: WindowState, project: str) -> None:
@@ -191,12 +200,14 @@ class StartFormSuggestions:
             autocomplete.show_suggestions(suggest[name](), max_lines)
 
     def select_best_base_branch(self) -> None:
-        if suggestions := self._suggest_base_branches():
+        suggestions = self._suggest_base_branches()
+        if suggestions:
             self._get_suggestion_list("base").select_key(suggestions[0])
 
     def _suggest_folders(self) -> tuple[str, ...]:
         """Return the completions for the folder field, or the recent projects if the user has not edited it."""
-        typed, matches = self._get_text_field("folder").value.strip(), self.folders.names
+        typed = self._get_text_field("folder").value.strip()
+        matches = self.folders.names
         if typed == self._form.prefilled == REMOTE_HOME:
             matches = tuple(dict.fromkeys((*self.folders.recent, *matches)))
         elif typed in {"", self._form.prefilled}:
@@ -249,8 +260,11 @@ class StartFormSuggestions:
         self._start_worker(self._accept_or_focus_next_field, OPENING)
 
     async def _accept_or_focus_next_field(self) -> None:
-        folder, keeps = self._get_text_field("folder"), self._is_prefilled_folder_selected()
-        if not keeps and self._dialog.focused is folder and self.listed_path != (typed := folder.value):
+        """Handle Tab. A proposed folder is left as it is, and a typed one is completed once its suggestions arrive."""
+        folder = self._get_text_field("folder")
+        keeps = self._is_prefilled_folder_selected()
+        typed = folder.value
+        if not keeps and self._dialog.focused is folder and self.listed_path != typed:
             await self.load_folders(typed)
             if not self._dialog.is_open or folder.value != typed:
                 return
@@ -273,6 +287,7 @@ class StartFormSuggestions:
             case "tab":
                 self.accept_suggestion_or_focus_next_field()
             case _:
+                # Enter keeps what the user typed. It accepts a suggestion only while the folder is empty or unedited.
                 if self._form.folder.strip() in {"", self._form.prefilled} and not self._is_prefilled_folder_selected():
                     self._autocompletes["folder"].accept_selected_suggestion()
                 self._focus_next_field()
@@ -295,7 +310,8 @@ def get_known_env_vars_of_machine(machine: WindowState) -> Mapping[str, str]:
     """Return the environment variables for expanding typed paths and commands. For another machine, only HOME."""
     if not machine.machine:
         return os.environ
-    return RemoteEnvironmentVariables({"HOME": home} if (home := machine.fleet.user_home) else {})
+    home = machine.fleet.user_home
+    return RemoteEnvironmentVariables({"HOME": home} if home else {})
 
 
 def _find_name_of_agent_using_folder(machine: WindowState, project: str, *, counts_outside_agents: bool) -> str:
@@ -304,7 +320,8 @@ def _find_name_of_agent_using_folder(machine: WindowState, project: str, *, coun
     Agents that run outside sot-tui's terminals are ignored unless `counts_outside_agents` is true.
     """
     for line in machine.agents_on_this_machine.entries.values():
-        if row := line.agent.row:
+        row = line.agent.row
+        if row:
             root = "" if row.beside or describe_how_program_ended(row) else row.root
         else:
             counts = counts_outside_agents and not line.agent.is_user and not line.agent.link.gone

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 class ThemePicker(Dialog[None]):
     """Lists the available themes, with sot-tui's own first."""
 
-    WHERE = KeyContext.THEME
+    KEY_CONTEXT = KeyContext.THEME
     DEFAULT_CSS = """
     ThemePicker { background: transparent; }
     ThemePicker > Vertical.frame { max-width: 32; height: 16; }

@@ -35,13 +35,30 @@ T = TypeVar("T")
 
 NEXT_LETTER_SECS = 0.3
 """A `y` pressed just after the question appeared waits this long, and is dropped if another key follows."""
+REACTION_SECS = 0.3
+"""A key that follows a question sooner than this was on its way before the question could be seen."""
 _CONFIRMING_ACTIONS = frozenset({"confirm", "confirm_alternative", "discard"})
 _BUTTON_GAP_CELLS = 3
 """A button's padding and margin in a narrow window."""
 
 
-class ConfirmationButton(Button):
-    """The button for one of a dialog's actions. Its label ends in its key, as in `Cancel (n)`."""
+class ActionButton(Button):
+    """A button that stands for one of its dialog's actions. `YesNoDialog.run_action_of_button` runs it."""
+
+    def __init__(
+        self,
+        text: str,
+        action_name: str,
+        *,
+        id: str,  # noqa: A002  (Textual's name)
+        variant: ButtonVariant = "default",
+    ) -> None:
+        super().__init__(Content(text), variant, id=id, compact=True)
+        self.action_name = action_name
+
+
+class ConfirmationButton(ActionButton):
+    """An action's button whose label ends in its key, as in `Cancel (n)`."""
 
     def __init__(
         self,
@@ -53,8 +70,9 @@ class ConfirmationButton(Button):
         number: int = 0,
     ) -> None:
         """`number` is its key, for a choice among equals."""
-        super().__init__(Content(text), variant, id=id, compact=True)
-        self.text, self.action_name, self._number = text, action_name, number
+        super().__init__(text, action_name, id=id, variant=variant)
+        self.text = text
+        self._number = number
         self.key = ""
         """The key that its label shows. The action's own keys work too."""
         self.shown_at = math.inf
@@ -80,7 +98,8 @@ class ConfirmationButton(Button):
         self.key = actions.format_shortest_key(self.action_name, where)
         if not self.key or actions.is_rebound(self.action_name, where):
             return
-        # A capital, because doubled letters are common in stray text, and a second press passes the guard.
+        # The key is a capital, because doubled letters are common in stray text, and a second press passes the guard.
+        # Words that no earlier button has are tried first.
         shared = {"and", *(word for button in earlier for word in button.text.lower().split())}
         words = sorted(self.text.lower().split(), key=shared.__contains__)
         candidates = [word[0].upper() for word in words] + list("".join(words).upper())
@@ -109,25 +128,35 @@ class YesNoDialog(Dialog[T]):
     """Must match the style sheet."""
     SCROLLED = ""
     """The id of the part that the arrow and page keys scroll, if there is one."""
+    ASKS_AFTER_WAIT = False
+    """Whether the question appears only after a wait, so that a habitual `y` can meet it at any moment."""
 
     def __init__(self, window_state: WindowState) -> None:
         super().__init__(window_state)
-        self._letter_at = self._stray_text_at = -math.inf
-        """When the last character was typed, and the last one that means nothing in this dialog or follows such."""
+        self._letter_at = -math.inf
+        """When the last character was typed."""
+        self._stray_text_at = -math.inf
+        """When the last stray character was typed: one that means nothing in this dialog, or one soon after."""
         self._delayed_yes: Timer | None = None
         self._confirming_action = "confirm"
         """The confirming action whose key was pressed last."""
 
     def observe_key_before_dispatch(self, event: Key) -> None:
         """Record when letters are typed, so that a `y` in the middle of a word is not taken as confirmation."""
+        # Another key came while a `y` was waiting, so that `y` was part of a word.
         if self._delayed_yes is not None:
             self._delayed_yes.stop()
-            self._delayed_yes, self._stray_text_at = None, event.time
+            self._delayed_yes = None
+            self._stray_text_at = event.time
             self._ask_to_press_again()
         if event.is_printable and event.character and not self.is_text_field_focused:
             self._letter_at = event.time
             button = self._find_button_with_own_key(event)
-            name = button.action_name if button else actions.find_action_name_for_character(event.character, self.WHERE)
+            name = (
+                button.action_name
+                if button
+                else actions.find_action_name_for_character(event.character, self.KEY_CONTEXT)
+            )
             is_unused = name is None or (name in _CONFIRMING_ACTIONS and self._find_button(name) is None)
             if is_unused or (name not in _CONFIRMING_ACTIONS and event.time - self._stray_text_at < PAUSE_SECS):
                 self._stray_text_at = event.time
@@ -135,14 +164,23 @@ class YesNoDialog(Dialog[T]):
     def _find_button_with_own_key(self, event: Key) -> ConfirmationButton | None:
         """Return the button whose label names this key, unless the table of actions binds that key anyway."""
         character = event.character
-        if not character or self.is_text_field_focused or actions.find_action_name_for_character(character, self.WHERE):
+        if (
+            not character
+            or self.is_text_field_focused
+            or actions.find_action_name_for_character(character, self.KEY_CONTEXT)
+        ):
             return None
         return next((button for button in self.query(ConfirmationButton) if button.key == character), None)
 
     @on(Key)
     async def _press_button_by_its_own_key(self, event: Key) -> None:
-        if button := self._find_button_with_own_key(event):
+        button = self._find_button_with_own_key(event)
+        if button:
             event.stop()
+            await self.action_act(button.action_name)
+
+    async def run_action_of_button(self, button: Button) -> None:
+        if isinstance(button, ActionButton):
             await self.action_act(button.action_name)
 
     def _find_button(self, action_name: str) -> ConfirmationButton | None:
@@ -162,11 +200,16 @@ class YesNoDialog(Dialog[T]):
         """
         state = self.window_state
         button = self._find_button(name) if name in _CONFIRMING_ACTIONS else None
+        # Only a letter key needs the guard. A click or Enter acts at once.
         if button is None or state.typed_at != self._letter_at or self.explain_why_action_unavailable(name):
             await super().action_act(name, key)
             return
-        shown_at, self._confirming_action = button.shown_at, name
-        if state.typed_at - state.screen_lag < shown_at or state.typed_at - self._stray_text_at < PAUSE_SECS:
+        shown_at = button.shown_at
+        self._confirming_action = name
+        # The key was typed before the button could be seen, or in the middle of other text.
+        seen_at = shown_at + REACTION_SECS if self.ASKS_AFTER_WAIT else shown_at
+        is_unseen = state.typed_at - state.screen_lag < seen_at
+        if is_unseen or state.typed_at - self._stray_text_at < PAUSE_SECS:
             self._stray_text_at = -math.inf  # so that pressing it again works at once
             self._ask_to_press_again()
         elif guards.is_too_soon_to_answer(state, shown_at):
@@ -184,7 +227,8 @@ class YesNoDialog(Dialog[T]):
         await super().action_act(self._confirming_action)
 
     def _ask_to_press_again(self) -> None:
-        if button := self._find_button(self._confirming_action):
+        button = self._find_button(self._confirming_action)
+        if button:
             self._set_border_subtitle(f"Typed ahead? Press {button.key} again")
 
     def _set_border_subtitle(self, text: str) -> None:
@@ -214,13 +258,14 @@ class YesNoDialog(Dialog[T]):
         """
         keyed = list(self.query(ConfirmationButton))
         for at, button in enumerate(keyed):
-            button.choose_key(self.WHERE, keyed[:at])
+            button.choose_key(self.KEY_CONTEXT, keyed[:at])
         row = [button for button in (keyed[0], *keyed[0].siblings) if isinstance(button, Button)] if keyed else []
-        labels = {button: str(button.label) for button in row} | {one: one.format_label(short=False) for one in keyed}
+        labels = {button: str(button.label) for button in row}
+        labels |= {button: button.format_label(short=False) for button in keyed}
         shown = [label for button, label in labels.items() if button.display]
         fits = sum(len(label) + _BUTTON_GAP_CELLS for label in shown) <= self.usable_width(self.MAX_WIDTH)
         for other in row:
-            other.styles.line_pad = int(fits)
+            other.styles.line_pad = 1 if fits else 0
         for button in keyed:
             label = button.format_label(short=not fits)
             if len(button.key) == 1 and self.is_text_field_focused:

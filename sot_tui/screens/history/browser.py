@@ -17,6 +17,7 @@ from sot_tui.agents import catalog
 from sot_tui.agents.transcripts import text_search
 from sot_tui.agents.transcripts.reading.entries import NOTE, TranscriptEntry
 from sot_tui.base import paths
+from sot_tui.base.plurals import pluralize
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING, BaseScreen
@@ -46,8 +47,8 @@ class HistoryBrowser(BaseScreen[None]):
     agent in the main list. `open_other` opens the other history screen.
     """
 
-    WHERE = KeyContext.HISTORY
-    OFFERS = True
+    KEY_CONTEXT = KeyContext.HISTORY
+    HIDES_UNAVAILABLE_KEYS = True
     NAME: ClassVar[str]
     HEADING: ClassVar[str]
     HINT: ClassVar[str]
@@ -61,9 +62,12 @@ class HistoryBrowser(BaseScreen[None]):
         query: str = "",
     ) -> None:
         super().__init__(window_state)
-        self.terminal, self.go_to, self._open_other = terminal, go_to, open_other
+        self.terminal = terminal
+        self.go_to = go_to
+        self._open_other = open_other
         self.hits: dict[str, ConversationSearchHit] = {}
-        self._initial_query, self.search_terms = query, text_search.parse_query(query)
+        self._initial_query = query
+        self.search_terms = text_search.parse_query(query)
         self.shows_headless = False
         self._is_starting = False
 
@@ -71,7 +75,8 @@ class HistoryBrowser(BaseScreen[None]):
         """Build the screen's widgets. They have the same ids as in the message screens, to share their style sheet."""
         yield show.SanitizedTextWidget(id="mail-title")
         field = TextField(self._initial_query, id="search-words", placeholder=self.HINT, compact=True, max_length=200)
-        field.intercepted_keys, field.key_handler = frozenset({"enter", "down"}), self._move_focus_to_result_list
+        field.intercepted_keys = frozenset({"enter", "down"})
+        field.key_handler = self._move_focus_to_result_list
         yield field
         with SplitView(id="mail"):
             yield LineList(self.paint_result, id="index")
@@ -111,7 +116,8 @@ class HistoryBrowser(BaseScreen[None]):
 
     def show_title(self, state: str, hidden: int = 0) -> None:
         """Update the title with the search status and the number of hidden headless (scripted) conversations."""
-        state += f" · {show.pluralize(hidden, 'script run')} hidden" if hidden else ""
+        if hidden:
+            state += f" · {pluralize(hidden, 'script run')} hidden"
         name = f"{self.HEADING} on {self.machine_name}" if len(self.window_state.machines) > 1 else self.HEADING
         self.set_widget_text(
             "mail-title", show.fill_markup_template(" [b]$name[/]  [$faint]$state[/]", name=name, state=state)
@@ -139,7 +145,8 @@ class HistoryBrowser(BaseScreen[None]):
 
     @on(Input.Changed)
     def _handle_query_change(self, event: Input.Changed) -> None:
-        if (terms := text_search.parse_query(event.value)) != self.search_terms:
+        terms = text_search.parse_query(event.value)
+        if terms != self.search_terms:
             self.search_terms = terms
             self._restart_search(DEBOUNCE_SECS)
 
@@ -158,15 +165,19 @@ class HistoryBrowser(BaseScreen[None]):
 
     @on(LineList.Moved)
     def _preview_selected_result(self) -> None:
-        key, head = self.result_list.selected_key or "", Content("")
-        if hit := self.hits.get(key):
+        key = self.result_list.selected_key or ""
+        head = Content("")
+        hit = self.hits.get(key)
+        if hit:
             session = resuming.find_open_session(self.window_state, hit)
-            folder = (session and session.folder) or hit.folder  # it may have been resumed in another folder
+            folder = hit.folder
+            if session and session.folder:  # it may have been resumed in another folder
+                folder = session.folder
             template = "[b]$agent[/]$now [$faint]$id[/]\n[$second]$folder[/]"
             head = show.fill_markup_template(
                 template,
                 agent=catalog.get_agent_definition(hit.agent).name,
-                now=" · open now" * bool(session),
+                now=" · open now" if session else "",
                 id=hit.id,
                 folder=paths.abbreviate_home(folder, self.window_state.fleet.user_home)[-200:],
             )
@@ -177,7 +188,8 @@ class HistoryBrowser(BaseScreen[None]):
     # -- actions -------------------------------------------------------------------------------------------------------
 
     def explain_why_action_unavailable(self, name: str) -> str:
-        if reason := super().explain_why_action_unavailable(name):
+        reason = super().explain_why_action_unavailable(name)
+        if reason:
             return reason
         if name in {"resume", "fork", "copy"} and self.result_list.selected_key not in self.hits:
             return "Select a conversation first"
@@ -204,7 +216,10 @@ class HistoryBrowser(BaseScreen[None]):
 
         If `name` is "accept", the result list gets focus. Any other name goes back.
         """
-        (self.action_pane_left if name == "accept" else self.action_back)()
+        if name == "accept":
+            self.action_pane_left()
+        else:
+            self.action_back()
 
     def action_search(self) -> None:
         self.set_focus(self.get_cached_child("search-words", TextField))
@@ -218,7 +233,10 @@ class HistoryBrowser(BaseScreen[None]):
 
     def action_back(self) -> None:
         """Move from the preview to the results, or from the results back to the agent list."""
-        (self.action_pane_left if self.focused is self.preview_pane else self.dismiss)()
+        if self.focused is self.preview_pane:
+            self.action_pane_left()
+        else:
+            self.dismiss()
 
     def action_finished_work(self) -> None:
         """Switch between the conversations screen and the finished work screen."""
@@ -246,7 +264,8 @@ class HistoryBrowser(BaseScreen[None]):
 
     def on_text_selected(self) -> None:
         """Copy the text selected with the mouse in the preview."""
-        if text := self.preview_pane.selected_text:
+        text = self.preview_pane.selected_text
+        if text:
             self.copy_with_notice(text)
 
     def action_copy(self) -> None:
@@ -269,7 +288,8 @@ class HistoryBrowser(BaseScreen[None]):
 
     async def _resume_conversation(self, hit: ConversationSearchHit, *, fork: bool) -> None:
         try:
-            if (key := await resuming.resume_conversation(self, hit, self.terminal, fork=fork)) and self.is_open:
+            key = await resuming.resume_conversation(self, hit, self.terminal, fork=fork)
+            if key and self.is_open:
                 self.go_to(self.window_state.prefix_key_with_machine(key))
         finally:
             self._is_starting = False

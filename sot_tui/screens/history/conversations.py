@@ -30,7 +30,9 @@ if TYPE_CHECKING:
 class ConversationHistoryScreen(HistoryBrowser):
     """Lists matching conversations, one per line."""
 
-    NAME, HEADING, HINT = "history", "Conversations", 'Search for words, or "a phrase"'
+    NAME = "history"
+    HEADING = "Conversations"
+    HINT = 'Search for words, or "a phrase"'
     AUTO_FOCUS = "#search-words"
 
     _search_id = ""
@@ -38,17 +40,28 @@ class ConversationHistoryScreen(HistoryBrowser):
 
     async def load_results(self) -> None:
         """Have the engine search, and show the results as they arrive."""
-        hits, terms, previous_id = self.hits, self.search_terms, self._search_id
+        hits = self.hits
+        terms = self.search_terms
+        # Each request continues the search with this id from `offset`. The previous id lets the engine drop the old
+        # one.
+        previous_id = self._search_id
         self._search_id = os.urandom(8).hex()
         may_index = self.window_state.fleet.stance is not EngineRole.READ_ONLY
-        search = SearchConversations(self._search_id, terms, self.shows_headless, 0, previous_id, may_index)
+        search = SearchConversations(
+            search_id=self._search_id,
+            terms=terms,
+            includes_headless=self.shows_headless,
+            offset=0,
+            replaces=previous_id,
+            may_index=may_index,
+        )
         while True:
             results = await self.window_state.client.run_command(replace(search, offset=len(hits)))
             if results.fault:
                 self.show_failure(results.fault)
                 return
-            for found in results.found[: CONVERSATIONS_LIMIT - len(hits)]:
-                hits[str(len(hits) + 1)] = found
+            for hit in results.found[: CONVERSATIONS_LIMIT - len(hits)]:
+                hits[str(len(hits) + 1)] = hit
             self._longest_project_name = max(
                 (show.cell_width(_format_project(hit)) for hit in hits.values()), default=0
             )
@@ -56,7 +69,8 @@ class ConversationHistoryScreen(HistoryBrowser):
             if not results.has_more:
                 break
         self.window_state.show_error(results.warning)
-        hidden, is_cut = results.hidden_headless, len(hits) == CONVERSATIONS_LIMIT
+        hidden = results.hidden_headless
+        is_cut = len(hits) == CONVERSATIONS_LIMIT
         count = f"the newest {CONVERSATIONS_LIMIT:,}" if is_cut else f"{len(hits)} found, newest first"
         self.show_title(count if hits else "nothing found", hidden)
         if hits:
@@ -75,7 +89,9 @@ class ConversationHistoryScreen(HistoryBrowser):
 
     def get_transcript_for_result(self, key: str) -> Transcript:
         """Return a conversation positioned at the match, or at its end if there are no search terms."""
-        hit, terms, client = self.hits[key], self.search_terms, get_client_if_machine_is_remote(self.window_state)
+        hit = self.hits[key]
+        terms = self.search_terms
+        client = get_client_if_machine_is_remote(self.window_state)
         if not logs.has_transcript_reader(hit.agent):  # a newer version on another machine may know more agents
             return Transcript("", excerpt=(TranscriptEntry(NOTE, hit.text),), search_terms=terms)
         line = hit.line if terms else 0
@@ -83,14 +99,21 @@ class ConversationHistoryScreen(HistoryBrowser):
 
     def paint_result(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         """Return the spans of a result: its age, its project, and the matching text in context."""
-        hit, project_width = self.hits[key], min(self._longest_project_name, width * 2 // 5)
+        hit = self.hits[key]
+        project_width = min(self._longest_project_name, width * 2 // 5)
         text_width = width - project_width - 9
-        text = hit.text if self.search_terms else hit.title or hit.text
-        if self.search_terms and text.lower().find(self.search_terms[0]) + len(self.search_terms[0]) >= text_width - 1:
+        text = hit.text
+        first_term = self.search_terms[0] if self.search_terms else ""
+        if not self.search_terms:
+            text = hit.title or hit.text
+        elif text.lower().find(first_term) + len(first_term) >= text_width - 1:  # the match would be cut off
             text = text_search.clip_around_match(text, self.search_terms, text_width, text_width // 3)
         text = show.fit_to_width(show.sanitize(text), text_width)
-        start = text.lower().find(self.search_terms[0]) if self.search_terms else -1
-        start, end = (start, start + len(self.search_terms[0])) if start >= 0 else (0, 0)
+        start = text.lower().find(first_term)
+        if start >= 0:
+            end = start + len(first_term)
+        else:
+            start = end = 0
         return (
             StyledTextSpan("▌" if selected else " ", "bar"),
             StyledTextSpan(show.align_right(show.format_age(hit.modified_at, self.window_state.now()), 4) + " ", "dim"),
@@ -98,7 +121,9 @@ class ConversationHistoryScreen(HistoryBrowser):
                 show.fit_to_width(_format_project(hit), project_width) + "  ",
                 "second",
             ),
-            *(StyledTextSpan(text[:start]), StyledTextSpan(text[start:end], "count"), StyledTextSpan(text[end:])),
+            StyledTextSpan(text[:start]),
+            StyledTextSpan(text[start:end], "count"),
+            StyledTextSpan(text[end:]),
         )
 
 

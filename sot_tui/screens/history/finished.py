@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from sot_tui.agents.transcripts import text_search
 from sot_tui.agents.transcripts.reading.entries import ANSWER, NOTE, PROMPT, TranscriptEntry
 from sot_tui.base import clock, paths
+from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import FinishedTask, FinishedTaskGroup, FinishedTasksThisWeek, ListFinishedWork
 from sot_tui.fleet.checks import morning
 from sot_tui.fleet.checks.morning import TaskOutcome
@@ -27,9 +28,9 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
 
 _ABSENCE = "away"
-"""The list key of the absence's heading, with which those of the tasks begin."""
+"""The list key of the absence's heading. The keys of its tasks start with it."""
 _MAX_FILES = 200
-_SHORT = {TaskOutcome.BASE_FAILS: "base fails", TaskOutcome.NO_CHANGES: "no changes"}
+_SHORT_OUTCOME_LABELS = {TaskOutcome.BASE_FAILS: "base fails", TaskOutcome.NO_CHANGES: "no changes"}
 _STYLES = {
     TaskOutcome.MERGED: "done",
     TaskOutcome.PASSED: "done",
@@ -41,6 +42,8 @@ _WEEK_SECS = 7 * 86400
 
 
 class _AbsenceTask(NamedTuple):
+    """One task of the user's last absence, with the turns that worked on it."""
+
     name: str
     kind: str
     result: morning.TaskResult
@@ -56,15 +59,17 @@ class _AbsenceTask(NamedTuple):
         return morning.format_total_cost([self.result])
 
     @property
-    def word(self) -> str:
+    def outcome_label(self) -> str:
         outcome = self.result.outcome
-        return (
-            "tests changed"
-            if outcome is TaskOutcome.PASSED and self.result.detail
-            else _SHORT.get(outcome, outcome.value)
-        )
+        if outcome is TaskOutcome.PASSED and self.result.detail:
+            return "tests changed"
+        return _SHORT_OUTCOME_LABELS.get(outcome, outcome.value)
 
     def list_entries(self) -> list[TranscriptEntry]:
+        """Return the task's preview: its outcome, its first prompt, its last answer and the files that it changed.
+
+        A task without a finished turn shows only its outcome and the prompt that it was given.
+        """
         agent = self.result.agent
         check = agent.check if agent else None
         attempt = f"try {check.attempt} of {check.tries}" if check and check.tries > 1 else ""
@@ -73,9 +78,15 @@ class _AbsenceTask(NamedTuple):
         if not self.turns:
             if agent is None:
                 return entries
-            task = agent.planned.text if agent.planned else agent.row.task if agent.row else ""
+            if agent.planned:
+                task = agent.planned.text
+            elif agent.row:
+                task = agent.row.task
+            else:
+                task = ""
             return [*entries, TranscriptEntry(PROMPT, task)]
-        first, last = self.turns[0].conversation, self.turns[-1]
+        first = self.turns[0].conversation
+        last = self.turns[-1]
         files = sorted({show.sanitize(name) for turn in self.turns for name in turn.files})[:_MAX_FILES]
         return [
             *entries,
@@ -86,10 +97,15 @@ class _AbsenceTask(NamedTuple):
 
 
 class AbsenceSection:
-    """`tasks` has those that match the search terms, by list key, in the order of the agent list, merged last."""
+    """The section of the finished work screen that lists the tasks of the user's last absence.
+
+    `tasks` maps a list key to each task that matches the search terms. They are in the order of the agent list,
+    followed by the merged ones.
+    """
 
     def __init__(self, machine: WindowState, turns: Sequence[FinishedTask], terms: tuple[str, ...]) -> None:
-        absence, self._terms = find_absence(machine), terms
+        absence = find_absence(machine)
+        self._terms = terms
         self._title = machine.prefix_title_with_machine(morning.format_absence(absence, machine.now()))
         results = morning.list_results(machine.fleet, absence, machine.now())
         by_id = {result.agent.id: result for result in results if result.agent}
@@ -100,7 +116,7 @@ class AbsenceSection:
         self.tasks: dict[str, _AbsenceTask] = {}
         for name, kind, result in named:
             task = _AbsenceTask(name, kind, result, [turn for turn in recent if _is_turn_of(turn, result)])
-            text = "\n".join((task.name, task.word, *(entry.text for entry in task.list_entries())))
+            text = "\n".join((task.name, task.outcome_label, *(entry.text for entry in task.list_entries())))
             if not terms or text_search.contains_all_terms(text, terms):
                 self.tasks[f"{_ABSENCE}/{len(self.tasks)}"] = task
 
@@ -110,23 +126,26 @@ class AbsenceSection:
         return " · ".join(filter(None, (f"{clock.format_duration(secs)} of work" if secs else "", cost)))
 
     def get_transcript(self, key: str) -> Transcript:
-        if task := self.tasks.get(key):
+        task = self.tasks.get(key)
+        if task:
             entries = tuple(entry for entry in task.list_entries() if entry.text)
             return Transcript(task.kind, excerpt=entries, search_terms=self._terms)
         counts = ", ".join(morning.format_counts([task.result for task in self.tasks.values()]))
         return Transcript("", excerpt=(TranscriptEntry(NOTE, f"{counts}\n{self._format_totals()}"),))
 
     def paint(self, key: str, width: int) -> tuple[StyledTextSpan, ...]:
-        if (task := self.tasks.get(key)) is None:
+        task = self.tasks.get(key)
+        if task is None:
             return StyledTextSpan(f"{self._title}  ", "strong"), StyledTextSpan(self._format_totals(), "dim")
         return (
             StyledTextSpan(show.fit_to_width(f" {show.sanitize(task.name)}", width - 30)),
             StyledTextSpan(f"{task.cost:>7}{task.time:>7} ", "dim"),
-            StyledTextSpan(task.word, _STYLES.get(task.result.outcome, "second")),
+            StyledTextSpan(task.outcome_label, _STYLES.get(task.result.outcome, "second")),
         )
 
 
 def _is_turn_of(turn: FinishedTask, result: morning.TaskResult) -> bool:
+    """Return whether a turn belongs to a task: by its session if that is known, and otherwise by its folder."""
     agent = result.agent
     if agent is None:
         return result.merged is not None and not turn.is_headless and turn.conversation.folder == result.merged.folder
@@ -141,12 +160,21 @@ class FinishedWorkScreen(HistoryBrowser):
     A heading's list key is its index, such as `2`. A turn's key adds its index under that heading, such as `2/0`.
     """
 
-    NAME, HEADING, HINT = "finished_work", "Finished work", 'Filter by project, file, "not merged"'
+    NAME = "finished_work"
+    HEADING = "Finished work"
+    HINT = 'Filter by project, file, "not merged"'
     AUTO_FOCUS = "#index"
 
     _work: FinishedTasksThisWeek | None = None
     _groups: tuple[FinishedTaskGroup, ...] = ()
     _absence: AbsenceSection
+    _merged_ids: frozenset[str] = frozenset()
+    """The merged tasks that the engine had reported when the list was last filled."""
+
+    def refresh_from_agent_snapshot(self) -> None:
+        # The engine reports a merged task a moment after its agent has gone, by when this screen may be open.
+        if self._work is not None and self.window_state.fleet.merged_tasks.keys() != self._merged_ids:
+            self._search_after_delay(0)
 
     def action_reload(self) -> None:
         """Reread the conversation logs. Changing only the filter does not reread them."""
@@ -156,7 +184,9 @@ class FinishedWorkScreen(HistoryBrowser):
     async def load_results(self) -> None:
         """List the turns that match all search terms."""
         midnight, monday = clock.get_day_and_week_start_times(time.time())
-        if (work := self._work) is None:
+        work = self._work
+        if work is None:
+            # The last absence may have begun before Monday. Look back for it by at most one more week.
             since = max(find_absence(self.window_state).since or monday, monday - _WEEK_SECS)
             work = await self.window_state.client.run_command(ListFinishedWork(midnight, min(since, monday)))
             if work.fault:
@@ -174,14 +204,18 @@ class FinishedWorkScreen(HistoryBrowser):
             )
             for candidate in work.groups
         )
-        self._groups, keys = tuple(group for group in filtered if group.tasks), []
+        self._groups = tuple(group for group in filtered if group.tasks)
+        keys = []
         for number, group in enumerate(self._groups):
             hits = {f"{number}/{index}": turn.conversation for index, turn in enumerate(group.tasks)}
             self.hits |= hits
             keys += [str(number), *hits]
-        this_week, turns = len(self.hits), [turn for group in work.groups for turn in group.tasks]
+        this_week = len(self.hits)
+        turns = [turn for group in work.groups for turn in group.tasks]
         self._absence = AbsenceSection(self.window_state, turns, self.search_terms)
-        if tasks := self._absence.tasks:
+        self._merged_ids = frozenset(self.window_state.fleet.merged_tasks)
+        tasks = self._absence.tasks
+        if tasks:
             self.hits |= {key: task.turns[0].conversation for key, task in tasks.items() if task.turns}
             keys = [_ABSENCE, *tasks, *keys]
         self.result_list.set_line_keys(keys, _ABSENCE if tasks else "0/0")
@@ -231,7 +265,8 @@ class FinishedWorkScreen(HistoryBrowser):
                 TranscriptEntry(PROMPT, turn.conversation.text, turn.conversation.at),
                 TranscriptEntry(ANSWER, turn.answer, turn.ended),
             ]
-        if files := turn.files if turn else sorted({path for item in group.tasks for path in item.files}):
+        files = turn.files if turn else sorted({path for item in group.tasks for path in item.files})
+        if files:
             listed = "\n".join(["Changed", *map(show.sanitize, files)])
             entries.append(TranscriptEntry(NOTE, text_search.clip_around_match(listed, (), _FILES_CHARS, 0)))
         agent = turn.conversation.agent if turn else ""
@@ -262,6 +297,4 @@ class FinishedWorkScreen(HistoryBrowser):
 
 
 def _format_finished_work_totals(group: FinishedTaskGroup) -> str:
-    return (
-        f"{show.pluralize(len(group.tasks), 'task')} in {clock.format_duration(sum(turn.secs for turn in group.tasks))}"
-    )
+    return f"{pluralize(len(group.tasks), 'task')} in {clock.format_duration(sum(turn.secs for turn in group.tasks))}"

@@ -28,10 +28,15 @@ if TYPE_CHECKING:
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.window_state import WindowState
 
+_CANCEL = 0
+_NEW_WORKTREE = 1
+_REPLACE_AGENT = 2
+
 
 def find_open_session(window_state: WindowState, hit: ConversationSearchHit) -> Session | None:
     """Return the running session that has this conversation open, preferring one in a dashboard terminal."""
-    rows, conversation_id = window_state.fleet.rows, hit.id
+    rows = window_state.fleet.rows
+    conversation_id = hit.id
     sessions = (
         session
         for session in window_state.fleet.sessions.values()
@@ -45,7 +50,8 @@ async def resume_conversation(
 ) -> str:
     """Resume or fork a conversation. Return the agent's list key, or an empty string if nothing was started."""
     window_state = screen.window_state
-    if not fork and (session := find_open_session(window_state, hit)):
+    session = None if fork else find_open_session(window_state, hit)
+    if session:
         if session.row in window_state.fleet.rows:
             window_state.show_success("This conversation is open here already")
             return make_terminal_agent_id(session.row)
@@ -68,7 +74,8 @@ async def resume_conversation(
             return ""
         fork = choice == 1
     past = PastConversation(hit.id, hit.agent_folder, fork)
-    worktree_name = make_worktree_name(hit.title or hit.text) or ("fork" if fork else "resumed")
+    default_name = "fork" if fork else "resumed"
+    worktree_name = make_worktree_name(hit.title or hit.text) or default_name
     return await _start_agent_resuming_conversation(
         screen, CreateRow("", hit.folder, hit.agent, size=size, past=past), past, worktree_name
     )
@@ -77,6 +84,11 @@ async def resume_conversation(
 async def _start_agent_resuming_conversation(
     screen: BaseScreen[None], original: CreateRow, past: PastConversation, worktree_name: str, *, may_move: bool = True
 ) -> str:
+    """Choose a folder and start the agent there. Return its list key, or "" if nothing was started.
+
+    If the engine refuses the folder because it holds sot-tui's own files, the user is offered another one. `may_move`
+    is false on that second attempt, so the offer is made only once.
+    """
     window_state = screen.window_state
     alternatives = await window_state.client.run_command(FindAlternativeResumeFolders(original.root, past))
     if alternatives.fault:
@@ -89,7 +101,9 @@ async def _start_agent_resuming_conversation(
     result = await start_with_free_worktree_name(window_state, request, partial(make_unique, worktree_name))
     if result.code == "state_root_inside_project" and may_move:
         folder = await _offer_to_create_resume_folder(screen, request.root, alternatives.substitute)
-        return folder and await _start_agent_resuming_conversation(
+        if not folder:
+            return ""
+        return await _start_agent_resuming_conversation(
             screen, replace(original, root=folder), past, worktree_name, may_move=False
         )
     if not result.good:
@@ -105,12 +119,13 @@ async def _start_agent_resuming_conversation(
 
 
 def _describe_renamed_agents(window_state: WindowState, names_before: Mapping[str, str]) -> str:
-    """Say which agents have a new name. One that runs elsewhere gives up its folder's name to one that starts here."""
-    return "".join(
-        f". The other {old_name} is now {entry.name}"
-        for entry in window_state.agents_on_this_machine.entries.values()
-        if (old_name := names_before.get(entry.identity, entry.name)) != entry.name
-    )
+    """Say which agents have a new name. An agent that starts here takes its folder's name from an outside one."""
+    sentences = []
+    for entry in window_state.agents_on_this_machine.entries.values():
+        old_name = names_before.get(entry.identity, entry.name)
+        if old_name != entry.name:
+            sentences.append(f". The other {old_name} is now {entry.name}")
+    return "".join(sentences)
 
 
 async def _choose_resume_folder(
@@ -147,14 +162,12 @@ async def _choose_resume_folder(
     has_shell = any(other.beside == row.id for other in window_state.fleet.rows.values())
     if describe_how_program_ended(row) and (has_shell or row.agent != request.agent):
         return request  # the engine replaces the ended row and keeps the shell
-    choice = (
-        2
-        if describe_how_program_ended(row)
-        else await _ask_how_to_resume_in_occupied_folder(screen, row, can_branch=folders.in_git)
-    )
-    if choice == 1:
+    if describe_how_program_ended(row):
+        return replace(request, instead_of=row.id)
+    choice = await _ask_how_to_resume_in_occupied_folder(screen, row, can_branch=folders.in_git)
+    if choice == _NEW_WORKTREE:
         return replace(request, worktree=worktree_name)
-    return replace(request, instead_of=row.id) if choice else None
+    return replace(request, instead_of=row.id) if choice == _REPLACE_AGENT else None
 
 
 async def _offer_to_create_resume_folder(screen: BaseScreen[None], old_folder: str, folder: str) -> str:
@@ -182,20 +195,16 @@ def _abbreviate_home(screen: BaseScreen[None], folder: str) -> str:
 async def _ask_how_to_resume_in_occupied_folder(screen: BaseScreen[None], row: RowSnapshot, *, can_branch: bool) -> int:
     """Ask the user how to resume a conversation in a folder where another agent is running.
 
-    Return 1 to use a new worktree, 2 to replace the running agent, or 0 to cancel.
+    Return `_NEW_WORKTREE`, `_REPLACE_AGENT` or `_CANCEL`.
     """
-    name = (
-        line.caption
-        if (line := screen.window_state.find_agent_list_entry(make_terminal_agent_id(row.id)))
-        else row.label
+    line = screen.window_state.find_agent_list_entry(make_terminal_agent_id(row.id))
+    name = line.caption if line else row.label
+    worktree = ("Worktree", "Continues in a new worktree, without the changes that are not committed.")
+    replacement = (
+        Dangerous("Replace"),
+        f"Ends {name} and any shell beside it, and continues in its place. No conversation is deleted.",
     )
-    options = (
-        ("Worktree", "Continues in a new worktree, without the changes that are not committed."),
-        (
-            Dangerous("Replace"),
-            f"Ends {name} and any shell beside it, and continues in its place. No conversation is deleted.",
-        ),
-    )[not can_branch :]
+    options = (worktree, replacement) if can_branch else (replacement,)
     question = f"{name} is already running in this folder"
     choice = await screen.push_screen_and_await_result(
         ChoiceDialog(
@@ -206,4 +215,6 @@ async def _ask_how_to_resume_in_occupied_folder(screen: BaseScreen[None], row: R
             focus_confirm=can_branch,
         )
     )
-    return choice + (not can_branch) if choice else 0
+    if not choice:
+        return _CANCEL
+    return _NEW_WORKTREE if can_branch and choice == 1 else _REPLACE_AGENT

@@ -79,7 +79,8 @@ class PatchedApp(App[None]):
         cause = error.error if isinstance(error, WorkerFailed) else error
         if self._exit and isinstance(cause, NoMatches):
             return  # a screen was opening as the app closed, and Textual no longer mounts its widgets
-        self.crash = self.crash or cause
+        if self.crash is None:  # keep the first error
+            self.crash = cause
         super()._handle_exception(error)
         self._exit_renderables.clear()
 

@@ -51,6 +51,7 @@ def iter_strips_with_positions(update: ScreenUpdate) -> Iterator[tuple[int, int,
                 yield x, y, strip
                 x += strip.cell_length
         return
+    # A partial update has each line cut into "chops", by their first column. Only those in a changed span count.
     for y, left, right in update.spans:
         if 0 <= y < len(update.chops):
             for (x, chop), end in zip(update.chops[y].items(), update.chop_ends[y], strict=False):

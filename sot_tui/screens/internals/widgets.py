@@ -82,12 +82,16 @@ def refresh_changed_lines(widget: Widget, painted: Sequence[Hashable], changed: 
     cache instead. Textual still clears the cache when a style changes.
     """
     cache = widget._styles_cache
-    strips, dirty = cache._cache, cache._dirty_lines
+    strips = cache._cache
+    dirty = cache._dirty_lines
     may_have_scrolled = len(changed) > 2
     reusable = {painted[y]: strips[y] for y in changed if may_have_scrolled and y in strips and y not in dirty}
     width = widget.size.width
-    widget.refresh(*([Region(0, y, width, 1) for y in changed] if len(changed) < len(painted) - 1 else []))
-    reused = {y: strip for y, key in changed.items() if reusable and (strip := reusable.get(key)) is not None}
+    if len(changed) < len(painted) - 1:
+        widget.refresh(*(Region(0, y, width, 1) for y in changed))
+    else:
+        widget.refresh()
+    reused = {y: reusable[key] for y, key in changed.items() if key in reusable} if reusable else {}
     strips.update(reused)
     dirty.difference_update(reused)
     return list(reused)

@@ -1,23 +1,30 @@
-"""Accepted tasks: marks that are saved with the version of the work, so they survive a restart and lapse with a change.
+"""Passes the user's decisions about tasks to their engines. A task's phase says if it is accepted.
 
-Only merging acts on them. A prompt or an ending must not reach tasks that were accepted hours ago.
+An acceptance is first a mark of this dashboard, so that it shows at once and outlasts a quit. The mark is cleared once
+the engine has stored the acceptance. An engine of an earlier release cannot store it, so there the mark stays.
+
+Only merging acts on accepted tasks. A prompt or an ending must not reach tasks that were accepted hours ago.
 """
 
 from __future__ import annotations
 
+import asyncio
 from itertools import takewhile
 from typing import TYPE_CHECKING
 
+from sot_tui.base.git.check import CheckState
+from sot_tui.engine.client import AcceptTask, RejectTask, ReopenTask
+from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.machine_keys import split_machine_and_key
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection
 from sot_tui.screens.changes.status_text import find_git_status
 
 if TYPE_CHECKING:
-    from sot_tui.base.git.status import GitStatus
-    from sot_tui.screens.window_state import WindowState
+    from collections.abc import Coroutine
 
-_RESOLVING = "+"
-"""Follows the version of accepted work while its agent resolves a conflict."""
+    from sot_tui.base.git.status import GitStatus
+    from sot_tui.engine.client import CommandOutcome
+    from sot_tui.screens.window_state import WindowState
 
 
 def find_work_to_accept(state: WindowState, line: AgentListEntry) -> GitStatus | None:
@@ -26,25 +33,30 @@ def find_work_to_accept(state: WindowState, line: AgentListEntry) -> GitStatus |
     return git if git and git.can_merge and git.version else None
 
 
-def identify_work(git: GitStatus | None) -> str:
-    return (git.work or git.version) if git else ""  # an older engine sends only the second
+def is_accepted(line: AgentListEntry) -> bool:
+    return line.task is not None and line.task.phase is Phase.ACCEPTED
 
 
-def is_accepted(state: WindowState, line: AgentListEntry) -> bool:
-    work = identify_work(find_work_to_accept(state, line)) if line.mark.accepted else ""
-    return bool(work) and (line.mark.accepted == work or line.mark.accepted.endswith(_RESOLVING))
+def is_rejected(line: AgentListEntry | None) -> bool:
+    return line is not None and line.task is not None and line.task.phase is Phase.REJECTED
 
 
-def keep_through_resolution(state: WindowState, line: AgentListEntry) -> None:
-    """Let an accepted task stay so through its next change, which resolves a conflict at the user's request."""
-    if is_accepted(state, line):
-        state.update_agent_marks(line.identity, accepted=line.mark.accepted.removesuffix(_RESOLVING) + _RESOLVING)
+def has_nothing_to_merge(line: AgentListEntry) -> bool:
+    return line.check is not None and line.check.state is CheckState.NO_CHANGES
 
 
 def list_accepted(state: WindowState) -> list[AgentListEntry]:
-    """Return the accepted tasks of all machines, in list order."""
-    lines = takewhile(lambda line: line.sort_key[0] <= AgentListSection.UNMERGED, state.all_agents.entries.values())
-    return [line for line in lines if is_accepted(state, line)]
+    """Return the accepted tasks of all machines that have work to merge, in list order and one for each folder."""
+    lines = takewhile(
+        lambda line: line.sort_key.section <= AgentListSection.ACCEPTED, state.all_agents.entries.values()
+    )
+    by_folder: dict[tuple[str, str], AgentListEntry] = {}
+    for line in filter(is_accepted, lines):
+        # Right after the dashboard has opened, most folders are not read yet. Their work must not be left behind.
+        git = find_git_status(state.machine_state_for_entry(line).fleet, line)
+        if line.has_result and (git.can_merge if git else not has_nothing_to_merge(line)):
+            by_folder.setdefault((line.machine, line.folder), line)
+    return list(by_folder.values())
 
 
 def list_marked_or_accepted(state: WindowState) -> list[AgentListEntry]:
@@ -53,27 +65,132 @@ def list_marked_or_accepted(state: WindowState) -> list[AgentListEntry]:
     return sorted({line.identity: line for line in lines}.values(), key=lambda line: line.sort_key)
 
 
-def follow_changed_work(state: WindowState) -> None:
-    """Unmark the tasks whose work has changed since the user marked it, but accept a resolution that was asked for."""
-    for line in list_marked_or_accepted(state):
-        git = find_work_to_accept(state, line)
-        if git and line.mark.accepted.removesuffix(_RESOLVING) not in {"", identify_work(git)}:
-            if line.mark.accepted.endswith(_RESOLVING):
-                accept(state, line, git)
-            else:
-                unmark(state, line)
-
-
 def accept(state: WindowState, line: AgentListEntry, git: GitStatus) -> None:
     """Accept the version of a task's work that the user has seen."""
     for key in state.marks.by_key:
         is_stored = state.marks.get_agent_annotations(key).accepted and split_machine_and_key(key)[0] == line.machine
         if is_stored and not state.find_agent_list_entry(key):  # it was merged and removed
             state.update_agent_marks(key, accepted="")
-    state.update_agent_marks(line.identity, accepted=identify_work(git))
+    if line.identity in state.marked:
+        state.marked_versions[line.identity] = git.work_version
+    state.update_agent_marks(line.identity, accepted=git.work_version)
+    _hand_over_marks(state)
+
+
+async def reject(state: WindowState, line: AgentListEntry) -> bool:
+    """Reject a task, and return whether that worked. If it did not, say why."""
+    _clear_marks(state, line)
+    outcome = await state.machine_state_for_entry(line).client.run_command(RejectTask(line.agent.id))
+    if not outcome.good:
+        state.show_error(f"{line.caption} is not rejected. {outcome.sentence}")
+        return False
+    await state.poll_briefly_until_true(lambda: is_rejected(state.find_agent_list_entry(line.identity)))
+    return True
+
+
+async def reopen(state: WindowState, line: AgentListEntry) -> CommandOutcome:
+    """Take back a rejection. For an acceptance, `unmark` also works with an engine of an earlier release."""
+    return await state.machine_state_for_entry(line).client.run_command(ReopenTask(line.agent.id))
+
+
+async def take_back(state: WindowState, line: AgentListEntry) -> bool:
+    """Take back a task's acceptance or rejection, say so, and return whether that worked."""
+    was_rejected = is_rejected(line)
+    if was_rejected:
+        outcome = await reopen(state, line)
+        if not outcome.good:
+            state.show_error(f"{line.caption} is still rejected. {outcome.sentence}")
+            return False
+    else:
+        unmark(state, line)
+
+    def is_open_again() -> bool:
+        current = state.find_agent_list_entry(line.identity)
+        return current is None or not (is_accepted(current) or is_rejected(current))
+
+    if not await state.poll_briefly_until_true(is_open_again):
+        return False
+    state.show_success(f"{line.caption} is no longer {'rejected' if was_rejected else 'accepted'}")
+    return True
 
 
 def unmark(state: WindowState, line: AgentListEntry) -> None:
+    """Unmark a line, and take back its acceptance."""
+    _clear_marks(state, line)
+    decision = line.agent.decision
+    if (decision and decision.accepted) or line.identity in state.decisions_being_sent:
+        _send(state, line, _take_back(state, line, state.decisions_being_sent.get(line.identity)))
+
+
+def follow_changed_work(state: WindowState) -> None:
+    """Unmark the tasks whose work has changed since the user marked it, and pass on the acceptances that wait."""
+    for identity, version in list(state.marked_versions.items()):
+        line = state.find_agent_list_entry(identity) if identity in state.marked else None
+        git = find_work_to_accept(state, line) if line else None
+        if line is None or (git and git.work_version != version):
+            state.marked.discard(identity)
+            del state.marked_versions[identity]
+    _hand_over_marks(state)
+
+
+def _clear_marks(state: WindowState, line: AgentListEntry) -> None:
     state.marked.discard(line.identity)
     if line.mark.accepted:
         state.update_agent_marks(line.identity, accepted="")
+
+
+def _hand_over_marks(state: WindowState) -> None:
+    """Send each acceptance that is still only a mark to its engine, if that engine can store it now."""
+    if not any("accepted" in fields for fields in state.marks.by_key.values()):
+        return
+    for line in state.all_agents.entries.values():
+        if line.mark.accepted and line.identity not in state.decisions_being_sent:
+            machine = state.machine_state_for_entry(line)
+            is_ready = machine.fleet.keeps_decisions and machine.fleet.is_host and not machine.outage
+            if is_ready and line.has_result and find_git_status(machine.fleet, line):
+                _send(state, line, _hand_over_mark(state, line))
+
+
+async def _hand_over_mark(state: WindowState, line: AgentListEntry) -> None:
+    """Ask the engine to store one acceptance, and then clear the mark.
+
+    After an outage the mark stays, so that it is sent again. It also stays if the user has meanwhile accepted another
+    version.
+    """
+    machine = state.machine_state_for_entry(line)
+    outcome = await machine.client.run_command(AcceptTask(line.agent.id, line.mark.accepted_version))
+    if outcome.good:  # the reply of another process can be ahead of its fleet
+        await machine.poll_briefly_until_true(lambda: _has_stored(machine, line))
+    elif machine.outage:
+        return
+    else:
+        machine.show_error(f"{line.caption} is not accepted. {outcome.sentence}")
+    current = state.find_agent_list_entry(line.identity)
+    if current and current.mark.accepted == line.mark.accepted:
+        state.update_agent_marks(line.identity, accepted="")
+
+
+def _has_stored(machine: WindowState, line: AgentListEntry) -> bool:
+    decision = machine.fleet.decisions.get(line.agent.task_id)
+    return decision is not None and decision != line.agent.decision
+
+
+async def _take_back(state: WindowState, line: AgentListEntry, earlier: asyncio.Task[None] | None) -> None:
+    """Reopen a task, after the `earlier` decision that is still being sent, so that the two arrive in order."""
+    if earlier:
+        await earlier
+    outcome = await reopen(state, line)
+    if not outcome.good:
+        state.machine_state_for_entry(line).show_error(f"{line.caption} is still accepted. {outcome.sentence}")
+
+
+def _send(state: WindowState, line: AgentListEntry, work: Coroutine[None, None, None]) -> None:
+    """Run `work` in the background, and list it in `decisions_being_sent` until it ends or a later one replaces it."""
+    sending = state.decisions_being_sent
+
+    def forget(task: asyncio.Task[None]) -> None:
+        if sending.get(line.identity) is task:
+            del sending[line.identity]
+
+    sending[line.identity] = asyncio.create_task(work)
+    sending[line.identity].add_done_callback(forget)

@@ -1,4 +1,4 @@
-"""The list's actions that start, stop or change agents. Each imports its screens late."""
+"""The list's actions that start, stop or change agents. Their screens are imported on first use."""
 
 from __future__ import annotations
 
@@ -8,11 +8,14 @@ from typing import TYPE_CHECKING
 from sot_tui.engine.client import AllowRequests, SetAwayMode
 from sot_tui.fleet.planned.permissions import list_identical_requests
 from sot_tui.fleet.status.attention import is_snoozed
+from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.base_screen import OPENING, ActionGroup, BaseScreen, in_worker
+from sot_tui.screens.list import accepted
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.list.availability import ActionAvailability
     from sot_tui.screens.list.selection import AgentSelection
     from sot_tui.screens.list.terminal_focus import TerminalFocusController
@@ -20,6 +23,12 @@ if TYPE_CHECKING:
 
 
 class AgentActions(ActionGroup):
+    """Runs the main screen's actions on the selected or marked agents.
+
+    `terminal_size` returns the columns and rows for a terminal that starts now. `connections` is None in a window that
+    cannot connect to other machines.
+    """
+
     def __init__(
         self,
         screen: BaseScreen[None],
@@ -30,8 +39,11 @@ class AgentActions(ActionGroup):
         connections: MachineConnections | None,
     ) -> None:
         super().__init__(screen)
-        self.selection, self.terminal, self._availability = selection, terminal, availability
-        self.terminal_size, self.connections = terminal_size, connections
+        self.selection = selection
+        self.terminal = terminal
+        self._availability = availability
+        self.terminal_size = terminal_size
+        self.connections = connections
 
     def action_pin(self) -> None:
         line = self.selection.get_selected_entry_or_raise()
@@ -55,33 +67,38 @@ class AgentActions(ActionGroup):
 
     @in_worker("answer")
     async def action_allow_all(self) -> None:
+        """After one confirmation, allow the selected agent's command for every task that asks for the same one."""
         from sot_tui.screens.dialogs.confirm import ConfirmDialog
 
-        line, machine = self.selection.get_selected_entry_or_raise(), self.selection.selected_agent_machine_state
-        if not (asked := list_identical_requests(machine.fleet, line.agent)):
+        line = self.selection.get_selected_entry_or_raise()
+        machine = self.selection.selected_agent_machine_state
+        requests = list_identical_requests(machine.fleet, line.agent)
+        if not requests:
             return
-        first = asked[0][1]
+        _, first = requests[0]
         facts = (
             ("Command", first.command),
             ("Rights", "More than these agents have now" if first.escalates else "Those that these agents have now"),
             ("Then", "They go on as places to work become free"),
         )
-        dialog = ConfirmDialog(machine, f"Allow this once for {len(asked)} tasks?", facts, "Allow all")
+        dialog = ConfirmDialog(machine, f"Allow this once for {len(requests)} tasks?", facts, "Allow all")
         if await self._screen.push_screen_and_await_result(dialog):
-            ids = tuple(request.id for _, request in asked)
+            ids = tuple(request.id for _, request in requests)
             await machine.run_and_report(AllowRequests(ids))
 
     @in_worker("away")
     async def action_away(self) -> None:
         """Turn away mode on or off. It is set on every machine, because each one sends its own notifications."""
-        command, (local, *others) = SetAwayMode(not self.window_state.fleet.away), self.window_state.machines.values()
+        command = SetAwayMode(not self.window_state.fleet.away)
+        local, *others = self.window_state.machines.values()
         self.window_state.show_command_result(await local.client.run_command(command))
         outcomes = await asyncio.gather(*(machine.client.run_command(command) for machine in others))
-        if failed := [
+        failed = [
             f"{machine.machine}: {outcome.sentence}"
             for machine, outcome in zip(others, outcomes, strict=True)
             if not outcome.good
-        ]:
+        ]
+        if failed:
             self.window_state.show_error(f"Away mode is unchanged on {'; '.join(failed)}")
 
     @in_worker("new")
@@ -111,8 +128,24 @@ class AgentActions(ActionGroup):
             self.selection.selected_agent_machine_state, self.selection, self.terminal, self.terminal_size()
         )
 
+    def action_end(self) -> None:
+        task = self._availability.find_task_to_reject()
+        if task:
+            self._reject(task)
+        else:
+            self._end_agents()
+
+    @in_worker(OPENING)  # the next key waits, since the same one then ends the agent
+    async def _reject(self, line: AgentListEntry) -> None:
+        self.selection.lines.allow_immediate_reordering()
+        if await accepted.reject(self.window_state, line):
+            undo, end = map(key_label_for, ("undo", "end"))
+            self.window_state.show_success(
+                f"Rejected {line.caption}. Press {undo} to take that back, or {end} to end or remove its agent"
+            )
+
     @in_worker("leave")
-    async def action_end(self) -> None:
+    async def _end_agents(self) -> None:
         from sot_tui.screens.list import ending
 
         await ending.end_agents(
@@ -138,7 +171,8 @@ class AgentActions(ActionGroup):
     def action_continue_agents(self) -> None:
         from sot_tui.screens.list import limits
 
-        line, identity = self.selection.selected_entry, self.selection.identity
+        line = self.selection.selected_entry
+        identity = self.selection.identity
         self._screen.start_worker(lambda: limits.continue_stopped_agents(self._screen, line, identity))
 
     @in_worker(OPENING)
@@ -169,6 +203,5 @@ class AgentActions(ActionGroup):
         if self.window_state.home is None:
             self.window_state.show_error("Nothing can be set up from this window")
         else:
-            await (set_up.confirm_hook_setup if hooks else set_up.confirm_push_setup)(
-                self._screen.app, self.selection.selected_agent_machine_state
-            )
+            confirm_setup = set_up.confirm_hook_setup if hooks else set_up.confirm_push_setup
+            await confirm_setup(self._screen.app, self.selection.selected_agent_machine_state)

@@ -1,8 +1,8 @@
-"""The agent list widget: agents that need the user come first, then working ones, then quiet ones.
+"""The agent list widget: agents that need the user come first, then tasks by phase, then working and quiet agents.
 
 Entries do not move while the user may be about to pick one. An agent that no longer needs the user keeps its position
-until the cursor leaves it. Any other entry keeps its position briefly after being selected. No entry moves while the
-mouse pointer moves over the list, or while the user is marking agents.
+until the cursor leaves it, unless the user has accepted or rejected it. Any other entry keeps its position briefly
+after being selected. No entry moves while the mouse pointer moves over the list, or while the user is marking agents.
 """
 
 from __future__ import annotations
@@ -29,9 +29,7 @@ if TYPE_CHECKING:
 HOLD_SECS = 3.0
 """How long entries keep their positions after the cursor or pointer has moved."""
 MARKING_HOLD_SECS = 60.0
-"""The same while the user is marking agents. It is limited so that forgotten marks cannot keep a question down."""
-_STATE_CELLS = 20
-"""The room for a state and line counts, such as `passed +61 −18`."""
+"""How long entries stay in place while the user marks agents. After that, a new question can rise to the top."""
 _LINES = frozenset({ListRowKind.LINE, ListRowKind.FIRST, ListRowKind.SECOND})
 
 
@@ -52,35 +50,39 @@ class AgentList(LineList):
         self._sort_keys: dict[str, SortKey] = {}
         self._ordered: list[AgentListRow] = []
         self._slots: list[AgentListRow] = []
-        self._arranger, self._texts = layout.AgentListRowArranger(), EntryTextCache()
+        self._arranger = layout.AgentListRowArranger()
+        self._texts = EntryTextCache()
         self._heights: dict[str, int] = {}
         """The desired height of each entry that needs more than one row."""
         self._headings: dict[str, headings.Heading] = {}
-        self._headings_of: object = None
+        self._headings_of: int | None = None
+        """The list width for which the headings were built. None if they are out of date."""
         self._names: object = None
-        self._longest = self.wanted_width = 0
-        """The longest heading, and the width in which every title and its state would fit."""
+        self._longest = 0
+        """The width of the longest heading."""
         self._stepped_at = self._pointed_at = self._marking_at = float("-inf")
 
     def set_entries(self, lines: Mapping[str, AgentListEntry], first: str = "") -> None:
         """Show these entries, given by id. If the selected entry is gone, select the one whose id is `first`."""
         held_places = self._follow_changed_ids(lines)
         self._lines = lines
-        previous, self._sort_keys = self._sort_keys, {key: line.sort_key for key, line in self._lines.items()}
+        previous = self._sort_keys
+        self._sort_keys = {key: line.sort_key for key, line in self._lines.items()}
         self._sort_keys |= held_places
+        # The order and the headings are rebuilt only if a sort key or something that a heading shows has changed.
         names = [(line.label, line.project, line.follows, line.mark.pinned) for line in lines.values()]
         has_changed = previous != self._sort_keys or names != self._names
         if has_changed:
             order = sorted(self._sort_keys, key=self._sort_keys.__getitem__)
             if any(line.follows for line in lines.values()):
                 order = headings.put_followers_below(order, lines, self._sort_keys)
-            self._names, self._headings_of = names, None
-            self._ordered = [AgentListRow(ListRowKind.LINE, self._sort_keys[key][0], key) for key in order]
+            self._names = names
+            self._headings_of = None
+            self._ordered = [AgentListRow(ListRowKind.LINE, self._sort_keys[key].section, key) for key in order]
             self._update_headings()
-            longest = max((show.cell_width(line.label.title) for line in lines.values()), default=0)
-            self.wanted_width = longest and longest + entry_rows.MARGIN_CELLS + _STATE_CELLS
         self._arranger.uncounted = self._window_state.fleet.operator
-        was_held, self._arranger.held = self._arranger.held, self._find_entries_held_in_old_section()
+        was_held = self._arranger.held
+        self._arranger.held = self._find_entries_held_in_old_section()
         old_positions = self._layout_snapshot
         self.set_line_keys([slot.key for slot in self._ordered], first)
         if has_changed or was_held != self._arranger.held or self._measure_multi_row_entries() != self._heights:
@@ -102,7 +104,7 @@ class AgentList(LineList):
     def entry_under_cursor(self) -> AgentListEntry | None:
         """The current entry of the agent that is shown under the cursor, or None if it is gone."""
         shown = self._lines.get(self.selected_key or "")
-        return shown and self._window_state.refresh_entry(shown)
+        return self._window_state.refresh_entry(shown) if shown else None
 
     def _follow_changed_ids(self, lines: Mapping[str, AgentListEntry]) -> dict[str, SortKey]:
         """Keep the cursor on its agent, and return the places of the entries that must not move, by current id."""
@@ -112,21 +114,29 @@ class AgentList(LineList):
             entry = shown if lines.get(key) is shown else self._window_state.refresh_entry(shown)
             if entry and entry.identity in lines:
                 places[entry.identity] = self._sort_keys[key]
-        if (entry := self.entry_under_cursor) and entry.identity in lines:
+        entry = self.entry_under_cursor
+        if entry and entry.identity in lines:
             self._selected = entry.identity  # not reported as a move, since it is the same agent
         return places
 
     def _list_entries_to_keep_in_place(self, previous: dict[str, SortKey]) -> list[str]:
+        """Return the ids of the entries that must not move now, by the rules in the module's docstring."""
         key = self.selected_key
         if monotonic() - self._pointed_at < HOLD_SECS or self._is_user_marking_agents:
             return list(previous)
         if key is None or key not in previous:
             return []
-        return [key] if previous[key][0] is AgentListSection.NEEDS or monotonic() - self._stepped_at < HOLD_SECS else []
+        entry = self.entry_under_cursor
+        is_decided = entry is not None and (accepted.is_accepted(entry) or accepted.is_rejected(entry))
+        needed_user = previous[key].section is AgentListSection.NEEDS and not is_decided
+        was_just_selected = monotonic() - self._stepped_at < HOLD_SECS
+        return [key] if needed_user or was_just_selected else []
 
     def _find_entries_held_in_old_section(self) -> frozenset[str]:
         lines = self._lines if self._is_user_marking_agents else {}
-        return frozenset(key for key, line in lines.items() if line.sort_key[0] is not self._sort_keys[key][0])
+        return frozenset(
+            key for key, line in lines.items() if line.sort_key.section is not self._sort_keys[key].section
+        )
 
     @property
     def _is_user_marking_agents(self) -> bool:
@@ -156,21 +166,26 @@ class AgentList(LineList):
 
     def _scroll_to_selection(self) -> None:
         self._update_headings()
-        heights = self._heights = self._measure_multi_row_entries()
+        heights = self._measure_multi_row_entries()
+        self._heights = heights
         lines = [slot._replace(rows=heights[slot.key]) if slot.key in heights else slot for slot in self._ordered]
         self._slots = self._arranger.arrange_rows(lines, self.size.height, self.selected_key)
         self._layout_snapshot = self._snapshot_line_positions()
 
     def _measure_multi_row_entries(self) -> dict[str, int]:
         """Return the heights of the entries that need more than one row."""
+        # With as many entries as rows, none can have a second row.
         if len(self._lines) >= self.size.height:
             return {}
+        # A change of height would move the entries under the mouse pointer.
         if monotonic() - self._pointed_at < HOLD_SECS:
             return self._heights
-        width, heights = self.size.width, {}
+        width = self.size.width
+        heights = {}
         for key, line in self._lines.items():
             text = self._texts.get(self._window_state.machine_state_for_entry(line), line)
-            if (height := entry_rows.count_rows_needed_for_entry(line, text, self._headings[key], width)) > 1:
+            height = entry_rows.count_rows_needed_for_entry(line, text, self._headings[key], width)
+            if height > 1:
                 heights[key] = height
         return heights
 
@@ -180,7 +195,8 @@ class AgentList(LineList):
     def _get_line_key_and_spans_at_row(self, row: int, width: int) -> tuple[str | None, tuple[StyledTextSpan, ...]]:
         slot = self._list_row_at(row)
         if slot.kind not in _LINES or slot.key not in self._lines:
-            text = show.fit_to_width(f"{'   ' if slot.kind is ListRowKind.FOLD else ' '}{slot.text}", width)
+            indent = "   " if slot.kind is ListRowKind.FOLD else " "
+            text = show.fit_to_width(indent + slot.text, width)
             is_need = slot.kind is ListRowKind.FOLD and slot.section is AgentListSection.NEEDS
             return None, (StyledTextSpan(text, "blocked" if is_need else "dim"),)
         line = self._lines[slot.key]
@@ -189,13 +205,14 @@ class AgentList(LineList):
             line,
             self._texts.get(machine, line),
             self._headings[slot.key],
-            slot.key == self.selected_key and self.has_focus,
-            line.identity in self._window_state.marked or accepted.is_accepted(self._window_state, line),
-            width,
-            self._longest,
+            has_cursor=slot.key == self.selected_key and self.has_focus,
+            is_marked=line.identity in self._window_state.marked,
+            list_width=width,
+            longest_heading=self._longest,
         )
         pieces = entry_rows.render_entry_row(appearance, slot)
-        if machine.outage or machine.fleet.registry.reading is RegistryReadStatus.UNREADABLE:  # the last known state
+        # Dim an entry that shows only the last known state.
+        if machine.outage or machine.fleet.registry.reading is RegistryReadStatus.UNREADABLE:
             pieces = tuple(StyledTextSpan(piece.text, "dim") for piece in pieces)
         return slot.key, pieces
 
@@ -204,6 +221,7 @@ class AgentList(LineList):
     def move_by_lines(self, lines: int) -> None:
         """Move the selection down, or up for a negative number."""
         self._stepped_at = monotonic()
+        # Moving the cursor renews a hold for marking, but does not start one.
         self.set_order_frozen_while_marking(hold=self._is_user_marking_agents)
         super().move_by_lines(lines)
 

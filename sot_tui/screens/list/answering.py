@@ -10,15 +10,15 @@ from __future__ import annotations
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from sot_tui.agents.doors.effects import DENY
-from sot_tui.agents.doors.request_form import PERMISSION
+from sot_tui.agents.channels.effects import DENY
+from sot_tui.agents.channels.request_form import PERMISSION
 from sot_tui.engine.client import CommandOutcome
-from sot_tui.fleet.values import EngineRole, State
+from sot_tui.fleet.values import State
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.list import wording
 from sot_tui.screens.requests import guards, rows, sending
 from sot_tui.screens.requests.questions import FREE_TEXT, NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
-from sot_tui.screens.terminal.pane import AgentPane, ShownQuestionState
+from sot_tui.screens.terminal.question_placement import ShownQuestionState
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.list.selection import AgentSelection
     from sot_tui.screens.requests.questions import AgentQuestion, AnswerOption
+    from sot_tui.screens.terminal.pane import AgentPane
 
 _JUST_APPEARED = "This question has only just appeared. Read it, then answer again"
 
@@ -39,7 +40,10 @@ class QuestionAnswerer:
     def __init__(
         self, screen: BaseScreen[None], selection: AgentSelection, pane: AgentPane, is_typing: Callable[[], bool]
     ) -> None:
-        self._screen, self._window_state, self._selection, self._pane = screen, screen.window_state, selection, pane
+        self._screen = screen
+        self._window_state = screen.window_state
+        self._selection = selection
+        self._pane = pane
         self._is_typing = is_typing
         self._shown: tuple[str, ShownQuestionState, bool] = ("", ShownQuestionState(), False)
         """The identity of the entry that was shown last, its question, and whether it was blocked."""
@@ -52,7 +56,8 @@ class QuestionAnswerer:
 
         The screen calls this after each update of the agent's pane.
         """
-        line, current = self._selection.selected_entry, self._pane.shown_question
+        line = self._selection.selected_entry
+        current = self._pane.shown_question
         identity, previous, was_blocked = self._shown
         self._shown = (self._selection.identity, current, line is not None and line.state is State.BLOCKED)
         # A user who selects an entry expects its question. Any other change may come between reading and pressing a
@@ -65,19 +70,20 @@ class QuestionAnswerer:
 
     def build_answer_key_hints(self) -> list[tuple[Content, str]]:
         """Return the key hints for the question's answers."""
-        line, asked = self._selection.selected_entry, self._pane.shown_question
-        if (
-            line is None
-            or self._selection.selected_agent_machine_state.outage
-            or self._selection.selected_agent_machine_state.fleet.stance is not EngineRole.HOST
-            or self._explain_why_no_question_is_shown(line)
-        ):
+        line = self._selection.selected_entry
+        shown_question = self._pane.shown_question
+        machine = self._selection.selected_agent_machine_state
+        if line is None or machine.outage or not machine.fleet.is_host or self._explain_why_no_question_is_shown(line):
             return []
-        if asked.question is None and self._pane.display:
+        if shown_question.question is None and self._pane.display:
             return []
-        can_tick = asked.question is not None and asked.question.request.several and self._are_answers_visible
-        step = "" if asked.fully_visible or can_tick else "show question"
-        return rows.build_answer_key_hints(asked.question, step, can_submit=self.has_ticked_options)
+        can_tick = (
+            shown_question.question is not None
+            and shown_question.question.request.several
+            and self._are_answers_visible
+        )
+        step = "" if shown_question.fully_visible or can_tick else "show question"
+        return rows.build_answer_key_hints(shown_question.question, step, can_submit=self.has_ticked_options)
 
     @property
     def _are_answers_visible(self) -> bool:
@@ -97,15 +103,14 @@ class QuestionAnswerer:
         return "no, say why" if question.request.kind == PERMISSION else "own answer"
 
     def _explain_why_no_question_is_shown(self, line: AgentListEntry) -> str:
+        """Return why this entry has no question for the number keys, with what to do instead, or "" if it has one."""
         machine = self._window_state.machine_state_for_entry(line)
-        now, asked = machine.now(), self._pane.shown_question
+        now = machine.now()
+        shown_question = self._pane.shown_question
         if line.state is State.YOU:
-            is_asked = line.agent.mailed_questions
-            return (
-                f"Press {key_label_for('messages')}, then reply to the question"
-                if is_asked
-                else "Select an agent first"
-            )
+            if line.agent.mailed_questions:
+                return f"Press {key_label_for('messages')}, then reply to the question"
+            return "Select an agent first"
         if line.state is State.STALE and line.agent.mailed_questions:
             return (
                 f"{line.caption} is offline and cannot get an answer. Press {key_label_for('snooze')} to snooze "
@@ -113,28 +118,33 @@ class QuestionAnswerer:
             )
         if line.state is not State.BLOCKED:
             return f"{line.caption} is not asking anything"
-        by_mail = line.agent.status(now).fact == "question" and asked.question is None
-        if not asked.is_reported and (by_mail or line.agent.row is None):
+        by_mail = line.agent.status(now).fact == "question" and shown_question.question is None
+        if not shown_question.is_reported and (by_mail or line.agent.row is None):
             return wording.explain_how_to_answer_question(line, now)
         return ""
 
     def explain_why_cannot_answer(self, line: AgentListEntry) -> str:
         """Return why the number keys cannot answer this agent now, or an empty string if they can."""
-        if reason := self._explain_why_no_question_is_shown(line):
+        reason = self._explain_why_no_question_is_shown(line)
+        if reason:
             return reason
         if line.identity in self._in_flight:
             return "Your answer is on its way"
         return _JUST_APPEARED if self._pane.view.is_opening else ""
 
     def _is_too_soon_to_answer(self) -> bool:
-        window_state, pane = self._window_state, self._pane
+        """Return whether the last key or click may have been meant for something that was on the screen before."""
+        window_state = self._window_state
+        pane = self._pane
         shown_at = max(pane.question_shown_at, self._advanced_at)
+        # A click may have been aimed at an answer that has just moved.
         if (
             window_state.was_last_input_a_click
             and pane.display
             and guards.is_too_soon_to_answer(window_state, pane.request_view.moved_at)
         ):
             return True
+        # The user went to this question themselves, so only a key typed before it reached their screen is too soon.
         if self._selection.by_user and self._shown[1] == pane.shown_question:
             return window_state.typed_at - window_state.screen_lag < shown_at
         return guards.is_too_soon_to_answer(window_state, shown_at)
@@ -146,10 +156,14 @@ class QuestionAnswerer:
 
         If that would approve a question that is not fully visible, show it full screen instead.
         """
-        window_state, (question, in_sight) = self._window_state, self._pane.shown_question
-        answer = question and question.answer_for_key(key)
+        window_state = self._window_state
+        question, in_sight = self._pane.shown_question
+        answer = question.answer_for_key(key) if question else None
+        # An answer that approves nothing is safe even if a part of the question is out of sight.
         approves_nothing = answer is not None and answer.effect in {DENY, FREE_TEXT, TICK}
         acts_now = in_sight or key == NO_KEY or (approves_nothing and self._are_answers_visible)
+        # The branches are: a key that is no answer, a key that came too soon, a tick, a submit with nothing ticked, and
+        # the answer itself. An empty key makes that last step show the question full screen first.
         if question and not answer and (acts_now or (question.answers and self._are_answers_visible)):
             window_state.show_error(guards.explain_invalid_answer(question, key))
         elif acts_now and self._is_too_soon_to_answer():
@@ -185,7 +199,9 @@ class QuestionAnswerer:
             key = key or await self._ask_for_answer_on_full_screen(line, question)
             if key == TERMINAL_KEY:
                 await self._screen.action_act("open")
-            elif (answer := question.answer_for_key(key)) and await self._send_answer(line, question, answer):
+                return
+            answer = question.answer_for_key(key)
+            if answer and await confirm_and_send_answer(self._screen, line, question, answer):
                 self._select_next_agent_after_answer(line, question, answer)
         finally:
             self._in_flight.discard(line.identity)
@@ -194,48 +210,11 @@ class QuestionAnswerer:
     async def _ask_for_answer_on_full_screen(self, line: AgentListEntry, question: AgentQuestion) -> str:
         from sot_tui.screens.dialogs.full_screen_question import FullScreenQuestionScreen  # noqa: PLC0415  (not in the first frame)
 
-        is_still_here = self._screen.is_active and not self._is_typing() and self._is_selected(line.identity)
-        return (
-            await self._screen.push_screen_and_await_result(
-                FullScreenQuestionScreen(self._window_state.machine_state_for_entry(line), line, question)
-            )
-            if is_still_here
-            else ""
-        )
-
-    async def _send_answer(self, line: AgentListEntry, question: AgentQuestion, answer: AnswerOption) -> bool:
-        """Send an answer, after confirmation if needed, and return whether it was accepted."""
-        from sot_tui.screens.dialogs.own_words import TextAnswerDialog  # noqa: PLC0415  (not in the first frame)
-
-        window_state = self._window_state.machine_state_for_entry(line)
-        if answer.effect == FREE_TEXT:
-            return await self._screen.push_screen_and_await_result(TextAnswerDialog(window_state, line, question))
-        if answer.needs_confirmation and not await self._ask_user_to_confirm_answer(line, question, answer):
-            return False
-        keys = window_state.ticks.list_ticked_option_keys(question) if answer.key == SUBMIT_KEY else (answer.key,)
-        outcome = await sending.send_answer(window_state, line, question, keys)
-        window_state.show_command_result(outcome)
-        return outcome.good
-
-    async def _ask_user_to_confirm_answer(
-        self, line: AgentListEntry, question: AgentQuestion, answer: AnswerOption
-    ) -> bool:
-        from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous  # noqa: PLC0415  (not in the first frame)
-
-        window_state, opened_at = self._window_state.machine_state_for_entry(line), monotonic()
-        text = answer.confirmation
-        title, verb, effect = text.question.format(line.caption), text.verb, text.effect
-        about = question.request.title or wording.format_agent_summary(window_state.fleet, line, window_state.now())
-        facts = (("Request", about), ("Answer", " ".join(answer.label.split())), ("Effect", effect))
-        dialog = ConfirmDialog(window_state, title, facts, Dangerous(verb))
-        if not await self._screen.push_screen_and_await_result(dialog):
-            return False
-        if window_state.was_last_input_a_click and guards.is_too_soon_to_answer(
-            window_state, opened_at
-        ):  # the second half of a double click
-            window_state.show_error("That button had only just appeared. Nothing was sent")
-            return False
-        return True
+        # The user may have moved on while the question was fetched.
+        if not self._screen.is_active or self._is_typing() or not self._is_selected(line.identity):
+            return ""
+        machine = self._window_state.machine_state_for_entry(line)
+        return await self._screen.push_screen_and_await_result(FullScreenQuestionScreen(machine, line, question))
 
     def _select_next_agent_after_answer(
         self, line: AgentListEntry, question: AgentQuestion, answer: AnswerOption
@@ -243,7 +222,8 @@ class QuestionAnswerer:
         """Select the next open question, unless the user's next key is probably meant for this one."""
         from sot_tui.wake.dialog import is_startup_dialog  # noqa: PLC0415  (not in the first frame)
 
-        window_state, request = self._window_state.machine_state_for_entry(line), question.request
+        window_state = self._window_state.machine_state_for_entry(line)
+        request = question.request
         current = window_state.find_agent_list_entry(line.identity)
         if current is None or answer.key in question.unfinished:
             return
@@ -254,7 +234,7 @@ class QuestionAnswerer:
             if current.agent.status(window_state.now()).fact:
                 window_state.record_user_answered_agent(current.agent.id)
         elif any(other.id != request.id for other in current.agent.answerable_requests(window_state.now())):
-            return
+            return  # the same agent has another open request
         if answer.effect != DENY:  # a refusal is usually followed by a prompt that says what to do instead
             self.select_next_waiting_agent(line.identity)
 
@@ -267,3 +247,43 @@ class QuestionAnswerer:
         if self._is_selected(answered) and self._screen.list_has_focus():
             self._selection.select_next_agent_after_answer()
             self._advanced_at = monotonic()
+
+
+async def confirm_and_send_answer(
+    screen: BaseScreen[None], line: AgentListEntry, question: AgentQuestion, answer: AnswerOption
+) -> bool:
+    """Send an answer, after confirmation if needed, and return whether it was accepted."""
+    from sot_tui.screens.dialogs.own_words import TextAnswerDialog  # noqa: PLC0415  (not in the first frame)
+
+    window_state = screen.window_state.machine_state_for_entry(line)
+    if answer.effect == FREE_TEXT:
+        return await screen.push_screen_and_await_result(TextAnswerDialog(window_state, line, question))
+    if answer.needs_confirmation and not await _ask_user_to_confirm_answer(screen, line, question, answer):
+        return False
+    keys = window_state.ticks.list_ticked_option_keys(question) if answer.key == SUBMIT_KEY else (answer.key,)
+    outcome = await sending.send_answer(window_state, line, question, keys)
+    window_state.show_command_result(outcome)
+    return outcome.good
+
+
+async def _ask_user_to_confirm_answer(
+    screen: BaseScreen[None], line: AgentListEntry, question: AgentQuestion, answer: AnswerOption
+) -> bool:
+    from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous  # noqa: PLC0415  (not in the first frame)
+
+    window_state = screen.window_state.machine_state_for_entry(line)
+    opened_at = monotonic()
+    text = answer.confirmation
+    title = text.question.format(line.caption)
+    verb = text.verb
+    effect = text.effect
+    about = question.request.title or wording.format_agent_summary(window_state.fleet, line, window_state.now())
+    facts = (("Request", about), ("Answer", " ".join(answer.label.split())), ("Effect", effect))
+    dialog = ConfirmDialog(window_state, title, facts, Dangerous(verb))
+    if not await screen.push_screen_and_await_result(dialog):
+        return False
+    # The second half of a double click may have landed on the dialog's button.
+    if window_state.was_last_input_a_click and guards.is_too_soon_to_answer(window_state, opened_at):
+        window_state.show_error("That button had only just appeared. Nothing was sent")
+        return False
+    return True

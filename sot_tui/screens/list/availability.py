@@ -6,20 +6,24 @@ from typing import TYPE_CHECKING
 
 from sot_tui.comm.names import is_valid_handle
 from sot_tui.fleet.checks.current import get_current_check
+from sot_tui.fleet.checks.wording import needs_a_look
+from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.planned.permissions import list_identical_requests
 from sot_tui.fleet.status.attention import AttentionReason, get_attention_item_ignoring_snooze
 from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents, list_local_usage_limited_agents
-from sot_tui.fleet.values import EngineRole, State
+from sot_tui.fleet.values import State
 from sot_tui.keys.everyday import EVERYDAY_ACTIONS
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.conversation.values import transcript_for_agent
-from sot_tui.screens.list import pane_actions, replying, wording
+from sot_tui.screens.list import accepted, pane_actions, replying, wording
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
 from sot_tui.screens.planned import wording as planned
 from sot_tui.screens.prompts.recipients import can_write_to
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from sot_tui.fleet.evidence import DerivedAgentState
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.actions import UserAction
@@ -44,6 +48,8 @@ ON_SELECTED_MACHINE = frozenset(
     }
 )
 """Actions that are about a machine rather than an agent. They apply to the selected agent's machine."""
+# The sets below group the actions by what they need. The reading actions also work on a conversation that has no
+# terminal, and those in `_FOR_MARKED` apply to the marked agents, if any, instead of the selected one.
 _READING = frozenset({"scroll_back", "to_terminal", "zoom", "switch_view"})
 _NEED_TERMINAL = frozenset({"end", "run_again", "type"}) | _READING
 _FOR_MARKED = frozenset({"reply", "merge", "end"})
@@ -69,7 +75,11 @@ _MOST_USEFUL = {
 
 
 class ActionAvailability:
-    """Checks whether actions from `actions.TABLE` apply to the selected agent. It has no side effects."""
+    """Checks whether actions from `actions.TABLE` apply to the selected agent. It has no side effects.
+
+    Every `explain_why_…` and `_why_…` method returns a sentence for the status line if the action is refused, and "" if
+    it is possible. A `line` is an entry of the agent list: an agent, a planned task, or the user's own inbox.
+    """
 
     def __init__(
         self,
@@ -78,27 +88,47 @@ class ActionAvailability:
         seen: SeenWorkTracker,
         answerer: QuestionAnswerer,
     ) -> None:
-        self._selection, self._pane, self._seen, self._answerer = selection, pane, seen, answerer
+        self._selection = selection
+        self._pane = pane
+        self._seen = seen
+        self._answerer = answerer
 
     def list_planned_targets(self, name: str) -> list[AgentListEntry]:
         """Return the planned tasks that an action applies to. Empty if it is about agents."""
         selection = self._selection
         if name not in planned.ACTION_LABELS:
             return []
-        lines = (
-            selection.marked_or_selected_entries
-            if name in _FOR_MARKED and selection.marked_entries
-            else [selection.selected_entry]
-        )
+        lines: Sequence[AgentListEntry | None] = [selection.selected_entry]
+        if name in _FOR_MARKED and selection.marked_entries:
+            lines = selection.marked_or_selected_entries
         tasks = [line for line in lines if line and line.agent.planned]
+        # One agent among the marked entries makes it an action on agents.
         return tasks if len(tasks) == len(lines) else []
+
+    def find_task_to_reject(self) -> AgentListEntry | None:
+        """Return the selected task if the key that ends agents rejects it first.
+
+        That is a task of a plan which waits for a decision. An agent that the user started by hand is ended at once,
+        and so is one at a dialog, because rejecting would stop its turn unconfirmed.
+        """
+        selection = self._selection
+        line = selection.selected_entry
+        machine = selection.selected_agent_machine_state
+        if line is None or selection.marked_entries or self._pane.is_entered or not machine.fleet.keeps_decisions:
+            return None
+        is_waiting = line.awaits_decision and line.state is not State.BLOCKED
+        return line if line.agent.started and is_waiting else None
 
     def explain_why_action_unavailable(self, name: str) -> str:
         """Return why an action is refused. Empty if it is possible."""
-        selection, line = self._selection, self._selection.selected_entry
+        selection = self._selection
+        line = self._selection.selected_entry
+        # These cases need no selected agent that is running, so they come before the checks that demand one.
         if self.list_planned_targets(name) and not selection.selected_agent_machine_state.outage:
             return ""
-        if name == "merge" and selection.entries_to_merge:
+        if (name == "merge" and selection.entries_to_merge) or (name == "changes" and self._can_open_round(line)):
+            return ""
+        if name == "undo" and accepted.is_rejected(line):
             return ""
         if name in {"move_up", "move_down"}:
             return "Select a planned task first"
@@ -107,10 +137,19 @@ class ActionAvailability:
             return planned.explain_not_started(line.caption)
         return self._why_unavailable_for_agents(name)
 
+    def _can_open_round(self, line: AgentListEntry | None) -> bool:
+        """Return whether the review opens although the selected line has no folder."""
+        machine = self._selection.selected_agent_machine_state
+        if line is None or line.agent.is_user:
+            return any(other.awaits_decision for other in machine.all_agents.entries.values())
+        return line.awaits_decision and not machine.outage
+
     def _why_unavailable_for_agents(self, name: str) -> str:
+        """Check the connection and the actions that need no particular agent, then the marked or selected agents."""
         window_state = self._selection.selected_agent_machine_state
         selection = self._selection
         line = self._selection.selected_entry
+        # Marked agents may be on other machines, so an outage of the selected one does not decide for them.
         if window_state.outage and name in _NEED_CONNECTION and not (name in _FOR_MARKED and selection.marked_entries):
             return (
                 f"{window_state.outage.format_headline_and_reason(window_state.local_machine_time())}. Nothing was sent"
@@ -118,34 +157,36 @@ class ActionAvailability:
         if name in {"continue_agents", "account"}:
             return self._why_usage_limit_action_unavailable(name)
         if name == "next_waiting" and not selection.find_next_waiting_agent(shown_only=True):
-            hidden = selection.find_next_waiting_agent(shown_only=False)
-            return (
-                f"The filter hides those who need you; {key_label_for('back')} shows all"
-                if hidden
-                else format_no_waiting_agents_text(window_state)
-            )
+            if selection.find_next_waiting_agent(shown_only=False):
+                return f"The filter hides those who need you; {key_label_for('back')} shows all"
+            return format_no_waiting_agents_text(window_state)
         if name == "tool_calls" and not self._pane.shows_conversation:
             return f"No conversation is shown. Press {key_label_for('switch_view')} to see it"
         if name == "undo" and not self._seen.can_undo:
             return "There is nothing to undo"
         if name in _FOR_MARKED and selection.marked_entries:
             return self._why_unavailable_for_marked_agents(name)
-        opens_own_inbox = name == "messages" and line is None and window_state.fleet.operator
+        return self._why_unavailable_for_selected_agent(name, line)
+
+    def _why_unavailable_for_selected_agent(self, name: str, line: AgentListEntry | None) -> str:
+        fleet = self._selection.selected_agent_machine_state.fleet
+        opens_own_inbox = name == "messages" and line is None and bool(fleet.operator)
         if name not in _NEED_LINE or opens_own_inbox or (name == "reply" and self._answerer.free_text_key_hint_label):
             return ""
         if line is None or (line.state is State.YOU and name in _NEED_AGENT):
             return "Select an agent first"
-        return (
-            self._why_terminal_action_unavailable(name, line)
-            if name in _NEED_TERMINAL
-            else self._why_agent_action_unavailable(name, line)
-        )
+        if name in _NEED_TERMINAL:
+            return self._why_terminal_action_unavailable(name, line)
+        return self._why_agent_action_unavailable(name, line)
 
     def _why_unavailable_for_marked_agents(self, name: str) -> str:
+        """Refuse `end` only if no marked agent can be ended, but `reply` if even one of them cannot be reached."""
         local = self._selection.selected_agent_machine_state.local_machine_state
         marked = self._selection.marked_or_selected_entries
-        if name == "end" and all(reasons := [self.explain_why_agent_cannot_be_ended(line) for line in marked]):
-            return f"No marked agent can be ended: {reasons[0]}"
+        if name == "end":
+            reasons = [self.explain_why_agent_cannot_be_ended(line) for line in marked]
+            if all(reasons):
+                return f"No marked agent can be ended: {reasons[0]}"
         unreachable = [line.identity for line in marked if name == "reply" and not can_write_to(line)]
         if unreachable:
             return (
@@ -157,45 +198,54 @@ class ActionAvailability:
     def explain_why_agent_cannot_be_ended(self, line: AgentListEntry) -> str:
         """Return a sentence that says why this agent can be neither ended nor removed, or "" if it can."""
         machine = self._selection.selected_agent_machine_state.local_machine_state.machine_state_for_entry(line)
-        fleet, agent = machine.fleet, line.agent
+        fleet = machine.fleet
+        agent = line.agent
         if machine.outage:
             return f"{line.caption}: {machine.outage.format_headline_and_reason(machine.local_machine_time())}"
-        if fleet.stance is not EngineRole.HOST:
+        if not fleet.is_host:
             return f"{line.caption}: {fleet.stance_why}"
         if agent.planned:
             return f"{line.caption} has not started; remove planned tasks on their own"
+        # An agent in one of our terminals can be ended. Of the others, only a dead one's registration can be removed.
         if agent.row or (agent.is_registered and not agent.is_live(machine.now())):
             return ""
         return wording.describe_where_agent_runs(line)
 
     def _why_usage_limit_action_unavailable(self, name: str) -> str:
+        """Check `continue_agents`, which needs a stopped agent, or `account`, which needs one started here."""
         fleet = self._selection.selected_agent_machine_state.fleet
         now = self._selection.selected_agent_machine_state.now()
         line = self._selection.selected_entry
         if name == "continue_agents":
             stopped = self._list_usage_limited_agent_states() or list_local_interrupted_agents(fleet, now)
             can_retry = line and line.agent.status(now).is_temporary_stop
+            if any(entry.agent.status(now).is_logged_out for entry in self._list_failed_entries()):
+                return ""
             return "" if stopped or can_retry else "No agent on this machine is interrupted or stopped by a limit"
         row = line.agent.row if line else None
         return "" if row and row.is_agent else "Select an agent that was started here"
 
+    def _list_failed_entries(self) -> list[AgentListEntry]:
+        entries = self._selection.selected_agent_machine_state.agents_on_this_machine.entries
+        return [line for line in entries.values() if line.state is State.ERROR]
+
     def _list_usage_limited_agent_states(self) -> list[DerivedAgentState]:
         """Return the state of each agent on the selected machine that a usage limit has stopped."""
         machine = self._selection.selected_agent_machine_state
-        if State.LIMITED not in {
-            line.state for line in machine.agents_on_this_machine.entries.values()
-        }:  # quicker, and usual
+        # Usually no agent is limited, and the cached entries tell that sooner than the fleet does.
+        if not any(line.state is State.LIMITED for line in machine.agents_on_this_machine.entries.values()):
             return []
         return [agent.status(machine.now()) for agent in list_local_usage_limited_agents(machine.fleet, machine.now())]
 
     def _why_agent_action_unavailable(self, name: str, line: AgentListEntry) -> str:
+        """Check an action that needs a selected entry but no terminal."""
         fleet = self._selection.selected_agent_machine_state.fleet
         now = self._selection.selected_agent_machine_state.now()
         agent = line.agent
         if name == "answer":
             return self._answerer.explain_why_cannot_answer(line)
         if name == "allow_all":
-            return "" if list_identical_requests(fleet, agent)[1:] else "No other task asks for the same command"
+            return "" if len(list_identical_requests(fleet, agent)) > 1 else "No other task asks for the same command"
         if name == "queue":
             return "" if agent.queue.prompts else f"No prompts are queued for {line.caption}"
         if (name in _NEED_ADDRESS and not agent.is_registered) or (name == "reply" and not can_write_to(line)):
@@ -213,16 +263,19 @@ class ActionAvailability:
         return "That is not a valid address" if name == "copy" and not is_valid_handle(agent.address) else ""
 
     def _why_terminal_action_unavailable(self, name: str, line: AgentListEntry) -> str:
-        agent, row = line.agent, line.agent.row
-        has_other_view = transcript_for_agent(self._selection.selected_agent_machine_state, line) or (
-            row and line.has_result
-        )
+        """Check an action that normally needs the agent to run in one of the daemon's terminals."""
+        agent = line.agent
+        row = line.agent.row
+        has_conversation = bool(transcript_for_agent(self._selection.selected_agent_machine_state, line))
+        has_other_view = has_conversation or (row is not None and line.has_result)
         if name == "switch_view" and not has_other_view:
             return f"{line.caption} has no conversation to show"
         if row is None:
+            # The agent runs elsewhere. Some actions have a substitute: its tmux pane, its conversation, or a view of
+            # its terminal on another machine.
             is_possible = (
                 (name == "type" and self._selection.selected_external_session)
-                or (name in _READING and transcript_for_agent(self._selection.selected_agent_machine_state, line))
+                or (name in _READING and has_conversation)
                 or (name == "end" and not self.explain_why_agent_cannot_be_ended(line))
                 or (name in {"scroll_back", "to_terminal"} and agent.has_remote_terminal)
             )
@@ -230,11 +283,9 @@ class ActionAvailability:
             return "" if is_possible else explain(line)
         if name == "run_again" and not agent.ended:
             return f"{key_label_for('open')} resumes it" if agent.is_resting else f"{line.caption} is still running"
-        return (
-            f"{line.caption} has ended. Press {key_label_for('run_again')} to run it again"
-            if name == "type" and agent.ended
-            else ""
-        )
+        if name == "type" and agent.ended:
+            return f"{line.caption} has ended. Press {key_label_for('run_again')} to run it again"
+        return ""
 
     def should_show_key_hint(self, name: str) -> bool:  # noqa: C901, PLR0911  (one case for each action)
         """Return whether to list an action in the key hints. Rarely useful actions work but are not listed."""
@@ -245,8 +296,8 @@ class ActionAvailability:
                 return bool(planned.ACTION_LABELS[name])
             case "open" if self._answerer.has_ticked_options:
                 return False
-            case "open" | "type" if outside := self._selection.selected_external_session:
-                return pane_actions.can_jump_to_tmux_pane(self._pane.app, outside)
+            case "open" | "type" if session := self._selection.selected_external_session:
+                return pane_actions.can_jump_to_tmux_pane(self._pane.app, session)
             case "open":
                 return self._selection.can_type_into_terminal() or bool(line and line.agent.is_resting)
             case "next_waiting":
@@ -261,20 +312,21 @@ class ActionAvailability:
             case "drafts":
                 return bool(window_state.drafts.list_unsent())
             case "undo":
-                return (
-                    self._seen.is_showing_marked_seen_message
-                )  # after another message, "undo" would seem to refer to that one
+                # After another message, "undo" would seem to refer to that one.
+                return self._seen.is_showing_marked_seen_message or accepted.is_rejected(line)
             case "mark_seen":
                 return not (line and line.state is State.BLOCKED)
             case "feedback":
-                check = line and get_current_check(line.agent, window_state.now())
-                return bool(check and check.needs_a_look) or (line is not None and line.why is AttentionReason.FEEDBACK)
+                check = get_current_check(line.agent, window_state.now()) if line else None
+                return bool(line and check and needs_a_look(check, line.task)) or (
+                    line is not None and line.why is AttentionReason.FEEDBACK
+                )
             case "changes" | "merge":
                 fleet = window_state.machine_state_for_entry(line).fleet
-                has_marks = name == "merge" and bool(self._selection.entries_to_merge)
+                has_tasks = bool(self._selection.entries_to_merge) if name == "merge" else self._can_open_round(line)
                 git = status_text.find_git_status(fleet, line)
-                pull = line and line.agent.pull_request.pull
-                return has_marks or bool(git and (git.top if name == "changes" else git.can_merge or pull))
+                pull = line.agent.pull_request.pull if line else None
+                return has_tasks or bool(git and (git.top if name == "changes" else git.can_merge or pull))
             case "continue_agents" if not (
                 line and wording.was_agent_turn_interrupted(window_state.fleet, line, window_state.now())
             ):
@@ -294,40 +346,49 @@ class ActionAvailability:
             return ()
         if line.agent.planned:
             return (*planned.ACTION_LABELS, *EVERYDAY_ACTIONS)
+        # A task that awaits review or merging offers those steps first, whatever its agent's state.
+        if line.has_result and line.task and line.task.phase in {Phase.TO_REVIEW, Phase.ACCEPTED}:
+            return ("undo", "changes", "merge", *_MOST_USEFUL[State.DONE].split(), *EVERYDAY_ACTIONS)
         return ("undo", "feedback", "continue_agents", *_MOST_USEFUL.get(line.state, "").split(), *EVERYDAY_ACTIONS)
 
     def _label_merge_key(self) -> str:
         selection = self._selection
-        if count := len(selection.entries_to_merge):
+        count = len(selection.entries_to_merge)
+        if count:
             return f"merge {count}"
         git = status_text.find_git_status(selection.selected_agent_machine_state.fleet, selection.selected_entry)
         return "commit" if status_text.would_merge_only_commit(git) else "merge"
+
+    def _label_end_key(self, line: AgentListEntry | None) -> str:
+        if self._selection.marked_entries:
+            return f"end {len(self._selection.marked_entries)} marked"
+        if self.find_task_to_reject():
+            return "reject"
+        return "remove" if line and line.state in {State.ENDED, State.STALE} else ""
 
     def get_key_hint_label(self, action: UserAction) -> str:
         """Return the label of an action's key hint, adapted to its effect on the selected agent."""
         if self.list_planned_targets(action.name):
             return planned.ACTION_LABELS[action.name]
-        if action.name == "end" and (marked := self._selection.marked_entries):
-            return f"end {len(marked)} marked"
-        if (
-            action.name == "end"
-            and self._selection.selected_entry
-            and self._selection.selected_entry.state in {State.ENDED, State.STALE}
-        ):
-            return "remove"
+        line = self._selection.selected_entry
+        if action.name == "end":
+            return self._label_end_key(line) or action.label
         if action.name == "merge":
             return self._label_merge_key()
         if action.name in {"open", "type"} and self._selection.selected_external_session:
             return "go to pane"
-        if action.name == "feedback" and (line := self._selection.selected_entry):
+        if action.name == "feedback" and line:
             return action.label if line.why is AttentionReason.FEEDBACK else "check"
         if action.name == "switch_view" and (self._pane.shows_conversation or self._pane.shows_result):
-            line = self._selection.selected_entry
             return "result" if line and line.has_result and self._pane.shows_conversation else "terminal"
-        words = self._answerer.free_text_key_hint_label
+        free_text_label = self._answerer.free_text_key_hint_label
         if action.name == "reply" and not replying.list_agents_to_prompt(
-            self._selection,
-            accepts_free_text=bool(words),
+            self._selection, accepts_free_text=bool(free_text_label)
         ):
-            return words if words and not self._selection.marked_entries else "write"
-        return action.label
+            return free_text_label if free_text_label and not self._selection.marked_entries else "write"
+        return self._label_key_for_task(action.name, line) or action.label
+
+    def _label_key_for_task(self, name: str, line: AgentListEntry | None) -> str:
+        if name == "changes" and self._can_open_round(line):
+            return "review"
+        return "reopen" if name == "undo" and accepted.is_rejected(line) else ""

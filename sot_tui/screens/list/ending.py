@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.base.light_typing import NamedTuple
+from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import (
     CommandOutcome,
     DiscardPreview,
@@ -21,7 +22,6 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.labels import spell_agent_kind
 from sot_tui.fleet.terminals import describe_how_program_ended, get_terminal_program_name
-from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.dialogs.confirm import DISCARD, ConfirmDialog, Dangerous
@@ -53,10 +53,11 @@ class _AgentToEnd(NamedTuple):
 
     @property
     def own_worktree(self) -> GitStatus | None:
-        """The status of its worktree, if sot-tui created that. Claude Code's own worktrees are never removed."""
+        """The status of the agent's worktree, if sot-tui made it. Claude Code's own worktrees are never removed."""
         git = status_text.find_git_status(self.machine.fleet, self.entry)
-        is_side_shell = self.terminal is not None and self.terminal.beside
-        is_ours = git and not is_side_shell and "-wt-" in os.path.basename(paths.split_worktree_path(git.top)[0])
+        if git is None or (self.terminal is not None and self.terminal.beside):  # a side shell owns no worktree
+            return None
+        is_ours = "-wt-" in os.path.basename(paths.split_worktree_path(git.top)[0])
         return git if is_ours else None
 
     @property
@@ -66,7 +67,7 @@ class _AgentToEnd(NamedTuple):
 
     @property
     def has_nothing_to_lose(self) -> bool:
-        """Whether it is an ended agent that leaves only its conversation, which stays in the history."""
+        """Whether the agent has ended and leaves only its conversation, so that removing it needs no confirmation."""
         agent = self.entry.agent
         has_more = self.own_worktree or self.has_shell_open_beside_agent or agent.queue.prompts or agent.mail.unread
         return bool(self.terminal and self.terminal.is_agent) and not (self.is_running or self.entry.why or has_more)
@@ -91,18 +92,18 @@ async def end_agents(
         return
     is_running = any(agent.is_running for agent in agents)
     verbs: tuple[str, ...] = (Dangerous("End"), Dangerous("End and remove")) if is_running else ("Remove",)
-    worktree = None if agents[1:] else agents[0].own_worktree
+    worktree = agents[0].own_worktree if len(agents) == 1 else None
     discard = await _plan_discard(agents[0], worktree) if worktree else None
     can_discard = discard is not None and not discard.blocker
     if can_discard:
-        verbs = (
-            *verbs[:-1],
-            Dangerous("Remove") if is_running else "Remove",
-        )  # four buttons must fit in a narrow window
-    if agents[1:]:
-        subject, facts = f"{len(agents)} marked agents", _describe_ending_several_agents(agents)
+        # "End and remove" is shortened, because four buttons must fit in a narrow window.
+        verbs = (*verbs[:-1], Dangerous("Remove") if is_running else "Remove")
+    if len(agents) > 1:
+        subject = f"{len(agents)} marked agents"
+        facts = _describe_ending_several_agents(agents)
     else:
-        subject, facts = agents[0].entry.caption, _describe_ending_one_agent(agents[0], discard)
+        subject = agents[0].entry.caption
+        facts = _describe_ending_one_agent(agents[0], discard)
     dialog = ConfirmDialog(
         window_state,
         f"{verbs[0]} {subject}?",
@@ -110,13 +111,14 @@ async def end_agents(
         *verbs,
         offers_discard=can_discard,
     )
-    choice = (
-        1 if len(entries) == 1 and agents[0].has_nothing_to_lose else await screen.push_screen_and_await_result(dialog)
-    )
+    if len(entries) == 1 and agents[0].has_nothing_to_lose:
+        choice = 1
+    else:
+        choice = await screen.push_screen_and_await_result(dialog)
     if worktree and discard and choice == DISCARD:
         await _discard_work(window_state, agents[0], DiscardWorktree(worktree.top, discard.ignored))
     elif choice:
-        remove = choice == len(verbs)
+        remove = choice == len(verbs)  # buttons count from 1, and the last one removes
         await _end_agents_and_show_result(
             window_state, [agent for agent in agents if remove or agent.is_running], remove=remove
         )
@@ -125,7 +127,8 @@ async def end_agents(
 
 async def _plan_discard(agent: _AgentToEnd, git: GitStatus) -> DiscardPreview:
     """Ask what discarding would do. An older engine cannot tell, but still refuses to lose anything."""
-    terminal, rows = agent.terminal, agent.machine.fleet.rows.values()
+    terminal = agent.terminal
+    rows = agent.machine.fleet.rows.values()
     ending = tuple(row.id for row in rows if terminal and terminal.id in {row.id, row.beside})
     return await agent.machine.client.run_command(PlanDiscard(git.top, agent.entry.agent.address, ending))
 
@@ -136,7 +139,7 @@ def _describe_discarding(discard: DiscardPreview) -> list[tuple[str, str]]:
     saved = "Also deletes its worktree and branch. The work is saved in git, and can be restored."
     if not discard.ignored:
         return [("Discard", saved)]
-    count = show.pluralize(len(discard.ignored), "ignored path")
+    count = pluralize(len(discard.ignored), "ignored path")
     return [("Discard", f"Deletes {count} for good: {', '.join(discard.ignored)}."), ("", saved)]
 
 
@@ -158,7 +161,8 @@ async def _end_agents_and_show_result(
     window_state: WindowState, agents: Sequence[_AgentToEnd], *, remove: bool
 ) -> None:
     """End the agents, unmark them in the list and report the result. One failure does not stop the rest."""
-    ended, errors = [], []
+    ended = []
+    errors = []
     shells = [agent for agent in agents if agent.terminal and agent.terminal.beside]
     # Side shells go first, because ending their agent would remove them.
     for group in (shells, [agent for agent in agents if agent not in shells]):
@@ -168,53 +172,53 @@ async def _end_agents_and_show_result(
                 ended.append(agent.entry.caption)
                 window_state.marked.discard(agent.entry.identity)
             else:
-                errors.append(f"{agent.entry.caption}: {outcome.sentence}" if agents[1:] else outcome.sentence)
-    done = f"{'Removed' if remove else 'Ended'} {f'{len(ended)} agents' if ended[1:] else ''.join(ended)}"
+                errors.append(f"{agent.entry.caption}: {outcome.sentence}" if len(agents) > 1 else outcome.sentence)
+    subject = f"{len(ended)} agents" if len(ended) > 1 else "".join(ended)
+    done = f"Removed {subject}" if remove else f"Ended {subject}"
     if errors:
-        window_state.show_error(". ".join([done] * bool(ended) + errors))
+        window_state.show_error(". ".join([done, *errors] if ended else errors))
     elif remove:
         window_state.show_success(done)
     else:
-        window_state.show_success(
-            f"{done}. Press {key_label_for('run_again')} to run {'one' if ended[1:] else 'it'} again"
-        )
+        which = "one" if len(ended) > 1 else "it"
+        window_state.show_success(f"{done}. Press {key_label_for('run_again')} to run {which} again")
 
 
 async def _end_agent(agent: _AgentToEnd, *, remove: bool) -> CommandOutcome:
+    """Stop the agent's terminal and, with `remove`, unlist it. An agent without a terminal loses its address."""
     if agent.terminal is None:
         return await agent.machine.client.run_command(RemoveStaleAddress(agent.entry.agent.address))
     current = agent.machine.fleet.rows.get(agent.terminal.id)
+    # The user agreed to remove an ended agent, but it may have been restarted while the dialog was open.
     if not agent.is_running and agent._replace(terminal=current).is_running:
         return CommandOutcome.failure("It is running again, so it was not removed")
     return await agent.machine.client.run_command(StopAgentTerminal(agent.terminal.id, remove))
 
 
 def _describe_ending_one_agent(agent: _AgentToEnd, discard: DiscardPreview | None) -> list[tuple[str, str]]:
+    """Return the confirmation's (label, text) lines for one agent: what each button does, and what is kept.
+
+    `discard` is None if the agent has no worktree of its own to discard.
+    """
     facts = [("Now", agent.describe_state())]
     if agent.terminal and agent.is_running:
         program = spell_agent_kind(get_terminal_program_name(agent.terminal))
-        shell = ", including its shell" * agent.has_shell_open_beside_agent
-        facts.append(
-            (
-                "End",
-                (f"Stops {program} and all it started{shell}. You can run it again."),
-            )
-        )
-    shell = ", and closes its shell" * (agent.has_shell_open_beside_agent and not agent.is_running)
+        shell = ", including its shell" if agent.has_shell_open_beside_agent else ""
+        facts.append(("End", f"Stops {program} and all it started{shell}. You can run it again."))
+    if not agent.terminal:
+        detail = " until it joins again"
+    elif agent.has_shell_open_beside_agent and not agent.is_running:
+        detail = ", and closes its shell"
+    else:
+        detail = ""
     takes = "Ends it and takes" if discard and agent.is_running else "Takes"
     kept = "Unless you discard," if discard and not discard.blocker else "Nothing is deleted:"
-    facts += [
-        (
-            "Remove",
-            f"{takes} it off the list{shell if agent.terminal else ' until it joins again'}.",
-        ),
-        *(_describe_discarding(discard) if discard else ()),
-        (
-            "On disk",
-            f"{kept} {_describe_files_kept_on_disk(agent)}.",
-        ),
-    ]
-    if records := _describe_data_kept_after_ending(agent):
+    facts.append(("Remove", f"{takes} it off the list{detail}."))
+    if discard:
+        facts += _describe_discarding(discard)
+    facts.append(("On disk", f"{kept} {_describe_files_kept_on_disk(agent)}."))
+    records = _describe_data_kept_after_ending(agent)
+    if records:
         facts.append(("Also kept", f"Its {records}."))
     return facts + _describe_queued_prompts([agent])
 
@@ -229,7 +233,8 @@ def _describe_ending_several_agents(agents: Sequence[_AgentToEnd]) -> list[tuple
     if running:
         which = "them and all they" if running == len(agents) else f"the {running} still running and all they"
         facts.append(("End", f"Stops {which} started. You can run them again."))
-    shells = ", and closes the shells beside them" * any(agent.has_shell_open_beside_agent for agent in agents)
+    has_shells = any(agent.has_shell_open_beside_agent for agent in agents)
+    shells = ", and closes the shells beside them" if has_shells else ""
     facts += [
         ("Remove", f"Takes them off the list{shells}."),
         ("On disk", "Nothing is deleted: worktrees, branches, uncommitted files, conversations and messages stay."),
@@ -237,14 +242,13 @@ def _describe_ending_several_agents(agents: Sequence[_AgentToEnd]) -> list[tuple
     ]
     for number, agent in enumerate(agents):
         git = status_text.find_git_status(agent.machine.fleet, agent.entry)
-        branch = [git.branch, "uncommitted files" * (git.clean is False)] if git else []
-        state = agent.describe_state(short=True)
-        facts.append(
-            (
-                "" if number else "Agents",
-                f"{agent.entry.caption} ({', '.join(filter(None, (state, *branch)))})",
-            )
-        )
+        details = [agent.describe_state(short=True)]
+        if git:
+            details.append(git.branch)
+            if git.clean is False:  # None means that it is not known
+                details.append("uncommitted files")
+        label = "Agents" if number == 0 else ""
+        facts.append((label, f"{agent.entry.caption} ({', '.join(filter(None, details))})"))
     return facts
 
 
@@ -253,33 +257,45 @@ def _describe_files_kept_on_disk(agent: _AgentToEnd) -> str:
 
     The text never claims that everything is committed, because the git status may be out of date.
     """
-    fleet, entry = agent.machine.fleet, agent.entry
+    fleet = agent.machine.fleet
+    entry = agent.entry
     git = status_text.find_git_status(fleet, entry)
-    folder = (git and git.top) or status_text.find_agent_folder(entry)
+    folder = git.top if git and git.top else status_text.find_agent_folder(entry)
     if not folder:
         return "its files stay"
-    folder = paths.abbreviate_home(folder, fleet.user_home or ("" if entry.machine else os.path.expanduser("~")))
+    local_home = "" if entry.machine else os.path.expanduser("~")  # this machine's home says nothing about another's
+    folder = paths.abbreviate_home(folder, fleet.user_home or local_home)
     if git is None or not git.top:
         return f"its files stay in {folder}"
     is_worktree = os.path.dirname(git.common) != git.top and "submodule" not in git.notes
-    branch = f"branch {git.branch} and " * bool(git.branch)
+    branch = f"branch {git.branch} and " if git.branch else ""
     files = f"{'its' if git.clean is False else 'any'} uncommitted files"
-    return f"{branch}{files} stay in {'the worktree ' * is_worktree}{folder}"
+    place = f"the worktree {folder}" if is_worktree else folder
+    return f"{branch}{files} stay in {place}"
 
 
 def _describe_data_kept_after_ending(agent: _AgentToEnd) -> str:
+    """Return a phrase such as "conversation and terminal output", or "" if nothing is kept."""
     listed = agent.entry.agent
-    session, unread = listed.session, listed.mail.unread
-    has_ended = agent.terminal is not None and agent.terminal.is_agent and not agent.is_running  # and has no session
-    *others, last = [
-        *["conversation"] * bool(has_ended or (session and session.transcript)),
-        *["terminal output"] * bool(agent.terminal),
-        *[f"messages ({unread} unread)" if unread else "messages"] * (not listed.label),
-    ] or [""]
-    return f"{', '.join(others)} and {last}" if others else last
+    session = listed.session
+    unread = listed.mail.unread
+    # An agent that has ended has no session any more, but its conversation is kept.
+    has_ended = agent.terminal is not None and agent.terminal.is_agent and not agent.is_running
+    kept = []
+    if has_ended or (session and session.transcript):
+        kept.append("conversation")
+    if agent.terminal:
+        kept.append("terminal output")
+    if not listed.label:
+        kept.append(f"messages ({unread} unread)" if unread else "messages")
+    if len(kept) > 1:
+        return f"{', '.join(kept[:-1])} and {kept[-1]}"
+    return "".join(kept)
 
 
 def _describe_queued_prompts(agents: Sequence[_AgentToEnd]) -> list[tuple[str, str]]:
     queued = sum(len(agent.entry.agent.queue.prompts) for agent in agents)
-    them = "them" if agents[1:] else "it"
-    return [("Queue", f"Removing {them} moves {show.pluralize(queued, 'queued prompt')} to the drafts.")] * bool(queued)
+    if not queued:
+        return []
+    them = "them" if len(agents) > 1 else "it"
+    return [("Queue", f"Removing {them} moves {pluralize(queued, 'queued prompt')} to the drafts.")]

@@ -1,6 +1,7 @@
 """Fits an agent's list entry into screen rows. The functions are pure, so an unchanged row is laid out only once.
 
-The title gets the width: states are shortened and line counts dropped before it is cut.
+A finished task's state, size and age stand in columns. On other lines the title gets the width: states are shortened
+and line counts dropped before it is cut.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
+from sot_tui.screens.changes.status_text import format_pull_request_number
 from sot_tui.screens.list import layout, wording
 from sot_tui.screens.widgets.lines import StyledTextSpan
 
@@ -23,8 +25,15 @@ if TYPE_CHECKING:
 
 MARGIN_CELLS = 4
 """The cursor, the state's symbol, the mark, and the gap before the pane."""
-_AMPLE_TITLE_CELLS, _MIN_SUMMARY_CELLS = 40, 12
+_AMPLE_TITLE_CELLS = 40
+_MIN_SUMMARY_CELLS = 12
 _AT_REST = frozenset({State.IDLE, State.DONE})
+_STATE_CELLS = 14
+_AGE_CELLS = 4
+_STATE_COLUMN_FROM = 48
+_SIZE_COLUMN_FROM = 58
+_AGE_COLUMN_FROM = 62
+"""The widths of the list from which it has these columns. Each leaves 30 cells for a title."""
 _CACHED_ROWS = 256
 """More than any screen has."""
 
@@ -46,21 +55,28 @@ def _measure(pieces: Sequence[StyledTextSpan]) -> int:
 
 
 def _title_style(line: AgentListEntry) -> str:
-    return "dim" if line.sort_key[0] is AgentListSection.QUIET else ""
+    return "dim" if line.sort_key.section is AgentListSection.QUIET else ""
 
 
 def _summary_style(line: AgentListEntry) -> str:
-    return "" if line.why else _title_style(line) or "second"
+    if line.why:
+        return ""
+    return _title_style(line) or "second"
 
 
 @lru_cache(_CACHED_ROWS)
 def count_rows_needed_for_entry(line: AgentListEntry, text: EntryText, heading: Heading, list_width: int) -> int:
-    """Return an entry's height. Only a need's summary decides that, because other summaries change too often."""
+    """Return an entry's height.
+
+    It depends on the summary's length only if the agent needs the user, because other summaries change too often.
+    """
     room = list_width - MARGIN_CELLS
     if not text.summary or not (line.why or line.label.title):
         return 1
     if not line.why:
         return 2
+    if line.has_result and line.sort_key.section is not AgentListSection.NEEDS:
+        return 2 if line.label.title else 1  # as it will be once it is seen
     is_short = heading.width + 2 + show.cell_width(text.summary) + _measure(text.states[0] + text.age) <= room
     if is_short and not line.label.title and list_width >= layout.BELOW_FROM:
         return 1
@@ -73,21 +89,28 @@ def render_entry_row(entry: EntryAppearance, slot: layout.AgentListRow) -> tuple
 
     The row is always exactly one cell narrower than the list, whatever untrusted text it contains.
     """
-    line, text, room = entry.line, entry.text, entry.list_width - MARGIN_CELLS
+    line = entry.line
+    text = entry.text
+    room = entry.list_width - MARGIN_CELLS
     bar = StyledTextSpan("▌" if entry.has_cursor else " ", "bar")
+    # A later row of the entry: it holds a part of the summary and, if it is the last, the line counts.
     if slot.part:
-        room -= _measure(text.diff_stat)
+        counts = () if line.has_result and entry.list_width >= _SIZE_COLUMN_FROM else text.diff_stat
+        room -= _measure(counts)
         summary = _wrap_into_rows(text.summary, room, slot.rows - 1)[slot.part - 1]
-        last = text.diff_stat if slot.part == slot.rows - 1 else [StyledTextSpan(" " * _measure(text.diff_stat))]
+        last = counts if slot.part == slot.rows - 1 else [StyledTextSpan(" " * _measure(counts))]
         return bar, StyledTextSpan(f"  {show.fit_to_width(summary, room)}", _summary_style(line)), *last
+    # The first row: symbols, the heading, the summary if the entry has only this row, and the "tail" at the right end,
+    # which holds the states, line counts and age.
     is_single = slot.kind is layout.ListRowKind.LINE
-    summary = text.summary * is_single
+    summary = text.summary if is_single else ""
     reserved = _count_cells_kept_for_summary(entry, room) if summary else 0
-    tail = _choose_tail(entry, room - reserved, text.diff_stat if is_single else ())
+    counts = text.diff_stat if is_single else ()
+    tail = _format_columns(entry, room, counts) if line.has_result else _choose_tail(entry, room - reserved, counts)
     room -= _measure(tail)
     cells = _choose_heading_width(entry, room, reserved) if summary else room
     is_legible = room - cells > min(show.cell_width(summary), _MIN_SUMMARY_CELLS // 2)
-    rest = StyledTextSpan(show.fit_to_width(f" {summary * is_legible}", room - cells), _summary_style(line))
+    rest = StyledTextSpan(show.fit_to_width(f" {summary}" if is_legible else " ", room - cells), _summary_style(line))
     marked = StyledTextSpan("+" if entry.is_marked else " ", "count")
     symbol = StyledTextSpan(*wording.get_state_symbol_and_colour(line))
     return bar, symbol, marked, *_render_heading(entry, cells), rest, *tail
@@ -96,26 +119,52 @@ def render_entry_row(entry: EntryAppearance, slot: layout.AgentListRow) -> tuple
 def _count_cells_kept_for_summary(entry: EntryAppearance, room: int) -> int:
     """Return how much of a single row its summary may take from a long title. An old answer takes nothing."""
     line = entry.line
-    if line.state in _AT_REST and not line.agent.planned:
+    if line.has_result or (line.state in _AT_REST and not line.agent.planned):
         return 0
-    wanted = min(show.cell_width(entry.text.summary) + 2, max(_MIN_SUMMARY_CELLS, room // (2 if line.why else 4)))
+    share = room // 2 if line.why else room // 4
+    wanted = min(show.cell_width(entry.text.summary) + 2, max(_MIN_SUMMARY_CELLS, share))
     return max(0, min(wanted, room - entry.heading.least_width))
+
+
+def _format_columns(entry: EntryAppearance, room: int, counts: Sequence[StyledTextSpan]) -> Sequence[StyledTextSpan]:
+    """Return a finished task's state, size and age. A state that is too long for its column takes from the title."""
+    text = entry.text
+    width = entry.list_width
+    state = list(text.states[1])
+    if width >= _SIZE_COLUMN_FROM:
+        state += format_pull_request_number(entry.line)
+    elif not state:
+        return _choose_tail(entry, room, counts)
+    columns = state
+    if state and width >= _STATE_COLUMN_FROM:
+        columns.append(StyledTextSpan(" " * (_STATE_CELLS - _measure(state))))
+    if width >= _SIZE_COLUMN_FROM:
+        columns += text.size
+    if width >= _AGE_COLUMN_FROM:
+        columns += text.age or [StyledTextSpan(" " * _AGE_CELLS)]
+    # Where not even the state fits, its last words go. The most important come first.
+    while columns and _measure(columns) > room - _MIN_SUMMARY_CELLS:
+        columns.pop()
+    return columns or text.states[2]
 
 
 def _choose_tail(entry: EntryAppearance, room: int, counts: Sequence[StyledTextSpan]) -> Sequence[StyledTextSpan]:
     """Return the fullest form of the state, line counts and age that leaves the title its room."""
-    (long, short, sign), text = entry.text.states, entry.text
+    long, short, sign = entry.text.states
+    text = entry.text
     ample = max(entry.heading.least_width, min(entry.longest_heading, _AMPLE_TITLE_CELLS))
     age = text.age if text.is_age_notable else ()
+    # Each form comes with the cells that it must leave for the title. A narrow list never uses the long form.
     forms = (
         ((*long, *counts, *text.age), ample if entry.list_width >= layout.BELOW_FROM else room + 1),
         ((*short, *counts, *age), ample),
         ((*short, *age), entry.heading.least_width),
         (short, entry.heading.least_width),
     )
-    return next(
-        (tail for tail, needed in forms if _measure(tail) + needed <= room), sign if room > 2 * _measure(sign) else ()
-    )
+    for tail, needed in forms:
+        if _measure(tail) + needed <= room:
+            return tail
+    return sign if room > 2 * _measure(sign) else ()
 
 
 def _choose_heading_width(entry: EntryAppearance, room: int, reserved: int) -> int:
@@ -125,12 +174,19 @@ def _choose_heading_width(entry: EntryAppearance, room: int, reserved: int) -> i
 
 
 def _render_heading(entry: EntryAppearance, cells: int) -> list[StyledTextSpan]:
-    line, heading = entry.line, entry.heading
+    line = entry.line
+    heading = entry.heading
     spare = max(cells // 2, cells - show.cell_width("".join(heading.parts)))
-    prefix, suffix = (show.fit_to_width(text, min(show.cell_width(text), spare)) for text in heading[1:3])
+    prefix = show.fit_to_width(heading.prefix, min(show.cell_width(heading.prefix), spare))
+    suffix = show.fit_to_width(heading.suffix, min(show.cell_width(heading.suffix), spare))
     cells -= show.cell_width(prefix)
     title = heading.fit_title(cells - show.cell_width(suffix))
-    style = ("blocked" if line.state is State.BLOCKED else "strong") if line.why else _title_style(line)
+    if not line.why:
+        style = _title_style(line)
+    elif line.state is State.BLOCKED:
+        style = "blocked"
+    else:
+        style = "strong"
     suffix = show.fit_to_width(suffix, cells - show.cell_width(title))
     return [StyledTextSpan(prefix, "dim"), StyledTextSpan(title, style), StyledTextSpan(suffix, "dim")]
 

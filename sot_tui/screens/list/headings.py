@@ -23,18 +23,19 @@ if TYPE_CHECKING:
 
 MIN_TITLE_CELLS = 30
 """A state is shortened, and a project gets a row of its own, before a title has less than this."""
-_SHORT_STATE_CELLS, _MAX_DEPTH = 8, 3
+_SHORT_STATE_CELLS = 8
+_MAX_DEPTH = 3
 
 
 class Heading(NamedTuple):
-    """What a line is called. All of it is sanitised."""
+    """The name of one line of the agent list, in the pieces that are shortened separately. All text is sanitised."""
 
     parts: tuple[str, ...]
-    """The title, split before each word in which it departs from a title that began like it."""
+    """The title, split before each word at which it differs from another title with the same beginning."""
     prefix: str = ""
-    """The project, or the sign that it follows a line above."""
+    """The project, or the sign that this task builds on a line above."""
     suffix: str = ""
-    """The pin, and what tells it from a line with the same title."""
+    """The pin, and what distinguishes this line from another with the same title."""
     group: str = ""
     """The project to name in a row above this line."""
 
@@ -44,6 +45,7 @@ class Heading(NamedTuple):
 
     @property
     def least_width(self) -> int:
+        """The width below which the heading counts as cut too short."""
         return min(self.width, show.cell_width(self.prefix + self.suffix) + MIN_TITLE_CELLS + 1)
 
     def fit_title(self, cells: int) -> str:
@@ -52,7 +54,7 @@ class Heading(NamedTuple):
         wanted = min(show.cell_width(own), cells // 2)
         for at in sorted(range(len(shared)), key=lambda at: -len(shared[at])):
             words = _split_words(shared[at])
-            while words[1:] and show.cell_width("".join(shared)) + wanted > cells:
+            while len(words) > 1 and show.cell_width("".join(shared)) + wanted > cells:
                 words.pop()
                 shared[at] = "".join(words).rstrip() + show.ELLIPSIS
         return show.fit_to_width("".join(shared) + own, cells).rstrip()
@@ -62,13 +64,17 @@ def put_followers_below(
     order: Sequence[str], lines: Mapping[str, AgentListEntry], places: Mapping[str, SortKey]
 ) -> list[str]:
     """Move each started task below the one that it builds on, if both are equally urgent."""
-    owners = {(lines[key].machine, lines[key].folder, places[key][:2]): key for key in reversed(order)}
+    urgency = {key: (places[key].section, places[key].rank) for key in order}
+    owners = {(lines[key].machine, lines[key].folder, urgency[key]): key for key in reversed(order)}
     followers = defaultdict(list)
     for key in order:
         line = lines[key]
-        is_movable = line.follows and places[key][0] is not AgentListSection.PLANNED
-        followers[owners.get((line.machine, line.follows, places[key][:2]), "") if is_movable else ""].append(key)
-    arranged, pending = [], followers[""][::-1]
+        is_movable = line.follows and places[key].section is not AgentListSection.PLANNED
+        owner = owners.get((line.machine, line.follows, urgency[key]), "") if is_movable else ""
+        followers[owner].append(key)
+    # Walk the tree depth first. Its roots, the lines that follow no other, are listed under "".
+    arranged = []
+    pending = followers[""][::-1]
     while pending:
         arranged.append(pending.pop())
         pending += reversed(followers[arranged[-1]])
@@ -78,6 +84,8 @@ def put_followers_below(
 def name_projects(lines: Iterable[AgentListEntry]) -> dict[Project, str]:
     """Return what tells each project from the others, such as `api on atlas`. Empty if there is only one."""
     projects = {line.project for line in lines if not line.agent.is_user}
+    if len(projects) < 2:
+        return {}
     has_machines = len({project.machine for project in projects}) > 1
     spellings = {
         project: (project.name, os.path.join(os.path.basename(os.path.dirname(project.folder)), project.name))
@@ -85,7 +93,8 @@ def name_projects(lines: Iterable[AgentListEntry]) -> dict[Project, str]:
     }
     uses = Counter((project.machine, name) for project, names in spellings.items() for name in set(names))
     names = {}
-    for project in projects if len(projects) > 1 else ():
+    for project in projects:
+        # Take the shortest spelling that no other project on that machine has.
         name = next((name for name in spellings[project] if uses[project.machine, name] == 1), project.folder)
         machine = f" on {project.machine}" if has_machines and project.machine else ""
         names[project] = show.sanitize((name or project.name) + machine)
@@ -97,33 +106,43 @@ def build_headings(
 ) -> dict[str, Heading]:
     """Return the headings of these lines, which are in list order, by identity."""
     titles = {line.identity: show.sanitize(line.title) for _, line in lines}
-    parts, headings = _split_where_they_differ(set(titles.values())), {}
+    parts = _split_where_they_differ(set(titles.values()))
+    headings = {}
     alike = defaultdict(list)
     for _, line in lines:
         alike[line.project, titles[line.identity]].append(line)
-    suffixes = {key: text for twins in alike.values() if twins[1:] for key, text in _tell_apart(twins).items()}
+    suffixes: dict[str, str] = {}
+    for twins in alike.values():
+        if len(twins) > 1:
+            suffixes |= _tell_apart(twins)
+    # A run is a stretch of lines in one section and one project.
     for (_, project), members in groupby(
         lines, lambda item: (item[0], None if item[1].agent.is_user else item[1].project)
     ):
-        run, name = [line for _, line in members], projects.get(project, "") if project else ""
+        run = [line for _, line in members]
+        name = projects.get(project, "") if project else ""
+        # The folders of the tasks that the current line builds on, outermost first. Their number is its indent.
         ancestors: list[str] = []
         for line in run:
             while ancestors and not (line.follows and ancestors[-1] == line.follows):
                 ancestors.pop()
             prefix = f"{'└':>{min(len(ancestors), _MAX_DEPTH)}} " if ancestors else ""
-            suffix = suffixes.get(line.identity, "") + " *" * line.mark.pinned
+            suffix = suffixes.get(line.identity, "")
+            if line.mark.pinned:
+                suffix += " *"
             headings[line.identity] = Heading(parts[titles[line.identity]], prefix, suffix)
             ancestors.append(line.folder)
         if name:
             first = headings[run[0].identity]
             inline = _add_project(first, run[0], name)
-            fits = not run[1:] and (not run[0].label.title or inline.least_width + _SHORT_STATE_CELLS <= width)
+            fits = len(run) == 1 and (not run[0].label.title or inline.least_width + _SHORT_STATE_CELLS <= width)
             is_inline = fits and not run[0].mark.name  # a name that the user gave begins its line
             headings[run[0].identity] = inline if is_inline else first._replace(group=name)
     return headings
 
 
 def _add_project(heading: Heading, line: AgentListEntry, project: str) -> Heading:
+    """Return a heading that names its project on the line itself, instead of in a row above."""
     if not line.label.title and line.is_named_after_project and line.program_is_agent:
         heading = heading._replace(parts=("agent",))  # its project tells it apart, so its vendor is left out
     elif not line.label.title:
@@ -146,7 +165,10 @@ def _split_words(text: str) -> list[str]:
 
 
 def _split_where_they_differ(titles: Collection[str]) -> dict[str, tuple[str, ...]]:
-    starts, continuations = {}, defaultdict(set)
+    """Split each title before every word at which it parts from another title with the same beginning."""
+    starts = {}
+    # For each beginning of a title, the words with which the titles go on from there.
+    continuations = defaultdict(set)
     for title in titles:
         words = _split_words(title)
         starts[title] = [0, *accumulate(map(len, words[:-1]))]

@@ -38,8 +38,11 @@ class KeyRouter:
     def __init__(
         self, screen: BaseScreen[None], focus: TerminalFocusController, cockpit: AgentListScreenLayout
     ) -> None:
-        self._screen, self._window_state, self._focus = screen, screen.window_state, focus
-        self._cockpit, self._view = cockpit, cockpit.pane.view
+        self._screen = screen
+        self._window_state = screen.window_state
+        self._focus = focus
+        self._cockpit = cockpit
+        self._view = cockpit.pane.view
         self._exit: _LeaveTerminalKeyPress | None = None
         self._overdue: set[object] = set()
 
@@ -49,12 +52,17 @@ class KeyRouter:
         These are opening a screen, connecting to a terminal, and sending the remaining input to a terminal.
         """
         view = self._view
-        waits = (self._focus.agent and view.is_opening) or (view.is_sending_input and not view.is_typing)
-        return self._get_workers_opening_a_screen() | ({view.id} if waits else set())
+        is_connecting = bool(self._focus.agent) and view.is_opening
+        is_sending_rest = view.is_sending_input and not view.is_typing
+        tasks = self._get_workers_opening_a_screen()
+        if is_connecting or is_sending_rest:
+            tasks.add(view.id)
+        return tasks
 
     def _get_workers_opening_a_screen(self) -> set[object]:
         app = self._screen.app
         running: set[object] = {worker for worker in app.workers if worker.group == OPENING and not worker.is_finished}
+        # A worker that waits for the user's answer in a dialog needs the keys, so it must not hold them up.
         return running.difference(
             *(screen.workers_awaiting_user for screen in app.screen_stack if isinstance(screen, BaseScreen))
         )
@@ -65,10 +73,14 @@ class KeyRouter:
 
     def route_key(self, key: KeyPress | str | None) -> bool:
         """Handle a key or pasted text, and return whether it is consumed."""
-        window_state, focus, at = self._window_state, self._focus, self._window_state.typed_at
+        window_state = self._window_state
+        focus = self._focus
+        typed_at = self._window_state.typed_at
         reserved_key = None if isinstance(key, str) else window_state.keys.match_reserved_key(key)
-        last, self._exit = self._exit, None
-        overdue, self._overdue = self._overdue, self._get_workers_opening_a_screen()
+        last_exit = self._exit
+        self._exit = None
+        overdue = self._overdue
+        self._overdue = self._get_workers_opening_a_screen()
         if self._overdue - overdue and not (reserved_key or focus.is_typing_into_agent or key == KeyPress("escape")):
             focus.ignore_keys_until_typing_stops()  # these keys timed out waiting for their screen
             window_state.show_error("This is taking a while, so what you typed ahead was ignored")
@@ -76,25 +88,30 @@ class KeyRouter:
             focus.go_to_next_waiting_agent()
         elif (
             reserved_key
-            and last
-            and reserved_key == last.key
-            and at - last.at <= reserved_keys.DOUBLE_PRESS_SECS
-            and window_state.find_agent_list_entry(last.agent)
+            and last_exit
+            and reserved_key == last_exit.key
+            and typed_at - last_exit.at <= reserved_keys.DOUBLE_PRESS_SECS
+            and window_state.find_agent_list_entry(last_exit.agent)
         ):
-            focus.close_screens_and_select_entry(last.agent)
-            focus.enter_terminal(full_screen=last.full_screen, origin=last.origin)
+            # The key that left the terminal was pressed again at once, so it is meant for the agent.
+            focus.close_screens_and_select_entry(last_exit.agent)
+            focus.enter_terminal(full_screen=last_exit.full_screen, origin=last_exit.origin)
             self._view.send_input(reserved_key)
         elif reserved_key and focus.agent and self._screen.is_active:
             if focus.is_typing_into_agent:
                 self._exit = _LeaveTerminalKeyPress(
-                    reserved_key, at, focus.agent, self._cockpit.full_screen, focus.origin
+                    reserved_key, typed_at, focus.agent, self._cockpit.full_screen, focus.origin
                 )
             focus.leave_terminal()
         elif focus.is_typing_into_agent:
             if key is not None:
                 self._view.send_input(key)
-        elif at < focus.ignores_keys_until:
-            focus.ignores_keys_until = 0.0 if reserved_key else max(focus.ignores_keys_until, at + guards.PAUSE_SECS)
+        elif typed_at < focus.ignores_keys_until:
+            # Each ignored key extends the pause, since the user is still typing. One of the dashboard's own keys ends
+            # it.
+            focus.ignores_keys_until = (
+                0.0 if reserved_key else max(focus.ignores_keys_until, typed_at + guards.PAUSE_SECS)
+            )
         else:
             return False
         return True

@@ -7,6 +7,9 @@ If the entries do not fit, the list saves space in this order:
 
 A collapsed group is one row that counts the hidden entries. Agents that need the user collapse last, and stay on top
 while the rest scrolls.
+
+Below, an "entry" is one agent or task, a "row" is one row of the screen, and a "need" is the entry of an agent that
+needs the user. An entry is passed in as its first row, and is then expanded to as many rows as it gets.
 """
 
 from __future__ import annotations
@@ -21,20 +24,40 @@ from sot_tui.fleet.overview import AgentListSection
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-BELOW_FROM, BESIDE_FROM = 60, 120
+BELOW_FROM = 60
+BESIDE_FROM = 120
 """Minimum window widths for placing the terminal below the list, and beside it."""
 PANEL_ROWS = 6
-_LIST_CELLS, _TERMINAL_CELLS = (38, 78), 120
-_TALL_ROWS, _PANEL_FROM = 36, 50
-_MIN_TERMINAL_SIZE = (20, 5)
+_MIN_LIST_WIDTH = 38
+_MAX_LIST_WIDTH = 78
+_TERMINAL_WIDTH = 120
+"""The list grows beyond its minimum width only once the terminal beside it is this wide."""
+_DIVIDER_WIDTH = 2
+_TALL_FROM = 36
+"""The minimum window height for typing in a terminal below the list."""
+_PANEL_FROM = 50
+_MIN_TERMINAL_WIDTH = 20
+_MIN_TERMINAL_HEIGHT = 5
 """The minimum terminal size. Agents draw nothing useful in less."""
+_PANE_HEADER_ROWS = 1
+_FRAME_ROWS = 4
+"""The rows that a short window keeps for its bars and the pane's header, before it halves the rest."""
+_ROWS_KEPT_FROM_NEEDS = 9
+"""The rows of a short window that the list does not grow into, however many agents need the user."""
+_HEADING_ROWS = 3
+"""The rows that a short window's list gets besides one for each entry."""
 _SCROLLED_ROWS = 3
+"""The fewest rows in which a list can scroll: an entry, with a count of the hidden ones above and below it."""
 MAX_SUMMARY_ROWS = 3
 """The maximum number of rows for a need's summary."""
-_TEXT_PANE_CELLS = 56
+_TEXT_PANE_CELLS = 50
 """The width that a pane without a terminal keeps."""
-_ROW_LIMITS = ((4, 2, 2), (4, 2, 1), (2, 2, 1))
-"""Maximum rows per entry in each section while groups are separated by blank rows. The most generous comes first."""
+_PHASE_HEADINGS = {
+    AgentListSection.NEEDS: "Needs you",
+    AgentListSection.REVIEW: "To review",
+    AgentListSection.ACCEPTED: "Accepted",
+}
+"""The sections that the top bar counts."""
 
 
 class ListAndPaneLayout(NamedTuple):
@@ -56,40 +79,46 @@ class ListAndPaneLayout(NamedTuple):
         is_low = self.kind == "below" and not self.has_typing_room
         return self._replace(list_cells=min(self.list_cells, _SCROLLED_ROWS)) if is_low else self
 
-    def with_wider_list(self, wanted: int, width: int, *, shows_terminal: bool) -> ListAndPaneLayout:
-        """Give the list up to `wanted` cells. Beside a terminal it takes no more than in the narrowest window."""
-        limit = min((BESIDE_FROM if shows_terminal else width) - 2 - _TEXT_PANE_CELLS, width * 3 // 5)
-        return self._replace(list_cells=max(self.list_cells, min(wanted, limit))) if self.kind == "beside" else self
+    def with_wider_list(self, width: int) -> ListAndPaneLayout:
+        """Give the list the room that a pane without a terminal can spare."""
+        cells = min(width - _DIVIDER_WIDTH - _TEXT_PANE_CELLS, _MAX_LIST_WIDTH)
+        return self._replace(list_cells=max(self.list_cells, cells)) if self.kind == "beside" else self
 
     def with_room_for_edit(self, rows: int, height: int) -> ListAndPaneLayout:
         """Shrink a short window's list, if an edit of `rows` rows then fits in the `height` that they share."""
-        cells = height - 1 - rows  # one row is the pane's header
+        cells = height - _PANE_HEADER_ROWS - rows
         return self._replace(list_cells=cells) if _SCROLLED_ROWS <= cells < self.list_cells else self
 
     def get_focused_terminal_size(self, width: int, height: int) -> tuple[int, int]:
         """Return the (columns, rows) of a focused agent terminal, given the area that it shares with the list."""
         if self.kind == "beside":
-            width, height = width - self.list_cells - 2, height - PANEL_ROWS * self.panel
+            width = width - self.list_cells - _DIVIDER_WIDTH
+            if self.panel:
+                height -= PANEL_ROWS
         elif self.kind == "below" and self.has_typing_room:
-            width, height = width - 1, height - self.list_cells
-        return max(_MIN_TERMINAL_SIZE[0], width), max(_MIN_TERMINAL_SIZE[1], height - 1)  # one row is the pane's header
+            width = width - 1
+            height = height - self.list_cells
+        return max(_MIN_TERMINAL_WIDTH, width), max(_MIN_TERMINAL_HEIGHT, height - _PANE_HEADER_ROWS)
 
 
-def choose_window_split(width: int, height: int, lines: int, needs: int) -> ListAndPaneLayout:
+def choose_window_split(width: int, height: int, entry_count: int, need_count: int) -> ListAndPaneLayout:
     """Decide how to divide the window between the agent list and the terminal pane.
 
-    `lines` is the number of list entries, and `needs` the number of agents waiting for the user. In a short window, the
-    terminal pane shrinks so that the list can show the waiting agents.
+    In a short window, the terminal pane shrinks so that the list can show the agents that need the user.
     """
     if width >= BESIDE_FROM:
-        cells = max(_LIST_CELLS[0], min(_LIST_CELLS[1], width - _TERMINAL_CELLS - 2))
-        return ListAndPaneLayout("beside", cells, panel=height >= _PANEL_FROM and cells >= BELOW_FROM)
+        spare_width = width - _TERMINAL_WIDTH - _DIVIDER_WIDTH
+        list_width = max(_MIN_LIST_WIDTH, min(_MAX_LIST_WIDTH, spare_width))
+        return ListAndPaneLayout("beside", list_width, panel=height >= _PANEL_FROM and list_width >= BELOW_FROM)
     if width < BELOW_FROM:
         return ListAndPaneLayout("alone", has_typing_room=False)
-    if height >= _TALL_ROWS:
+    if height >= _TALL_FROM:
         return ListAndPaneLayout("below", height * 2 // 5)
-    max_rows = max((height - 4) // 2, min(needs + _SCROLLED_ROWS, height - 9))
-    return ListAndPaneLayout("below", max(1, min(lines + 3, max_rows)), has_typing_room=False)
+    half_height = (height - _FRAME_ROWS) // 2
+    height_for_needs = min(need_count + _SCROLLED_ROWS, height - _ROWS_KEPT_FROM_NEEDS)
+    max_height = max(half_height, height_for_needs)
+    list_height = min(entry_count + _HEADING_ROWS, max_height)
+    return ListAndPaneLayout("below", max(1, list_height), has_typing_room=False)
 
 
 class ListRowKind(Enum):
@@ -99,10 +128,13 @@ class ListRowKind(Enum):
     HEADING = auto()
     PROJECT = auto()
     LINE = auto()
+    """An entry that has a single row."""
     FIRST = auto()
+    """The first row of an entry that has several."""
     SECOND = auto()
     """Any row of an entry after its first."""
     FOLD = auto()
+    """A count of hidden entries."""
 
 
 class AgentListRow(NamedTuple):
@@ -122,48 +154,81 @@ class AgentListRow(NamedTuple):
 
 EMPTY = AgentListRow(ListRowKind.EMPTY)
 _HEADINGS = (ListRowKind.HEADING, ListRowKind.PROJECT)
-_LIMIT_INDEX = {AgentListSection.NEEDS: 0, AgentListSection.WORKING: 1}
-"""A section's place in `_ROW_LIMITS`. The others share the last."""
+
+
+class _RowLimits(NamedTuple):
+    """The most rows that one entry may have, by its section."""
+
+    needs: int
+    working: int
+    others: int
+
+    def for_section(self, section: AgentListSection) -> int:
+        if section is AgentListSection.NEEDS:
+            return self.needs
+        return self.working if section is AgentListSection.WORKING else self.others
+
+
+_ALL_TALL = _RowLimits(needs=4, working=2, others=2)
+_ACTIVE_TALL = _RowLimits(needs=4, working=2, others=1)
+_ACTIVE_TWO_ROWS = _RowLimits(needs=2, working=2, others=1)
+_NEEDS_TALL = _RowLimits(needs=4, working=1, others=1)
+_NEEDS_TWO_ROWS = _RowLimits(needs=2, working=1, others=1)
+_ALL_ONE_ROW = _RowLimits(needs=1, working=1, others=1)
 
 
 def _find_tallest_layout_that_fits(sections: Sequence[list[AgentListRow]], height: int) -> list[AgentListRow]:
     """Lay out all entries in `height` rows, giving them as many extra rows and blank separators as fit."""
-    for limits in _ROW_LIMITS:
-        if len(slots := _flatten_sections_with_row_limits(sections, limits, spaced=True)) < height:
-            return slots
-    needs, unmerged, working, *rest = sections
-    if any(line.rows > 1 for line in working):
-        groups = (
-            _flatten_sections_with_row_limits([needs], [2], spaced=False),
-            _flatten_sections_with_row_limits([unmerged, working, *rest], [2, 2, 1], spaced=False),
-        )
-        if len(slots := [slot for group in groups if group for slot in (EMPTY, *group)]) <= height:
-            return slots
-    if len(slots := _flatten_sections_with_row_limits(sections, (4, 1, 1), spaced=True)) < height:
-        return slots
-    compact = _flatten_sections_with_row_limits(sections, (2, 1, 1), spaced=False)
-    limits = (2, 1, 1) if len(compact) <= height else (1, 1, 1)
-    spaced = _flatten_sections_with_row_limits(sections, limits, spaced=True)
-    return spaced if len(spaced) < height else _flatten_sections_with_row_limits(sections, limits, spaced=False)
+    # Each attempt is tighter than the one before, in the order that the module's docstring gives.
+    for limits in (_ALL_TALL, _ACTIVE_TALL, _ACTIVE_TWO_ROWS):
+        rows = _expand_entries(sections, limits, spaced=True)
+        if len(rows) < height:
+            return rows
+    if any(entry.rows > 1 for entry in sections[AgentListSection.WORKING]):
+        rows = _expand_entries_in_two_groups(sections)
+        if len(rows) <= height:
+            return rows
+    rows = _expand_entries(sections, _NEEDS_TALL, spaced=True)
+    if len(rows) < height:
+        return rows
+    compact = _expand_entries(sections, _NEEDS_TWO_ROWS, spaced=False)
+    limits = _NEEDS_TWO_ROWS if len(compact) <= height else _ALL_ONE_ROW
+    rows = _expand_entries(sections, limits, spaced=True)
+    return rows if len(rows) < height else _expand_entries(sections, limits, spaced=False)
 
 
-def _flatten_sections_with_row_limits(
-    sections: Sequence[list[AgentListRow]], limits: Sequence[int], *, spaced: bool
-) -> list[AgentListRow]:
-    slots: list[AgentListRow] = []
+def _expand_entries_in_two_groups(sections: Sequence[list[AgentListRow]]) -> list[AgentListRow]:
+    """Return the rows of all sections, with a blank row only above the needs and above the rest."""
+    needs, *rest = sections
+    rows = []
+    for group in ([needs], rest):
+        group_rows = _expand_entries(group, _ACTIVE_TWO_ROWS, spaced=False)
+        if group_rows:
+            rows += [EMPTY, *group_rows]
+    return rows
+
+
+def _expand_entries(sections: Sequence[list[AgentListRow]], limits: _RowLimits, *, spaced: bool) -> list[AgentListRow]:
+    """Return the rows of all sections, with each entry expanded to as many rows as it wants and `limits` allows.
+
+    With `spaced`, blank rows separate the groups.
+    """
+    rows: list[AgentListRow] = []
     for section in sections:
-        for at, line in enumerate(section):
-            rows = min(line.rows, limits[_LIMIT_INDEX.get(line.section, -1)])
-            is_apart = at == 0 or (
-                slots[-1].kind not in _HEADINGS
-                and line.section is AgentListSection.NEEDS
-                and (max(rows, slots[-1].rows) > 1 or line.kind is ListRowKind.PROJECT)
-            )
-            if spaced and is_apart:
-                slots.append(EMPTY)
-            slots.append(line._replace(kind=ListRowKind.FIRST if rows > 1 else line.kind, rows=rows))
-            slots += (line._replace(kind=ListRowKind.SECOND, rows=rows, part=part) for part in range(1, rows))
-    return slots
+        for index, entry in enumerate(section):
+            height = min(entry.rows, limits.for_section(entry.section))
+            if spaced and (index == 0 or _wants_blank_row_above(entry, height, rows[-1])):
+                rows.append(EMPTY)
+            rows.append(entry._replace(kind=ListRowKind.FIRST if height > 1 else entry.kind, rows=height))
+            rows += (entry._replace(kind=ListRowKind.SECOND, rows=height, part=part) for part in range(1, height))
+    return rows
+
+
+def _wants_blank_row_above(entry: AgentListRow, height: int, above: AgentListRow) -> bool:
+    """Within a section, only the needs are spaced: before a project's name, and around an entry of several rows."""
+    if above.kind in _HEADINGS or entry.section is not AgentListSection.NEEDS:
+        return False
+    return height > 1 or above.rows > 1 or entry.kind is ListRowKind.PROJECT
 
 
 class AgentListRowArranger:
@@ -176,63 +241,87 @@ class AgentListRowArranger:
         self.held: frozenset[str] = frozenset()
         """The keys of the entries that stay in their old section while the user marks agents."""
 
-    def arrange_rows(self, lines: Sequence[AgentListRow], height: int, selected: str | None) -> list[AgentListRow]:
+    def arrange_rows(self, entries: Sequence[AgentListRow], height: int, selected: str | None) -> list[AgentListRow]:
         """Return the rows of the list to display: at most `height` of them, always including the selected entry."""
         needs, *others = (
-            self._add_headings([line for line in lines if line.section is one]) for one in AgentListSection
+            self._add_headings([entry for entry in entries if entry.section is section]) for section in AgentListSection
         )
-        rest = [line for part in others for line in part]
+        rest = [row for section in others for row in section]
+        # The top bar's count is heading enough, unless it also counts other sections.
+        has_phases = any(row.section in _PHASE_HEADINGS for row in rest)
+        if needs and has_phases and len(needs) + len(rest) < height:
+            heading = _PHASE_HEADINGS[AgentListSection.NEEDS]
+            needs.insert(0, AgentListRow(ListRowKind.HEADING, AgentListSection.NEEDS, text=heading))
         if len(needs) + len(rest) <= height:
             return _find_tallest_layout_that_fits((needs, *others), height)
+        # The list must scroll. With the cursor on an agent that needs the user, it scrolls as a whole. Otherwise those
+        # agents stay on top and the rest scrolls below them.
         if any(need.key == selected for need in needs):
             self._tops["rest"] = 0
             return self._choose_visible_rows("needs", needs + rest, height, selected)
         self._tops["needs"] = 0
-        pinned = self._choose_visible_rows("needs", needs, max(min(1, height - 1), height - _SCROLLED_ROWS), None)
+        min_pinned_height = min(1, height - 1)  # one row, unless that would leave none for the selected entry
+        pinned = self._choose_visible_rows("needs", needs, max(min_pinned_height, height - _SCROLLED_ROWS), None)
         return pinned + self._choose_visible_rows("rest", rest, height - len(pinned), selected)
 
-    def _add_headings(self, lines: Sequence[AgentListRow]) -> list[AgentListRow]:
+    def _add_headings(self, entries: Sequence[AgentListRow]) -> list[AgentListRow]:
+        """Add a section's heading and its project names. `arrange_rows` decides whether the needs get a heading."""
         rows = []
-        if lines and lines[0].section is not AgentListSection.NEEDS and (text := self._format_heading(lines)):
-            rows.append(AgentListRow(ListRowKind.HEADING, lines[0].section, text=text))
-        for line in lines:
-            if line.text:
-                rows.append(AgentListRow(ListRowKind.PROJECT, line.section, text=line.text))
-            rows.append(line)
+        if entries and entries[0].section is not AgentListSection.NEEDS:
+            text = self._format_heading(entries)
+            if text:
+                rows.append(AgentListRow(ListRowKind.HEADING, entries[0].section, text=text))
+        for entry in entries:
+            if entry.text:
+                rows.append(AgentListRow(ListRowKind.PROJECT, entry.section, text=entry.text))
+            rows.append(entry)
         return rows
 
-    def _format_heading(self, lines: Sequence[AgentListRow]) -> str:
-        """Count a section's agents, as in "2 working". Those that no longer belong in it are counted separately."""
-        held = sum(line.key in self.held for line in lines)
-        count = sum(line.key != self.uncounted for line in lines) - held
-        parts = [f"{count} {lines[0].section.label}"] if count > 0 else []
-        return " · ".join(parts + [f"{held} held while you mark"] * bool(held))
+    def _format_heading(self, entries: Sequence[AgentListRow]) -> str:
+        """Name a section, as in "2 working". The agents that no longer belong in it are counted separately."""
+        held = sum(entry.key in self.held for entry in entries)
+        count = sum(entry.key != self.uncounted for entry in entries) - held
+        section = entries[0].section
+        parts = [_PHASE_HEADINGS.get(section, f"{count} {section.label}")] if count > 0 else []
+        if held:
+            parts.append(f"{held} held while you mark")
+        return " · ".join(parts)
 
     def _choose_visible_rows(
-        self, part: str, slots: list[AgentListRow], room: int, selected: str | None
+        self, part: str, rows: list[AgentListRow], room: int, selected: str | None
     ) -> list[AgentListRow]:
-        if len(slots) <= room or room <= 0:
-            return slots[: max(0, room)]
-        at = next((at for at, slot in enumerate(slots) if slot.key and slot.key == selected), 0)
+        """Return the rows that are scrolled into view, at most `room`. `part` names the scroll position to update."""
+        if len(rows) <= room or room <= 0:
+            return rows[: max(0, room)]
+        selected_at = next((index for index, row in enumerate(rows) if row.key and row.key == selected), 0)
         if room < _SCROLLED_ROWS and selected is not None:
-            return slots[at : at + room]
-        top = self._tops[part] = max(0, min(max(self._tops[part], at - room + 2), at - 1, len(slots) - room))
-        shown = slots[top : top + room]
+            return rows[selected_at : selected_at + room]
+        # Scroll as little as possible, but keep the selection off the first and last rows, which count hidden entries.
+        top = max(self._tops[part], selected_at - room + 2)
+        top = max(0, min(top, selected_at - 1, len(rows) - room))
+        self._tops[part] = top
+        shown = rows[top : top + room]
         if top:
-            shown[0] = self._build_hidden_entry_count_row(slots[top::-1], "↑")
-        if top + room < len(slots):
-            last = room - 1 - (room > 1 and shown[-2].kind in _HEADINGS)  # never show a heading without an entry
-            shown[last:] = [self._build_hidden_entry_count_row(slots[top + last :], "↓")]
+            shown[0] = self._build_hidden_entry_count_row(rows[top::-1], "↑")
+        if top + room < len(rows):
+            last = room - 1
+            if room > 1 and shown[-2].kind in _HEADINGS:  # never show a heading without an entry
+                last -= 1
+            shown[last:] = [self._build_hidden_entry_count_row(rows[top + last :], "↓")]
         return shown
 
     def _build_hidden_entry_count_row(self, hidden: list[AgentListRow], arrow: str) -> AgentListRow:
-        counts = Counter(slot.section for slot in hidden if slot.key and slot.key != self.uncounted)
+        """Return a row such as "3 more working ↓". `hidden` starts with the row nearest to the visible ones."""
+        counts = Counter(row.section for row in hidden if row.key and row.key != self.uncounted)
         parts = []
         for section, count in sorted(counts.items()):
+            # "More" is for the section that is cut in the middle. A hidden part that starts with a heading is whole.
             more = "more " if section is hidden[0].section and hidden[0].key else ""
-            label = f"need{'s' * (count == 1)} you" if section is AgentListSection.NEEDS else section.label
+            label = section.label
+            if section is AgentListSection.NEEDS:
+                label = "needs you" if count == 1 else "need you"
             parts.append(f"{count} {more}{label}")
-        nearest = next((slot.key for slot in hidden if slot.key), "")
+        nearest = next((row.key for row in hidden if row.key), "")
         return AgentListRow(
             ListRowKind.FOLD,
             min(counts, default=AgentListSection.QUIET),

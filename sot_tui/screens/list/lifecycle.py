@@ -29,7 +29,8 @@ async def start_agent(
 ) -> None:
     """Open the "Start an agent" form, preset to the selected agent's project. Then select the new agent."""
     dialog = StartAgentDialog(*choose_start_folder(screen.window_state, selection, machine), size)
-    if started := await screen.push_screen_and_await_result(dialog):
+    started = await screen.push_screen_and_await_result(dialog)
+    if started:
         selection.select_entry(dialog.window_state.prefix_key_with_machine(started))
 
 
@@ -37,14 +38,17 @@ async def open_shell(
     window_state: WindowState, selection: AgentSelection, focus: TerminalFocusController, size: tuple[int, int]
 ) -> None:
     """Open a shell in the selected agent's folder, and focus it."""
-    agent, origin = selection.get_selected_entry_or_raise().agent, TerminalLeaveDestination(line=selection.identity)
+    agent = selection.get_selected_entry_or_raise().agent
+    origin = TerminalLeaveDestination(line=selection.identity)
     row = agent.row
+    # From a side shell, the new shell opens beside the same agent.
     beside = (row.beside or row.id) if row else agent.work_folder
     outcome = await window_state.client.run_command(OpenShell(beside, size))
     if outcome.good and await window_state.wait_until_terminal_listed(outcome.row):
         focus.close_screens_and_select_entry(window_state.prefix_key_with_machine(make_terminal_agent_id(outcome.row)))
         focus.enter_terminal(origin=origin)
     else:
+        # What the user typed ahead was meant for the shell, and must not act on the list.
         focus.ignore_keys_until_typing_stops()
         window_state.show_error(outcome.sentence)
 
@@ -57,7 +61,8 @@ async def restart_ended_agent(
     `size` is called afterwards for the terminal size, because the window may be resized during the confirmation.
     """
     window_state = screen.window_state.machine_state_for_entry(line)
-    if row := line.agent.row:
+    row = line.agent.row
+    if row:
         command = await window_state.client.run_command(GetResumeCommand(row.id))
         facts = (
             ("Command", command.text),

@@ -5,16 +5,17 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
+from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import ChangeAccount, ContinueStoppedAgents, InterruptTurn, ListFolders, PlanHandOver
 from sot_tui.fleet import usage
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.stopped_agents import (
     list_agents_at_same_usage_limit,
     list_local_interrupted_agents,
+    list_local_logged_out_agents,
     list_local_usage_limited_agents,
 )
 from sot_tui.fleet.values import State
-from sot_tui.screens import show
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.hand_over import HandOverDialog, Target
 from sot_tui.screens.list import wording
@@ -32,29 +33,30 @@ async def interrupt_agent(screen: BaseScreen[None], line: AgentListEntry) -> Non
 
 
 async def continue_stopped_agents(screen: BaseScreen[None], line: AgentListEntry | None, identity: str) -> None:
-    """Tell agents that were interrupted, or stopped by a usage limit, to continue.
+    """Tell agents that were interrupted, or stopped by a usage limit or an expired login, to continue.
 
     If the selected agent was interrupted or met a passing error, only it is told. Otherwise all agents that can
-    continue are told. The user must confirm that if any was interrupted. Before a limit resets, they choose who
+    continue are told. That needs confirmation if any was interrupted. Before a limit resets, the user chooses who
     continues then.
     """
     window_state = screen.window_state.machine_state_for_entry(line)
     now = window_state.now()
     limited = list_local_usage_limited_agents(window_state.fleet, now)
+    logged_out = list_local_logged_out_agents(window_state.fleet, now)
     only = window_state.split_key_into_machine_state_and_key(identity)[1]
     has_failed = line and line.state is State.ERROR and line.agent.status(now).is_temporary_stop
     if line and (has_failed or wording.was_agent_turn_interrupted(window_state.fleet, line, now)):
         await window_state.run_and_report(ContinueStoppedAgents(only=only), f"Told {line.caption} to continue")
     elif interrupted := list_local_interrupted_agents(window_state.fleet, now):
         ready = [agent for agent in limited if agent.status(now).until <= now]
-        groups = (("Interrupted", interrupted), ("Limit reset", ready))
+        groups = (("Interrupted", interrupted), ("Limit reset", ready), ("Were logged out", logged_out))
         names = tuple(
             (label, window_state.format_agent_names(agent.id for agent in group)) for label, group in groups if group
         )
-        question = f"Continue {show.pluralize(len(interrupted) + len(ready), 'agent')}?"
+        question = f"Continue {pluralize(len(interrupted) + len(ready) + len(logged_out), 'agent')}?"
         if await screen.push_screen_and_await_result(ConfirmDialog(window_state, question, names, "Continue")):
             await window_state.run_and_report(ContinueStoppedAgents())
-    elif limited and all(agent.status(now).until > now for agent in limited):
+    elif limited and not logged_out and all(agent.status(now).until > now for agent in limited):
         await _continue_before_reset(screen, window_state, line, limited)
     else:
         await window_state.run_and_report(ContinueStoppedAgents())
@@ -65,25 +67,30 @@ async def _continue_before_reset(
 ) -> None:
     """Offer to continue at the reset. Once that is arranged, or refused by an older engine, offer to try now."""
     now = window_state.now()
-    resets = (
-        "Resets",
-        ", ".join(dict.fromkeys(usage.format_local_time(agent.status(now).until, now) for agent in limited)),
-    )
-    if unplanned := [agent.id for agent in limited if not agent.queue.continuation]:
-        only = line.agent.id if line and unplanned[1:] and line.agent.id in unplanned else ""
+    reset_times = dict.fromkeys(usage.format_local_time(agent.status(now).until, now) for agent in limited)
+    resets = ("Resets", ", ".join(reset_times))
+    unplanned = [agent.id for agent in limited if not agent.queue.continuation]
+    if unplanned:
+        # If the selected agent is one of several, the second button arranges it for that agent alone. Otherwise the
+        # second button tries at once.
+        only = line.agent.id if line and len(unplanned) > 1 and line.agent.id in unplanned else ""
         facts = (resets, ("Stopped", window_state.format_agent_names(unplanned)))
         verbs = (f"All {len(unplanned)}", "Only this") if only else ("Continue", "Try now")
         dialog = ConfirmDialog(window_state, "Continue when the limit resets?", facts, *verbs, focus_confirm=True)
-        if not (choice := await screen.push_screen_and_await_result(dialog)):
+        choice = await screen.push_screen_and_await_result(dialog)
+        if not choice:
             return
-        command = ContinueStoppedAgents(at_reset=True)
-        if choice != 1:
-            command = ContinueStoppedAgents(only=only, at_reset=True) if only else ContinueStoppedAgents(early=True)
+        if choice == 1:
+            command = ContinueStoppedAgents(at_reset=True)
+        elif only:
+            command = ContinueStoppedAgents(only=only, at_reset=True)
+        else:
+            command = ContinueStoppedAgents(early=True)
         outcome = await window_state.client.run_command(command)
         window_state.show_command_result(outcome)
         if outcome.good:
             return
-    facts = (resets, ("Stopped", show.pluralize(len(limited), "agent")))
+    facts = (resets, ("Stopped", pluralize(len(limited), "agent")))
     dialog = ConfirmDialog(window_state, "The limit has not reset yet. Try anyway?", facts, "Continue")
     if await screen.push_screen_and_await_result(dialog):
         await window_state.run_and_report(ContinueStoppedAgents(early=True))
@@ -98,7 +105,8 @@ async def change_agent_account(screen: BaseScreen[None], line: AgentListEntry, i
     accounts = listed if len(listed) > 1 and line.agent.workspace_id not in machine.fleet.hand_overs else ()
 
     async def choose() -> None:
-        if target := await screen.push_screen_and_await_result(HandOverDialog(machine, line, plan, accounts)):
+        target = await screen.push_screen_and_await_result(HandOverDialog(machine, line, plan, accounts))
+        if target:
             await _move_agents_to_account(screen, line, identity, target)
 
     if accounts or plan.successors:  # use a second worker, because keys wait for this one and a move is slow

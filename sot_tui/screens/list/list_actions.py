@@ -6,6 +6,7 @@ from functools import partialmethod
 from typing import TYPE_CHECKING
 
 from sot_tui.screens.base_screen import OPENING, ActionGroup, BaseScreen
+from sot_tui.screens.list import accepted
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -16,6 +17,8 @@ if TYPE_CHECKING:
 
 
 class ListActions(ActionGroup):
+    """Runs the main screen's actions on the list. `go_to` selects the entry with the given identity."""
+
     def __init__(
         self,
         screen: BaseScreen[None],
@@ -25,7 +28,10 @@ class ListActions(ActionGroup):
         go_to: Callable[[str], None],
     ) -> None:
         super().__init__(screen)
-        self._selection, self._seen, self._availability, self._go_to = selection, seen, availability, go_to
+        self._selection = selection
+        self._seen = seen
+        self._availability = availability
+        self._go_to = go_to
 
     def action_next_waiting(self) -> None:
         self._go_to(self._selection.step_to_next_waiting_agent(shown_only=True))
@@ -41,6 +47,11 @@ class ListActions(ActionGroup):
         self._seen.mark_seen(self._selection.get_selected_entry_or_raise())
 
     def action_undo(self) -> None:
+        """Reopen the selected task if it was rejected. Otherwise undo the last "mark as seen"."""
+        line = self._selection.selected_entry
+        if line and accepted.is_rejected(line):
+            self._screen.start_worker(lambda: accepted.take_back(self.window_state, line))
+            return
         identity = self._seen.undo_last_mark_seen()
         self._selection.lines.allow_immediate_reordering()
         self._go_to(identity)

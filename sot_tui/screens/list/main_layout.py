@@ -8,6 +8,8 @@ from textual.containers import Vertical
 from textual.content import Content
 
 from sot_tui.engine.client import RefreshGitStatus
+from sot_tui.fleet.identity_cache import cache_last_result
+from sot_tui.fleet.overview import AgentListEntry, AgentListSection, AgentListSnapshot
 from sot_tui.fleet.values import RegistryReadStatus, State
 from sot_tui.screens import show
 from sot_tui.screens.changes import status_text
@@ -16,13 +18,30 @@ from sot_tui.screens.machines.outage import describe_machines_with_stale_data
 from sot_tui.screens.requests.questions import find_reported_question
 
 if TYPE_CHECKING:
-    from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.list.selection import AgentSelection
     from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary
     from sot_tui.screens.terminal.pane import AgentPane
 
 _KINDS = ("beside", "below", "alone", "whole")
+
+
+@cache_last_result
+def _is_mostly_tasks(agents: AgentListSnapshot) -> bool:
+    tasks = 0
+    terminals = 0
+    for line in agents.entries.values():
+        if line.has_result or line.agent.planned or line.agent.started:
+            tasks += 1
+        elif line.agent.row:
+            terminals += 1
+    return tasks > terminals
+
+
+@cache_last_result
+def _count_waiting_lines(agents: AgentListSnapshot) -> int:
+    lines = (line for line in agents.entries.values() if not line.agent.is_user)
+    return sum(line.sort_key.section <= AgentListSection.ACCEPTED for line in lines)
 
 
 class AgentListScreenLayout:
@@ -35,8 +54,11 @@ class AgentListScreenLayout:
         pane: AgentPane,
         prompt_bar: PromptBoxWithQueueSummary,
     ) -> None:
-        self._screen, self._window_state, self._selection = screen, screen.window_state, selection
-        self.pane, self.prompt_bar = pane, prompt_bar
+        self._screen = screen
+        self._window_state = screen.window_state
+        self._selection = selection
+        self.pane = pane
+        self.prompt_bar = prompt_bar
         self.full_screen = False
         self._selected_folder = ("", "")
 
@@ -48,22 +70,27 @@ class AgentListScreenLayout:
         shape = self.list_and_pane_layout
         self.pane.set_class(shape.kind == "beside", "beside", update=False)
         side = show.NonPaintingContainer(self.pane, self.prompt_bar, id="side")
-        return show.NonPaintingContainer(
-            self._selection.lines, side, id="cockpit", classes=shape.kind + " panel" * shape.panel
-        )
+        classes = f"{shape.kind} panel" if shape.panel else shape.kind
+        return show.NonPaintingContainer(self._selection.lines, side, id="cockpit", classes=classes)
 
     @property
     def list_and_pane_layout(self) -> layout.ListAndPaneLayout:
         """The current division of the window between list and pane."""
-        glance, line, size = self._window_state.all_agents, self._selection.selected_entry, self._screen.app.size
-        needs = 0 if line and line.state is State.BLOCKED else glance.needs  # a question needs the space more
+        agents = self._window_state.all_agents
+        line = self._selection.selected_entry
+        size = self._screen.app.size
+        # Seen or not, a task that waits counts, so that looking does not move the divider. A question needs the space.
+        is_asking = line is not None and line.state is State.BLOCKED
+        needs = 0 if is_asking else _count_waiting_lines(agents)
         shape = (
             layout.ListAndPaneLayout("whole")
             if self.full_screen
-            else layout.choose_window_split(*size, len(glance.entries), needs)
+            else layout.choose_window_split(*size, len(agents.entries), needs)
         )
         if line and line.state is State.BLOCKED and shape.kind == "below" and not shape.has_typing_room:
-            other_rows = 3 + self._selection.filter.display + bool(line.agent.queue.prompts)
+            other_rows = 3 + self._count_filter_rows()
+            if line.agent.queue.prompts:
+                other_rows += 1
             shape = shape.with_room_for_edit(self._count_rows_of_edit(line, size.width - 1), size.height - other_rows)
         return shape.with_room_for_prompt_box() if self.prompt_bar.draft_being_edited else shape
 
@@ -85,7 +112,10 @@ class AgentListScreenLayout:
 
     def count_covered_rows(self) -> int:
         """Return how many rows the banners and the list's filter take at the moment."""
-        return self._screen.get_cached_child("banners", Vertical).outer_size.height + self._selection.filter.display
+        return self._screen.get_cached_child("banners", Vertical).outer_size.height + self._count_filter_rows()
+
+    def _count_filter_rows(self) -> int:
+        return 1 if self._selection.filter.display else 0
 
     def _refresh_git_status_of_selected_agent(self, line: AgentListEntry | None) -> None:
         """When the selection moves to an agent in another folder, ask the engine to refresh that folder's git status.
@@ -94,33 +124,33 @@ class AgentListScreenLayout:
         """
         machine = self._window_state.machine_state_for_entry(line)
         folder = status_text.find_agent_folder(line) if machine.fleet.git else ""
-        previous, self._selected_folder = self._selected_folder, (machine.machine, folder)
+        previous = self._selected_folder
+        self._selected_folder = (machine.machine, folder)
         if folder and previous != self._selected_folder:
             self._screen.start_worker(lambda: machine.client.run_command(RefreshGitStatus(folder)))
 
     def _widen_list_if_pane_needs_less(
         self, shape: layout.ListAndPaneLayout, line: AgentListEntry | None
     ) -> layout.ListAndPaneLayout:
-        """Give titles the room that only a terminal needs.
+        """Give the titles of a list that is mostly tasks the room that only a terminal needs.
 
-        In a list that is mostly tasks, a terminal is cut until the user enters it, so that the width does not jump.
+        The width ignores the selection, so the divider stays put. A terminal is cut off until the user enters it.
         """
-        wanted, shows_result = self._selection.lines.wanted_width, self.pane.would_show_result(line)
-        shape = shape._replace(panel=shape.panel and not shows_result)  # it would list the files again
-        if line is None or self.pane.is_entered or wanted <= shape.list_cells:
+        # a result lists the files itself
+        shape = shape._replace(panel=shape.panel and not self.pane.would_show_result(line))
+        if line is None or self.pane.is_entered or not _is_mostly_tasks(self._window_state.all_agents):
             return shape
-        shows_terminal = line.agent.row is not None and not shows_result
-        entries = self._window_state.all_agents.entries.values()
-        terminals = sum(entry.agent.row is not None and not entry.has_result for entry in entries)
-        if shows_terminal and terminals >= sum(bool(entry.has_result or entry.agent.planned) for entry in entries):
-            return shape
-        return shape.with_wider_list(wanted, self._screen.app.size.width, shows_terminal=shows_terminal)
+        return shape.with_wider_list(self._screen.app.size.width)
 
     def apply_layout_and_show_agent(self) -> None:
         """Size the agent list and the pane beside it, and show the selected agent in that pane."""
-        window_state, pane, lines = self._window_state, self.pane, self._selection.lines
-        line, shape = self._selection.remember_entry_under_cursor(), self.list_and_pane_layout
+        window_state = self._window_state
+        pane = self.pane
+        lines = self._selection.lines
+        line = self._selection.remember_entry_under_cursor()
+        shape = self.list_and_pane_layout
         self._refresh_git_status_of_selected_agent(line)
+        # Without an agent to show, the pane explains why. An empty list shrinks to one row to make room for that.
         placeholder = Content("")
         if window_state.has_no_agents and window_state.fleet.registry.reading is RegistryReadStatus.NOT_YET:
             line = None
@@ -130,7 +160,8 @@ class AgentListScreenLayout:
                 window_state.machine_state_for_entry(None).fleet, describe_machines_with_stale_data(window_state)
             )
             shape = layout.ListAndPaneLayout("below", 1)
-            placeholder += f"\n\n{window_state.setup_hint_text}." if window_state.setup_hints else ""
+            if window_state.setup_hints:
+                placeholder += f"\n\n{window_state.setup_hint_text}."
         elif line is None:
             placeholder = wording.format_no_filter_matches_text()
             shape = layout.ListAndPaneLayout("below", 1) if shape.kind == "alone" else shape
@@ -138,7 +169,8 @@ class AgentListScreenLayout:
         classes = {kind: kind == shape.kind for kind in _KINDS} | {"panel": shape.panel}
         self._screen.get_cached_child("cockpit", show.NonPaintingContainer).update_classes(classes)
         pane.set_class(shape.kind == "beside", "beside")
-        lines.display, pane.display = shape.kind != "whole", shape.kind != "alone"
+        lines.display = shape.kind != "whole"
+        pane.display = shape.kind != "alone"
         lines.styles.width = shape.list_cells if shape.kind == "beside" else "1fr"
         lines.styles.height = shape.list_cells if shape.kind == "below" else "1fr"
         pane.show_agent(line, placeholder, watched=self._screen.is_current and pane.display)

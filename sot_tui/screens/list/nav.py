@@ -11,14 +11,12 @@ from typing import TYPE_CHECKING
 
 from textual import on
 from textual.containers import Vertical
-from textual.events import Click, DescendantFocus, Key, TextSelected
+from textual.events import DescendantFocus, Key, TextSelected
 
 from sot_tui.engine.client import CommandOutcome
-from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, find_action
 from sot_tui.screens.base_screen import BaseScreen
-from sot_tui.screens.checks.summary import format_summary_banner
 from sot_tui.screens.list import wording
 from sot_tui.screens.list.agent_actions import AgentActions
 from sot_tui.screens.list.agent_list import AgentList
@@ -55,8 +53,9 @@ if TYPE_CHECKING:
 class AgentListScreen(BaseScreen[None]):
     """The main screen, which shows the agent list. Its actions are described in `actions.TABLE`."""
 
-    WHERE = KeyContext.AGENTS
-    OFFERS = BLANK = True
+    KEY_CONTEXT = KeyContext.AGENTS
+    HIDES_UNAVAILABLE_KEYS = True
+    BLANK = True
     AUTO_FOCUS = "#fleet"
 
     def __init__(self, window_state: WindowState, connections: MachineConnections | None) -> None:
@@ -75,7 +74,8 @@ class AgentListScreen(BaseScreen[None]):
         self.router = KeyRouter(self, self.terminal, self._cockpit)
         self.answerer = QuestionAnswerer(self, self.selection, self.pane, self._is_typing_in_terminal_or_prompt)
         self._availability = ActionAvailability(self.selection, self.pane, self._seen, self.answerer)
-        self.select, self.go_to = self.selection.select_entry, self.terminal.close_screens_and_select_entry
+        self.select = self.selection.select_entry
+        self.go_to = self.terminal.close_screens_and_select_entry
         self.terminal_size = self._cockpit.get_focused_terminal_size
         self.agents = AgentActions(
             self, self.selection, self.terminal, self._availability, self.terminal_size, connections
@@ -87,9 +87,8 @@ class AgentListScreen(BaseScreen[None]):
 
     def compose(self) -> ComposeResult:
         with Vertical(id="banners"):
-            yield show.SanitizedTextWidget(id="stance-banner", classes="banner")
+            yield show.SanitizedTextWidget(id="role-banner", classes="banner")
             yield show.SanitizedTextWidget(id="registry-banner", classes="banner")
-            yield show.SanitizedTextWidget(id="summary-banner", classes="banner")
             yield StuckLockBanner(self.window_state)
         yield self.selection.filter
         yield self._cockpit.compose()
@@ -130,18 +129,20 @@ class AgentListScreen(BaseScreen[None]):
         return self.terminal.is_typing_into_agent or self.prompt_bar.draft_being_edited is not None
 
     def _get_agent_with_input_focus(self) -> AgentListEntry | None:
-        return None if self.list_has_focus() else self.prompt_bar.recipient_entry or self.selection.selected_entry
+        if self.list_has_focus():
+            return None
+        return self.prompt_bar.recipient_entry or self.selection.selected_entry
 
     # -- drawing -----------------------------------------------------------------------------------------------------
 
     def refresh_on_clock_tick(self) -> None:
         if self not in self.app.screen_stack or not self.pane.is_attached:
             return
-        fleet, now = self.window_state.fleet, self.window_state.now()
+        fleet = self.window_state.fleet
+        now = self.window_state.now()
         for name, text in (
-            ("stance", wording.format_read_only_or_away_banner(fleet)),
+            ("role", wording.format_read_only_or_away_banner(fleet)),
             ("registry", wording.format_registry_problem_banner(fleet, now)),
-            ("summary", format_summary_banner(self.window_state, self.app.size.width - 2)),
         ):
             self.get_cached_child(f"{name}-banner", show.SanitizedTextWidget).display = bool(text)
             self.set_widget_text(f"{name}-banner", text)
@@ -154,9 +155,8 @@ class AgentListScreen(BaseScreen[None]):
     on_mount = on_resize = on_screen_resume = on_screen_suspend = refresh_from_agent_snapshot
 
     def _refresh_terminal_pane(self) -> None:
-        self._cockpit.full_screen |= (
-            bool(self.terminal.agent) and not self._cockpit.list_and_pane_layout.has_typing_room
-        )
+        if self.terminal.agent and not self._cockpit.list_and_pane_layout.has_typing_room:
+            self._cockpit.full_screen = True
         self._cockpit.apply_layout_and_show_agent()
         self.get_cached_child("message", show.SanitizedTextWidget).set_class(self.pane.view.is_typing, "one-line")
         self.terminal.sync_focus_with_terminal_pane()
@@ -176,10 +176,10 @@ class AgentListScreen(BaseScreen[None]):
 
     def explain_why_action_unavailable(self, name: str) -> str:
         machine = self.selection.selected_agent_machine_state
-        is_read_only_there = machine.machine and not machine.outage and machine.fleet.stance is not EngineRole.HOST
+        is_read_only_there = machine.machine and not machine.outage and not machine.fleet.is_host
         if (
             is_read_only_there
-            and find_action(self.WHERE, name).writes
+            and find_action(self.KEY_CONTEXT, name).writes
             and not (name == "end" and self.selection.marked_entries)
         ):
             return f"{machine.machine}: {machine.fleet.stance_why}"
@@ -200,6 +200,8 @@ class AgentListScreen(BaseScreen[None]):
         return self.answerer.build_answer_key_hints()
 
     def update_key_hint_line(self) -> None:
+        if self.is_open and not self.is_current:
+            return  # it is updated when the screen is uncovered
         if not self.pane.view.is_typing or not self.is_open:
             super().update_key_hint_line()
             return
@@ -211,7 +213,7 @@ class AgentListScreen(BaseScreen[None]):
     def get_symbol_legend(self) -> tuple[tuple[str, str], ...]:
         return (
             ("┃", "The whole question is visible: the numbers answer it."),
-            ("+", "Marked or accepted."),
+            ("+", "Marked."),
             ("└", "Builds on the task above."),
             ("*", "Pinned."),
         )
@@ -247,13 +249,9 @@ class AgentListScreen(BaseScreen[None]):
         self.select(event.key)
         await self.action_act("open")
 
-    @on(Click, "#summary-banner")
-    def _review_from_summary(self) -> None:
-        self.opening.review_finished_tasks()
-
     @on(AgentList.Counted)
     def _handle_section_heading_click(self, event: AgentList.Counted) -> None:
-        self.open_view_for_clicked_counter(event.section.label)
+        self.open_view_for_clicked_counter(event.section.label.split()[-1])  # a filter's term is one word
 
     def open_view_for_clicked_counter(self, what: str) -> None:
         """Handle a click on a count: show the inbox, the machines, the drafts or one section of the agent list."""
@@ -312,7 +310,8 @@ class AgentListScreen(BaseScreen[None]):
 
     @on(TextSelected)
     def _copy_selected_conversation_text(self) -> None:
-        if text := self.pane.conversation.selected_text:
+        text = self.pane.conversation.selected_text
+        if text:
             self.copy_with_notice(text)
 
     # -- actions: terminal and conversation --------------------------------------------------------------------------
@@ -379,6 +378,7 @@ class AgentListScreen(BaseScreen[None]):
 
     def get_action_owner(self, name: str) -> object:
         owners = (self, self._listing, self._replying, self.views, self.agents)
+        # `opening` is imported on first use, so it is asked last.
         return next((owner for owner in owners if hasattr(owner, f"action_{name}")), None) or self.opening
 
     def action_compose(self) -> AwaitMount:

@@ -29,15 +29,19 @@ class OpeningActions(ActionGroup):
         go_to: Callable[[str], None],
     ) -> None:
         super().__init__(screen)
-        self._selection, self._seen = selection, seen
-        self._terminal_size, self._go_to, self._open = terminal_size, go_to, screen.app.push_screen
+        self._selection = selection
+        self._seen = seen
+        self._terminal_size = terminal_size
+        self._go_to = go_to
+        self._open = screen.app.push_screen
 
     @property
     def _machine(self) -> WindowState:
         return self._selection.selected_agent_machine_state
 
     def action_messages(self) -> None:
-        line, machine = self._selection.selected_entry, self._machine
+        line = self._selection.selected_entry
+        machine = self._machine
         self._seen.mark_seen(line, explicit=False)
         self.open_inbox(machine, line.agent.address if line else machine.fleet.operator)
 
@@ -47,12 +51,13 @@ class OpeningActions(ActionGroup):
         self._open(InboxScreen(machine, handle))
 
     def action_changes(self) -> None:
-        self._open_review(self._start_pass(), self._selection.get_selected_entry_or_raise())
-
-    def review_finished_tasks(self) -> None:
+        """Open the selected agent's work. From the user's own line, which has none, open the first task that waits."""
         review_pass = self._start_pass()
-        if first := review_pass.find_next(""):
-            self._open_review(review_pass, first)
+        line = self._selection.selected_entry
+        if line is None or line.agent.is_user:
+            line = review_pass.find_next("")
+        if line:
+            self._open_review(review_pass, line)
 
     def _start_pass(self) -> ReviewPass:
         from sot_tui.screens.changes.review_pass import ReviewPass
@@ -61,10 +66,7 @@ class OpeningActions(ActionGroup):
             self._selection.select_entry(line.identity)
             self._seen.mark_seen(line, explicit=False)
 
-        state = self.window_state
-        return ReviewPass(
-            state, filter(None, map(state.find_agent_list_entry, self._selection.lines.line_keys)), follow
-        )
+        return ReviewPass(self.window_state, lambda: self._selection.lines.line_keys, follow)
 
     def _open_review(self, review_pass: ReviewPass, line: AgentListEntry) -> None:
         from sot_tui.screens.changes.screen import ChangesScreen
@@ -74,7 +76,8 @@ class OpeningActions(ActionGroup):
     def action_review(self) -> None:
         from sot_tui.screens.changes.review_request import request_or_cancel_review
 
-        machine, line = self._machine, self._selection.get_selected_entry_or_raise()
+        machine = self._machine
+        line = self._selection.get_selected_entry_or_raise()
         self._screen.start_worker(lambda: request_or_cancel_review(self._screen, machine, line))
 
     def action_merge(self) -> None:
@@ -87,7 +90,8 @@ class OpeningActions(ActionGroup):
         from sot_tui.screens.checks.dialog import CheckDialog
         from sot_tui.screens.pulls.feedback_dialog import PullRequestFeedbackDialog
 
-        machine, line = self._machine, self._selection.get_selected_entry_or_raise()
+        machine = self._machine
+        line = self._selection.get_selected_entry_or_raise()
         dialog = PullRequestFeedbackDialog if prefers_pull_request(line, machine.now()) else CheckDialog
         self._open(dialog(machine, self._selection.identity))
 

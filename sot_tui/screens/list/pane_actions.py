@@ -26,6 +26,11 @@ if TYPE_CHECKING:
 
 
 class PaneActions(ActionGroup):
+    """Runs the main screen's actions on the pane.
+
+    Remembers whether the user has jumped to a tmux pane before, because the way back is shown only the first time.
+    """
+
     def __init__(
         self,
         screen: BaseScreen[None],
@@ -35,17 +40,24 @@ class PaneActions(ActionGroup):
         seen: SeenWorkTracker,
     ) -> None:
         super().__init__(screen)
-        self.selection, self.terminal, self.pane, self._seen = selection, terminal, pane, seen
+        self.selection = selection
+        self.terminal = terminal
+        self.pane = pane
+        self._seen = seen
         self._has_jumped = False
 
     def action_open(self, *, types: bool = True) -> None:
+        """Go to the selected agent, wherever it runs. With `types` false, its terminal opens for reading only.
+
+        An agent that has neither a terminal nor a session to go to opens its messages instead.
+        """
         from sot_tui.screens.terminal.remote_row import RemoteTerminalScreen  # noqa: PLC0415  (not in the first frame)
 
         line = self.selection.get_selected_entry_or_raise()
         if line.agent.has_remote_terminal:
             self._screen.app.push_screen(RemoteTerminalScreen(self.window_state, line.agent.address))
-        elif line.agent.row and line.agent.check and types:
-            self._enter_task(line, line.agent.row.id)
+        elif line.agent.row and line.agent.is_resting and types:
+            self._resume_and_enter(line, line.agent.row.id)
         elif line.agent.row or not types:
             self.terminal.enter_terminal(types=types)
         elif session := self.selection.selected_external_session:
@@ -56,15 +68,15 @@ class PaneActions(ActionGroup):
     def action_scroll_back(self) -> None:
         self.action_open(types=False)
 
-    action_type, action_to_terminal = action_open, action_scroll_back
+    action_type = action_open
+    action_to_terminal = action_scroll_back
 
-    def _enter_task(self, line: AgentListEntry, row: str) -> None:
+    def _resume_and_enter(self, line: AgentListEntry, row: str) -> None:
+        """Enter a resting task's terminal, and again once its agent has resumed."""
         machine = self.window_state.machine_state_for_entry(line)
 
-        async def tell_engine() -> None:
+        async def resume() -> None:
             outcome = await machine.client.run_command(EnterTask(row))
-            if not line.agent.is_resting:
-                return
             if not outcome.good:
                 machine.show_command_result(outcome)
                 return
@@ -73,10 +85,11 @@ class PaneActions(ActionGroup):
                 self.terminal.enter_terminal()
 
         self.terminal.enter_terminal()  # at once, so that no key that is meant for the agent acts on the list
-        self._screen.start_worker(tell_engine)
+        self._screen.start_worker(resume)
 
     @in_worker("jump")
     async def _jump_to_tmux_pane(self, line: AgentListEntry, session: Session) -> None:
+        """Switch to the pane of an agent that runs outside the dashboard, or say how else to reach the agent."""
         if line.state is State.ENDED:
             self.window_state.show_error(
                 f"{line.caption} has ended. Press {key_label_for('history')} to resume its conversation"
@@ -131,9 +144,9 @@ class PaneActions(ActionGroup):
 
 def explain_how_to_attach_to_session(name: str, session: Session) -> str:
     """Return a message on where a session runs, with the command to attach to it if there is one."""
-    command = session.attach or (
-        shlex.join(tmux_jump.build_tmux_attach_command(session)) if tmux_jump.has_pane(session) else ""
-    )
+    command = session.attach
+    if not command and tmux_jump.has_pane(session):
+        command = shlex.join(tmux_jump.build_tmux_attach_command(session))
     where = f"{name} runs in {session.place or session.terminal or 'another terminal'}"
     return f"{where}. To attach: {command}" if command else where
 
@@ -155,9 +168,9 @@ async def jump_to_tmux_pane(app: App[None], name: str, session: Session, *, show
         return CommandOutcome(good=False, sentence=explain_how_to_attach_to_session(name, session))
     try:
         await asyncio.to_thread(tmux_jump.select_pane, session)
-        hint = (
-            await asyncio.to_thread(tmux_jump.build_return_hint_arguments, session, os.environ) if show_way_back else []
-        )
+        hint = []
+        if show_way_back:
+            hint = await asyncio.to_thread(tmux_jump.build_return_hint_arguments, session, os.environ)
         if is_same_server:
             await asyncio.to_thread(tmux_jump.switch_client, session, hint)
         elif await editor.suspend_dashboard_and_run_program(app, tmux_jump.build_tmux_attach_command(session) + hint):

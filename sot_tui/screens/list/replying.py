@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 
 
 class ReplyActions(ActionGroup):
+    """Runs the answer keys and the reply key for the marked agents or, if none are marked, the selected one."""
+
     def __init__(
         self,
         screen: BaseScreen[None],
@@ -30,19 +32,24 @@ class ReplyActions(ActionGroup):
         prompt_bar: PromptBoxWithQueueSummary,
     ) -> None:
         super().__init__(screen)
-        self._selection, self._terminal, self._answerer, self._prompt_bar = selection, terminal, answerer, prompt_bar
+        self._selection = selection
+        self._terminal = terminal
+        self._answerer = answerer
+        self._prompt_bar = prompt_bar
 
     def action_answer(self, key: str) -> None:
         self._answerer.handle_answer_key(key)
 
     async def action_reply(self) -> None:
-        takes_words = bool(self._answerer.free_text_key_hint_label)
-        if lines := list_agents_to_prompt(self._selection, accepts_free_text=takes_words):
+        """Open the prompt box if the agents can be prompted, else the field for a free-text answer, else a message."""
+        takes_free_text = bool(self._answerer.free_text_key_hint_label)
+        lines = list_agents_to_prompt(self._selection, accepts_free_text=takes_free_text)
+        if lines:
             self._selection.stop_auto_selecting_top_entry()
             self._prompt_bar.forward_action_to_prompt_box("back")
             self._terminal.focus_list()
             await self._prompt_bar.open(get_prompt_draft(self.window_state, lines))
-        elif takes_words and not self._selection.marked_entries:
+        elif takes_free_text and not self._selection.marked_entries:
             self._answerer.open_free_text_answer()
         else:
             self._screen.app.push_screen(_make_message_dialog(self.window_state, self._selection))
@@ -59,7 +66,8 @@ def list_agents_to_prompt(selection: AgentSelection, *, accepts_free_text: bool)
 
     The result is empty if the key would instead write a message or answer a question.
     """
-    if marked := selection.marked_entries:
+    marked = selection.marked_entries
+    if marked:
         return marked if any(line.agent.accepts_prompts for line in marked) else []
     line = selection.selected_entry
     if (
@@ -78,11 +86,14 @@ def _make_message_dialog(window_state: WindowState, selection: AgentSelection) -
     """
     from sot_tui.screens.messages import compose  # noqa: PLC0415  (not in the first frame)
 
-    if marked := selection.marked_entries:
+    marked = selection.marked_entries
+    if marked:
         handles = tuple(sorted(prefix_key_with_machine(line.machine, line.agent.address) for line in marked))
         return compose.compose_to_many_recipients(window_state, handles, "They take no prompts, so this is a message")
-    line, window_state = selection.get_selected_entry_or_raise(), selection.selected_agent_machine_state
-    if question := _find_question_answerable_by_mail(window_state, line):
+    line = selection.get_selected_entry_or_raise()
+    window_state = selection.selected_agent_machine_state
+    question = _find_question_answerable_by_mail(window_state, line)
+    if question:
         return compose.make_dialog_quoting_agent_question(window_state, line.agent.address, question)
     return compose.make_compose_dialog_for_address(
         window_state, line.agent.address, "It cannot be prompted, so this is a message"

@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.base.git.check import CheckState
-from sot_tui.fleet.values import EngineRole
 
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
@@ -16,7 +15,8 @@ class SeenWorkTracker:
     """Marks agents' finished work as seen by the user, and remembers these marks so that they can be undone."""
 
     def __init__(self, screen: BaseScreen[None]) -> None:
-        self._screen, self._window_state = screen, screen.window_state
+        self._screen = screen
+        self._window_state = screen.window_state
         self._history: list[str] = []
         self._last_message = self._window_state.last_outcome
 
@@ -42,19 +42,21 @@ class SeenWorkTracker:
         engine is read-only, or if the agent runs on a different machine from that engine.
         """
         machine = self._window_state.machine_state_for_entry(line)
-        fleet, check = machine.fleet, line and line.agent.check
+        fleet = machine.fleet
+        check = line.agent.check if line else None
         if not explicit and check and check.state is CheckState.CHECKING:
             return  # the result is still to be seen
         if (
             line
             and not machine.outage
             and self.has_unseen_work(line)
-            and (explicit or (fleet.stance is EngineRole.HOST and line.agent.is_local))
+            and (explicit or (fleet.is_host and line.agent.is_local))
         ):
             self._screen.start_worker(lambda: self._mark_agent_work_seen(line, explicit=explicit))
 
     async def _mark_agent_work_seen(self, line: AgentListEntry, *, explicit: bool) -> None:
-        window_state, identity = self._window_state.machine_state_for_entry(line), line.identity
+        window_state = self._window_state.machine_state_for_entry(line)
+        identity = line.identity
         self._history = [*(other for other in self._history if other != identity), identity]
         if line.mark.unseen:
             window_state.update_agent_marks(identity, unseen=False)

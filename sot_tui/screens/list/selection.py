@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from itertools import takewhile
-from operator import attrgetter
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -12,7 +10,7 @@ from sot_tui.fleet import overview
 from sot_tui.fleet.queries import filters
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.terminals import describe_how_program_ended
-from sot_tui.fleet.values import EngineRole, MailCountStatus
+from sot_tui.fleet.values import MailCountStatus
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.list import accepted, layout
@@ -59,11 +57,13 @@ def choose_next_agent(
     is_on_question = start > 0 and agents[start - 1].asking_since is not None
     if is_on_question:
         skipped |= {agents[start - 1]}
-    wrapped, remaining = [*agents[start:], *agents[:start]], agents if is_on_question else agents[start:]
+    wrapped = [*agents[start:], *agents[:start]]
+    remaining = agents if is_on_question else agents[start:]
     questions = [agent for agent in wrapped if agent.asking_since is not None and agent not in skipped]
     others = [agent for agent in remaining if agent.needs_user and agent.asking_since is None]
     if questions or others:
         return NextAgentChoice((questions or others)[0].key, skipped)
+    # Every agent has had its turn, so start again with nothing skipped.
     return NextAgentChoice(next((agent.key for agent in wrapped if agent.needs_user), ""))
 
 
@@ -77,7 +77,9 @@ class AgentSelection:
     def __init__(
         self, window_state: WindowState, *, on_move: Callable[[], None], in_use: Callable[[], AgentListEntry | None]
     ) -> None:
-        self._window_state, self._on_move, self._in_use = window_state, on_move, in_use
+        self._window_state = window_state
+        self._on_move = on_move
+        self._in_use = in_use
         self.lines = AgentList(window_state)
         self.filter = FilterLine("fleet")
         self.identity = ""
@@ -120,12 +122,13 @@ class AgentSelection:
 
     def can_type_into_terminal(self) -> bool:
         """Return whether the selected agent has a terminal that this window may type into."""
-        row = self.selected_entry and self.selected_entry.agent.row
+        line = self.selected_entry
+        row = line.agent.row if line else None
         return (
             row is not None
             and not self.selected_agent_machine_state.outage
             and not describe_how_program_ended(row)
-            and self.selected_agent_machine_state.fleet.stance is EngineRole.HOST
+            and self.selected_agent_machine_state.fleet.is_host
         )
 
     @property
@@ -144,24 +147,29 @@ class AgentSelection:
 
     def toggle_mark(self) -> None:
         """Mark or unmark the selected agent. Marking finished work also accepts it."""
-        state, line = self._window_state, self.get_selected_entry_or_raise()
-        if line.identity in state.marked or accepted.is_accepted(state, line):
+        state = self._window_state
+        line = self.get_selected_entry_or_raise()
+        if line.identity in state.marked or accepted.is_accepted(line):
             accepted.unmark(state, line)
         else:
             state.marked.add(line.identity)
-            if git := accepted.find_work_to_accept(state, line):
+            git = accepted.find_work_to_accept(state, line)
+            if git:
                 accepted.accept(state, line, git)
         self.lines.set_order_frozen_while_marking(hold=True)
         self.lines.repaint()
         count = len(self._window_state.marked)
-        self._window_state.show_success(
-            f"{count} marked: {key_label_for('reply')} writes to them, {key_label_for('wall')} shows them, "
-            f"{key_label_for('merge')} merges them, {key_label_for('end')} ends them, {key_label_for('back')} unmarks"
-            if count
-            else f"{len(self.entries_to_merge)} accepted"
-            if self.entries_to_merge
-            else "Nothing is marked"
-        )
+        if count:
+            message = (
+                f"{count} marked: {key_label_for('reply')} writes to them, {key_label_for('wall')} shows them, "
+                f"{key_label_for('merge')} merges them, {key_label_for('end')} ends them, "
+                f"{key_label_for('back')} unmarks"
+            )
+        elif self.entries_to_merge:
+            message = f"{len(self.entries_to_merge)} accepted"
+        else:
+            message = "Nothing is marked"
+        self._window_state.show_success(message)
 
     def clear_filter_or_marks(self) -> None:
         if self.filter.display:
@@ -181,12 +189,15 @@ class AgentSelection:
 
     def stop_auto_selecting_top_entry(self) -> None:
         """Stop keeping the list's top entry selected. The dashboard does that for a short time after it starts."""
-        self._follows_top_until, self._followed_key = 0.0, None
+        self._follows_top_until = 0.0
+        self._followed_key = None
 
     def show_entries_matching_filter(self) -> None:
         """Fill the list with the entries that match the filter."""
         accepted.follow_changed_work(self._window_state)
-        fleet, everyone, in_use = self._window_state.fleet, self._list_entries(), self._in_use()
+        fleet = self._window_state.fleet
+        everyone = self._list_entries()
+        in_use = self._in_use()
         previous = in_use or self.selected_entry
         shown = self._apply_filter(everyone)
         if in_use is not None and in_use.identity not in shown:
@@ -206,7 +217,8 @@ class AgentSelection:
 
     def _list_entries(self) -> Mapping[str, AgentListEntry]:
         """Return all entries, without the user's own until there is a message or their inbox cannot be read."""
-        fleet, entries = self._window_state.fleet, self._window_state.all_agents.entries
+        fleet = self._window_state.fleet
+        entries = self._window_state.all_agents.entries
         mail = fleet.get_mail(fleet.operator)
         if mail.total or mail.unseen_count or mail.trust is MailCountStatus.FAULT or self._shows_empty_inbox:
             return entries
@@ -224,14 +236,18 @@ class AgentSelection:
         return {key: line for key, line in lines.items() if key in matching}
 
     def _show_match_count(self, shown: Collection[AgentListEntry], total: int) -> None:
+        """Show how many entries the filter matches, and warn if it hides agents that need the user."""
         hidden = self._window_state.all_agents.needs - overview.count_agents_needing_user(shown)
-        text = f"{len(shown)} of {total}" + (f" · hides {hidden} that need{'s' * (hidden == 1)} you" if hidden else "")
+        text = f"{len(shown)} of {total}"
+        style = "$second"
+        if hidden:
+            verb = "needs" if hidden == 1 else "need"
+            text += f" · hides {hidden} that {verb} you"
+            style = "$state-blocked"
         error = filters.describe_unknown_filter_field(self.filter.text)
         if self.lines.screen.size.width >= layout.BELOW_FROM:
             text = error or f"{text} · {key_label_for('back')} shows all"
-        self.filter.show_match_count(
-            show.make_sanitized_content(text, "$error" if error else "$state-blocked" if hidden else "$second")
-        )
+        self.filter.show_match_count(show.make_sanitized_content(text, "$error" if error else style))
 
     def handle_list_cursor_move(self) -> None:
         """Update the selection after the list's cursor has moved."""
@@ -246,8 +262,10 @@ class AgentSelection:
 
     def select_entry(self, key: str) -> None:
         """Select the agent with this id. If the list filter hides it, clear the filter."""
-        if line := self._window_state.find_agent_list_entry(key):
-            self._shows_empty_inbox |= line.agent.is_user and not line.why
+        line = self._window_state.find_agent_list_entry(key)
+        if line:
+            if line.agent.is_user and not line.why:
+                self._shows_empty_inbox = True
             self.stop_auto_selecting_top_entry()
             self.show_entries_matching_filter()
             if line.identity not in self.lines.line_keys:
@@ -259,7 +277,8 @@ class AgentSelection:
     def select_entry_named_by_filter(self) -> None:
         """Select the entry whose full name equals the filter text, if there is one."""
         lines = self._window_state.all_agents.entries
-        if named := [key for key in self.lines.line_keys if key in lines and lines[key].name == self.filter.text]:
+        named = [key for key in self.lines.line_keys if key in lines and lines[key].name == self.filter.text]
+        if named:
             self.select_entry(named[0])
 
     def find_next_waiting_agent(self, *, shown_only: bool) -> str:
@@ -281,14 +300,15 @@ class AgentSelection:
 
     def _choose_next_waiting_agent(self, *, shown_only: bool, after_this: bool) -> NextAgentChoice:
         lines = self._window_state.all_agents.entries
-        waiting = takewhile(attrgetter("why"), lines.values())  # they are sorted to the top
+        waiting = (line for line in lines.values() if line.why)
         candidates = {self.selected_entry_key, *(line.identity for line in waiting)}
-        agents = [
-            NextAgentCandidate(key, line.why is not None, line.sort_key[2] if self._has_open_question(line) else None)
-            for key in filter(candidates.__contains__, self.lines.line_keys if shown_only else lines)
-            if (line := lines.get(key))
-        ]
-        selected = (after_this and self.selected_entry_key) or ""
+        agents = []
+        for key in self.lines.line_keys if shown_only else lines:
+            if key in candidates and key in lines:
+                line = lines[key]
+                asking_since = line.sort_key.since if self._has_open_question(line) else None
+                agents.append(NextAgentCandidate(key, needs_user=line.why is not None, asking_since=asking_since))
+        selected = self.selected_entry_key if after_this and self.selected_entry_key else ""
         # From anywhere but the end of the last step, the questions that were skipped come first again.
         skipped = self._last_step.skipped if selected == self._last_step.key else frozenset()
         return choose_next_agent(agents, selected, skipped)

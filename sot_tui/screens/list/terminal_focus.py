@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import os
+from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING
 
 from textual.content import Content
 
 from sot_tui.base.light_typing import NamedTuple
+from sot_tui.engine.client import EnterTask
 from sot_tui.fleet.terminals import classify_terminal_program
 from sot_tui.fleet.values import State
 from sot_tui.screens.actions import key_label_for
@@ -51,8 +53,13 @@ class TerminalFocusController:
         seen: SeenWorkTracker,
         redraw: Callable[[], None],
     ) -> None:
-        self._screen, self._window_state, self._selection = screen, screen.window_state, selection
-        self._cockpit, self._pane, self._seen, self._redraw = cockpit, cockpit.pane, seen, redraw
+        self._screen = screen
+        self._window_state = screen.window_state
+        self._selection = selection
+        self._cockpit = cockpit
+        self._pane = cockpit.pane
+        self._seen = seen
+        self._redraw = redraw
         self.agent = ""
         """The identity of the agent whose terminal has the focus. Empty while the list has it."""
         self.origin = TerminalLeaveDestination()
@@ -70,7 +77,10 @@ class TerminalFocusController:
         back = format_key_hint(keys, f"back to the {'grid' if self.origin.wall else 'list'}")
         rest = Content.styled(f"every other key goes to the {classify_terminal_program(self._pane.view.row)}", "$faint")
         fits = back.cell_length + rest.cell_length + 4 <= self._screen.app.size.width
-        return [(back, "screen.leave"), GAP, *[(rest, ""), GAP] * fits]
+        hints = [(back, "screen.leave"), GAP]
+        if fits:
+            hints += [(rest, ""), GAP]
+        return hints
 
     def ignore_keys_until_typing_stops(self) -> None:
         """Ignore keys until the user pauses typing.
@@ -84,11 +94,14 @@ class TerminalFocusController:
         self, *, types: bool = True, full_screen: bool = False, origin: TerminalLeaveDestination | None = None
     ) -> None:
         """Give the selected agent's terminal keyboard focus. If it accepts no input, the user can only read it."""
-        cockpit, pane, view = self._cockpit, self._pane, self._pane.view
+        cockpit = self._cockpit
+        pane = self._pane
+        view = self._pane.view
         cockpit.prompt_bar.forward_action_to_prompt_box("back")
         self._selection.stop_auto_selecting_top_entry()
         cockpit.full_screen = full_screen or cockpit.full_screen or not cockpit.list_and_pane_layout.has_typing_room
-        self.agent, self._was_done = self._selection.identity, True
+        self.agent = self._selection.identity
+        self._was_done = True
         self._seen.mark_seen(self._selection.selected_entry, explicit=False)
         view.retry_connection()
         pane.close_search()
@@ -100,17 +113,29 @@ class TerminalFocusController:
             self._screen.set_focus(pane.visible_terminal_or_conversation)
         self._screen.update_status_lines()
         self.origin = origin or self.origin
+        if types:
+            self._report_entered_task()
+
+    def _report_entered_task(self) -> None:
+        """Tell the engine, so that it leaves the task's agent running. For a resting one, this would resume it."""
+        line = self._selection.selected_entry
+        if line and line.agent.row and (line.agent.started or line.agent.check) and not line.agent.is_resting:
+            client = self._window_state.machine_state_for_entry(line).client
+            self._screen.start_worker(partial(client.run_command, EnterTask(line.agent.row.id)))
 
     def toggle_full_screen(self) -> None:
         """Switch the terminal between the full screen and its pane."""
-        full_screen, self._cockpit.full_screen = not self._cockpit.full_screen, False
+        full_screen = not self._cockpit.full_screen
+        self._cockpit.full_screen = False
         self.enter_terminal(types=self._pane.view.is_typing or not self.agent, full_screen=full_screen)
 
     def focus_list(self) -> None:
         """Take the focus from the terminal, if one has it, and give it to the list."""
         if self.agent:
             pane = self._pane
-            self.agent, self.origin, self._cockpit.full_screen = "", TerminalLeaveDestination(), False
+            self.agent = ""
+            self.origin = TerminalLeaveDestination()
+            self._cockpit.full_screen = False
             pane.close_search()
             pane.is_entered = False
             pane.view.can_focus = pane.conversation.can_focus = pane.view.is_typing = False
@@ -130,7 +155,10 @@ class TerminalFocusController:
     def close_screens_and_select_entry(self, key: str) -> None:
         """Close every screen above the list, and select an entry. Drafts and forms are kept."""
         for screen in self._screen.app.screen_stack[:0:-1]:
-            (screen.action_back if isinstance(screen, Dialog) else screen.dismiss)()
+            if isinstance(screen, Dialog):
+                screen.action_back()
+            else:
+                screen.dismiss()
         self._cockpit.prompt_bar.forward_action_to_prompt_box("back")
         self.focus_list()
         self._screen.set_focus(self._selection.lines)
@@ -141,7 +169,8 @@ class TerminalFocusController:
 
         If no agent needs the user, only show a message that says so.
         """
-        if key := self._selection.step_to_next_waiting_agent(shown_only=False, after_this=self._screen.is_active):
+        key = self._selection.step_to_next_waiting_agent(shown_only=False, after_this=self._screen.is_active)
+        if key:
             self.close_screens_and_select_entry(key)
         else:
             self._window_state.show_success(format_no_waiting_agents_text(self._window_state))
@@ -164,22 +193,16 @@ class TerminalFocusController:
         """Return focus to the list if the focused terminal has closed. Otherwise resize it to fit its pane."""
         if not self.agent:
             return
-        screen, selection, pane, view = self._screen, self._selection, self._pane, self._pane.view
+        screen = self._screen
+        selection = self._selection
+        pane = self._pane
+        view = self._pane.view
         has_moved = selection.identity != self.agent
-        if has_moved or (
-            view.is_typing and not (selection.can_type_into_terminal() and (view.is_live or view.is_opening))
-        ):
+        can_keep_typing = view.is_typing and selection.can_type_into_terminal() and (view.is_live or view.is_opening)
+        if has_moved or (view.is_typing and not can_keep_typing):
             if view.is_typing and not (has_moved and selection.by_user):
                 self.ignore_keys_until_typing_stops()
-                is_silent = not has_moved and selection.can_type_into_terminal()
-                outage = selection.selected_agent_machine_state.outage
-                self._window_state.show_success(
-                    outage.format_headline_and_reason(self._window_state.local_machine_time())
-                    if outage
-                    else f"That terminal does not answer. Press {key_label_for('open')} to try again"
-                    if is_silent
-                    else "That terminal has closed"
-                )
+                self._window_state.show_success(self._explain_why_typing_ended(has_moved=has_moved))
             self.leave_terminal()
             return
         if screen.focused in {None, view, pane.conversation} - {pane.visible_terminal_or_conversation}:
@@ -193,3 +216,11 @@ class TerminalFocusController:
         if is_done and not self._was_done and screen.is_active and screen.app.app_focus:
             self._seen.mark_seen(selection.selected_entry, explicit=False)  # the user watched the turn end
         self._was_done = is_done
+
+    def _explain_why_typing_ended(self, *, has_moved: bool) -> str:
+        outage = self._selection.selected_agent_machine_state.outage
+        if outage:
+            return outage.format_headline_and_reason(self._window_state.local_machine_time())
+        if not has_moved and self._selection.can_type_into_terminal():
+            return f"That terminal does not answer. Press {key_label_for('open')} to try again"
+        return "That terminal has closed"

@@ -14,7 +14,7 @@ from textual.content import Content
 
 from sot_tui.agents.sessions.session import RESTART, SET_UP
 from sot_tui.base.clock import format_age, parse_timestamp
-from sot_tui.base.git.check import CheckState
+from sot_tui.base.plurals import pluralize
 from sot_tui.base.program import get_own_command_name_or_path
 from sot_tui.comm.home import PROTOCOL_VERSION
 from sot_tui.engine.client import InboxMessage, MessageKind
@@ -22,13 +22,14 @@ from sot_tui.fleet import explanation
 from sot_tui.fleet.evidence import REGISTRY
 from sot_tui.fleet.from_registry import MISSING_REGISTRY_ADVICE, REGISTRY_UNREADABLE, UNREADABLE_REGISTRY_ADVICE
 from sot_tui.fleet.labels import build_agent_label_from_unique_name
-from sot_tui.fleet.overview import AgentListEntry, AgentListSection, quote_title
+from sot_tui.fleet.lifecycle.phases import Cause
+from sot_tui.fleet.overview import UNMERGED_SECTIONS, AgentListEntry, quote_title
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, is_snoozed
 from sot_tui.fleet.status.display import build_display_status, describe_pull_request_updates
 from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents
 from sot_tui.fleet.terminals import ACTIVE_PHASES, ENDED_BY_USER
-from sot_tui.fleet.values import EngineRole, Fleet, RegistryReadStatus, RowSnapshot, State
+from sot_tui.fleet.values import Fleet, RegistryReadStatus, RowSnapshot, State
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.planned.wording import format_planned_task
@@ -47,9 +48,22 @@ _STATE_FOR_NEED = {
     AttentionReason.UNDELIVERED: State.ERROR,
     AttentionReason.FEEDBACK: State.ERROR,
     AttentionReason.INTERRUPTED: State.INTERRUPTED,
+    AttentionReason.STALLED: State.INTERRUPTED,
 }
 """The state symbol to use for needs that an entry's own state does not show."""
+_STATE_FOR_CAUSE = {
+    Cause.CHECK: State.WAITING,
+    Cause.WAKE_UP: State.WAITING,
+    Cause.RETRY: State.ERROR,
+    Cause.CHECK_FAILED: State.ERROR,
+    Cause.QUESTION: State.BLOCKED,
+    Cause.LOST_TESTS: State.INTERRUPTED,
+    Cause.HANGING_COMMAND: State.INTERRUPTED,
+    Cause.REJECTED: State.IDLE,
+}
+"""The state symbol to use for a task whose turn is over, by the cause of its current phase."""
 _CODE = re.compile(r"exited with (\d+)|(signal \d+)")
+"""How a process ended, such as `exited with 1` or `signal 9`."""
 
 
 def format_no_filter_matches_text() -> Content:
@@ -63,13 +77,16 @@ def format_no_filter_matches_text() -> Content:
 
 def get_state_symbol_and_colour(line: AgentListEntry) -> tuple[str, str]:
     """Return the symbol for an agent's state in the list, and its colour's name. Snoozed agents have no colour."""
+    # `line.why` is the reason for which the agent needs the user, if it does. Each later rule overrides the earlier
+    # ones.
     state = _STATE_FOR_NEED.get(line.why, line.state) if line.why else line.state
-    state = State.WAITING if line.is_starting and not line.why else state
-    state = State.DONE if line.sort_key[0] is AgentListSection.UNMERGED else state
-    if state is State.DONE and (check := line.agent.check):
-        state = {CheckState.FAILED: State.ERROR, CheckState.CHECKING: State.WAITING}.get(check.state, state)
-        if check.held:
-            state = State.BLOCKED if check.turn_end.asks else State.INTERRUPTED
+    if line.is_starting and not line.why:
+        state = State.WAITING
+    if line.sort_key.section in UNMERGED_SECTIONS or line.why is AttentionReason.DONE:
+        state = State.DONE
+    if state is State.DONE and line.task:
+        state = _STATE_FOR_CAUSE.get(line.task.cause, state)
+    # A state that would attract attention keeps its symbol but loses its colour if the agent does not need the user.
     calm = line.why is None and state in {State.BLOCKED, State.ERROR, State.INTERRUPTED, State.DONE}
     return show.STATE_SYMBOLS[state], show.STATE_STYLES[State.IDLE if calm else state]
 
@@ -81,8 +98,12 @@ def describe_how_agent_exited(row: RowSnapshot) -> str:
     if ENDED_BY_USER in row.ended:
         return "Ended by you"
     match = _CODE.search(row.ended)
-    code = f" ({match[2] or f'exit {match[1]}'})" if match and match[1] != "0" else ""
-    return f"Crashed{code}" if row.crashed else f"Ended{code}" if row.ended else "Not running"
+    code = ""
+    if match and match[1] != "0":
+        code = f" ({match[2]})" if match[2] else f" (exit {match[1]})"
+    if row.crashed:
+        return f"Crashed{code}"
+    return f"Ended{code}" if row.ended else "Not running"
 
 
 def was_agent_turn_interrupted(fleet: Fleet, line: AgentListEntry, now: float) -> bool:
@@ -95,6 +116,7 @@ def _capitalize_first(text: str) -> str:
 
 
 def _name_predecessor_by_title(fleet: Fleet, task: PlannedTask) -> PlannedTask:
+    """Return a copy of a planned task that names the task it waits for by its title, as the list does."""
     title = quote_task_in_folder(fleet, task.when.folder) if task.when.name else ""
     if not title:
         return task
@@ -104,7 +126,9 @@ def _name_predecessor_by_title(fleet: Fleet, task: PlannedTask) -> PlannedTask:
 def quote_task_in_folder(fleet: Fleet, folder: str) -> str:
     """Return the quoted title of the task that works in a folder, or "" if it has none."""
     agents = (
-        one for one in get_roster(fleet).listed if folder == (one.planned.folder if one.planned else one.work_folder)
+        view
+        for view in get_roster(fleet).listed
+        if folder == (view.planned.folder if view.planned else view.work_folder)
     )
     titles = (build_agent_label_from_unique_name(agent, "", "").title for agent in agents)
     return next(map(quote_title, filter(None, titles)), "")
@@ -112,31 +136,46 @@ def quote_task_in_folder(fleet: Fleet, folder: str) -> str:
 
 def format_agent_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answered: bool = False) -> str:
     """Return the summary shown after an agent's name in the list."""
-    agent, state = line.agent, line.state
+    text = _describe_activity(fleet, line, now) or line.state_label
+    if is_snoozed(line.agent) and not line.why:
+        return f"Snoozed · {text}"
+    return f"Answered · {text}" if answered else text
+
+
+def _describe_ended_terminal(row: RowSnapshot | None) -> str:
+    if row is None:
+        return ""
+    text = describe_how_agent_exited(row)
+    if row.interrupted:
+        return f"{text} in the middle of a turn" if row.crashed else "Interrupted, and not running"
+    return text
+
+
+def _describe_activity(fleet: Fleet, line: AgentListEntry, now: float) -> str:
+    """Return what an agent does or waits for, or "" if the name of its state says it all."""
+    agent = line.agent
+    state = line.state
     derived = build_display_status(fleet, agent, now)
     text = _name_predecessor_by_title(fleet, agent.planned).describe_wait(now) if agent.planned else derived.summary
     text = shorten_summary(text, agent.work_folder)
+    may_show_news = line.why in {None, AttentionReason.FEEDBACK, AttentionReason.DONE}
+    news = describe_pull_request_updates(agent, state) if may_show_news else ""
+    # The first branch that applies decides. If none does, the text is the summary of the agent's status.
     if line.why is AttentionReason.UNDELIVERED or (state is State.ERROR and agent.queue.continuation):
         text = "A prompt was not delivered" if state is State.ENDED else _capitalize_first(text)
-    elif line.why in {None, AttentionReason.FEEDBACK, AttentionReason.DONE} and (
-        news := describe_pull_request_updates(agent, state)
-    ):
+    elif news:
+        # A pull request's news replaces the summary only if it is why the user is needed, or the agent has ended.
         text = news if line.why is AttentionReason.FEEDBACK or state is State.ENDED else text
     elif state is State.INTERRUPTED or (state is State.ENDED and agent.evidence.stop_reason):
         text = _capitalize_first(agent.evidence.stop_reason) or "Interrupted in the middle of a turn"
     elif state is State.ENDED:
-        row = agent.row
-        text = describe_how_agent_exited(row) if row else ""
-        if row and row.interrupted:
-            text = f"{text} in the middle of a turn" if row.crashed else "Interrupted, and not running"
+        text = _describe_ended_terminal(agent.row)
     elif state is State.SHELL:
-        text = (
-            f"Running {agent.row.running}"
-            if agent.row and agent.row.running and agent.row.phase in ACTIVE_PHASES
-            else ""
-        )
+        row = agent.row
+        text = f"Running {row.running}" if row and row.running and row.phase in ACTIVE_PHASES else ""
     elif state is State.STALE:
-        text = f"Offline, {show.pluralize(unread, 'unread message')}" if (unread := agent.mail.unread) else ""
+        unread = agent.mail.unread
+        text = f"Offline, {pluralize(unread, 'unread message')}" if unread else ""
     elif state is State.DONE:
         text = agent.status(now).summary
     elif state in _DASHBOARD_SUMMARY_STATES:
@@ -145,13 +184,13 @@ def format_agent_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answ
         text = f"Waiting {text}"
     elif state is State.WORKING and derived.doubtful:
         text = f"Working? {text}".strip()
-    prefix = "Snoozed · " if is_snoozed(agent) and not line.why else "Answered · " if answered else ""
-    return prefix + (text or line.state_label)
+    return text
 
 
 def format_agent_state_and_summary(fleet: Fleet, line: AgentListEntry, now: float, *, short: bool = False) -> str:
     """Return an agent's state and summary as one line. `short` leaves out the details."""
-    state_name, text = line.state_label, format_agent_summary(fleet, line, now)
+    state_name = line.state_label
+    text = format_agent_summary(fleet, line, now)
     if text.startswith(state_name) or line.state in _DASHBOARD_SUMMARY_STATES | {State.ENDED}:
         return text.partition(": ")[0] if short else text
     return state_name if short else f"{state_name}: {text}"
@@ -162,13 +201,13 @@ def describe_where_agent_runs(line: AgentListEntry) -> str:
     if not line.agent.is_local:
         return f"{line.caption} runs on {line.agent.host or 'another machine'}"
     session = line.agent.session
-    return f"{line.caption} was started outside this dashboard" + (
-        f": {explanation.describe_where_session_runs(session)}" if session else ""
-    )
+    text = f"{line.caption} was started outside this dashboard"
+    return f"{text}: {explanation.describe_where_session_runs(session)}" if session else text
 
 
 def explain_how_to_answer_question(line: AgentListEntry, now: float) -> str:
     """Return instructions for answering a question that the number keys cannot answer."""
+    # A question that the agent has declared in its status is not a dialog, so a written reply answers it.
     if line.agent.status(now).fact == "question":
         return f"Press {key_label_for('reply')} to write your answer"
     if line.agent.row:
@@ -211,20 +250,23 @@ def format_note_below_terminal(fleet: Fleet, line: AgentListEntry, now: float) -
         )
         if line.agent.queue.continuation:
             advice = f"To cancel, remove its prompt with {key_label_for('queue')}"
-        return show.make_sanitized_content(format_agent_summary(fleet, line, now)) + show.make_sanitized_content(
-            f" · {advice}", "$second"
-        )
+        summary = show.make_sanitized_content(format_agent_summary(fleet, line, now))
+        return summary + show.make_sanitized_content(f" · {advice}", "$second")
     if line.state not in {State.ENDED, State.ERROR, State.INTERRUPTED}:
         return Content("")
     ago = f", {format_age(now - verdict.since)} ago" if verdict.since else ""
-    keys = [f"{key_label_for('continue_agents')} continues it"] * was_agent_turn_interrupted(fleet, line, now)
-    keys += [
-        f"{key_label_for('run_again')} runs it again",
-        f"{key_label_for('end')} removes it",
-    ] * (line.state is State.ENDED) + [f"{key_label_for('snooze')} snoozes it"] * bool(line.why)
-    return show.make_sanitized_content(
-        format_agent_state_and_summary(fleet, line, now) + ago, "$error" if line.why else ""
-    ) + show.make_sanitized_content("".join(f" · {key}" for key in keys), "$second")
+    keys = []
+    if was_agent_turn_interrupted(fleet, line, now):
+        keys.append(f"{key_label_for('continue_agents')} continues it")
+    if verdict.is_logged_out:
+        keys.append(f"log in again, then {key_label_for('continue_agents')} continues all")
+    if line.state is State.ENDED:
+        keys += [f"{key_label_for('run_again')} runs it again", f"{key_label_for('end')} removes it"]
+    if line.why:
+        keys.append(f"{key_label_for('snooze')} snoozes it")
+    style = "$error" if line.why else ""
+    summary = show.make_sanitized_content(format_agent_state_and_summary(fleet, line, now) + ago, style)
+    return summary + show.make_sanitized_content("".join(f" · {key}" for key in keys), "$second")
 
 
 def format_text_for_unavailable_terminal(fleet: Fleet, line: AgentListEntry, now: float, reason: str) -> Content:
@@ -241,14 +283,13 @@ def format_text_for_unavailable_terminal(fleet: Fleet, line: AgentListEntry, now
     elif was_agent_turn_interrupted(fleet, line, now):
         advice = f"Press {key_label_for('continue_agents')} to continue it"
     elif line.agent.row:
-        advice = reason and f"No terminal to show: {reason}"
+        advice = f"No terminal to show: {reason}" if reason else ""
     elif line.state is State.BLOCKED:
         advice = explain_how_to_answer_question(line, now)
     else:
-        advice = (
-            describe_where_agent_runs(line)
-            + f". Press {key_label_for('open')} to see its screen" * line.agent.has_remote_terminal
-        )
+        advice = describe_where_agent_runs(line)
+        if line.agent.has_remote_terminal:
+            advice += f". Press {key_label_for('open')} to see its screen"
     headline = show.make_sanitized_content(
         format_agent_summary(fleet, line, now), "$state-blocked" if line.why is AttentionReason.BLOCKED else ""
     )
@@ -285,7 +326,7 @@ def format_recent_messages(recent: Sequence[InboxMessage], now: float, width: in
 
 def format_read_only_or_away_banner(fleet: Fleet) -> Content:
     """Return the banner that says why this window is read-only, or that the user is away."""
-    if fleet.stance is not EngineRole.HOST:
+    if not fleet.is_host:
         return show.make_sanitized_content(fleet.stance_why)
     return (
         show.fill_markup_template("You are [b]away[/]. Press [b]$key[/] when you are back", key=key_label_for("away"))
@@ -304,19 +345,15 @@ def format_registry_problem_banner(fleet: Fleet, now: float) -> Content:
             f"The address book uses protocol version {registry.version}, this dashboard {PROTOCOL_VERSION}. "
             "Update the older one before you trust the list"
         )
-    step = (
-        MISSING_REGISTRY_ADVICE
-        if registry.missing
-        else UNREADABLE_REGISTRY_ADVICE.format(path=f"{fleet.home}/registry.json")
-    )
-    step = "run sot-tui join in a project to create it" if registry.no_home else step
+    if registry.no_home:
+        step = "run sot-tui join in a project to create it"
+    elif registry.missing:
+        step = MISSING_REGISTRY_ADVICE
+    else:
+        step = UNREADABLE_REGISTRY_ADVICE.format(path=f"{fleet.home}/registry.json")
     age = f"The list below is {format_age(now - registry.read_at)} old" if registry.read_at else ""
-    return _LINES.join(
-        map(
-            show.make_sanitized_content,
-            filter(None, (REGISTRY_UNREADABLE, " — ".join(filter(None, (registry.why, step))), age)),
-        )
-    )
+    cause_and_step = " — ".join(filter(None, (registry.why, step)))
+    return _LINES.join(show.make_sanitized_content(text) for text in (REGISTRY_UNREADABLE, cause_and_step, age) if text)
 
 
 def format_empty_list_text(fleet: Fleet, unseen_machines: Sequence[str] = ()) -> Content:
@@ -330,6 +367,6 @@ def format_empty_list_text(fleet: Fleet, unseen_machines: Sequence[str] = ()) ->
     return show.fill_markup_template(
         "[b]No agents yet.[/] $start\n\n[$second]Claude Code and Codex sessions in other terminals appear here by "
         "themselves. To let one send and receive messages, have it run [b]$command join[/].[/]",
-        start=f"Press {key_label_for('new_agent')} to start one." if fleet.stance is EngineRole.HOST else "",
+        start=f"Press {key_label_for('new_agent')} to start one." if fleet.is_host else "",
         command=get_own_command_name_or_path(os.environ),
     )

@@ -39,8 +39,12 @@ class MachineConnections:
 
         `why_not_user` lets tests replace the check that the user, and not an agent, started this process.
         """
-        self._window_state, self.home, self.environ, self._changed = window_state, home, environ, changed
-        self._readonly, self._why_not_user = readonly, why_not_user
+        self._window_state = window_state
+        self.home = home
+        self.environ = environ
+        self._changed = changed
+        self._readonly = readonly
+        self._why_not_user = why_not_user
         self.clients: dict[str, RemoteEngineClient] = {}
         window_state.is_loading_machines = True
         self._reloading = asyncio.Lock()
@@ -52,7 +56,8 @@ class MachineConnections:
 
         machine = stored.find_machine(stored.list_machines(self.home, self.environ), host) or stored.parse_machine(host)
         self._add_client_for_remote_machine(machine)
-        self._window_state.only_machine, self._window_state.is_loading_machines = machine.name, False
+        self._window_state.only_machine = machine.name
+        self._window_state.is_loading_machines = False
 
     async def keep_in_sync_with_machine_list(self, after: asyncio.Event) -> None:
         """Wait for the event `after`, then poll the user's list of machines and connect or disconnect to match it.
@@ -78,6 +83,7 @@ class MachineConnections:
                 state.machine_list_error = error.message
             else:
                 state.machine_list_error = ""
+                # A machine whose settings have changed is removed here too, and added again below.
                 for name in [name for name, client in self.clients.items() if client.machine not in machines]:
                     state.remove_machine(name)
                     await self.clients.pop(name).close()
@@ -95,7 +101,8 @@ class MachineConnections:
     def _read_machine_list(self) -> tuple[tuple[RemoteMachine, ...], tuple[str, ...]]:
         from sot_tui.wire.machines import stored  # noqa: PLC0415  (not in the first frame)
 
-        if machines := stored.list_machines(self.home, self.environ):
+        machines = stored.list_machines(self.home, self.environ)
+        if machines:
             import_module("sot_tui.engine.machines.client")  # slow, so not on the thread that handles keys
         return machines, stored.list_hosts_toml_machines_not_added(self.home, self.environ)
 
@@ -103,9 +110,10 @@ class MachineConnections:
         from sot_tui.engine.machines.client import RemoteEngineClient  # noqa: PLC0415  (slow, and seldom needed)
         from sot_tui.screens.machines.status import OUTAGE_WORDS, MachineOutage  # noqa: PLC0415  (as above)
 
-        client = self.clients[machine.name] = RemoteEngineClient(
+        client = RemoteEngineClient(
             self.home, self.environ, machine, readonly=self._readonly, why_not_user=self._why_not_user
         )
+        self.clients[machine.name] = client
         state = self._window_state.add_machine(machine.name, client)
 
         def update_outage_from_connection_status() -> None:
@@ -113,6 +121,7 @@ class MachineConnections:
             if status.is_connected:
                 state.outage = None
             else:
+                # The two machines' clocks may differ, so convert the time to the other machine's.
                 since_there = status.since + client.now() - self.home.clock.now()
                 words = OUTAGE_WORDS[status.state]
                 state.outage = MachineOutage(client.machine.name, words, status.reason, status.since, since_there)

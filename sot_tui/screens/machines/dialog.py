@@ -11,6 +11,7 @@ from textual.containers import Vertical
 from textual.widgets import Input
 
 from sot_tui.base.errors import SotError, describe_error
+from sot_tui.base.plurals import pluralize
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import Dialog
@@ -35,8 +36,8 @@ _NAME_CELLS = 16
 class MachinesDialog(Dialog[str]):
     """Lists the other machines. Returns the name of the one on which the user wants to start an agent, or ""."""
 
-    WHERE = KeyContext.MACHINES
-    OFFERS = True
+    KEY_CONTEXT = KeyContext.MACHINES
+    HIDES_UNAVAILABLE_KEYS = True
     AUTO_FOCUS = "#machines"
     DEFAULT_CSS = """
     MachinesDialog > Vertical.frame { max-width: 76; height: 18; }
@@ -74,10 +75,15 @@ class MachinesDialog(Dialog[str]):
     on_resize = refresh_from_agent_snapshot = refresh_on_clock_tick
 
     def _describe_selected_machine(self) -> str:
-        name, connections = self._selected_machine_name, self._connections
-        if text := self._busy_with or self.window_state.machine_list_error:
-            return text
-        if client := connections.clients.get(name):
+        """Return the note below the list: the work in progress, an error, the connection's details, or advice."""
+        name = self._selected_machine_name
+        connections = self._connections
+        if self._busy_with:
+            return self._busy_with
+        if self.window_state.machine_list_error:
+            return self.window_state.machine_list_error
+        client = connections.clients.get(name)
+        if client:
             return client.status.reason or f"ssh {client.machine.target}  {client.status.version}"
         if name:
             return (
@@ -92,13 +98,15 @@ class MachinesDialog(Dialog[str]):
     def _paint_entry(self, name: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         state = self.window_state.machines.get(name)
         if state is None:
-            status, style = "its agents are not shown", "dim"
+            status = "its agents are not shown"
+            style = "dim"
         elif state.outage:
             status = state.outage.format_short_status(state.local_machine_time()).removeprefix(f"{name} ")
             style = "warn"
         else:
             count = sum(entry.machine == name for entry in state.all_agents.entries.values())
-            status, style = f"connected · {show.pluralize(count, 'agent')}", "second"
+            status = f"connected · {pluralize(count, 'agent')}"
+            style = "second"
         return (
             StyledTextSpan("▌ " if selected else "  ", "bar"),
             fit_span(name, _NAME_CELLS),
@@ -106,7 +114,8 @@ class MachinesDialog(Dialog[str]):
         )
 
     def explain_why_action_unavailable(self, name: str) -> str:
-        if (reason := super().explain_why_action_unavailable(name)) or name in {"back", "help"}:
+        reason = super().explain_why_action_unavailable(name)
+        if reason or name in {"back", "help"}:
             return reason
         if self._busy_with or name == "add":
             return self._busy_with
@@ -129,7 +138,8 @@ class MachinesDialog(Dialog[str]):
 
     @work(group="machine", exit_on_error=False)
     async def action_remove(self) -> None:
-        name, connections = self._selected_machine_name, self._connections
+        name = self._selected_machine_name
+        connections = self._connections
         facts = (("Here", "Its agents leave the list."), ("There", "Nothing changes: its agents keep running."))
         if await self.push_screen_and_await_result(
             ConfirmDialog(self.window_state, f"Remove {name}?", facts, "Remove")
@@ -147,17 +157,21 @@ class MachinesDialog(Dialog[str]):
         suggestion = (
             self._selected_machine_name if self._selected_machine_name in self.window_state.machines_not_shown else ""
         )
-        if machine := await self.push_screen_and_await_result(SshDestinationDialog(self.window_state, suggestion)):
+        machine = await self.push_screen_and_await_result(SshDestinationDialog(self.window_state, suggestion))
+        if machine:
             # The app owns the worker, so that closing this dialog does not abandon an installation.
             self.app.run_worker(self._add_machine(machine), group="machine", exit_on_error=False)
 
     async def _add_machine(self, machine: RemoteMachine, *, install: bool = False) -> None:
-        app, connections = self.app, self._connections
+        """Connect to a machine and store it. If sot-tui is missing there or the login fails, offer the remedy."""
+        app = self.app
+        connections = self._connections
         self._show_progress(f"{'Installing sot-tui on' if install else 'Connecting to'} {machine.target} …")
         try:
             await asyncio.to_thread(adding.add_machine, connections.home, connections.environ, machine, install=install)
         except (SotError, OSError) as error:
             self._show_failure(f"{machine.name} was not added", error)
+            # An installation that failed is not offered again, and nothing is asked after the dialog has closed.
             if self.is_open and not install and isinstance(error, NotInstalledOnMachine | LoginFailed):
                 await self._offer_install_or_ssh_login(machine, error)
         else:
@@ -196,7 +210,7 @@ class MachinesDialog(Dialog[str]):
 class SshDestinationDialog(Dialog["RemoteMachine | None"]):
     """Asks for an ssh destination, and returns the machine that it names."""
 
-    WHERE = KeyContext.ADD_MACHINE
+    KEY_CONTEXT = KeyContext.ADD_MACHINE
     DEFAULT_CSS = """
     SshDestinationDialog > Vertical.frame { max-width: 60; }
     SshDestinationDialog TextField#host { background: $foreground 10%; margin: 0 0 1 0; }

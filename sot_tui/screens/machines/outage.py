@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.fleet import overview
-from sot_tui.fleet.values import EngineRole, RegistryReadStatus
+from sot_tui.fleet.values import RegistryReadStatus
 
 if TYPE_CHECKING:
     from sot_tui.screens.window_state import WindowState
@@ -21,11 +21,12 @@ def describe_machines_with_stale_data(window_state: WindowState) -> list[str]:
     for name, state in window_state.machines.items():
         if state.outage:
             problems.append(state.outage.format_short_status(now))
+        # This machine has the empty name, and is left out here.
         elif name and state.fleet.registry.reading is RegistryReadStatus.UNREADABLE:
             problems.append(f"{name}: address book unreadable")
         elif name and state.fleet.lock.is_stuck:
             problems.append(f"{name}: locked")
-        elif name and state.fleet.stance is not EngineRole.HOST:
+        elif name and not state.fleet.is_host:
             problems.append(f"{name}: read-only")
     return problems
 

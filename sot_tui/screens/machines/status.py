@@ -21,13 +21,17 @@ class MachineOutage(NamedTuple):
 
     def format_short_status(self, now: float) -> str:
         """Return a few words for the top bar, such as "atlas offline for 4m"."""
-        return f"{self.name} {self.state}" + f" for {format_age(now - self.since)}" * (self.state == OFFLINE)
+        if self.state == OFFLINE:
+            return f"{self.name} {self.state} for {format_age(now - self.since)}"
+        return f"{self.name} {self.state}"
 
     def format_headline_and_reason(self, now: float) -> str:
         return ": ".join(filter(None, (self.format_short_status(now), self.reason.rstrip("."))))
 
 
-CONNECTING, OFFLINE, NEEDS_UPGRADE = "connecting", "offline", "needs an upgrade"
+CONNECTING = "connecting"
+OFFLINE = "offline"
+NEEDS_UPGRADE = "needs an upgrade"
 OUTAGE_WORDS = {
     ConnectionState.CONNECTING: CONNECTING,
     ConnectionState.LOST: OFFLINE,

@@ -22,7 +22,10 @@ MAX_ROWS = 5
 
 
 class FileChoice(OptionList):
-    """Space, Enter or a click ticks a file, and then `changed` gets the names of all ticked files."""
+    """A list of files with checkboxes.
+
+    Space, Enter or a click ticks a file, and then `changed` gets the names of all ticked files.
+    """
 
     def __init__(self, changed: Callable[[tuple[str, ...]], None]) -> None:
         super().__init__(id="merge-files", compact=True)
@@ -32,7 +35,8 @@ class FileChoice(OptionList):
 
     def show_files(self, files: tuple[UncommittedFile, ...]) -> None:
         if files is not self._files:
-            self._files, self._ticked = files, {file.name for file in files if file.is_chosen}
+            self._files = files
+            self._ticked = {file.name for file in files if file.is_chosen}
             position = self.highlighted or 0
             self.set_options(Option(self._format_file(file)) for file in files)
             self.highlighted = position
@@ -40,9 +44,10 @@ class FileChoice(OptionList):
     def _format_file(self, file: UncommittedFile) -> Content:
         name = show.make_sanitized_content(f"[{'x' if file.name in self._ticked else ' '}] {file.name}")
         note = "  also has earlier edits" if file.is_shared else "  changed before the agent started"
-        return name + show.make_sanitized_content(note * file.is_earlier, "$second")
+        return name + show.make_sanitized_content(note if file.is_earlier else "", "$second")
 
     def on_key(self, event: Key) -> None:
+        """Tick with Space, and let the arrow keys leave the list at either end instead of wrapping around."""
         if event.key == "space":
             self.action_select()
         elif event.key == "up" and not self.highlighted:

@@ -15,13 +15,15 @@ from sot_tui.engine.client import (
     format_command_failure,
 )
 from sot_tui.fleet.merges import MergeState, find_unresolved_merge
+from sot_tui.fleet.queries.branch_titles import omit_own_title
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
-from sot_tui.screens.list import accepted
 from sot_tui.screens.prompts.recipients import can_write_to
 from sot_tui.screens.prompts.sending import AGENT_REMOVED_MESSAGE, describe_successful_send, send_to_agent
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from sot_tui.fleet.merges import MergeQueueEntry
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.window_state import WindowState
@@ -58,12 +60,21 @@ async def send_fix_prompt(
 
 
 def list_tasks_to_send_back(machine: WindowState, failed: MergeQueueEntry) -> list[MergeQueueEntry]:
-    """List the tasks that stayed behind with a failed one, if they can all be prompted. It is among them."""
+    """Return the failed merges of the same batch whose agents can be prompted, including `failed` itself.
+
+    These are the tasks that "stayed" behind: each failed for a reason of its own or was held back. The result is empty
+    if `failed` is not among them, or none of them has anything to fix.
+    """
+
+    def can_be_prompted(merge: MergeQueueEntry) -> bool:
+        line = machine.find_agent_list_entry(merge.agent)
+        return line is not None and line.agent.accepts_prompts
+
     staying = [
         merge
         for merge in machine.fleet.merges.values()
         if merge.batch == failed.batch and merge.state is MergeState.FAILED and (merge.has_fix_prompt or merge.is_held)
-        if (line := machine.find_agent_list_entry(merge.agent)) and line.agent.accepts_prompts
+        if can_be_prompted(merge)
     ]
     return staying if failed in staying and any(merge.has_fix_prompt for merge in staying) else []
 
@@ -72,30 +83,33 @@ async def send_back(screen: BaseScreen[Any], machine: WindowState, failed: Merge
     """Send a failed merge back to its agent, and after confirmation all that stayed with it. None if declined."""
     staying = list_tasks_to_send_back(machine, failed)
     outputs = {merge: await machine.client.run_command(ReadMergeOutput(merge.id)) for merge in staying or [failed]}
-    if fault := next((output.fault for output in outputs.values() if output.fault), ""):
+    fault = next((output.fault for output in outputs.values() if output.fault), "")
+    if fault:
         return CommandOutcome.failure(fault)
+    # An older engine does not report `is_conflict` and cannot send tasks back, so only this one gets its prompt.
     if not staying or outputs[failed].is_conflict is None:
         return await send_fix_prompt(machine, failed.agent, outputs[failed].fix_prompt, failed.id)
     lines = ((machine.find_agent_list_entry(merge.agent), merge) for merge in staying)
-    reasons = (f"{line.caption if line else merge.name}: {merge.text}" for line, merge in lines)
+    reasons = (f"{line.caption if line else merge.name}: {omit_own_title(merge)}" for line, merge in lines)
     facts = (
         *((str(number), reason) for number, reason in enumerate(reasons, 1)),
         ("", "Those that change the same files go on top of one another, failed ones last. They return checked."),
     )
     question = machine.prefix_title_with_machine(f"Send {len(staying)} tasks back to their agents?")
-    if staying[1:] and not await screen.push_screen_and_await_result(
-        ConfirmDialog(machine, question, facts, "Send back", focus_confirm=True)
-    ):
-        return None
-    for merge, output in outputs.items():
-        if (output.is_conflict or merge.is_held) and (line := machine.find_agent_list_entry(merge.agent)):
-            accepted.keep_through_resolution(machine, line)
+    if len(staying) > 1:
+        dialog = ConfirmDialog(machine, question, facts, "Send back", focus_confirm=True)
+        if not await screen.push_screen_and_await_result(dialog):
+            return None
     tasks = (TaskToSendBack(merge.agent, item.fix_prompt, bool(item.is_conflict)) for merge, item in outputs.items())
     return await machine.client.run_command(SendBackTasks(staying[0].id, tuple(tasks)))
 
 
 async def confirm_and_undo_last_merge(
-    screen: BaseScreen[Any], machine: WindowState, folder: str, commit: str = ""
+    screen: BaseScreen[Any],
+    machine: WindowState,
+    folder: str,
+    commit: str = "",
+    on_confirmed: Callable[[], None] = lambda: None,
 ) -> CommandOutcome | None:
     """Undo the last merge in a folder's repository, after confirmation. Call it in a worker.
 
@@ -108,7 +122,8 @@ async def confirm_and_undo_last_merge(
     if commit and commit != plan.commit:
         return CommandOutcome.failure("Only the last merge in a project can be undone")
     if not await screen.push_screen_and_await_result(
-        ConfirmDialog(machine, machine.prefix_title_with_machine(plan.title), plan.facts, "Undo")
+        ConfirmDialog(machine, machine.prefix_title_with_machine(plan.title), plan.facts, plan.button)
     ):
         return None
+    on_confirmed()
     return await machine.client.run_command(UndoMerge(plan.repository, plan.commit))

@@ -8,15 +8,17 @@ from typing import TYPE_CHECKING
 from textual import on
 from textual.containers import Horizontal, Vertical, VerticalScroll
 from textual.content import Content
-from textual.widgets import Button, Input
+from textual.widgets import Input
 
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.screens.dialogs.yes_no import ActionButton
 from sot_tui.screens.merging import file_choice
-from sot_tui.screens.merging.proposal import LABEL_CELLS, VERBS
+from sot_tui.screens.merging.plan_text import LABEL_CELLS
+from sot_tui.screens.merging.proposal import VERBS
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
-from sot_tui.work.merge.plan import MERGE, PULL_REQUEST, REBASE, SQUASH
+from sot_tui.work.merge.plan import MERGE, SQUASH
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -26,7 +28,6 @@ if TYPE_CHECKING:
 
     from sot_tui.screens.merging.proposal import MergeProposal
 
-_METHODS = [RadioOption(method, VERBS[method].lower()) for method in (MERGE, SQUASH, REBASE, PULL_REQUEST)]
 _LEFTOVERS = (RadioOption("leave", "leave out"), RadioOption("commit", "commit first"))
 _CLEAN_UP = (RadioOption("clean", "clean up"), RadioOption("keep", "keep working"))
 _IGNORED = (RadioOption("keep", "keep worktree"), RadioOption("delete", "delete its ignored files"))
@@ -44,20 +45,23 @@ class MergeForm(Vertical):
 
     def __init__(self, proposal: MergeProposal, changed: Callable[[], None], replan: Callable[[], None]) -> None:
         super().__init__(id="merge-form")
-        self._proposal, self._changed = proposal, changed
+        self._proposal = proposal
+        self._changed = changed
         self._replan = replan
         self._files = file_choice.FileChoice(self._set_files)
         self._ignored = RadioGroup(
             _IGNORED, "keep", self._set_ignored_files_choice, self._focus_next_field, id="merge-ignored"
         )
-        self._method = RadioGroup(_METHODS[:-1], MERGE, self._set_method, self._focus_next_field, id="merge-how")
+        self._method = RadioGroup(
+            self._list_available_merge_methods(), MERGE, self._set_method, self._focus_next_field, id="merge-how"
+        )
         self._leftovers = RadioGroup(
             _LEFTOVERS, "leave", self._set_uncommitted_work_choice, self._focus_next_field, id="merge-work"
         )
         self._clean_up = RadioGroup(
             _CLEAN_UP, "clean", self._set_worktree_clean_up_choice, self._focus_next_field, id="merge-then"
         )
-        self._target = Button(Content(""), id="merge-target", compact=True)
+        self._target = ActionButton("", "target", id="merge-target")
         self._message = TextField(placeholder="made from the commits' messages", id="merge-message", compact=True)
         self._commit_messages = VerticalScroll(id="merge-commit-messages", can_focus=False)
         self._commit_lines: dict[str, Horizontal] = {}
@@ -83,28 +87,29 @@ class MergeForm(Vertical):
         proposal = self._proposal
         if proposal.is_summary:
             return 0
-        is_local = proposal.method != PULL_REQUEST
+        is_queued = not proposal.hands_over
         methods = self._list_available_merge_methods()
         self._method.add_options(methods)
         self._method.set_selected(proposal.method)
         self._leftovers.set_selected("commit" if proposal.commits_leftovers else "leave")
         self._clean_up.set_selected("clean" if proposal.clean else "keep")
-        if (target := show.sanitize(proposal.target_branches_text) or "choose …") != str(self._target.label):
+        target = show.sanitize(proposal.target_branches_text) or "choose …"
+        if target != str(self._target.label):
             self._target.label = Content(target)
             self._target.refresh(layout=True)
         visible = {
             self._method: proposal.has_commits,
             self._message: proposal.has_commits and proposal.is_for_single_agent and proposal.method == SQUASH,
             self._target: any(preview.branches for preview in proposal.previews),
-            self._clean_up: is_local and proposal.has_commits and proposal.can_remove_a_worktree,
-            self._leftovers: is_local and bool(proposal.previews_with_uncommitted_work),
-            self._ignored: is_local and proposal.clean and proposal.has_ignored_files,
+            self._clean_up: is_queued and proposal.has_commits and proposal.can_remove_a_worktree,
+            self._leftovers: is_queued and bool(proposal.previews_with_uncommitted_work),
+            self._ignored: is_queued and proposal.clean and proposal.has_ignored_files,
         }
         if proposal.is_in_place:
             visible = dict.fromkeys(visible, False) | {self._target: len(proposal.previews[0].branches) > 1}
         files = (
             proposal.previews[0].files
-            if proposal.is_for_single_agent and is_local and proposal.commits_leftovers
+            if proposal.is_for_single_agent and is_queued and proposal.commits_leftovers
             else ()
         )
         self._files.show_files(files)
@@ -112,15 +117,21 @@ class MergeForm(Vertical):
         for field, line in self._lines.items():
             line.display = visible[field]
         method_cells = sum(len(option.label) + 5 for option in methods) - 3
-        wraps = visible[self._method] and method_cells > width - LABEL_CELLS
-        return sum(visible.values()) + len(files[1 : file_choice.MAX_ROWS]) + wraps + self._show_commit_messages()
+        rows = sum(visible.values()) + self._show_commit_messages()
+        if files:
+            rows += min(len(files), file_choice.MAX_ROWS) - 1  # its first row is counted already
+        if visible[self._method] and method_cells > width - LABEL_CELLS:
+            rows += 1  # the methods wrap
+        return rows
 
     def _show_commit_messages(self) -> int:
+        """Show a message field for each agent whose uncommitted work will be committed. Return the rows they take.
+
+        A field that is no longer needed is only hidden, so it keeps its text.
+        """
         proposal = self._proposal
         wanted = (
-            proposal.previews_with_uncommitted_work
-            if proposal.commits_leftovers and proposal.method != PULL_REQUEST
-            else []
+            proposal.previews_with_uncommitted_work if proposal.commits_leftovers and not proposal.hands_over else []
         )
         for preview in wanted:
             if preview.agent not in self._commit_lines:
@@ -130,7 +141,7 @@ class MergeForm(Vertical):
                     Content(f" {key_label_for('up', KeyContext.MERGE)} to edit"), classes="merge-hint"
                 )
                 line = _build_labelled_form_row(
-                    "Commit as" if proposal.is_for_single_agent else preview.name, field, hint
+                    "Commit as" if proposal.is_for_single_agent else proposal.get_name(preview), field, hint
                 )
                 self._commit_messages.mount(self._commit_lines.setdefault(preview.agent, line))
         for agent, line in self._commit_lines.items():
@@ -140,15 +151,17 @@ class MergeForm(Vertical):
         return min(len(wanted), _MAX_MESSAGE_ROWS)
 
     def _list_available_merge_methods(self) -> list[RadioOption]:
-        return _METHODS if self._proposal.can_offer_pull_request else _METHODS[:-1]
+        return [RadioOption(method, VERBS[method].lower()) for method in self._proposal.available_methods]
 
     def select_next_method(self) -> None:
-        methods = [option.key for option in self._list_available_merge_methods()]
-        self._set_method(dict(pairwise(methods)).get(self._proposal.method, MERGE))
+        self._set_method(dict(pairwise(self._proposal.available_methods)).get(self._proposal.method, MERGE))
 
     def _set_method(self, method: str) -> None:
         self._proposal.method = method
-        self._changed()
+        if self._proposal.needs_request_plans == self._proposal.is_planned_for_request:
+            self._changed()
+        else:
+            self._replan()
 
     def _set_uncommitted_work_choice(self, key: str) -> None:
         self._proposal.commits_leftovers = key == "commit"

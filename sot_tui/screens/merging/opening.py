@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.merges import find_unresolved_merge
 from sot_tui.github.values import CLOSED
 from sot_tui.screens.merging.other_marked import OtherMarkedAgents
 from sot_tui.screens.merging.plan_dialog import MergeDialog
 from sot_tui.screens.merging.queue_dialog import MergeQueueDialog
 from sot_tui.screens.pulls.dialog import PullRequestDialog
+from sot_tui.work.merge.plan import MERGE
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -18,6 +20,16 @@ if TYPE_CHECKING:
 
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.window_state import WindowState
+
+
+def _has_next_step_on_github(entry: AgentListEntry) -> bool:
+    """Return whether the merge key leads to the agent's pull request instead of a new merge plan."""
+    status = entry.agent.pull_request
+    if status.pull is None or status.part is None:
+        return status.pull is not None and status.pull.state != CLOSED
+    # The task is one part of a combined request. Unless that can be merged as it is, the plan opens, to update it.
+    is_as_sent = entry.task is not None and entry.task.phase is Phase.LANDING
+    return is_as_sent and status.pull.is_ready_to_merge
 
 
 def open_merge_dialog(app: App[None], window_state: WindowState, entries: Sequence[AgentListEntry]) -> None:
@@ -41,31 +53,26 @@ def open_merge_dialog(app: App[None], window_state: WindowState, entries: Sequen
     identities = [entry.identity for entry in first]
 
     machine = window_state.machine_state_for_entry(first[0])
-    pull = first[0].agent.pull_request.pull
-    if len(entries) == 1 and pull and pull.state != CLOSED:
-        key = identities[0]
-        app.push_screen(
-            PullRequestDialog(
-                machine,
-                key,
-                "",
-                lambda: app.push_screen(MergeDialog(machine, key, prefers_local=True)),
-                was_chosen=False,
-            )
-        )
+    if len(entries) == 1 and _has_next_step_on_github(first[0]):
+        # From a combined request's merge, the way back leads to its update.
+        method = "" if first[0].agent.pull_request.part else MERGE
+
+        def open_plan() -> None:
+            app.push_screen(MergeDialog(machine, identities[0], method=method))
+
+        app.push_screen(PullRequestDialog(machine, identities[0], "", open_plan, was_chosen=False))
         return
 
     def continue_with_next_machine(was_queued: bool | None) -> None:
         if was_queued:
             window_state.marked.difference_update(identities)
-            window_state.last_outcome = None  # it still explains the marks
+            window_state.last_outcome = None  # the status line still explains the marks
             open_merge_dialog(app, window_state, [entry for group in others for entry in group])
 
     dialog = MergeDialog(
         machine,
         *identities,
         follow=len(entries) == 1,
-        prefers_local=bool(others),  # going straight to a pull request would drop the other machines without a word
         other_marked=OtherMarkedAgents(others, already_queued),
     )
     app.push_screen(dialog, continue_with_next_machine)

@@ -9,14 +9,15 @@ from textual.content import Content
 from sot_tui.fleet.overview import quote_title
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
-from sot_tui.screens.merging.proposal import LABEL_CELLS
+from sot_tui.screens.merging.plan_text import LABEL_CELLS
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sot_tui.fleet.overview import AgentListEntry
 
-_MAX_NAMES, _MAX_LINES = 3, 3
+_MAX_NAMES = 3
+_MAX_LINES = 3
 
 
 class OtherMarkedAgents(NamedTuple):
@@ -34,9 +35,13 @@ class OtherMarkedAgents(NamedTuple):
         later = "; then ".join(
             f"{_name_or_count_agents(agents)} on {agents[0].machine or 'this machine'}" for agents in self.later_dialogs
         )
-        titles = f" ({', '.join(quote_title(line.title) for line in passed)})" * (len(passed) <= _MAX_NAMES)
-        key = key_label_for("mark", KeyContext.MERGE)
-        notes = [("Passed", f"{len(passed)} more{titles}; {key} lands them too")] * bool(passed)
+        notes = []
+        if passed:
+            titles = ""
+            if len(passed) <= _MAX_NAMES:
+                titles = f" ({', '.join(quote_title(line.title) for line in passed)})"
+            key = key_label_for("mark", KeyContext.MERGE)
+            notes.append(("Passed", f"{len(passed)} more{titles}; {key} lands them too"))
         if later and will_continue:
             notes.append(("Next", f"Once you confirm, the plan for {later}"))
         elif later:
@@ -49,4 +54,4 @@ class OtherMarkedAgents(NamedTuple):
 
 
 def _name_or_count_agents(agents: Sequence[AgentListEntry]) -> str:
-    return f"{len(agents)} agents" if len(agents) > _MAX_NAMES else ", ".join(agent.name for agent in agents)
+    return f"{len(agents)} agents" if len(agents) > _MAX_NAMES else ", ".join(agent.caption for agent in agents)

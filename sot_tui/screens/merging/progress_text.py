@@ -5,15 +5,20 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING
 
+from sot_tui.base.git.check import CheckState
+from sot_tui.base.git.landing import NO_COMMITS, NOT_PUSHED
 from sot_tui.engine.client import CommandOutcome
+from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.merges import MergeState, find_unresolved_merge
+from sot_tui.fleet.overview import quote_title
+from sot_tui.fleet.queries.branch_titles import omit_own_title
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.values import State
 from sot_tui.screens.actions import key_label_for
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Callable, Collection, Iterable
 
     from sot_tui.fleet.merges import MergeQueueEntry
     from sot_tui.fleet.overview import AgentListEntry
@@ -21,11 +26,16 @@ if TYPE_CHECKING:
 
 _RESULT_SECS = 15.0
 """How long the message line reports a queue that has finished without a failure."""
+_IN_REQUEST = "in a pull request"
+_BEING_UNDONE = "being undone"
+_CLEANED_UP = "cleaned up"
+_FIXED = "fixed"
+_UNDER_WAY = "landing under way"
 _COUNT_LABELS = {
     MergeState.MERGED: "merged",
     MergeState.FAILED: "not merged",
     MergeState.HANDED_BACK: "asked to fix",
-    MergeState.RUNNING: "running",
+    MergeState.RUNNING: _UNDER_WAY,
     MergeState.WAITING: "waiting",
     MergeState.CANCELLED: "cancelled",
     MergeState.UNDONE: "undone",
@@ -44,6 +54,8 @@ def _find_unresolved_merge_of_agent(fleet: Fleet, line: AgentListEntry) -> Merge
 def format_merge_badge_for_agent_list(fleet: Fleet, line: AgentListEntry) -> tuple[str, str] | None:
     """Return the text and style that mark an agent whose merge is waiting, running or has failed."""
     merge = _find_unresolved_merge_of_agent(fleet, line)
+    if merge and merge.is_for_request and merge.state is MergeState.RUNNING:
+        return " sending", "strong"
     return _LIST_BADGES[merge.state] if merge else None
 
 
@@ -57,33 +69,82 @@ def format_merge_summary_for_agent_list(fleet: Fleet, line: AgentListEntry, now:
     if merge is None or line.why not in {None, AttentionReason.DONE} or line.state in {State.WORKING, State.BLOCKED}:
         return ""
     has_moved_on = (build_display_status(fleet, line.agent, now).since or 0.0) > merge.since
-    return "" if has_moved_on and not merge.is_pending else merge.text
+    return "" if has_moved_on and not merge.is_pending else omit_own_title(merge)
 
 
-def format_merge_counts_by_state(merges: Iterable[MergeQueueEntry]) -> str:
-    """Return the number of merges in each state, such as "7 merged, 3 not merged"."""
-    counts = Counter(merge.state for merge in merges)
-    return ", ".join(f"{counts[state]} {label}" for state, label in _COUNT_LABELS.items() if counts[state])
+def is_fixed(merge: MergeQueueEntry, line: AgentListEntry | None) -> bool:
+    """Return whether a task that was sent back has since finished a turn, and neither fails nor conflicts."""
+    if merge.state is not MergeState.HANDED_BACK or line is None or line.task is None or line.check is None:
+        return False
+    check = line.check
+    is_ready = line.task.phase in {Phase.TO_REVIEW, Phase.ACCEPTED} and check.finished_at > merge.since
+    if check.project_has_none:  # only a trial merge can speak for the work
+        return is_ready and check.conflicts == ()
+    return is_ready and check.state is CheckState.PASSED and not check.conflicts
 
 
-def format_merge_queue_status(fleet: Fleet, now: float) -> CommandOutcome | None:
-    """Return a status message about running merges, recent results or unresolved failures; None if there are none."""
+def format_merge_counts_by_state(merges: Iterable[MergeQueueEntry], fixed: Collection[MergeQueueEntry] = ()) -> str:
+    """Return the number of merges in each state, such as "7 merged, 3 not merged".
+
+    Running merges get no number: they include the tasks that the plan left out, so it would differ from the plan's.
+    """
+    counts = Counter(_FIXED if merge in fixed else _choose_count_label(merge) for merge in merges)
+    labels = (_BEING_UNDONE, _IN_REQUEST, *_COUNT_LABELS.values(), _FIXED, _CLEANED_UP)
+    return ", ".join(label if label == _UNDER_WAY else f"{counts[label]} {label}" for label in labels if counts[label])
+
+
+def is_only_cleaned_up(merge: MergeQueueEntry) -> bool:
+    return merge.state is MergeState.MERGED and NO_COMMITS in merge.text
+
+
+def _choose_count_label(merge: MergeQueueEntry) -> str:
+    if merge.request_branch:
+        return _IN_REQUEST
+    if merge.is_being_undone:
+        return _BEING_UNDONE
+    if is_only_cleaned_up(merge):
+        return _CLEANED_UP
+    return _COUNT_LABELS[merge.state]
+
+
+def find_unpushed_note(merges: Iterable[MergeQueueEntry]) -> str:
+    """Return what the last of these landings said about its target being ahead of the upstream, or ""."""
+    texts = [merge.text for merge in merges if merge.state is MergeState.MERGED and NOT_PUSHED in merge.text]
+    return NOT_PUSHED + texts[-1].rpartition(NOT_PUSHED)[2] if texts else ""
+
+
+def format_merge_queue_status(
+    fleet: Fleet, now: float, find_line: Callable[[str], AgentListEntry | None] = lambda _: None
+) -> CommandOutcome | None:
+    """Return a status message about running merges, recent results or unresolved failures; None if there are none.
+
+    `find_line` returns an agent's entry in the list, which tells whether a task that was sent back is fixed.
+    """
     merges = list(fleet.merges.values())
+    undoing = [merge for merge in merges if merge.is_being_undone]
+    if undoing:
+        return CommandOutcome(good=True, sentence=undoing[0].text)
+    # A batch is reported as a whole, for as long as one of its merges is unresolved or has only just ended.
     batches = {merge.batch for merge in merges if merge.is_unresolved or 0 <= now - merge.since < _RESULT_SECS}
     current = [merge for merge in merges if merge.batch in batches]
     failed = sum(merge.state is MergeState.FAILED for merge in current)
-    if pending := [merge for merge in current if merge.is_pending]:
-        parts = (
-            f"Merging {f'{len(pending)} tasks' if pending[1:] else pending[0].name}",
-            f"{failed} not merged" * bool(failed),
-            f"{key_label_for('merge_queue')} shows the queue",
-        )
-        return CommandOutcome(good=True, sentence=" · ".join(filter(None, parts)))
+    pending = [merge for merge in current if merge.is_pending]
+    if pending:
+        subject = quote_title(pending[0].title) if pending[0].title else pending[0].name
+        if len(pending) > 1:
+            subject = "a pull request" if pending[0].is_for_request else f"into {pending[0].target}"
+        parts = [f"{'Sending' if pending[0].is_for_request else 'Merging'} {subject}"]
+        if failed:
+            parts.append(f"{failed} not merged")
+        parts.append(f"{key_label_for('merge_queue')} shows the queue")
+        return CommandOutcome(good=True, sentence=" · ".join(parts))
+    fixed = [merge for merge in current if is_fixed(merge, find_line(merge.agent))]
+    counts = format_merge_counts_by_state(current, fixed)
+    unpushed = find_unpushed_note(merge for merge in current if now - merge.since < _RESULT_SECS)
     if failed:
-        return CommandOutcome(
-            good=False,
-            sentence=f"{format_merge_counts_by_state(current)} · {key_label_for('merge_queue')} shows why",
-        )
+        parts = [counts, f"{key_label_for('merge_queue')} shows why", unpushed]
+        return CommandOutcome(good=False, sentence=" · ".join(filter(None, parts)))
     if not any(merge.state is MergeState.MERGED for merge in current):
         return None
-    return CommandOutcome(good=True, sentence=format_merge_counts_by_state(current) if current[1:] else current[0].text)
+    sentence = " · ".join(filter(None, (counts, unpushed))) if len(current) > 1 else current[0].text
+    return CommandOutcome(good=True, sentence=sentence)

@@ -1,27 +1,25 @@
-"""The merge dialog's model: the merge plans, the user's choices, and the resulting text and requests. No I/O."""
+"""The merge dialog's model: the merge plans, the user's choices, and the requests that they result in. No I/O."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, NamedTuple
 
-from textual.content import Content
-
-from sot_tui.base.git.landing import LandingForecast, describe_check, summarize_landing
+from sot_tui.base.git.landing import LandingForecast, format_landing_title
 from sot_tui.engine.client import ConfirmedMergeRequest, UserMergeOptions
 from sot_tui.fleet.overview import quote_title
-from sot_tui.screens import show
+from sot_tui.fleet.queries.branch_titles import replace_branches
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.work.merge.plan import MERGE, PULL_REQUEST, REBASE, SQUASH
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import MergePreview, MergeVariantPreview, UserConfirmedMergePlan
 
-VERBS = {MERGE: "Merge", SQUASH: "Squash", REBASE: "Rebase", PULL_REQUEST: "Pull request"}
-LABEL_CELLS = 12
-_MAX_FACT_LINES, _MAX_OUTCOME_LINES = 12, 5
-
-_LINES = Content("\n")
+ONE_EACH = "each"
+"""The choice of a pull request for each of several tasks, where `PULL_REQUEST` sends them as one."""
+VERBS = {MERGE: "Merge", SQUASH: "Squash", REBASE: "Rebase", PULL_REQUEST: "Pull request", ONE_EACH: "One each"}
+GO_ON = "Go on"
+"""The confirm button's label when confirming merges nothing yet, and only opens the next dialog."""
 
 
 class PlannedMerge(NamedTuple):
@@ -38,68 +36,129 @@ class PlannedMerge(NamedTuple):
 
 @dataclass
 class MergeProposal:
-    """The merge plans for one or more agents, plus the options chosen for all of them, such as the merge method."""
+    """The merge plans for one or more agents, plus the options chosen for all of them, such as the merge method.
+
+    The engine sends one preview for each agent. A preview describes the variants of the merge, by method, clean-up and
+    whether uncommitted files ("leftovers") are committed first, so `planned_merges` only has to pick the variant that
+    matches the options. A preview's `shown` is the plan that the user confirms, and is None if the agent cannot be
+    merged.
+    """
 
     previews: tuple[MergePreview, ...] = ()
     method: str = ""
+    """Empty until the first plans have arrived and the defaults are chosen."""
     clean: bool = True
     commits_leftovers: bool = False
     message: str = ""
     commit_messages: dict[str, str] = field(default_factory=dict)
     """The message for each agent's uncommitted work, by the agent's key."""
     deletes_ignored: bool = False
+    """Whether the clean-up may delete ignored files that would otherwise keep a worktree."""
     files: tuple[str, ...] | None = None
     """The main checkout's files that the user has ticked; None until they change the choice."""
     shows_details: bool = False
     names: dict[str, str] = field(default_factory=dict)
     """What the list calls each agent."""
+    titled: set[str] = field(default_factory=set)
+    """The agents whose entry in `names` is the title of a task."""
+    is_planned_for_request: bool = False
+    """Whether `previews` are the plans of a combined pull request."""
+    carried: set[str] = field(default_factory=set)
+    """Agents that the user did not select, but whose work is in the combined pull request that is being updated.
+
+    Their uncommitted files are never committed.
+    """
+    unchanged: set[str] = field(default_factory=set)
+    """Accepted tasks that changed nothing. The user did not select them; the landing only cleans them up."""
+
+    def get_name(self, preview: MergePreview) -> str:
+        return self.names.get(preview.agent) or preview.name
+
+    def _is_called_by_title(self, preview: MergePreview, plan: UserConfirmedMergePlan) -> bool:
+        """Return whether a task's title replaces its branch in texts. A target such as `main` keeps its own name."""
+        return preview.agent in self.titled and plan.branch != plan.target
+
+    def _name_tasks_in(self, text: str) -> str:
+        """Return a text from the engine with the tasks' titles in place of their branches."""
+        titles = {
+            preview.shown.branch: self.get_name(preview)
+            for preview in self.previews
+            if preview.shown and self._is_called_by_title(preview, preview.shown)
+        }
+        return replace_branches(text, titles)
+
+    def format_heading(self, merge: PlannedMerge) -> str:
+        """Return a plan's heading, with the task's title in place of its branch."""
+        heading = merge.description.title
+        if not self._is_called_by_title(merge.preview, merge.shown):
+            return heading
+        title = quote_title(self.get_name(merge.preview))
+        # The spaces make the branch match only as a whole word, even at either end of the heading.
+        return f" {heading} ".replace(f" {merge.shown.branch} ", f" {title} ", 1).strip()
 
     def set_merge_previews(self, previews: tuple[MergePreview, ...]) -> None:
         """Replace the merge plans, keeping the options that the user has chosen. The first call sets their defaults."""
-        self.previews = previews
-        for preview in previews:
-            self.commit_messages[preview.agent] = self.commit_messages.get(preview.agent) or preview.commit_message
-        self.commits_leftovers |= self.is_in_place and bool(self.method)
-        if not self.method and (planned := [preview for preview in previews if preview.shown]):
-            self.method = planned[0].default_method
-            if self.method not in VERBS or (self.method == PULL_REQUEST and not self.can_offer_pull_request):
-                self.method = MERGE
-            # Uncommitted files may be the user's own, or scratch files, so they are left out unless the merge is
-            # pointless without them: an agent has nothing else, or has edited files since this commit failed the check.
-            # Work that passed its check with them is merged as it passed.
-            self.commits_leftovers = not self.has_commits or any(
-                merge.preview.has_edits_since_failed_check
-                or merge.preview.passed_with_uncommitted_files
-                or (merge.shown.uncommitted and not merge.description.has_commits)
-                for merge in self.planned_merges
-            )
+        # A task in `unchanged` is included only to be cleaned up, so it is dropped if that turns out to be impossible.
+        self.previews = tuple(
+            preview for preview in previews if preview.agent not in self.unchanged or _is_only_removed(preview)
+        )
+        for preview in self.previews:
+            if not self.commit_messages.get(preview.agent):
+                self.commit_messages[preview.agent] = preview.commit_message
+        if self.is_in_place and self.method:
+            self.commits_leftovers = True
+        mergeable = [preview for preview in self.previews if preview.shown]
+        if mergeable and not self.method:
+            self.method = self._choose_default_method(mergeable)
+            # Uncommitted files may be the user's own, or scratch files, so they are left out unless there is a reason.
+            self.commits_leftovers = not self.has_commits or any(map(_needs_leftovers, self.planned_merges))
+
+    def _choose_default_method(self, previews: list[MergePreview]) -> str:
+        methods = [preview.default_method for preview in previews if preview.default_method in VERBS]
+        if PULL_REQUEST not in methods:
+            # A task with nothing to merge always says "merge", whatever its project's method is, so any other wins.
+            return next((method for method in methods if method != MERGE), MERGE)
+        # An older engine cannot combine several tasks in one pull request.
+        offers_only_one_each = ONE_EACH in self.available_methods and PULL_REQUEST not in self.available_methods
+        return ONE_EACH if offers_only_one_each else PULL_REQUEST
 
     def differs_apart_from_own_commit(self, previews: tuple[MergePreview, ...]) -> bool:
-        """Return whether newer plans differ from these, other than by the commit that "commit first" asked for."""
+        """Return whether newer plans differ from these, other than by the commit that "commit first" asked for.
+
+        That commit stays on the branch even if the merge then fails, so the next plan is expected to have it.
+        """
         committing = [merge.shown for merge in self.planned_merges if merge.description.commits_leftovers]
 
         def is_expected(old: UserConfirmedMergePlan | None, new: UserConfirmedMergePlan | None) -> bool:
-            if old and new and old != new and old in committing:
-                return new == replace(
-                    old, head=new.head, commit_count=old.commit_count + 1, uncommitted="", files=new.files
-                )
-            return old == new
+            if old == new:
+                return True
+            if old is None or new is None or old not in committing:
+                return False
+            committed = replace(old, head=new.head, commit_count=old.commit_count + 1, uncommitted="", files=new.files)
+            return new == committed
 
-        return len(previews) != len(self.previews) or not all(
-            is_expected(old.shown, new.shown) for old, new in zip(self.previews, previews, strict=True)
-        )
+        if len(previews) != len(self.previews):
+            return True
+        return not all(is_expected(old.shown, new.shown) for old, new in zip(self.previews, previews, strict=True))
 
     @property
     def planned_merges(self) -> list[PlannedMerge]:
-        method = MERGE if self.method == PULL_REQUEST else self.method
-        return [
-            PlannedMerge(preview, preview.shown, description)
-            for preview in self.previews
-            for description in preview.descriptions
-            if preview.shown
-            and (description.method, description.clean) == (method, self.clean)
-            and description.commits_leftovers == (self.commits_leftovers and bool(preview.shown.uncommitted))
-        ]
+        """The variant of each agent's merge that matches the chosen options."""
+        # The engine describes no variant for a pull request, so the squash stands in for it.
+        is_request = self.is_planned_for_request or self.method in {PULL_REQUEST, ONE_EACH}
+        method = SQUASH if is_request else self.method
+        merges = []
+        for preview in self.previews:
+            if not preview.shown:
+                continue
+            commits_leftovers = self.commits_leftovers and self.can_commit(preview)
+            chosen_options = (method, self.clean, commits_leftovers)
+            merges += [
+                PlannedMerge(preview, preview.shown, variant)
+                for variant in preview.descriptions
+                if (variant.method, variant.clean, variant.commits_leftovers) == chosen_options
+            ]
+        return merges
 
     @property
     def is_for_single_agent(self) -> bool:
@@ -122,19 +181,46 @@ class MergeProposal:
     @property
     def previews_with_uncommitted_work(self) -> list[MergePreview]:
         """The plans of the agents that have uncommitted work."""
-        return [preview for preview in self.previews if preview.shown and preview.shown.uncommitted]
+        return [preview for preview in self.previews if self.can_commit(preview)]
+
+    def can_commit(self, preview: MergePreview) -> bool:
+        """Return whether an agent has uncommitted work that this dialog may commit."""
+        return bool(preview.shown and preview.shown.uncommitted) and preview.agent not in self.carried
 
     @property
     def can_remove_a_worktree(self) -> bool:
-        return any(
-            description.removes_worktree and (self.commits_leftovers or not description.commits_leftovers)
-            for preview in self.previews
-            for description in preview.descriptions
-        )
+        """Whether a clean-up would remove any worktree. Variants that commit first count only if that is chosen."""
+        variants = [variant for preview in self.previews for variant in preview.descriptions]
+        if not self.commits_leftovers:
+            variants = [variant for variant in variants if not variant.commits_leftovers]
+        return any(variant.removes_worktree for variant in variants)
 
     @property
-    def can_offer_pull_request(self) -> bool:
-        return self.is_for_single_agent and self.previews[0].can_open_pull_request
+    def available_methods(self) -> list[str]:
+        """The methods to offer. Several tasks can share a pull request only if the engine can combine them."""
+        methods = [MERGE, SQUASH, REBASE]
+        can_combine = any(preview.can_combine for preview in self.previews)
+        can_push = can_combine or any(preview.can_open_pull_request for preview in self.previews)
+        if can_combine or (can_push and self.is_for_single_agent):
+            methods.append(PULL_REQUEST)
+        if can_push and not self.is_for_single_agent and not self.carried:
+            methods.append(ONE_EACH)
+        return methods
+
+    @property
+    def hands_over(self) -> bool:
+        """Whether confirming opens each task's own pull request dialog, and queues nothing."""
+        if self.method not in self.available_methods:
+            return False
+        if self.method == PULL_REQUEST:
+            is_alone_on_github = self.is_for_single_agent and self.previews[0].uses_gh
+            return is_alone_on_github and not self.is_planned_for_request
+        return self.method == ONE_EACH
+
+    @property
+    def needs_request_plans(self) -> bool:
+        """Whether the chosen method is a combined pull request, which is planned differently."""
+        return self.method == PULL_REQUEST and self.method in self.available_methods and not self.hands_over
 
     @property
     def target_branches_text(self) -> str:
@@ -142,14 +228,23 @@ class MergeProposal:
 
     @property
     def dialog_title(self) -> str:
-        if not (merges := self.planned_merges):
+        """The dialog's question, for the chosen method and the number of tasks."""
+        merges = self.planned_merges
+        if not merges:
             return "Merge"
-        if self.method == PULL_REQUEST:
-            return f"Pull request from {merges[0].shown.branch} into {self.target_branches_text}"
-        if self.is_for_single_agent:
-            return merges[0].description.title
-        preposition = "onto" if self.method == REBASE else "into"
-        return f"{VERBS[self.method]} {len(self.previews)} tasks {preposition} {self.target_branches_text}?"
+        if self.method == ONE_EACH:
+            count = sum(preview.agent not in self.unchanged for preview in self.previews)
+            return f"Open a pull request for each of {count} tasks?"
+        if not self.is_for_single_agent:
+            return f"{format_landing_title(self.method, self.forecasts.values(), self.target_branches_text)}?"
+        merge = merges[0]
+        if self.method != PULL_REQUEST:
+            return self.format_heading(merge)
+        if merge.preview.agent in self.titled:
+            subject = f"for {quote_title(self.get_name(merge.preview))}"
+        else:
+            subject = f"from {merge.shown.branch}"
+        return f"Pull request {subject} into {self.target_branches_text}"
 
     @property
     def is_summary(self) -> bool:
@@ -159,61 +254,111 @@ class MergeProposal:
     @property
     def forecasts(self) -> dict[str, LandingForecast]:
         """What becomes of each of several tasks, with the options that are chosen now."""
-        forecasts = {preview.agent: LandingForecast(problem=preview.error) for preview in self.previews}
-        for preview, _, description in self.planned_merges:
-            forecast = preview.forecast_if_committed if self.commits_leftovers else preview.forecast
-            if forecast is None:
-                warning = preview.warning_if_committed if self.commits_leftovers else preview.warning
-                forecast = LandingForecast(problem=description.blocker or warning, has_changes=description.has_commits)
-            elif not (forecast.stays or description.has_conflicts):  # some problems depend on the method
-                forecast = forecast._replace(problem=description.blocker)
-            forecasts[preview.agent] = forecast
+        # A task that cannot be merged has no planned merge, and keeps its error as its forecast.
+        forecasts = {
+            preview.agent: LandingForecast(problem=self._name_tasks_in(preview.error)) for preview in self.previews
+        }
+        for merge in self.planned_merges:
+            forecast = self._get_forecast(merge)
+            forecasts[merge.preview.agent] = forecast._replace(problem=self._name_tasks_in(forecast.problem))
         return forecasts
+
+    def _get_forecast(self, merge: PlannedMerge) -> LandingForecast:
+        preview, _, description = merge
+        forecast = preview.forecast_if_committed if self.commits_leftovers else preview.forecast
+        if forecast is None:
+            # An older engine makes no forecast, so one is built from its warning.
+            warning = preview.warning_if_committed if self.commits_leftovers else preview.warning
+            return LandingForecast(problem=description.blocker or warning, has_changes=description.has_commits)
+        # On conflicts the forecast decides, because it has tried the task on top of the earlier ones.
+        if forecast.stays or description.has_conflicts:
+            return forecast
+        # The forecast tries a plain merge, so it misses problems that only the chosen method has.
+        return forecast._replace(problem=description.blocker)
 
     @property
     def reason_no_merge_can_start(self) -> str:
         """Why no merge can start, or "". With several agents, one that cannot be merged does not block the others."""
         if self.is_for_single_agent and self.previews[0].error:
             return self.previews[0].error
-        if self.method == PULL_REQUEST:
+        if self.hands_over:
             return ""
-        if self.is_for_single_agent and (
-            blocker := "".join(merge.description.blocker for merge in self.planned_merges)
-        ):
+        if self.method == PULL_REQUEST and self.method not in self.available_methods:
+            key = key_label_for("method", KeyContext.MERGE)
+            return f"This project lands by pull request, but has no remote to push to. {key} chooses another method"
+        blocker = next((preview.request_blocker for preview in self.previews if preview.request_blocker), "")
+        if blocker:
             return blocker
-        unnamed = [
-            item.name for item in self.previews_with_uncommitted_work if not self.commit_messages[item.agent].strip()
-        ]
-        return f"Write a commit message for {unnamed[0]}" if self.commits_leftovers and unnamed else ""
+        if self.is_for_single_agent:
+            blocker = "".join(merge.description.blocker for merge in self.planned_merges)
+            if blocker:
+                return self._name_tasks_in(blocker)
+        if self.commits_leftovers:
+            for preview in self.previews_with_uncommitted_work:
+                if not self.commit_messages[preview.agent].strip():
+                    return f"Write a commit message for {self.get_name(preview)}"
+        return ""
+
+    @property
+    def confirm_label(self) -> str:
+        """What confirming does, unless it repeats a merge that has failed."""
+        none_can_land = not self.is_for_single_agent and all(forecast.stays for forecast in self.forecasts.values())
+        if none_can_land:
+            return GO_ON  # to the dialog from which they are sent back to their agents
+        if self.method == ONE_EACH:
+            return GO_ON  # to the first task's own plan
+        if self.needs_request_plans:
+            return "Push"
+        return "Commit" if self.is_in_place else VERBS.get(self.method, "")
+
+    def explain_why_option_unavailable(self, name: str) -> str:
+        """Return why the dialog's action `name` has nothing to change in these plans, or ""."""
+        match name:
+            case "details" if self.is_in_place or not self.planned_merges:
+                return "There are no more details"
+            case "method" if self.is_in_place or not self.has_commits:
+                return "There is nothing to merge"
+            case "commit" if self.is_in_place:
+                return "Tick the files to commit"
+            case "commit" if not self.previews_with_uncommitted_work:
+                return "Everything is committed"
+            case "set_up_project" if not self.previews or not self.previews[0].folder:
+                return "That agent has no folder here"
+            case "target" if not any(preview.branches for preview in self.previews):
+                return "There is no other branch"
+            case "undo" if not self.folder_to_undo:
+                return "Select one agent to undo a merge"
+            case _:
+                return ""
+
+    @property
+    def folder_to_undo(self) -> str:
+        """The folder of the selected agent, or "" if several are selected. Agents in `carried` do not count."""
+        chosen = [preview for preview in self.previews if preview.agent not in self.carried]
+        return chosen[0].folder if len(chosen) == 1 else ""
 
     def build_merge_requests(self) -> tuple[ConfirmedMergeRequest, ...]:
-        message = self.message.strip() if self.is_for_single_agent and self.method == SQUASH else ""
+        """Return what confirming sends to the merge queue. Merges that would have no effect are left out."""
         return tuple(
-            ConfirmedMergeRequest(
-                merge.shown,
-                UserMergeOptions(
-                    self.method,
-                    self.clean,
-                    self.commit_messages[merge.preview.agent].strip() if merge.description.commits_leftovers else "",
-                    message,
-                    merge.description.removes_worktree,
-                ),
-            )
+            ConfirmedMergeRequest(merge.shown, self._build_options(merge))
             for merge in self.planned_merges
             if merge.has_commits_or_removes_worktree
         )
 
-    # -- text ----------------------------------------------------------------------------------------------------------
-
-    @property
-    def _labelled_setup_and_check_commands(self) -> list[tuple[str, str]]:
-        facts: list[tuple[str, str]] = []
-        for merge in self.planned_merges:
-            if self.is_summary and merge.preview.are_commands_approved:
-                continue
-            commands = merge.description.get_digest().commands
-            facts += [fact for position, fact in enumerate(merge.description.facts) if position in commands]
-        return list(dict.fromkeys(facts))
+    def _build_options(self, merge: PlannedMerge) -> UserMergeOptions:
+        # Text that was typed into a field that is hidden now must not be sent.
+        shows_message = self.is_for_single_agent and self.method == SQUASH
+        message = self.message.strip() if shows_message else ""
+        commit_message = ""
+        if merge.description.commits_leftovers:
+            commit_message = self.commit_messages[merge.preview.agent].strip()
+        return UserMergeOptions(
+            method=self.method,
+            clean=self.clean,
+            commit_message=commit_message,
+            message=message,
+            removal_shown=merge.description.removes_worktree,
+        )
 
     def explain_how_to_include_uncommitted_files(self) -> str:
         if self.is_in_place:
@@ -221,99 +366,19 @@ class MergeProposal:
         action = "merge again" if self.commits_leftovers else f"press {key_label_for('commit', KeyContext.MERGE)}"
         return f"To include uncommitted files, {action}"
 
-    def do_check_commands_fit_on_screen(self, width: int, rows: int) -> bool:
-        """Return whether the set-up and check commands are fully visible in the merge plan's first `rows` lines."""
-        heights = [
-            len(show.format_with_hanging_indent(*fact, width, LABEL_CELLS, _MAX_FACT_LINES + 1).split())
-            for fact in self._labelled_setup_and_check_commands
-        ]
-        return sum(heights) <= rows and max(heights, default=0) <= _MAX_FACT_LINES
 
-    def render_outcome(self, width: int) -> Content:
-        """Render the sentences that lead the dialog. Several merges have a summary in the plan instead."""
-        merges = self.planned_merges if self.is_for_single_agent and self.method != PULL_REQUEST else []
-        return self._render_outcome_of(merges[0], width) if merges else Content("")
+def _needs_leftovers(merge: PlannedMerge) -> bool:
+    """Return whether there is a reason to commit an agent's uncommitted files by default.
 
-    def _render_outcome_of(self, merge: PlannedMerge, width: int) -> Content:
-        text = "" if self.shows_details else _describe_outcome(merge.description, merge.shown.target)
-        return show.format_with_hanging_indent("", text, width, 0, _MAX_OUTCOME_LINES) if text else Content("")
-
-    def render_plan(self, width: int) -> Content:
-        """Render the merge plan for the dialog.
-
-        For several agents, it shows the commands that the user has not approved, a summary, and on request the details.
-        """
-
-        def render_labelled_details(facts: list[tuple[str, str]]) -> list[Content]:
-            return [show.format_with_hanging_indent(*fact, width, LABEL_CELLS, _MAX_FACT_LINES) for fact in facts]
-
-        if self.method == PULL_REQUEST:
-            return show.make_sanitized_content(
-                "The next step shows what will be pushed, and lets you edit the text.", "$second"
-            )
-        merges, commands = self.planned_merges, self._labelled_setup_and_check_commands
-        lines = render_labelled_details(commands) + ([] if self.is_for_single_agent else self._render_summary(width))
-        for merge in () if self.is_summary else merges:
-            if not self.is_for_single_agent:
-                heading = show.sanitize(f"{merge.preview.name}: {merge.description.title}")
-                lines += [
-                    Content(""),
-                    show.render_titled_divider(show.fit_to_width(heading, width - 4).rstrip(), width),
-                    *filter(None, [self._render_outcome_of(merge, width)]),
-                ]
-            lines += render_labelled_details(
-                [fact for fact in self._list_labelled_plan_details(merge) if fact not in commands]
-            )
-        return _LINES.join(lines)
-
-    def _list_labelled_plan_details(self, merge: PlannedMerge) -> list[tuple[str, str]]:
-        """Return the (label, text) lines that describe a planned merge. Of several, the summary has the conflicts."""
-        digest = merge.description.get_digest()
-        hidden = {
-            *(() if self.shows_details else digest.routine),
-            *(() if self.is_for_single_agent else digest.conflicts),
-        }
-        facts = [fact for position, fact in enumerate(merge.description.facts) if position not in hidden]
-        return [("Warning", merge.preview.doubts), *facts] if merge.preview.doubts else facts
-
-    def _render_summary(self, width: int) -> list[Content]:
-        forecasts, merges = self.forecasts, self.planned_merges
-        names = {item.agent: quote_title(self.names.get(item.agent) or item.name) for item in self.previews}
-        secs = max((merge.preview.check_secs for merge in merges), default=0)
-        check = describe_check(is_checked=any(merge.shown.check for merge in merges), secs=secs)
-        is_together = all(merge.preview.forecast for merge in merges)
-        lines = summarize_landing(forecasts, names, check if is_together else "in turn, as that machine's version does")
-        landing = [merge for merge in merges if not forecasts[merge.preview.agent].stays]
-        notes = [f"{names[merge.preview.agent]}: {merge.preview.doubts}" for merge in landing if merge.preview.doubts]
-        if left_out := sum(bool(merge.shown.uncommitted) and not self.commits_leftovers for merge in landing):
-            key = key_label_for("commit", KeyContext.MERGE)
-            notes.append(
-                f"The uncommitted files of {show.pluralize(left_out, 'task')} are left out; {key} includes them"
-            )
-        if removed := sum(merge.description.removes_worktree for merge in landing):
-            notes.append(f"Then removes {show.pluralize(removed, 'worktree')}, and ends the agents there")
-        return [
-            *(
-                show.format_with_hanging_indent(f"{count:>3}", text, width, 4, _MAX_FACT_LINES, "b")
-                for count, text in lines
-            ),
-            *(show.format_with_hanging_indent("", note, width, 0, 3).stylize_before("$second") for note in notes),
-        ]
+    There is if they are all its work, if they may fix the check that its last commit failed, or if the work passed its
+    check with them.
+    """
+    has_nothing_else = bool(merge.shown.uncommitted) and not merge.description.has_commits
+    return has_nothing_else or merge.preview.has_edits_since_failed_check or merge.preview.passed_with_uncommitted_files
 
 
-def _describe_outcome(plan: MergeVariantPreview, target: str) -> str:
-    """Return what the target gains and what becomes of the worktree. Empty if it is blocked or only commits."""
-    digest, sentences = plan.get_digest(), []
-    if plan.blocker or digest.is_in_place:
-        return ""
-    if digest.added:
-        commits, size = digest.added
-        sentences.append(f"Adds {commits} to {target} ({size}).")
-    elif plan.commits_leftovers:
-        sentences.append(f"Adds the uncommitted work to {target}.")
-    if plan.removes_worktree:
-        ends = f", and ends {digest.ends}" if digest.ends else ""
-        sentences.append(f"Removes the branch and its worktree{ends}.")
-    else:
-        sentences.append("Keeps the branch and its folder.")
-    return " ".join(sentences)
+def _is_only_removed(preview: MergePreview) -> bool:
+    """Return whether a task has no work at all, and its worktree can be removed."""
+    shown = preview.shown
+    is_empty = shown is not None and not (shown.commit_count or shown.uncommitted)
+    return is_empty and any(description.removes_worktree for description in preview.descriptions)

@@ -29,7 +29,7 @@ class TargetBranchPicker(Dialog[str]):
     It returns the selected branch, the typed name if no branch matches it, or "" if cancelled.
     """
 
-    WHERE = KeyContext.PICK_TARGET
+    KEY_CONTEXT = KeyContext.PICK_TARGET
     AUTO_FOCUS = "#branch-filter"
 
     def __init__(self, window_state: WindowState, branches: Sequence[str]) -> None:

@@ -14,9 +14,9 @@ from textual.content import Content
 from textual.events import ScreenResume
 from textual.widgets import Button, Input, TextArea
 
+from sot_tui.base.plurals import pluralize
 from sot_tui.comm.names import is_valid_handle
 from sot_tui.engine.client import InboxMessage, PromptTarget
-from sot_tui.fleet.roster import get_roster
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import Dialog
@@ -30,6 +30,13 @@ from sot_tui.screens.messages.drafts import (
     make_draft_key_for_recipient,
     make_draft_key_for_reply,
 )
+from sot_tui.screens.messages.recipients import (
+    explain_why_not_online,
+    format_broadcast_status,
+    list_broadcast_recipients,
+    list_offline_recipients,
+    suggest_recipient_handles,
+)
 from sot_tui.screens.text_box.attaching import Destination
 from sot_tui.screens.text_box.box import TextBox
 from sot_tui.screens.text_box.sanitized import PASTE_LIMIT
@@ -42,7 +49,6 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.timer import Timer
 
-    from sot_tui.fleet.values import Fleet
     from sot_tui.screens.window_state import WindowState
 
 PASTE_TRUNCATED_MESSAGE = (
@@ -55,66 +61,74 @@ QUOTE_LINES = 30
 ABOUT_CHARS = 200
 """Maximum length of the "In reply to" line."""
 _SUGGESTION_LINES = 5
-_HANDLE_CELLS = 30
+_MIN_HANDLE_CELLS = 8
+_MAX_HANDLE_CELLS = 30
+_SUGGESTION_MARGIN_CELLS = 5
+"""The cells of a suggestion beside its address and state: the cursor bar, the gap and the right margin."""
+_ADDRESS_CHARACTERS = r"[@A-Za-z0-9._-]*"
+_MAX_ADDRESS_CHARS = 65
+"""The longest handle, and a leading `@`."""
 
 
 def make_compose_dialog_for_address(window_state: WindowState, handle: str, note: str = "") -> ComposeScreen:
-    return ComposeScreen(
-        window_state, window_state.get_or_add_machine_draft(Draft(make_draft_key_for_recipient(handle), handle)), note
-    )
+    return _make_dialog(window_state, Draft(make_draft_key_for_recipient(handle), to=handle), note)
 
 
 def make_dialog_quoting_agent_question(window_state: WindowState, handle: str, question: str) -> ComposeScreen:
     """Return a compose dialog that quotes an agent's question."""
-    quote = "\n".join(f"> {show.sanitize_long_line(line)}".rstrip() for line in question.split("\n"))
+    quote = "\n".join(map(_quote_line, question.split("\n")))
     text = f"@{handle} asks:\n{quote}\n\n"
-    draft = Draft(
-        make_draft_key_for_recipient(handle), handle, text, question.split("\n", 1)[0][:ABOUT_CHARS], prefill=text
-    )
-    return ComposeScreen(window_state, window_state.get_or_add_machine_draft(draft))
+    about = _shorten_to_first_line(question)
+    draft = Draft(make_draft_key_for_recipient(handle), to=handle, text=text, about=about, prefill=text)
+    return _make_dialog(window_state, draft)
 
 
 def compose_new_message(window_state: WindowState) -> ComposeScreen:
     """Return a compose dialog with no recipient filled in."""
-    return ComposeScreen(window_state, window_state.get_or_add_machine_draft(Draft(make_draft_key_for_recipient(""))))
+    return _make_dialog(window_state, Draft(make_draft_key_for_recipient("")))
 
 
 def compose_reply(window_state: WindowState, message: InboxMessage) -> ComposeScreen:
     """Return a compose dialog that quotes the message being replied to."""
     text = quote_message(message)
-    about = message.text.lstrip("\n").split("\n", 1)[0][:ABOUT_CHARS]
-    draft = Draft(make_draft_key_for_reply(message), message.sender, text, about, prefill=text)
-    return ComposeScreen(window_state, window_state.get_or_add_machine_draft(draft))
+    about = _shorten_to_first_line(message.text.lstrip("\n"))
+    draft = Draft(make_draft_key_for_reply(message), to=message.sender, text=text, about=about, prefill=text)
+    return _make_dialog(window_state, draft)
 
 
 def compose_broadcast(window_state: WindowState) -> ComposeScreen:
-    return ComposeScreen(window_state, window_state.get_or_add_machine_draft(Draft(BROADCAST_SLOT, to_all=True)))
+    return _make_dialog(window_state, Draft(BROADCAST_SLOT, to_all=True))
 
 
 def compose_to_many_recipients(window_state: WindowState, handles: tuple[str, ...], note: str) -> ComposeScreen:
     """Return a compose dialog that sends the same message to each of several recipients."""
-    return ComposeScreen(
-        window_state,
-        window_state.drafts.get_or_add_draft(
-            Draft(make_draft_key_for_many_recipients(handles), to_all=True, recipients=handles)
-        ),
-        note,
-    )
+    # The recipients may be on different machines, so this draft belongs to none of them.
+    new_draft = Draft(make_draft_key_for_many_recipients(handles), to_all=True, recipients=handles)
+    return ComposeScreen(window_state, window_state.drafts.get_or_add_draft(new_draft), note)
+
+
+def _make_dialog(window_state: WindowState, new_draft: Draft, note: str = "") -> ComposeScreen:
+    """Return a dialog for `new_draft`, or for the unsent draft that this machine already has in the same slot."""
+    return ComposeScreen(window_state, window_state.get_or_add_machine_draft(new_draft), note)
+
+
+def _shorten_to_first_line(text: str) -> str:
+    first_line, _, _ = text.partition("\n")
+    return first_line[:ABOUT_CHARS]
+
+
+def _quote_line(line: str) -> str:
+    return f"> {show.sanitize_long_line(line)}".rstrip()
 
 
 def quote_message(message: InboxMessage) -> str:
     """Return the start of a reply: an attribution line, then the original text with `>` before each line."""
     lines = message.text.replace("\r\n", "\n").rstrip("\n").split("\n")
-    quote = [f"> {show.sanitize_long_line(line)}".rstrip() for line in lines[:QUOTE_LINES]]
+    quote = [_quote_line(line) for line in lines[:QUOTE_LINES]]
     if len(lines) > QUOTE_LINES or not message.is_complete:
         quote.append("> […]")
     when = f" at {show.sanitize(message.at)}" if message.at else ""
     return "\n".join([f"@{message.sender} wrote{when}:", *quote, "", ""])
-
-
-def list_broadcast_recipients(fleet: Fleet, draft: Draft) -> list[str]:
-    """Return the addresses to send a broadcast to: every agent or, on a retry, only those that it did not reach."""
-    return list(draft.recipients) or [handle for handle in fleet.agents if handle != fleet.operator]
 
 
 def explain_why_draft_cannot_be_sent(draft: Draft) -> str:
@@ -127,14 +141,15 @@ def explain_why_draft_cannot_be_sent(draft: Draft) -> str:
 class ComposeScreen(Dialog[None]):
     """Edits one draft until it is sent or the dialog is closed."""
 
-    WHERE = KeyContext.COMPOSE
+    KEY_CONTEXT = KeyContext.COMPOSE
     AUTO_FOCUS = ""
 
     def __init__(self, window_state: WindowState, draft: Draft, note: str = "") -> None:
         """Create the dialog for editing `draft`. `note` is shown above the text, unless the message is a reply."""
         super().__init__(window_state)
-        self._draft, self._note = draft, note
-        self._needs_recipient = not draft.to
+        self._draft = draft
+        self._note = note
+        self._needs_recipient = not draft.to and not draft.to_all
         self._autosave_timer: Timer | None = None
         self._error = ""
         """A validation or editor error to display; empty if there is none."""
@@ -143,7 +158,9 @@ class ComposeScreen(Dialog[None]):
     def compose(self) -> ComposeResult:
         with Vertical(id="compose"):
             yield show.SanitizedTextWidget(id="compose-title")
-            yield TextField(value=self._draft.to, id="compose-to", restrict=r"[@A-Za-z0-9._-]*", max_length=65)
+            yield TextField(
+                value=self._draft.to, id="compose-to", restrict=_ADDRESS_CHARACTERS, max_length=_MAX_ADDRESS_CHARS
+            )
             yield LineList(self._paint_suggestion, id="compose-known")
             yield show.SanitizedTextWidget(id="compose-live")
             yield show.SanitizedTextWidget(id="compose-about")
@@ -156,7 +173,8 @@ class ComposeScreen(Dialog[None]):
 
     def on_mount(self) -> None:
         """Restore the draft, and focus the recipient field if it is empty, otherwise the text."""
-        draft, recipient_field = self._draft, self.get_cached_child("compose-to", TextField)
+        draft = self._draft
+        recipient_field = self.get_cached_child("compose-to", TextField)
         draft.is_editing = True
         recipient_field.intercepted_keys = frozenset({"tab", "enter", "up", "down"})
         recipient_field.key_handler = self._handle_recipient_key
@@ -169,25 +187,31 @@ class ComposeScreen(Dialog[None]):
         text_area.border_title = Content("Message")
         self.set_widget_text("compose-title", self._format_title())
         about = self.get_cached_child("compose-about", show.SanitizedTextWidget)
-        about.display = bool(draft.about or self._note)
-        about.set_content(
-            show.make_sanitized_content(f"In reply to: {draft.about}" if draft.about else self._note, "$faint")
-        )
+        about_text = f"In reply to: {draft.about}" if draft.about else self._note
+        about.display = bool(about_text)
+        about.set_content(show.make_sanitized_content(about_text, "$faint"))
         text_area.move_cursor(text_area.document.end)
         # Set focus synchronously, so that a key that is already queued goes to the right field.
-        self.set_focus(recipient_field if self._needs_recipient and not draft.to_all else text_area)
+        self.set_focus(recipient_field if self._needs_recipient else text_area)
         self.refresh_from_agent_snapshot()
         self._show_send_progress_or_error()
 
     def _format_title(self) -> Content:
         draft = self._draft
         if draft.is_sent_separately_to_many:
-            return Content.styled(f"Write to {show.pluralize(len(draft.recipients), 'agent')}", "b")
-        where = f" on {draft.sending_machine_name or 'this machine'}" if len(self.window_state.machines) > 1 else ""
+            return Content.styled(f"Write to {pluralize(len(draft.recipients), 'agent')}", "b")
+        where = ""
+        if len(self.window_state.machines) > 1:
+            where = f" on {draft.sending_machine_name or 'this machine'}"
         if draft.to_all:
-            return show.make_sanitized_content(f"Write to all agents{where}", "b")
-        prefix = "Reply to" if draft.about else "Write to"
-        return show.make_sanitized_content(f"{prefix} @{draft.to}{where}" if draft.to else f"New message{where}", "b")
+            title = "Write to all agents"
+        elif not draft.to:
+            title = "New message"
+        elif draft.about:
+            title = f"Reply to @{draft.to}"
+        else:
+            title = f"Write to @{draft.to}"
+        return show.make_sanitized_content(f"{title}{where}", "b")
 
     def on_unmount(self) -> None:
         """Save the draft, however the dialog was closed."""
@@ -207,33 +231,36 @@ class ComposeScreen(Dialog[None]):
     # -- recipient -----------------------------------------------------------------------------------------------------
 
     def _format_recipient_status(self) -> Content:
-        fleet, now = self.window_state.fleet, self.window_state.now()
-        if outage := self.window_state.outage:
-            return show.make_sanitized_content(
-                f"{outage.format_short_status(self.window_state.local_machine_time())}; "
-                f"{key_label_for('back', KeyContext.COMPOSE)} keeps the draft",
-                "$warning",
-            )
+        """Return the line below the recipient field, which says before sending whether the message can arrive."""
+        fleet = self.window_state.fleet
+        now = self.window_state.now()
+        outage = self.window_state.outage
+        if outage:
+            status = outage.format_short_status(self.window_state.local_machine_time())
+            key = key_label_for("back", KeyContext.COMPOSE)
+            return show.make_sanitized_content(f"{status}; {key} keeps the draft", "$warning")
         if self._draft.is_sent_separately_to_many:
             return show.make_sanitized_content(", ".join(map(format_address, self._draft.recipients)), "$second")
         if self._draft.to_all:
-            return _format_broadcast_status(
-                fleet, list_broadcast_recipients(fleet, self._draft), now, again=bool(self._draft.recipients)
-            )
-        to = _parse_handle(self.get_cached_child("compose-to", Input).value)
+            recipients = list_broadcast_recipients(fleet, self._draft)
+            # A broadcast's draft lists recipients only after an attempt has missed some.
+            return format_broadcast_status(fleet, recipients, now, is_retry=bool(self._draft.recipients))
         if self._suggestions.is_open:
-            return show.make_sanitized_content(
-                f"Press {key_label_for('complete', KeyContext.COMPOSE)} to accept the selected address",
-                "$faint",
-            )
+            key = key_label_for("complete", KeyContext.COMPOSE)
+            return show.make_sanitized_content(f"Press {key} to accept the selected address", "$faint")
+        to = _parse_handle(self.get_cached_child("compose-to", Input).value)
         if not to:
             return Content(" ")
-        if problem := _explain_why_not_online(fleet, to, now):
+        problem = explain_why_not_online(fleet, to, now)
+        if problem:
             return show.make_sanitized_content(problem, "$warning")
         return show.make_sanitized_content(f"@{to} is online", "$state-done")
 
     def _sync_recipient_field(self) -> None:
-        """Update the suggestions from the field's current value, without waiting for its `Changed` event."""
+        """Update the draft and the suggestions from the field's current value.
+
+        A key that follows typing at once can be handled before the field's `Changed` event has arrived.
+        """
         self._draft.to = _parse_handle(self.get_cached_child("compose-to", Input).value)
         self._show_suggestions()
 
@@ -241,30 +268,25 @@ class ComposeScreen(Dialog[None]):
         """Suggest the addresses of online agents while the recipient field has focus."""
         field = self.get_cached_child("compose-to", Input)
         typed = _parse_handle(field.value)
-        matches = (
-            suggest_recipient_handles(self.window_state.fleet, typed, self.window_state.now())
-            if field.has_focus
-            else []
-        )
+        matches = []
+        if field.has_focus:
+            matches = suggest_recipient_handles(self.window_state.fleet, typed, self.window_state.now())
+        # An address that is already typed in full needs no suggestion.
         self._suggestions.show_suggestions([] if matches == [typed] else matches, _SUGGESTION_LINES)
 
     def _paint_suggestion(self, handle: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
-        fleet, now = self.window_state.fleet, self.window_state.now()
-        line = self.window_state.find_agent_list_entry(handle)
-        if line is None:
+        fleet = self.window_state.fleet
+        now = self.window_state.now()
+        entry = self.window_state.find_agent_list_entry(handle)
+        if entry is None:
             return ()
-        name_width = min(_HANDLE_CELLS, max(8, width // 2))
+        name_width = min(_MAX_HANDLE_CELLS, max(_MIN_HANDLE_CELLS, width // 2))
+        state_width = max(0, width - name_width - _SUGGESTION_MARGIN_CELLS)
+        state = show.sanitize(wording.format_agent_state_and_summary(fleet, entry, now))
         return (
             StyledTextSpan("▌ " if selected else "  ", "bar"),
             fit_span(handle, name_width, "strong" if selected else ""),
-            StyledTextSpan(
-                "  "
-                + show.fit_to_width(
-                    show.sanitize(wording.format_agent_state_and_summary(fleet, line, now)),
-                    max(0, width - name_width - 5),
-                ),
-                "dim",
-            ),
+            StyledTextSpan("  " + show.fit_to_width(state, state_width), "dim"),
             StyledTextSpan(" "),
         )
 
@@ -283,6 +305,7 @@ class ComposeScreen(Dialog[None]):
                 self.action_complete()
             case _:
                 self._sync_recipient_field()
+                # Enter keeps an exact address, even if a longer one is suggested.
                 if self._draft.to not in self.window_state.fleet.agents:
                     self._suggestions.accept_selected_suggestion()
                 self.set_focus(self.get_cached_child("compose-text", TextBox))
@@ -337,15 +360,18 @@ class ComposeScreen(Dialog[None]):
     @work(group="editor", exclusive=True, exit_on_error=False)
     async def action_open_editor(self) -> None:
         """Edit the draft in the user's external editor."""
-        self._show_error(await self.get_cached_child("compose-text", TextBox).edit_in_editor(self.window_state))
+        error = await self.get_cached_child("compose-text", TextBox).edit_in_editor(self.window_state)
+        self._show_error(error)
 
     def action_new_line(self) -> None:
         self.get_cached_child("compose-text", TextBox).type_text("\n")
 
     def _list_destinations(self) -> list[Destination]:
-        line = self.window_state.find_agent_list_entry(self._draft.to)
-        is_here = line is not None and line.agent.is_local
-        return [Destination(self.window_state.client, PromptTarget(self._draft.to))] if is_here else []
+        """Return the agent for which the text box attaches files: the recipient, if it runs on this machine."""
+        entry = self.window_state.find_agent_list_entry(self._draft.to)
+        if entry is None or not entry.agent.is_local:
+            return []
+        return [Destination(self.window_state.client, PromptTarget(self._draft.to))]
 
     # -- sending -------------------------------------------------------------------------------------------------------
 
@@ -356,9 +382,8 @@ class ComposeScreen(Dialog[None]):
         if self._draft.sending:
             result.set_content(Content.styled("Sending …", "$faint"))
         else:
-            result.set_content(
-                Content("\n").join([show.make_sanitized_content(line, "b $error") for line in error.split("\n")])
-            )
+            lines = [show.make_sanitized_content(line, "b $error") for line in error.split("\n")]
+            result.set_content(Content("\n").join(lines))
 
     def _show_error(self, error: str) -> None:
         self._error = error
@@ -384,77 +409,47 @@ class ComposeScreen(Dialog[None]):
         if draft.to_all and not draft.is_sent_separately_to_many:
             self._confirm_and_broadcast()
         else:
-            # The app owns the worker, so that closing this dialog does not cancel the send.
-            self.app.run_worker(self._send_draft(), group="send", exit_on_error=False)
+            self._start_sending()
 
     @work(group="ask", exclusive=True, exit_on_error=False)
     async def _confirm_and_broadcast(self) -> None:
-        fleet, now = self.window_state.fleet, self.window_state.now()
+        fleet = self.window_state.fleet
+        now = self.window_state.now()
         recipients = list_broadcast_recipients(fleet, self._draft)
         if not recipients:
             self._show_error("Not sent: there is nobody to write to")
             return
-        question = f"Send this to {show.pluralize(len(recipients), 'agent')}?"
-        offline = [handle for handle in recipients if not _is_agent_live(fleet, handle, now)]
+        question = f"Send this to {pluralize(len(recipients), 'agent')}?"
+        offline = list_offline_recipients(fleet, recipients, now)
         lines = [("Online", f"{len(recipients) - len(offline)} will get it")]
         if offline:
             lines.append(("Offline", f"{len(offline)} will not ({', '.join(offline)})"))
-        if await self.push_screen_and_await_result(
-            ConfirmDialog(self.window_state, question, tuple(lines), "Send to all")
-        ):
-            self.app.run_worker(self._send_draft(), group="send", exit_on_error=False)
+        dialog = ConfirmDialog(self.window_state, question, tuple(lines), "Send to all")
+        if await self.push_screen_and_await_result(dialog):
+            self._start_sending()
+
+    def _start_sending(self) -> None:
+        # The app owns the worker, so that closing this dialog does not cancel the send.
+        self.app.run_worker(self._send_draft(), group="send", exit_on_error=False)
 
     async def _send_draft(self) -> None:
         sending = self.window_state.drafts.send_draft(self._draft)
+        # The draft counts as being sent only once the coroutine has started, so the progress is drawn after that.
         self.call_later(self._show_send_progress_or_error)
         succeeded = await sending
         if self.is_open:
             self._show_send_progress_or_error()
             self.refresh_from_agent_snapshot()
-        self._is_sent = succeeded and self.window_state.drafts.get(self._draft.slot) is not self._draft
+        # A draft that was edited during the send is kept, and the dialog then stays open.
+        is_draft_kept = self.window_state.drafts.get(self._draft.slot) is self._draft
+        self._is_sent = succeeded and not is_draft_kept
         self._close_if_sent()
 
     @on(ScreenResume)
     def _close_if_sent(self) -> None:
-        """A dialog that is covered cannot close, so it does when it is on top again."""
+        """Close the dialog after a send. A covered dialog cannot close, so this also runs when it is uncovered."""
         if self._is_sent and self.is_active:
             self.dismiss()
-
-
-def suggest_recipient_handles(fleet: Fleet, typed: str, now: float) -> list[str]:
-    """Return the online agents' addresses (handles) that contain the typed text, prefix matches first."""
-    query = typed.lower()
-    matches = [
-        handle
-        for handle, agent in fleet.agents.items()
-        if query in handle.lower() and handle != fleet.operator and fleet.is_live(agent, now)
-    ]
-    return sorted(matches, key=lambda handle: (not handle.lower().startswith(query), handle.lower(), handle))
-
-
-def _explain_why_not_online(fleet: Fleet, to: str, now: float) -> str:
-    if to == fleet.operator:
-        return "This is your own address"
-    if to not in fleet.agents:
-        return f"@{to} is not known here; other machines will be tried"
-    if not _is_agent_live(fleet, to, now):
-        return f"@{to} is offline and cannot get messages"
-    agent = get_roster(fleet).find(to)
-    return f"@{to} has stopped; mail waits until it resumes" if agent and (agent.is_resting or agent.ended) else ""
-
-
-def _format_broadcast_status(fleet: Fleet, recipients: list[str], now: float, *, again: bool) -> Content:
-    offline = sum(not _is_agent_live(fleet, handle, now) for handle in recipients)
-    who = f"To {show.pluralize(len(recipients), 'remaining agent' if again else 'agent')}"
-    if not offline:
-        return show.make_sanitized_content(f"{who}, all online", "$state-done")
-    are = "is" if offline == 1 else "are"
-    return show.make_sanitized_content(f"{who} · {offline} {are} offline and will not get it", "$warning")
-
-
-def _is_agent_live(fleet: Fleet, handle: str, now: float) -> bool:
-    agent = fleet.agents.get(handle)
-    return agent is not None and fleet.is_live(agent, now)
 
 
 def _parse_handle(typed: str) -> str:

@@ -20,6 +20,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.base.clock import format_timestamp
+from sot_tui.base.plurals import pluralize
 from sot_tui.comm.names import is_valid_handle
 from sot_tui.engine.client import (
     UNSENT_PROMPT,
@@ -67,7 +68,9 @@ def make_draft_key_for_many_recipients(handles: tuple[str, ...]) -> str:
     return f"{_SEVERAL}{zlib.crc32(' '.join(sorted(handles)).encode())}"
 
 
-_SEVERAL, _PROMPT, _EDIT = "several:", "prompt:", "prompt-edit:"
+_SEVERAL = "several:"
+_PROMPT = "prompt:"
+_EDIT = "prompt-edit:"
 _WINDOW_SEPARATOR = "#"
 """Separates the slot from the window id in a stored draft's name. Slot names do not contain it."""
 _SENT_ELSEWHERE = "Not sent: another window has already sent or deleted it. Send again if you still want to"
@@ -153,8 +156,10 @@ class DraftStore:
         `report` shows a command's result to the user. `on_filed` is called with the recipient of each delivered
         message. `reachable` returns the engine client of each connected machine, by machine name.
         """
-        self._client, self._reachable = client, reachable
-        self._report, self._filed_callback = report, on_filed
+        self._client = client
+        self._reachable = reachable
+        self._report = report
+        self._filed_callback = on_filed
         self._by_slot: dict[str, Draft] = {}
         self._window_id = os.urandom(4).hex()
         self._storage_lock = asyncio.Lock()
@@ -205,6 +210,7 @@ class DraftStore:
         prompt = self._create_prompt_draft((recipient,))
         prompt.text = draft.text
         await self.save(prompt)
+        # If saving failed, the old draft is the only stored copy of the text.
         if prompt.stored is not None:
             await self.delete(draft)
         return prompt
@@ -247,9 +253,11 @@ class DraftStore:
         if not reload:
             for error in loaded.faults:
                 self._report(CommandOutcome(good=False, sentence=error))
+        # Drop nothing after a failed read: an unreadable draft has not been sent or deleted.
         elif not loaded.faults:
             stored_names = {stored.slot for stored in loaded.drafts}
             for draft in list_drafts_stored_on_machine():
+                # A draft that was edited or saved during the request is newer than the response.
                 is_unchanged = (
                     draft.stored is not None
                     and draft.stored is idle.get(draft.name)
@@ -265,8 +273,19 @@ class DraftStore:
         to = stored.to if is_valid_handle(stored.to) else ""
         text = show.sanitize_for_editing(stored.text)
         recipients = tuple(prefix_key_with_machine(machine, key) for key in stored.left)
-        draft = Draft(slot, to, text, stored.about, stored.refused, stored.to_all, recipients, name=stored.slot)
-        draft.saved_at, draft.stored, draft.stored_on = stored.at, replace(stored, at="", left=recipients), machine
+        draft = Draft(
+            slot,
+            to=to,
+            text=text,
+            about=stored.about,
+            send_error=stored.refused,
+            to_all=stored.to_all,
+            recipients=recipients,
+            name=stored.slot,
+        )
+        draft.saved_at = stored.at
+        draft.stored = replace(stored, at="", left=recipients)
+        draft.stored_on = machine
         self._by_slot[slot] = draft
 
     async def save(self, draft: Draft) -> None:
@@ -277,11 +296,13 @@ class DraftStore:
         previous_name = (
             "" if draft.stored is None or draft.name.endswith(f"{_WINDOW_SEPARATOR}{self._window_id}") else draft.name
         )
-        previous_machine, draft.stored_on = draft.stored_on, ""
+        previous_machine = draft.stored_on
+        draft.stored_on = ""
         if previous_name:  # another window's draft was edited here: store it under this window's name
             draft.name = f"{draft.slot}{_WINDOW_SEPARATOR}{self._window_id}"
             record = draft.to_saved_draft()
-        draft.stored, draft.saved_at = record, format_timestamp(self._client.now())
+        draft.stored = record
+        draft.saved_at = format_timestamp(self._client.now())
         async with self._storage_lock:
             outcome = await self._client.run_command(SaveDraft(record))
         if outcome.good and previous_name:
@@ -325,12 +346,15 @@ class DraftStore:
             if await self.was_sent_or_deleted_elsewhere(draft):
                 self._report(CommandOutcome(good=False, sentence=draft.send_error))
                 return False
-            sent_text, draft.send_error = draft.text, ""
-            succeeded, summary, errors = await (
-                self._send_as_broadcast(draft) if draft.to_all else self._send_to_one_recipient(draft)
-            )
+            sent_text = draft.text
+            draft.send_error = ""
+            if draft.to_all:
+                succeeded, summary, errors = await self._send_as_broadcast(draft)
+            else:
+                succeeded, summary, errors = await self._send_to_one_recipient(draft)
         finally:
             draft.sending = False
+        # Text that was typed during the send has not been delivered, so such a draft is kept.
         if succeeded and draft.text == sent_text:
             await self.delete(draft)
         else:
@@ -338,12 +362,9 @@ class DraftStore:
             await self.save(draft)
         # A partly delivered broadcast counts as a success. The draft keeps the recipients it did not reach.
         is_partial = draft.to_all and not succeeded and draft.reached > 0
-        self._report(
-            CommandOutcome(
-                succeeded or is_partial,
-                f"{summary} Press {key_label_for('drafts')} for those it did not reach." if is_partial else summary,
-            )
-        )
+        if is_partial:
+            summary = f"{summary} Press {key_label_for('drafts')} for those it did not reach."
+        self._report(CommandOutcome(succeeded or is_partial, summary))
         return succeeded
 
     async def was_sent_or_deleted_elsewhere(self, draft: Draft) -> bool:
@@ -356,35 +377,37 @@ class DraftStore:
             return False
         async with nullcontext() if draft.stored_on else self._storage_lock:
             loaded = await self._run_command_on_machine(draft.stored_on, LoadDrafts())
+        # Drafts that cannot be read prove nothing, so the send goes ahead.
         if loaded.faults or draft.name in {stored.slot for stored in loaded.drafts}:
             return False
-        draft.stored, draft.send_error = None, _SENT_ELSEWHERE
+        draft.stored = None
+        draft.send_error = _SENT_ELSEWHERE
         return True
 
     async def _send_to_one_recipient(self, draft: Draft) -> tuple[bool, str, list[str]]:
         outcome = await self._run_command_on_machine(draft.sending_machine_name, SendMessage(draft.to, draft.text))
         if outcome.good:
-            self._filed_callback(prefix_key_with_machine(draft.sending_machine_name, draft.to))
-            return (
-                True,
-                f"Delivered to {format_address(prefix_key_with_machine(draft.sending_machine_name, draft.to))}",
-                [],
-            )
+            recipient = prefix_key_with_machine(draft.sending_machine_name, draft.to)
+            self._filed_callback(recipient)
+            return True, f"Delivered to {format_address(recipient)}", []
         return False, outcome.sentence, [outcome.sentence]
 
     async def _send_as_broadcast(self, draft: Draft) -> tuple[bool, str, list[str]]:
-        result = await (
-            self._send_to_each_recipient(draft)
-            if draft.is_sent_separately_to_many
-            else self._run_command_on_machine(draft.sending_machine_name, SendBroadcast(draft.text, draft.recipients))
-        )
-        draft.recipients, draft.reached = result.left, result.reached
+        if draft.is_sent_separately_to_many:
+            result = await self._send_to_each_recipient(draft)
+        else:
+            command = SendBroadcast(draft.text, draft.recipients)
+            result = await self._run_command_on_machine(draft.sending_machine_name, command)
+        draft.recipients = result.left
+        draft.reached = result.reached
         tried = result.reached + len(result.failed)
-        summary = f"Delivered to {result.reached} of {show.pluralize(tried, 'agent')}." if tried else result.sentence
+        summary = f"Delivered to {result.reached} of {pluralize(tried, 'agent')}." if tried else result.sentence
         return result.good, summary, [] if result.good else [summary, *result.failed]
 
     async def _send_to_each_recipient(self, draft: Draft) -> BroadcastResult:
-        text, recipients, failed = draft.text, draft.recipients, {}
+        text = draft.text
+        recipients = draft.recipients
+        failed = {}
         for recipient in recipients:
             machine, handle = split_machine_and_key(recipient)
             outcome = await self._run_command_on_machine(machine, SendMessage(handle, text))

@@ -53,7 +53,9 @@ async def edit_text(app: App[None], window_state: WindowState, text: str) -> tup
         return text, editor_file.fault
     error = await edit_file(app, window_state.editor, editor_file.path)
     body = await window_state.client.run_command(ReadAndDeleteEditorFile(editor_file))
-    return text if body.fault else show.sanitize_for_editing(body.text), error or body.fault
+    if body.fault:
+        return text, error or body.fault
+    return show.sanitize_for_editing(body.text), error
 
 
 async def suspend_dashboard_and_run_program(app: App[None], argv: list[str], folder: str | None = None) -> str:
@@ -86,7 +88,9 @@ async def _run_in_foreground(argv: list[str], terminal: int | None, folder: str 
     finally:
         if terminal is not None:
             _set_foreground_group(terminal, os.getpgrp())
-    return "" if code == 0 else f"{argv[0]} ended with {code}" if code > 0 else f"{argv[0]} was ended by a signal"
+    if code == 0:
+        return ""
+    return f"{argv[0]} ended with {code}" if code > 0 else f"{argv[0]} was ended by a signal"
 
 
 @contextmanager

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING
 
 from textual import work
 
+from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import InboxMessage, MarkMessageBatchRead, MessageKind, MessagePage, ReadInbox
-from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM
@@ -62,14 +62,15 @@ class InboxScreen(MessageListScreen):
     @property
     def _should_mark_viewed_messages_read(self) -> bool:
         """Whether viewing this inbox marks its messages as read, by advancing its read cursor."""
-        return self.is_users_own_inbox and self.window_state.fleet.stance is EngineRole.HOST
+        return self.is_users_own_inbox and self.window_state.fleet.is_host
 
     def mailbox_owner_handle(self) -> str:
         return self.handle
 
     def get_symbol_legend(self) -> tuple[tuple[str, str], ...]:
         """Return the legend of status symbols: new or opened in the user's inbox, read or unread in an agent's."""
-        yours, others = super().get_symbol_legend()[:2], super().get_symbol_legend()[2:]
+        yours = super().get_symbol_legend()[:2]
+        others = super().get_symbol_legend()[2:]
         return yours if self.is_users_own_inbox else others
 
     def explain_why_action_unavailable(self, name: str) -> str:
@@ -150,7 +151,8 @@ class InboxScreen(MessageListScreen):
         ):
             cached.clear()  # the inbox was truncated or replaced
             self._listed_up_to = 0
-        self._page, self._has_loaded = page, True
+        self._page = page
+        self._has_loaded = True
         self._cache_message_page(page)
         index = self.get_cached_child("index", LineList)
         index.set_line_keys(LineNumberKeys(page.total), first=str(self._choose_initially_selected_line(page)))
@@ -158,6 +160,7 @@ class InboxScreen(MessageListScreen):
         self.show_selected_message()
 
     def _choose_initially_selected_line(self, page: MessagePage) -> int:
+        """Return the line that the caller asked for, else the first new message, else the last message."""
         if self._initial_line:
             return min(self._initial_line, page.total)
         new = [message for message in page.letters if not (message.opened if self.is_users_own_inbox else message.read)]
@@ -173,9 +176,11 @@ class InboxScreen(MessageListScreen):
         if not self.is_users_own_inbox:
             return []
         cached = self._messages
-        listed = {line for line in self._page.waiting if line not in cached}
-        held = {line for line, message in cached.items() if message.kind is MessageKind.DIRECTED and not message.opened}
-        return sorted(listed | held)
+        not_loaded = {line for line in self._page.waiting if line not in cached}
+        loaded = {
+            line for line, message in cached.items() if message.kind is MessageKind.DIRECTED and not message.opened
+        }
+        return sorted(not_loaded | loaded)
 
     def _describe_offscreen_unread(self) -> str:
         """Describe how many unopened messages are above and below the visible lines, or return "" if none are."""
@@ -184,13 +189,16 @@ class InboxScreen(MessageListScreen):
         lines = self._list_unopened_message_lines() if self._has_loaded else []
         above = sum(line <= top for line in lines)
         below = sum(line > top + index.size.height for line in lines)
-        parts = [f"{above} unread above"] if above else []
-        parts += [f"{below} {'' if parts else 'unread '}below"] if below else []
-        return ", ".join(parts)
+        if above and below:
+            return f"{above} unread above, {below} below"
+        if above:
+            return f"{above} unread above"
+        return f"{below} unread below" if below else ""
 
     def action_next_unread(self) -> None:
         """Select the user's next unopened message, wrapping around at the end."""
-        index, lines = self.get_cached_child("index", LineList), self._list_unopened_message_lines()
+        index = self.get_cached_child("index", LineList)
+        lines = self._list_unopened_message_lines()
         current = int(index.selected_key or 0)
         index.select_key(str(next((line for line in lines if line > current), lines[0])))
         self.focus_message_list()
@@ -231,6 +239,7 @@ class InboxScreen(MessageListScreen):
         self._fetching = True
         try:
             last = max(self._missing)
+            # The page also takes some newer messages, in case the user scrolls back down.
             before = min(self._page.total, last + PAGE_SIZE // 4) + 1
             page = await self.window_state.client.run_command(ReadInbox(self.handle, PAGE_SIZE, before=before))
         finally:
@@ -249,17 +258,26 @@ class InboxScreen(MessageListScreen):
     # -- display -------------------------------------------------------------------------------------------------------
 
     def update_title(self) -> None:
-        count = show.pluralize(self._page.total, "message")
-        state = "unreadable" if self._page.fault else "" if self._has_loaded else "loading …"
+        """Show whose inbox this is, its size or state, and how many unread messages are out of sight."""
+        count = pluralize(self._page.total, "message")
+        if self._page.fault:
+            state = "unreadable"
+        elif self._has_loaded:
+            state = ""
+        else:
+            state = "loading …"
         unread_note = "" if self._should_mark_viewed_messages_read else "they stay unread"
         if self.is_users_own_inbox:
-            heading, details = "Your inbox" if state else f"{count} in your inbox", [state, unread_note]
+            heading = "Your inbox" if state else f"{count} in your inbox"
+            details = [state, unread_note]
         elif self.size.width < MEDIUM_FROM:
-            heading, details = f"Messages to {self.handle}", [state or unread_note]
+            heading = f"Messages to {self.handle}"
+            details = [state or unread_note]
         else:
-            heading, details = f"Messages to {self.handle}", [state or count, f"{unread_note} for the agent"]
+            heading = f"Messages to {self.handle}"
+            details = [state or count, f"{unread_note} for the agent"]
         title = show.fill_markup_template(
-            " [b]$what[/]  [$faint]$told[/]", what=heading, told=" · ".join(filter(None, details))
+            " [b]$heading[/]  [$faint]$details[/]", heading=heading, details=" · ".join(filter(None, details))
         )
         offscreen = self._describe_offscreen_unread()
         if offscreen:
@@ -268,6 +286,7 @@ class InboxScreen(MessageListScreen):
                 away=offscreen,
                 key=key_label_for("next_unread", KeyContext.MESSAGES),
             )
+            # If both do not fit, the count of unread messages replaces the title.
             title = badge if title.cell_length + badge.cell_length > self.size.width else title.append(badge)
         self.set_widget_text("mail-title", title)
 

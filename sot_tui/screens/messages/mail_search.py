@@ -9,12 +9,13 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from textual import on, work
 from textual.widgets import Input
 
 from sot_tui.base.clock import parse_timestamp
+from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import InboxMessage, MessageKind, SearchMail
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
@@ -36,6 +37,14 @@ BROADCAST_WINDOW_SECS = 60.0
 """Copies of one broadcast each have their own timestamp, and are filed within this many seconds."""
 DEBOUNCE_SECS = 0.25
 """Delay between the last keystroke and the search."""
+
+
+class _Broadcast(NamedTuple):
+    """The copies of one broadcast that have been found so far."""
+
+    entry_key: str
+    sent_at: float
+    inboxes: set[str]
 
 
 class MailResultsScreen(MessageListScreen):
@@ -108,9 +117,11 @@ class MailResultsScreen(MessageListScreen):
             self._searching = False
 
     async def _fetch_search_results_in_batches(self, *, fresh: bool) -> None:
+        """Repeat the search command from where the last batch ended, until it is done or `MAX_RESULTS` is reached."""
         results: dict[str, InboxMessage] = {}
         command = self.build_mail_search_command()
-        self._progress = "searching …" if command is not None and fresh else self._progress
+        if command is not None and fresh:
+            self._progress = "searching …"
         if fresh:
             self._messages = results
             self._show_results()
@@ -149,7 +160,9 @@ class MailResultsScreen(MessageListScreen):
     def show_title(self, heading: str, details: str) -> None:
         """Set the screen's title line: `heading` in bold, then `details` and the progress of the search."""
         parts = [piece for piece in (details, self._progress) if piece]
-        title = show.fill_markup_template(" [b]$what[/]  [$faint]$told[/]", what=heading, told=" · ".join(parts))
+        title = show.fill_markup_template(
+            " [b]$heading[/]  [$faint]$details[/]", heading=heading, details=" · ".join(parts)
+        )
         self.set_widget_text("mail-title", title)
 
     def get_reading_pane_placeholder(self) -> str:
@@ -169,7 +182,8 @@ class MailSearchScreen(MailResultsScreen):
 
     def build_header_widgets(self) -> list[Widget]:
         field = TextField(id="search-words", placeholder="words · from:name · to:name", compact=True, max_length=200)
-        field.intercepted_keys, field.key_handler = frozenset({"enter", "down"}), self._move_focus_to_result_list
+        field.intercepted_keys = frozenset({"enter", "down"})
+        field.key_handler = self._move_focus_to_result_list
         return [field]
 
     def _move_focus_to_result_list(self, _: str) -> bool:
@@ -183,18 +197,21 @@ class MailSearchScreen(MailResultsScreen):
         """Return the list keys, newest first, with all copies of a broadcast merged into one entry."""
         me = self.window_state.fleet.operator
         self._copies = {}
-        newest: dict[object, tuple[str, float, set[str]]] = {}
+        newest: dict[object, _Broadcast] = {}
         for key in super().list_result_keys_in_display_order():
             message = self._messages[key]
             entry_key = key
             if message.kind is MessageKind.BROADCAST:
-                identity, sent_at = (message.sender, message.chars, message.text), parse_timestamp(message.at) or 0.0
+                identity = (message.sender, message.chars, message.text)
+                sent_at = parse_timestamp(message.at) or 0.0
+                # Copies of a broadcast share no id. The same text is another broadcast if it is much older, or if this
+                # inbox already has a copy.
                 if (
                     identity not in newest
-                    or newest[identity][1] - sent_at > BROADCAST_WINDOW_SECS
-                    or message.inbox in newest[identity][2]
+                    or newest[identity].sent_at - sent_at > BROADCAST_WINDOW_SECS
+                    or message.inbox in newest[identity].inboxes
                 ):
-                    newest[identity] = (f"all/{key}", sent_at, set())
+                    newest[identity] = _Broadcast(f"all/{key}", sent_at, set())
                 entry_key, _, inboxes = newest[identity]
                 inboxes.add(message.inbox)
             self._copies.setdefault(entry_key, []).append(key)
@@ -293,7 +310,7 @@ class SentMessagesScreen(SingleAddressMailScreen):
 
     def update_title(self) -> None:
         unread = sum(not message.read for message in self._messages.values())
-        about = f"{show.pluralize(len(self._messages), 'message')} · {unread:,} not read yet"
+        about = f"{pluralize(len(self._messages), 'message')} · {unread:,} not read yet"
         self.show_title(f"Sent by {self.format_address_or_you(self._owner)}", about)
 
     def get_sender_or_recipient_label(self, message: InboxMessage) -> str:
@@ -346,7 +363,7 @@ class ThreadListScreen(SingleAddressMailScreen):
 
     def update_title(self) -> None:
         count = len(self._threads)
-        self.show_title(f"Threads with {self.format_address_or_you(self._owner)}", show.pluralize(count, "thread"))
+        self.show_title(f"Threads with {self.format_address_or_you(self._owner)}", pluralize(count, "thread"))
 
     def action_open_message(self) -> None:
         peer = self.get_cached_child("index", LineList).selected_key
@@ -369,7 +386,8 @@ class ThreadScreen(SingleAddressMailScreen):
 
     def load_initial_results(self) -> None:
         """Show the messages passed to the constructor, without searching again."""
-        self._searched_at, self._mail_at_search = self.window_state.now(), self.window_state.fleet.mail
+        self._searched_at = self.window_state.now()
+        self._mail_at_search = self.window_state.fleet.mail
         self._show_results()
         index = self.get_cached_child("index", LineList)
         if index.line_keys:
@@ -389,7 +407,7 @@ class ThreadScreen(SingleAddressMailScreen):
         count = len(self.get_cached_child("index", LineList).line_keys)
         self.show_title(
             f"Between {self.format_address_or_you(self._owner)} and {self.format_address_or_you(self._peer)}",
-            show.pluralize(count, "message"),
+            pluralize(count, "message"),
         )
 
     def get_sender_or_recipient_label(self, message: InboxMessage) -> str:

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from abc import abstractmethod
 from dataclasses import replace
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 from textual import events, on, work
 from textual.containers import Container, Vertical
@@ -53,30 +53,56 @@ MARK_OPENED_SECS = 1.0
 MAX_COPY_BYTES = 70_000
 """Maximum bytes to copy. In base64 this fits one OSC 52 clipboard sequence (xterm allows 100 kB)."""
 
+_SYMBOL_CELLS = 2
+_MIN_NAME_CELLS = 8
+_GAP_CELLS = 2
+_PREFERRED_TEXT_CELLS = 40
+_RIGHT_MARGIN_CELLS = 1
 _AGE_CELLS = 5
 _LABEL_CELLS = 7
+_CURSOR_CELLS = 2
+_MIN_HEADER_CELLS = 10
+_MAX_HEADER_FIELD_LINES = 2
+_SPACES_PER_TAB = 4
 _NOTES = {
     MessageKind.OTHER: "Sent by this inbox's owner, or to somebody else; it never counts as unread",
     MessageKind.UNPARSED: "This line of the inbox is not a valid message; it is shown as it is",
 }
 SPLIT_MIN_WIDTH = 100
 """Minimum width, in columns, for the side-by-side layout."""
+_NEEDS_SELECTION = frozenset({"open_message", "pane_right", "reply", "copy", "open_editor"})
+"""Actions that need a selected message."""
+
+
+class _MessageId(NamedTuple):
+    """Identifies a message, whatever its flags say and however much of its text is loaded."""
+
+    inbox: str
+    line: int
+    mark: str
+
+
+class _LoadedBody(NamedTuple):
+    """The full text of a long message."""
+
+    message_id: _MessageId
+    body: MessageBody
 
 
 class MessageListScreen(BaseScreen[None]):
     """A list of messages with a reading pane. Subclasses supply the messages, their order and the title."""
 
-    WHERE = KeyContext.MESSAGES
-    OFFERS = True
+    KEY_CONTEXT = KeyContext.MESSAGES
+    HIDES_UNAVAILABLE_KEYS = True
     AUTO_FOCUS = "#index"
     NAME_CELLS: ClassVar[int] = 20
     """Maximum width of the sender or recipient column."""
 
     def __init__(self, window_state: WindowState) -> None:
         super().__init__(window_state)
-        self._body: tuple[InboxMessage, MessageBody] | None = None
-        """The full text of the most recently loaded long message."""
+        self._last_loaded: _LoadedBody | None = None
         self._shown: InboxMessage | None = None
+        """The message in the reading pane."""
         self._shown_since = 0.0
         self.search_terms: tuple[str, ...] = ()
         """Search terms to highlight in the message text."""
@@ -104,7 +130,7 @@ class MessageListScreen(BaseScreen[None]):
         In the user's inbox it marks unopened messages. In an agent's inbox it shows whether the agent has read the
         message.
         """
-        if message.inbox == self.window_state.fleet.operator:
+        if self._is_in_users_inbox(message):
             return "" if message.opened else show.NEW
         return show.READ if message.read else show.UNREAD
 
@@ -139,16 +165,22 @@ class MessageListScreen(BaseScreen[None]):
         yield StatusMessageLine(self.window_state)
         yield KeyHintLine(KeyContext.MESSAGES)
 
+    @property
+    def _reading_pane(self) -> TextViewer:
+        return self.get_cached_child("letter-text", TextViewer)
+
     def refresh_on_clock_tick(self) -> None:
         """Refresh the message ages, and mark the displayed message as opened after `MARK_OPENED_SECS`."""
         if not self.is_open:
             return
         self.get_cached_child("index", LineList).repaint()
         message = self._shown
-        if message is not None:
-            self._show_header(message)
-            if self.is_active and self.window_state.now() - self._shown_since >= MARK_OPENED_SECS:
-                self.mark_message_opened(message)
+        if message is None:
+            return
+        self._show_header(message)
+        shown_secs = self.window_state.now() - self._shown_since
+        if self.is_active and shown_secs >= MARK_OPENED_SECS:
+            self.mark_message_opened(message)
 
     # -- message list --------------------------------------------------------------------------------------------------
 
@@ -160,38 +192,42 @@ class MessageListScreen(BaseScreen[None]):
         message = self.message_for_key(key)
         bar = StyledTextSpan("▌ " if selected else "  ", "bar")
         if message is None:
-            return (bar, StyledTextSpan(show.fit_to_width("  …", width - 2), "dim"))
-        return (bar, *self.format_message_list_row(message, width - 2))
+            return (bar, StyledTextSpan(show.fit_to_width("  …", width - _CURSOR_CELLS), "dim"))
+        return (bar, *self.format_message_list_row(message, width - _CURSOR_CELLS))
 
     def format_message_list_row(self, message: InboxMessage, width: int) -> tuple[StyledTextSpan, ...]:
         """Return the spans of a message's list entry: status symbol, name, first line and age."""
-        name_width = min(self.NAME_CELLS, max(8, width * self.NAME_CELLS // (self.NAME_CELLS + 40)))
-        text_width = max(0, width - 2 - name_width - 2 - _AGE_CELLS - 1)
+        # In a narrow list, the name and the text shrink in proportion.
+        name_share = width * self.NAME_CELLS // (self.NAME_CELLS + _PREFERRED_TEXT_CELLS)
+        name_width = min(self.NAME_CELLS, max(_MIN_NAME_CELLS, name_share))
+        fixed_width = _SYMBOL_CELLS + _GAP_CELLS + _AGE_CELLS + _RIGHT_MARGIN_CELLS
+        text_width = max(0, width - fixed_width - name_width)
         symbol = self.get_message_status_symbol(message)
+        symbol_style = "count" if symbol == show.NEW else "dim"
+        first_line = show.sanitize(show.extract_first_unquoted_line(message.text))
+        text_style = "dim" if self._should_dim_message(message) else ""
+        age = show.format_age(parse_timestamp(message.at), self.window_state.now())
         return (
-            StyledTextSpan(show.fit_to_width(symbol, 2), "count" if symbol == show.NEW else "dim"),
+            StyledTextSpan(show.fit_to_width(symbol, _SYMBOL_CELLS), symbol_style),
             fit_span(self.get_sender_or_recipient_label(message), name_width, self._name_style(message)),
-            StyledTextSpan(
-                "  " + show.fit_to_width(show.sanitize(show.extract_first_unquoted_line(message.text)), text_width),
-                "dim" if self._should_dim_message(message) else "",
-            ),
-            StyledTextSpan(
-                show.align_right(show.format_age(parse_timestamp(message.at), self.window_state.now()), _AGE_CELLS),
-                "dim",
-            ),
+            StyledTextSpan(" " * _GAP_CELLS + show.fit_to_width(first_line, text_width), text_style),
+            StyledTextSpan(show.align_right(age, _AGE_CELLS), "dim"),
             StyledTextSpan(" "),
         )
 
     def _name_style(self, message: InboxMessage) -> str:
         """Return the style of the name column: bold for unopened messages to the user."""
-        if message.inbox == self.window_state.fleet.operator:
+        if self._is_in_users_inbox(message):
             return "" if message.opened else "strong"
         return "dim" if message.opened else ""
 
     def _should_dim_message(self, message: InboxMessage) -> bool:
-        return message.kind is not MessageKind.DIRECTED or (
-            message.opened and message.inbox != self.window_state.fleet.operator
-        )
+        if message.kind is not MessageKind.DIRECTED:
+            return True
+        return message.opened and not self._is_in_users_inbox(message)
+
+    def _is_in_users_inbox(self, message: InboxMessage) -> bool:
+        return message.inbox == self.window_state.fleet.operator
 
     # -- reading pane --------------------------------------------------------------------------------------------------
 
@@ -204,7 +240,7 @@ class MessageListScreen(BaseScreen[None]):
         if message is None:
             self._shown = None
             self.set_widget_line("letter-head", self.get_reading_pane_placeholder(), "$faint")
-            self.get_cached_child("letter-text", TextViewer).show_text("")
+            self._reading_pane.show_text("")
             return
         if not self._is_message_displayed(message):
             self._shown_since = self.window_state.now()
@@ -212,19 +248,17 @@ class MessageListScreen(BaseScreen[None]):
         self._shown = message
         self._show_header(message)
         if message.is_complete:
-            self.get_cached_child("letter-text", TextViewer).show_text(message.text, words=self.search_terms)
-        elif self._body is not None and _message_id(self._body[0]) == _message_id(message):
-            self._show_message_body(message, self._body[1])
+            self._reading_pane.show_text(message.text, words=self.search_terms)
+        elif self._last_loaded is not None and self._last_loaded.message_id == _message_id(message):
+            self._show_message_body(message, self._last_loaded.body)
         else:
-            self.get_cached_child("letter-text", TextViewer).show_text(
-                message.text, note="Loading the rest …", words=self.search_terms
-            )
+            self._reading_pane.show_text(message.text, note="Loading the rest …", words=self.search_terms)
             self._load_full_text(message)
 
     @work(group="body", exclusive=True, exit_on_error=False)
     async def _load_full_text(self, message: InboxMessage) -> None:
         body = await self.window_state.client.run_command(ReadMessage(message))
-        self._body = (message, body)
+        self._last_loaded = _LoadedBody(_message_id(message), body)
         if self._is_message_displayed(message) and self.is_open:
             self._show_message_body(message, body)
 
@@ -234,60 +268,59 @@ class MessageListScreen(BaseScreen[None]):
     def _show_message_body(self, message: InboxMessage, body: MessageBody) -> None:
         text = body.text or message.text
         omitted = body.chars - len(body.text)
-        note = body.fault or (
-            (
-                f"… and {omitted:,} more characters. Press {key_label_for('open_editor', KeyContext.MESSAGES)} "
-                "to open it all in your editor"
-            )
-            if omitted
-            else ""
-        )
-        self.get_cached_child("letter-text", TextViewer).show_text(text, note=note, words=self.search_terms)
+        note = body.fault
+        if omitted and not note:
+            editor_key = key_label_for("open_editor", KeyContext.MESSAGES)
+            note = f"… and {omitted:,} more characters. Press {editor_key} to open it all in your editor"
+        self._reading_pane.show_text(text, note=note, words=self.search_terms)
 
     def _show_header(self, message: InboxMessage) -> None:
-        now = self.window_state.now()
-        sent_at = parse_timestamp(message.at)
-        sent = message.at or "unknown"
-        if sent_at is not None:
-            sent = f"{format_local_time(sent_at, now)} · {show.format_age(sent_at, now)} ago"
-        recipient = (
-            "everybody"
-            if message.kind is MessageKind.BROADCAST
-            else self.format_address_or_you(message.to) or "unknown"
-        )
-        reader = get_roster(self.window_state.fleet).at_address(message.inbox)
-        ended = explanation.has_session_ended(reader, self.window_state.now())
-        if self.size.width < MEDIUM_FROM:
-            fields = [
-                (
-                    "",
-                    (
-                        f"{self.format_address_or_you(message.sender) or '?'} → "
-                        f"{self.format_address_or_you(message.to) or 'all'}"
-                    ),
-                ),
-                ("", f"{sent} · {describe_delivery(message, ended=ended)}"),
-            ]
-        else:
-            repo = f" ({message.repo})" if message.repo and message.sender != self.window_state.fleet.operator else ""
-            fields = [
-                ("from", f"{self.format_address_or_you(message.sender) or 'unknown'}{repo}"),
-                ("to", recipient),
-                ("sent", sent),
-                ("status", describe_delivery(message, ended=ended)),
-            ]
+        """Show a message's sender, recipient, time and delivery status: labelled, or in two lines if narrow."""
+        is_narrow = self.size.width < MEDIUM_FROM
+        fields = self._list_narrow_header_fields(message) if is_narrow else self._list_header_fields(message)
         if message.kind in _NOTES:
-            fields.append(("note" if fields[0][0] else "", _NOTES[message.kind]))
-        width = max(10, self.get_cached_child("letter-head", show.SanitizedTextWidget).size.width)
-        lines = [
-            show.format_with_hanging_indent(label, value, width, _LABEL_CELLS if label else 0, 2)
-            for label, value in fields
-        ]
+            label = "" if is_narrow else "note"
+            fields.append((label, _NOTES[message.kind]))
+        header = self.get_cached_child("letter-head", show.SanitizedTextWidget)
+        width = max(_MIN_HEADER_CELLS, header.size.width)
+        lines = []
+        for label, value in fields:
+            label_cells = _LABEL_CELLS if label else 0
+            lines.append(show.format_with_hanging_indent(label, value, width, label_cells, _MAX_HEADER_FIELD_LINES))
         self.set_widget_text("letter-head", Content("\n").join(lines))
+
+    def _list_header_fields(self, message: InboxMessage) -> list[tuple[str, str]]:
+        """Return the header's (label, value) lines."""
+        sender = self.format_address_or_you(message.sender) or "unknown"
+        if message.repo and message.sender != self.window_state.fleet.operator:
+            sender += f" ({message.repo})"
+        if message.kind is MessageKind.BROADCAST:
+            recipient = "everybody"
+        else:
+            recipient = self.format_address_or_you(message.to) or "unknown"
+        return [
+            ("from", sender),
+            ("to", recipient),
+            ("sent", _describe_time_sent(message, self.window_state.now())),
+            ("status", self._describe_delivery_status(message)),
+        ]
+
+    def _list_narrow_header_fields(self, message: InboxMessage) -> list[tuple[str, str]]:
+        """Return the header as two (label, value) lines whose labels are empty."""
+        sender = self.format_address_or_you(message.sender) or "?"
+        recipient = self.format_address_or_you(message.to) or "all"
+        sent = _describe_time_sent(message, self.window_state.now())
+        return [("", f"{sender} → {recipient}"), ("", f"{sent} · {self._describe_delivery_status(message)}")]
+
+    def _describe_delivery_status(self, message: InboxMessage) -> str:
+        inbox_owner = get_roster(self.window_state.fleet).at_address(message.inbox)
+        has_ended = explanation.has_session_ended(inbox_owner, self.window_state.now())
+        return describe_delivery(message, ended=has_ended)
 
     # -- marking as opened ---------------------------------------------------------------------------------------------
 
     def mark_message_opened(self, message: InboxMessage) -> None:
+        # `mark` is the key under which a message is recorded as opened.
         if not message.opened and message.mark:
             self._record_that_message_was_opened(message)
 
@@ -315,22 +348,26 @@ class MessageListScreen(BaseScreen[None]):
     # -- actions -------------------------------------------------------------------------------------------------------
 
     def explain_why_action_unavailable(self, name: str) -> str:
-        if reason := super().explain_why_action_unavailable(name):
+        reason = super().explain_why_action_unavailable(name)
+        if reason:
             return reason
-        if name == "pane_left" and not self.get_cached_child("letter-text", TextViewer).has_focus:
+        if name == "pane_left" and not self._reading_pane.has_focus:
             return "There is nothing further left"
-        if name == "pane_right" and self.get_cached_child("letter-text", TextViewer).has_focus:
+        if name == "pane_right" and self._reading_pane.has_focus:
             return "There is nothing further right"
         if name == "next_unread":
             return "That works in an inbox only"
         if name in {"threads", "sent"}:
             return "" if self.mailbox_owner_handle() else "You have no address here yet"
-        if name not in _NEEDS_SELECTION:
-            return ""
+        return self._explain_why_selection_forbids(name) if name in _NEEDS_SELECTION else ""
+
+    def _explain_why_selection_forbids(self, name: str) -> str:
         message = self.selected_message()
         if message is None:
             return "No message is selected"
-        return _explain_why_cannot_reply(message, self.window_state.fleet.operator) if name == "reply" else ""
+        if name == "reply":
+            return _explain_why_cannot_reply(message, self.window_state.fleet.operator)
+        return ""
 
     def action_pane_right(self) -> None:
         """Mark the selected message as opened and focus the reading pane."""
@@ -338,7 +375,7 @@ class MessageListScreen(BaseScreen[None]):
         if message is not None:
             self.mark_message_opened(message)
             self.get_cached_child("mail", SplitView).add_class("reading")
-            self.get_cached_child("letter-text", TextViewer).focus()
+            self._reading_pane.focus()
 
     action_open_message = action_pane_right
 
@@ -380,25 +417,27 @@ class MessageListScreen(BaseScreen[None]):
 
     @work(group="copy", exclusive=True, exit_on_error=False)
     async def _copy_message(self, message: InboxMessage) -> None:
-        body = (
-            MessageBody(message.text, message.chars)
-            if message.is_complete
-            else await self.window_state.client.run_command(ReadMessage(message))
-        )
+        if message.is_complete:
+            body = MessageBody(message.text, message.chars)
+        else:
+            body = await self.window_state.client.run_command(ReadMessage(message))
         if body.fault:
             self.window_state.show_error(body.fault)
             return
-        # Strip control characters, so that the text is safe to paste into a shell.
-        text = sanitize_lines(body.text, 4 * len(body.text) + 1)
+        # Replace control characters, so that the text is safe to paste into a shell. The limit is high enough that no
+        # line is cut, even one that consists of tabs.
+        line_limit = _SPACES_PER_TAB * len(body.text) + 1
+        text = sanitize_lines(body.text, line_limit)
+        # The cut may split a character, whose remaining bytes are then dropped.
         copied = text.encode("utf-8", "replace")[:MAX_COPY_BYTES].decode("utf-8", "ignore")
         self.app.copy_to_clipboard(copied)
         is_truncated = len(copied) < len(text) or len(body.text) < body.chars
-        description = (
-            f"the first {len(copied):,} of {body.chars:,} characters" if is_truncated else f"{len(copied):,} characters"
-        )
-        self.window_state.show_command_result(
-            CommandOutcome(good=not is_truncated, sentence=show.format_clipboard_notice(description))
-        )
+        if is_truncated:
+            description = f"the first {len(copied):,} of {body.chars:,} characters"
+        else:
+            description = f"{len(copied):,} characters"
+        notice = show.format_clipboard_notice(description)
+        self.window_state.show_command_result(CommandOutcome(good=not is_truncated, sentence=notice))
 
     @work(group="editor", exclusive=True, exit_on_error=False)
     async def action_open_editor(self) -> None:
@@ -420,7 +459,7 @@ class MessageListScreen(BaseScreen[None]):
 
     def action_back(self) -> None:
         """Return focus to the list, or close the screen if the list already has focus."""
-        if self.get_cached_child("letter-text", TextViewer).has_focus:
+        if self._reading_pane.has_focus:
             self.focus_message_list()
         else:
             self.dismiss()
@@ -435,10 +474,6 @@ class MessageScreenTitle(show.SanitizedTextWidget):
             screen.action_next_unread()
 
 
-_NEEDS_SELECTION = frozenset({"open_message", "pane_right", "reply", "copy", "open_editor"})
-"""Actions that need a selected message."""
-
-
 def build_list_and_reading_pane(index: LineList) -> SplitView:
     """Return a split view of the message list and a reading pane."""
     return SplitView(
@@ -448,25 +483,44 @@ def build_list_and_reading_pane(index: LineList) -> SplitView:
     )
 
 
-def _explain_why_cannot_reply(message: InboxMessage, me: str) -> str:
+def _describe_time_sent(message: InboxMessage, now: float) -> str:
+    """Return a message's local time and age. A timestamp that cannot be parsed is shown as it is."""
+    sent_at = parse_timestamp(message.at)
+    if sent_at is None:
+        return message.at or "unknown"
+    return f"{format_local_time(sent_at, now)} · {show.format_age(sent_at, now)} ago"
+
+
+def _explain_why_cannot_reply(message: InboxMessage, own_handle: str) -> str:
     if not is_valid_handle(message.sender):
         return "The sender has no valid address to reply to"
-    return "This is your own message" if message.sender == me else ""
+    return "This is your own message" if message.sender == own_handle else ""
 
 
 def describe_delivery(message: InboxMessage, *, ended: bool = False) -> str:
-    """Describe a message's delivery status, such as "Delivered, agent told, read". Unknown steps are left out."""
+    """Describe a message's delivery status, such as "Delivered, agent told, read". Unknown steps are left out.
+
+    `ended` says that the recipient's session has ended.
+    """
     if message.kind is MessageKind.UNPARSED:
         return "In the inbox"
     facts = ["Delivered"]
-    if message.rung is not YesNoUnknown.UNKNOWN:
-        facts.append("agent told" if message.rung is YesNoUnknown.YES else "agent not told yet")
-    facts.append("read" if message.read else explanation.READER_ENDED if ended else "not read yet")
+    was_notified = message.rung
+    if was_notified is YesNoUnknown.YES:
+        facts.append("agent told")
+    elif was_notified is not YesNoUnknown.UNKNOWN:
+        facts.append("agent not told yet")
+    if message.read:
+        facts.append("read")
+    elif ended:
+        facts.append(explanation.READER_ENDED)
+    else:
+        facts.append("not read yet")
     return ", ".join(facts)
 
 
-def _message_id(message: InboxMessage) -> tuple[str, int, str]:
-    return (message.inbox, message.line, message.mark)
+def _message_id(message: InboxMessage) -> _MessageId:
+    return _MessageId(message.inbox, message.line, message.mark)
 
 
 class SplitView(Container):

@@ -12,6 +12,7 @@ from textual.containers import Vertical
 from textual.content import Content
 
 from sot_tui.base.clock import parse_timestamp
+from sot_tui.base.plurals import pluralize
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -38,8 +39,8 @@ _AGE_CELLS = 5
 class DraftsScreen(BaseScreen[None]):
     """Lists the drafts, with a preview of the selected one."""
 
-    WHERE = KeyContext.DRAFTS
-    OFFERS = True
+    KEY_CONTEXT = KeyContext.DRAFTS
+    HIDES_UNAVAILABLE_KEYS = True
     AUTO_FOCUS = "#index"
 
     def __init__(self, window_state: WindowState) -> None:
@@ -82,13 +83,14 @@ class DraftsScreen(BaseScreen[None]):
     def _show_drafts(self) -> None:
         if not self.is_open:
             return
+        # The prefix keeps every key non-empty, because a draft without a recipient has an empty slot.
         self._drafts = {f"s{draft.slot}": draft for draft in self.window_state.drafts.list_unsent()}
         count = len(self._drafts)
         failed = sum(bool(draft.send_error) for draft in self._drafts.values())
         title = show.fill_markup_template(
-            " [b]Drafts[/]  [$faint]$refused failed · $begun unfinished[/]",
-            refused=f"{failed}",
-            begun=f"{count - failed}",
+            " [b]Drafts[/]  [$faint]$failed failed · $unfinished unfinished[/]",
+            failed=f"{failed}",
+            unfinished=f"{count - failed}",
         )
         self.set_widget_text("mail-title", title)
         index = self.get_cached_child("index", LineList)
@@ -109,15 +111,15 @@ class DraftsScreen(BaseScreen[None]):
             head.set_content(show.make_sanitized_content("No drafts", "$faint"))
             text.show_text("")
             return
-        state = "Sending …" if draft.sending else "" if draft.send_error else "Draft"
         title = f"{'Prompt for' if draft.is_prompt else 'To'} {self._recipient_label(draft)}"
-        lines = [
-            show.make_sanitized_content(
-                draft.about or title if self._is_prompt_for_removed_agents(draft) else title, "b"
-            )
-        ]
+        if draft.about and self._is_prompt_for_removed_agents(draft):
+            title = draft.about  # it still names the agents
+        lines = [show.make_sanitized_content(title, "b")]
         lines += [show.make_sanitized_content(line, "b $error") for line in draft.send_error.split("\n") if line]
-        lines += [show.make_sanitized_content(state, "$faint")] if state else []
+        if draft.sending:
+            lines.append(show.make_sanitized_content("Sending …", "$faint"))
+        elif not draft.send_error:
+            lines.append(show.make_sanitized_content("Draft", "$faint"))
         if draft.about and not draft.is_prompt:
             lines.append(show.make_sanitized_content(f"In reply to: {draft.about}", "$faint"))
         elif self._is_prompt_for_removed_agents(draft):
@@ -130,17 +132,16 @@ class DraftsScreen(BaseScreen[None]):
         text.show_text(draft.text)
 
     def _recipient_label(self, draft: Draft) -> str:
-        return (
-            format_recipient_names(self.window_state, draft.recipients) or "no agent"
-            if draft.is_prompt
-            else describe_recipients(draft)
-        )
+        if draft.is_prompt:
+            return format_recipient_names(self.window_state, draft.recipients) or "no agent"
+        return describe_recipients(draft)
 
     def _is_prompt_for_removed_agents(self, draft: Draft) -> bool:
         """Return whether a draft is a prompt whose recipients have all been removed from the agent list."""
         return draft.is_prompt and not format_recipient_names(self.window_state, draft.recipients)
 
     def _paint_entry(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
+        """Return a draft's row: a failure mark, its recipient, its first line that is not a quote, and its age."""
         draft = self._drafts.get(key)
         if draft is None:
             return ()
@@ -169,11 +170,14 @@ class DraftsScreen(BaseScreen[None]):
             self.action_open_draft()
 
     def explain_why_action_unavailable(self, name: str) -> str:
-        if (reason := super().explain_why_action_unavailable(name)) or name in {"back", "clear_lock"}:
+        reason = super().explain_why_action_unavailable(name)
+        if reason or name in {"back", "clear_lock"}:
             return reason
         draft = self._selected_draft()
         if draft is None:
             return "There are no drafts"
+        # Both of these open the agent picker, which needs an agent that takes prompts. Only a draft that has failed is
+        # sent from this list; an unfinished one must be opened first.
         if name == "reply" or (name == "open_draft" and self._is_prompt_for_removed_agents(draft)):
             if not any(line.agent.accepts_prompts for line in self.window_state.all_agents.entries.values()):
                 return (
@@ -200,16 +204,19 @@ class DraftsScreen(BaseScreen[None]):
 
     def action_reply(self) -> None:
         """Turn the selected draft into a prompt for an agent that the user picks."""
-        if draft := self._selected_draft():
+        draft = self._selected_draft()
+        if draft:
             self._pick_agent_and_reopen_as_prompt(draft)
 
     @work(group=OPENING, exit_on_error=False)
     async def _pick_agent_and_reopen_as_prompt(self, draft: Draft) -> None:
-        if recipient := await self.push_screen_and_await_result(AgentPicker(self.window_state)):
+        recipient = await self.push_screen_and_await_result(AgentPicker(self.window_state))
+        if recipient:
             self.window_state.on_open_prompt(await self.window_state.drafts.convert_to_prompt(draft, recipient))
 
     def action_copy(self) -> None:
-        if draft := self._selected_draft():
+        draft = self._selected_draft()
+        if draft:
             self.copy_with_notice(draft.text, "the draft")
 
     def action_send(self) -> None:
@@ -229,7 +236,8 @@ class DraftsScreen(BaseScreen[None]):
 
     def action_delete(self) -> None:
         """Delete the selected draft, after confirmation."""
-        if draft := self._selected_draft():
+        draft = self._selected_draft()
+        if draft:
             self._confirm_and_delete(draft)
 
     @work(group="delete", exit_on_error=False)
@@ -258,14 +266,14 @@ class DraftsScreen(BaseScreen[None]):
 def describe_recipients(draft: Draft) -> str:
     """Describe a message draft's recipients: "@handle", "3 agents", "all" or "nobody yet"."""
     if draft.to_all:
-        return show.pluralize(len(draft.recipients), "agent") if draft.recipients else "all"
+        return pluralize(len(draft.recipients), "agent") if draft.recipients else "all"
     return format_address(prefix_key_with_machine(draft.sending_machine_name, draft.to)) if draft.to else "nobody yet"
 
 
 class AgentPicker(Dialog[str]):
     """A dialog that returns the key of the chosen agent's prompt queue, or an empty string if cancelled."""
 
-    WHERE = KeyContext.PICK_AGENT
+    KEY_CONTEXT = KeyContext.PICK_AGENT
     DEFAULT_CSS = """
     AgentPicker > Vertical.frame { max-width: 72; height: 16; }
     AgentPicker #agents { height: 1fr; margin-top: 1; }
@@ -275,7 +283,7 @@ class AgentPicker(Dialog[str]):
         super().__init__(window_state)
         lines = sorted(window_state.all_agents.entries.values(), key=lambda line: line.name)
         self._lines = {
-            prefix_key_with_machine(line.machine, target): line for line in lines if (target := line.agent.queue_key)
+            prefix_key_with_machine(line.machine, line.agent.queue_key): line for line in lines if line.agent.queue_key
         }
 
     def compose(self) -> ComposeResult:
@@ -288,7 +296,8 @@ class AgentPicker(Dialog[str]):
         self.get_cached_child("agents", LineList).set_line_keys(tuple(self._lines))
 
     def _paint_entry(self, target: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
-        line, cells = self._lines[target], width // 2
+        line = self._lines[target]
+        cells = width // 2
         machine = self.window_state.machine_state_for_entry(line)
         status = show.sanitize(wording.format_agent_state_and_summary(machine.fleet, line, machine.now()))
         return (

@@ -17,7 +17,8 @@ RESET_STYLE = "\x1b[0m"
 _END_LINK = "\x1b]8;;\x1b\\"
 _MIN_ERASED_CELLS = 10
 """Fewer spaces are shorter than the sequences that erase them and move past them."""
-_STYLE, _TEXT = attrgetter("style"), attrgetter("text")
+_STYLE = attrgetter("style")
+_TEXT = attrgetter("text")
 
 
 class EscapeWriter:
@@ -37,7 +38,9 @@ class EscapeWriter:
     def take_buffered_output(self) -> str:
         """Return the collected output and start a new frame."""
         self._start_or_end_hyperlink("")
-        frame, self._parts, self._cursor = "".join(self._parts), [], None
+        frame = "".join(self._parts)
+        self._parts = []
+        self._cursor = None
         return frame
 
     @property
@@ -47,6 +50,7 @@ class EscapeWriter:
     def move_cursor_to(self, x: int, y: int) -> None:
         if self._cursor == (x, y):
             return
+        # Moving right on the same line takes fewer bytes than giving a position.
         if self._cursor is not None and self._cursor[1] == y and self._cursor[0] < x:
             self._parts.append(f"\x1b[{x - self._cursor[0]}C")
         else:
@@ -64,6 +68,7 @@ class EscapeWriter:
             x += len(cells)
             blanks = len(text) - len(text.rstrip(" ")) if self._erases_in_colour and cells[-1].is_blank else 0
             if blanks >= _MIN_ERASED_CELLS:
+                # EL erases to the end of the line, and ECH a number of cells. Neither moves the cursor.
                 self._parts += (text[:-blanks], "\x1b[K" if x == len(line) else f"\x1b[{blanks}X")
                 self._cursor = (x - blanks, y)
             else:
@@ -76,6 +81,7 @@ class EscapeWriter:
         """Add the sequences that scroll a region: set the terminal's scroll margins, scroll, and reset them."""
         top, bottom, left, right, distance = region
         if right - left < screen_width:
+            # Turn side margins on (DECLRMM), set them (DECSLRM), scroll (SU or SD), and turn them off.
             sequence = f"\x1b[?69h\x1b[{left + 1};{right}s\x1b[{abs(distance)}{'S' if distance > 0 else 'T'}\x1b[?69l"
         else:  # delete or insert lines at the top, because simple terminals lack SU and SD
             sequence = f"\x1b[{top + 1}H\x1b[{abs(distance)}{'M' if distance > 0 else 'L'}"
@@ -83,16 +89,19 @@ class EscapeWriter:
         self._cursor = None
 
     def _set_style(self, style: SgrStyle) -> None:
-        old, self._style = self._style, style
+        old = self._style
+        self._style = style
         self._start_or_end_hyperlink(style.link)
         if old is None or (old.attributes, old.underline_sequences) != (style.attributes, style.underline_sequences):
+            # Reset the style and send it whole. The default colours (39 and 49) need no code after a reset.
             codes = [
                 code for code in (style.attributes, style.foreground, style.background) if code not in {"", "39", "49"}
             ]
             self._parts.append(f"\x1b[{';'.join(['0', *codes])}m{style.underline_sequences}")
             return
         colours = ((old.foreground, style.foreground), (old.background, style.background))
-        if changed := [new for previous, new in colours if new != previous]:
+        changed = [new for previous, new in colours if new != previous]
+        if changed:
             self._parts.append(f"\x1b[{';'.join(changed)}m")
 
     def _start_or_end_hyperlink(self, link: str) -> None:

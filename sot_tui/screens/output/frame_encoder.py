@@ -57,11 +57,14 @@ class FrameEncoder:
 
     def encode_frame(self, update: ScreenUpdate, cursor: tuple[int, int], color_system: ColorSystem) -> str:
         """Return the output that applies an update and places the cursor. It is empty if nothing changed."""
-        if (size := get_screen_size(update)) != self._size:
+        size = get_screen_size(update)
+        if size != self._size:
             self._size = size
             self.forget_screen_contents()
             self._wanted = list(self._shown)
-        if changed_lines := self._apply_compositor_update(update, color_system):
+        changed_lines = self._apply_compositor_update(update, color_system)
+        if changed_lines:
+            # Only the widget with the most changed lines is tested for scrolling.
             (left, right), lines = max(changed_lines.items(), key=lambda item: len(item[1]))
             if len(lines) >= _MIN_SCROLLED_LINES:
                 self._scroll_if_it_saves_bytes(range(min(lines), max(lines) + 1), left, right)
@@ -100,7 +103,8 @@ class FrameEncoder:
         # Terminals ignore margins around a single column.
         if not self.has_side_margins or right - left < 2 or scrolling.splits_wide_character(self._shown, region):
             region = region._replace(left=0, right=width)
-        scrolled, affected = scrolling.simulate_scroll(self._shown, region), slice(region.top, region.bottom)
+        scrolled = scrolling.simulate_scroll(self._shown, region)
+        affected = slice(region.top, region.bottom)
         if scrolling.does_scrolling_save_bytes(self._shown[affected], scrolled, self._wanted[affected]):
             self._writer.scroll(region, width)
             self._shown[affected] = scrolled
@@ -108,7 +112,8 @@ class FrameEncoder:
 
 def _overwrite_cells(line: list[OuterTerminalCell], x: int, cells: list[OuterTerminalCell]) -> list[OuterTerminalCell]:
     """Return a line with `cells` written at column `x`. A half-overwritten wide character becomes a space."""
-    before, after = line[:x], line[x + len(cells) :]
+    before = line[:x]
+    after = line[x + len(cells) :]
     if before and not line[x].text:
         before[-1] = make_cell(" ", before[-1].style)
     if after and not after[0].text:
@@ -120,6 +125,7 @@ def _find_changed_spans(
     old: Sequence[OuterTerminalCell], new: Sequence[OuterTerminalCell]
 ) -> Iterator[tuple[int, int]]:
     """Yield the column ranges of a line that must be redrawn. A range never splits a wide character."""
+    # The terminal may have drawn such a line shifted, so a column in it cannot be addressed reliably.
     if scrolling.has_uncertain_width_character(old) or scrolling.has_uncertain_width_character(new):
         yield 0, len(new)
         return
@@ -134,4 +140,9 @@ def _find_changed_spans(
 
 
 def _widen_to_whole_characters(line: Sequence[OuterTerminalCell], start: int, end: int) -> tuple[int, int]:
-    return (start if line[start].text else start - 1), (end if end == len(line) or line[end].text else end + 1)
+    # The right half of a wide character has no text.
+    if not line[start].text:
+        start -= 1
+    if end != len(line) and not line[end].text:
+        end += 1
+    return start, end

@@ -21,7 +21,11 @@ if TYPE_CHECKING:
     from textual.strip import Strip
 
 _SGR_PARAMETER = re.compile(r"[34]8;5;\d+|[34]8;2;\d+;\d+;\d+|\d+")
-_FOREGROUND, _BACKGROUND = re.compile(r"[39]\d\b"), re.compile(r"(4|10)\d\b")
+"""One attribute of a style sequence, such as `1` (bold), `38;5;208` or `48;2;0;0;255`."""
+_FOREGROUND = re.compile(r"[39]\d\b")
+"""An attribute that sets the text's colour, such as `31` or `38;5;208`."""
+_BACKGROUND = re.compile(r"(4|10)\d\b")
+"""An attribute that sets the background colour, such as `41` or `104`."""
 _INVISIBLE_ON_SPACE = frozenset({"1", "2", "3"})
 """Bold, dim and italic."""
 _FIRST_EMOJI = "\U0001f000"
@@ -46,7 +50,7 @@ class OuterTerminalCell:
     text: str
     style: SgrStyle
     is_blank: bool = False
-    """Whether it shows only its background colour, so that erasing can draw it."""
+    """Whether the cell shows only its background colour, so that erasing can draw it."""
     has_uncertain_width: bool = False
     """Whether terminals disagree about its width, as they do for emoji and joined characters."""
 
@@ -95,7 +99,9 @@ def _split_styled_text_into_cells(text: str, style: SgrStyle) -> tuple[str, tupl
 @lru_cache(4096)
 def _parse_style(codes: str, link: str) -> SgrStyle:
     parameters, _, underline = codes.partition("m")
-    attributes, foreground, background = [], "39", "49"
+    attributes = []
+    foreground = "39"
+    background = "49"
     for parameter in _SGR_PARAMETER.findall(parameters):
         if _FOREGROUND.match(parameter):
             foreground = parameter
@@ -103,4 +109,4 @@ def _parse_style(codes: str, link: str) -> SgrStyle:
             background = parameter
         else:
             attributes.append(parameter)
-    return SgrStyle(";".join(attributes), foreground, background, underline and f"{underline}m", link)
+    return SgrStyle(";".join(attributes), foreground, background, f"{underline}m" if underline else "", link)

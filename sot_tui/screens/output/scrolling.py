@@ -18,9 +18,13 @@ if TYPE_CHECKING:
 
     Lines = Sequence[list[OuterTerminalCell]]
 
-_SCROLL_BYTES, _MOVE_BYTES, _STYLE_BYTES = 40, 8, 20
+_SCROLL_BYTES = 40
+_MOVE_BYTES = 8
+_STYLE_BYTES = 20
 """Typical lengths of the escape sequences, for estimates."""
-_IS_BLANK, _STYLE, _HAS_UNCERTAIN_WIDTH = attrgetter("is_blank"), attrgetter("style"), attrgetter("has_uncertain_width")
+_IS_BLANK = attrgetter("is_blank")
+_STYLE = attrgetter("style")
+_HAS_UNCERTAIN_WIDTH = attrgetter("has_uncertain_width")
 
 
 class ScrollRegion(NamedTuple):
@@ -51,7 +55,7 @@ def find_moved_region(old: Lines, new: Lines, lines: range, left: int, right: in
     del distances[0]
     if not distances:
         return None
-    distance = distances.most_common(1)[0][0]
+    distance, _ = distances.most_common(1)[0]
     moved = [y for y in lines if after[y] == before.get(y + distance)]
     return ScrollRegion(moved[0] + min(distance, 0), moved[-1] + 1 + max(distance, 0), left, right, distance)
 
@@ -68,6 +72,7 @@ def simulate_scroll(screen: Lines, region: ScrollRegion) -> list[list[OuterTermi
     unknown = [UNKNOWN_CELL] * len(screen[0])
     lines = list(screen[top:bottom])
     if right - left < len(unknown):
+        # Such a line may be drawn shifted, so the margins may cut it at other characters than expected.
         lines = [unknown if has_uncertain_width_character(line) else line for line in lines]
     sources = [lines[y + distance] if 0 <= y + distance < len(lines) else unknown for y in range(len(lines))]
     return [line[:left] + source[left:right] + line[right:] for line, source in zip(lines, sources, strict=True)]

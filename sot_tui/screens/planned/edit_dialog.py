@@ -28,15 +28,21 @@ if TYPE_CHECKING:
 
 
 class EditTaskDialog(Dialog[None]):
-    WHERE = KeyContext.EDIT_PROMPT
+    """A prompt box with the task's text, above a field for its start condition.
+
+    The dialog cannot be closed during a save. If the save fails, the box reopens with the error and the user's text.
+    """
+
+    KEY_CONTEXT = KeyContext.EDIT_PROMPT
     AUTO_FOCUS = ""
 
     def __init__(self, window_state: WindowState, task: PlannedTask) -> None:
         super().__init__(window_state)
-        self._planned, self._is_saving = task, False
+        self._planned = task
+        self._is_saving = False
         self._shown_when = show.sanitize(format_condition(task.when, window_state.local_machine_time()))
         self._when = WhenField(self._shown_when, lambda: window_state.fleet, self._leave_condition)
-        self._box = PromptBox(window_state, self.WHERE, self._submit, self._close_unless_saving)
+        self._box = PromptBox(window_state, self.KEY_CONTEXT, self._submit, self._close_unless_saving)
         self._box.field.next_field = self._when.field
 
     def compose(self) -> ComposeResult:
@@ -44,10 +50,11 @@ class EditTaskDialog(Dialog[None]):
             yield show.SanitizedTextWidget(show.make_sanitized_content(f"Edit {self._planned.listed_as}", "b"))
             yield self._box
             yield build_form_row("when", self._when)
-            yield KeyHintLine(self.WHERE)
+            yield KeyHintLine(self.KEY_CONTEXT)
 
     def on_mount(self) -> None:
-        task, state = self._planned, self.window_state
+        task = self._planned
+        state = self.window_state
         draft = state.drafts.get_or_create_queued_prompt_edit(
             task.prompt_id, state.prefix_key_with_machine(task.id), show.sanitize_for_editing(task.text)
         )
@@ -56,7 +63,8 @@ class EditTaskDialog(Dialog[None]):
         self._box.set_border_title_and_hint("Task", "tab: when to start")
 
     def on_unmount(self) -> None:
-        if draft := self._box.draft:
+        draft = self._box.draft
+        if draft:
             draft.is_editing = False
             self.app.run_worker(self.window_state.drafts.save(draft), group="keep", exit_on_error=False)
 
@@ -81,9 +89,12 @@ class EditTaskDialog(Dialog[None]):
 
     @work(group=OPENING, exit_on_error=False)
     async def _save(self, draft: Draft, typed: str) -> None:
-        state, task = self.window_state, self._planned
+        """Send the edited text and the `typed` condition to the engine, and close the dialog if it accepts them."""
+        state = self.window_state
+        task = self._planned
         await state.drafts.save(draft)
         try:
+            # None keeps the stored condition, so a condition that the user did not edit is not parsed again.
             when = None if typed == self._shown_when else parse_condition(typed, state.local_machine_time())
             await Destination(state.client, PromptTarget("", task.agent, task.root)).upload(draft.text)
             outcome = await state.client.run_command(ChangeTask(task.id, "" if draft.is_empty else draft.text, when))

@@ -19,8 +19,13 @@ if TYPE_CHECKING:
 
 
 async def plan_from_form(screen: BaseScreen[Any], request: PlanTasks) -> str | Unplanned:
-    """Return the id to select, or `ONE_TASK` for a task that starts now. Raises RefusedError."""
-    text, machine, outcome = request.tasks[0].text, screen.window_state, Unplanned.ONE_TASK
+    """Ask whether the text is a list if that is unclear, and show its plan if it needs one.
+
+    Returns the id of the planned task to select, `ONE_TASK` if the caller should start the text as one agent now, or
+    `CANCELLED`. Raises RefusedError.
+    """
+    text = request.tasks[0].text
+    machine = screen.window_state
     path = task_list.parse_list_path(text)
     is_list = bool(path) or task_list.is_clearly_list(text)
     if not is_list and task_list.may_be_list(text):
@@ -31,7 +36,8 @@ async def plan_from_form(screen: BaseScreen[Any], request: PlanTasks) -> str | U
         dialog = ChoiceDialog(
             machine, "Is this one task, or several?", lines, "One task", "Several", focus_confirm=True
         )
-        if not (choice := await screen.push_screen_and_await_result(dialog)):
+        choice = await screen.push_screen_and_await_result(dialog)
+        if not choice:
             return Unplanned.CANCELLED
         is_list = choice == 2
     if is_list:
@@ -42,14 +48,20 @@ async def plan_from_form(screen: BaseScreen[Any], request: PlanTasks) -> str | U
             question = ConfirmDialog(
                 machine, "This list cannot be planned. Make it one task?", (("Why", error.message),), "One task"
             )
-            listed = outcome if await screen.push_screen_and_await_result(question) else Unplanned.CANCELLED
-        if listed is not outcome:
+            is_one_task = await screen.push_screen_and_await_result(question)
+            listed = Unplanned.ONE_TASK if is_one_task else Unplanned.CANCELLED
+        if listed is not Unplanned.ONE_TASK:
             return listed
-    return await _show_plan(screen, request) if request.when.kind or request.tries or request.review else outcome
+    # A single task needs a plan only if it waits, or if the engine has to follow it up.
+    if request.when.kind or request.tries or request.review:
+        return await _show_plan(screen, request)
+    return Unplanned.ONE_TASK
 
 
 async def _show_plan(screen: BaseScreen[Any], request: PlanTasks) -> str | Unplanned:
-    machine, is_list = screen.window_state, request.source is not None
+    """Ask the project's open question, preview the plan and show it. The results are those of `plan_from_form`."""
+    machine = screen.window_state
+    is_list = request.source is not None
     has_worktree = is_list or not request.in_place
     if (
         has_worktree

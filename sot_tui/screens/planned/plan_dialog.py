@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 from dataclasses import replace
 from enum import Enum, auto
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from textual import on
 from textual.containers import Horizontal, Vertical
@@ -17,18 +17,22 @@ from textual.events import Resize
 from textual.widgets import Button
 
 from sot_tui.agents import catalog
+from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.agents.permission_modes import SANDBOX, USUAL
+from sot_tui.base.plurals import pluralize
 from sot_tui.fleet.machine_keys import name_machine
 from sot_tui.fleet.planned import values as topics
-from sot_tui.fleet.planned.conditions import format_condition
-from sot_tui.fleet.planned.task_list import BY_USER, MEANINGS, NESTINGS, PHASES, RUNS, ListLine, ListReport, TaskList
+from sot_tui.fleet.planned.agents import name_agent
+from sot_tui.fleet.planned.conditions import format_condition_in_plan
+from sot_tui.fleet.planned.task_list import BY_USER, IN_ORDER, NESTINGS, PHASES, RUNS, ListLine, ListReport, TaskList
 from sot_tui.fleet.planned.values import PlanWarning
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.dialogs.project import open_project_dialog
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
+from sot_tui.screens.planned import plan_text
 from sot_tui.screens.planned.trust import ask_for_trust
-from sot_tui.screens.planned.wording import describe_mode
 from sot_tui.screens.widgets.lines import LineList, LineNumberKeys, StyledTextSpan
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine
@@ -45,21 +49,16 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-_REMEDIES = {
-    topics.TRUST: "show its question",
-    topics.MODE: "change the mode",
-    topics.SETUP: "set up the project",
-    topics.CHECK: "set up the project",
-    topics.NESTING: "make such lines tasks",
-    topics.PROSE: "leave it out",
-    topics.OUTWARD: "leave it out",
-    topics.RED_TEST: "give each phase one agent",
-    topics.COMMAND: "send it as a command",
-    topics.FILES: "attach it to the tasks",
-}
-_LABEL_CELLS, _FRAME_ROWS, _NOTE_ROWS = 14, 8, 3
+_LABEL_CELLS = 14
+_FRAME_ROWS = 8
+"""The rows of the window that are never available for the settings, the list and the notes."""
+_BORDER_ROWS = 2
+_ROW_MARGIN_CELLS = 5
+"""The cells of a list row that are not its text: the cursor bar, the task's number, and the gaps."""
+_NOTE_ROWS = 3
+_SETTING_ROWS = 8
 _TIME_LIMITS = (3600, 2 * 3600, 4 * 3600, 8 * 3600, 0, 900, 1800)
-"""The first is proposed, unless the settings have one."""
+"""The time limits to cycle through, in seconds; 0 is none. The first is proposed unless the settings have one."""
 
 
 class Unplanned(Enum):
@@ -69,16 +68,54 @@ class Unplanned(Enum):
     ONE_TASK = auto()
 
 
+class _RowText(NamedTuple):
+    """The parts of one row of the list, not yet sanitized."""
+
+    text: str
+    marker: str = ""
+    """A task's number, or the sign of a warning."""
+    suffix: str = ""
+    """What is shown at the right edge."""
+    style: str = ""
+
+
 def _cycle(choices: Sequence[T], current: T) -> T:
-    return choices[(choices.index(current) + 1) % len(choices)] if current in choices else choices[0]
+    """Return the choice after `current`. After the last or an unknown one, return the first."""
+    if current not in choices:
+        return choices[0]
+    return choices[(choices.index(current) + 1) % len(choices)]
+
+
+def _fill_in_defaults(request: PlanTasks, plan: TaskPlan) -> PlanTasks:
+    """Return the request with the values that the preview showed, so that confirming stores exactly that plan."""
+    # The list's file may be edited before the user confirms, so keep the text that was read.
+    read_text = plan.reading.source.text if plan.reading else ""
+    if request.source and read_text:
+        request = replace(request, source=request.source._replace(text=read_text))
+    if request.time_limit is None and plan.time_limit is not None:
+        # An engine of 0.4.0 sends only the value, and not whether the settings have one.
+        is_from_settings = plan.is_time_limit_set or plan.time_limit > 0
+        request = replace(request, time_limit=plan.time_limit if is_from_settings else _TIME_LIMITS[0])
+    # The engine may have taken the sandbox from the project's last plan.
+    if any(agent.mode == SANDBOX for agent in plan.agents):
+        request = replace(request, mode=SANDBOX)
+    return request
+
+
+def _count_lines(parts: Sequence[Content]) -> int:
+    return sum(part.plain.count("\n") + 1 for part in parts)
 
 
 class PlanDialog(YesNoDialog[str | Unplanned]):
-    """Returns the id of the line to select, unless nothing was planned. `request` has the user's changes."""
+    """Lists a plan's tasks and warnings, with keys to correct the plan before it is stored.
 
-    WHERE = KeyContext.PLAN
+    `request` holds the user's corrections, and `_plan` is the engine's latest preview of it. To "settle" a warning is
+    to apply its remedy. The dialog's result is the id of the agent list entry to select, or an `Unplanned` value.
+    """
+
+    KEY_CONTEXT = KeyContext.PLAN
     AUTO_FOCUS = "#plan-confirm"
-    OFFERS = True
+    HIDES_UNAVAILABLE_KEYS = True
     DEFAULT_CSS = """
     PlanDialog #plan-lines, PlanDialog #plan-text { border: hkey $foreground 20%; }
     PlanDialog #plan-text { display: none; }
@@ -88,12 +125,24 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
 
     def __init__(self, window_state: WindowState, request: PlanTasks, plan: TaskPlan, *, may_be_one: bool) -> None:
         super().__init__(window_state)
-        self.request, self._plan, self._may_be_one = request, plan, may_be_one
-        self._rows: list[PlanWarning | ListLine] = []
+        self.request = request
+        self._plan = plan
+        self._may_be_one = may_be_one
+        self._rows: list[ListLine | PlanWarning | str] = []
+        """The list's rows: the task list's lines, the warnings and, as strings, remarks that do not fit below."""
+        self._warnings: list[PlanWarning] = []
+        self._agent_names: dict[ListLine, str] = {}
+        """The agent's name for each task that only one agent may take. Empty unless the plan has several agents."""
         self._waits: dict[ListLine, str] = {}
-        self._error, self._has_offered_trust = "", False
-        self._lines, self._viewer = LineList(self._paint, id="plan-lines"), TextViewer(id="plan-text")
-        self._lines.can_focus = self._viewer.can_focus = False
+        """For each line that is a task, in the plan's order: what it waits for, or "" if it starts at once."""
+        self._error = ""
+        self._asked_agents: set[str] = set()
+        """The agents whose question about trusting the project has been shown."""
+        self._lines = LineList(self._paint, id="plan-lines")
+        self._viewer = TextViewer(id="plan-text")
+        # The focus stays on the buttons, and `get_action_owner` passes the scrolling keys on.
+        self._lines.can_focus = False
+        self._viewer.can_focus = False
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
@@ -101,10 +150,10 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
             yield from (self._lines, self._viewer, show.SanitizedTextWidget(id="plan-notes"))
             with Horizontal(id="plan-buttons"):
                 yield ConfirmationButton("Cancel", "back", id="plan-back")
-                yield ConfirmationButton("Plan", "confirm", id="plan-confirm", variant="primary")
+                yield ConfirmationButton("Start", "confirm", id="plan-confirm", variant="primary")
                 if self._may_be_one:
                     yield ConfirmationButton("One task", "confirm_alternative", id="plan-confirm_alternative")
-            yield KeyHintLine(self.WHERE)
+            yield KeyHintLine(self.KEY_CONTEXT)
 
     def on_mount(self) -> None:
         self._show_plan(self.request, self._plan)
@@ -113,124 +162,199 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
 
     @property
     def _reading(self) -> ListReport:
-        return self._plan.reading or ListReport(TaskList(), tuple(ListLine(0, task.title) for task in self._plan.tasks))
+        """How the engine read the task list. A plan without a list gets one line for each task."""
+        if self._plan.reading:
+            return self._plan.reading
+        # Line numbers start at 1, so 0 marks a task that is on no line of a list.
+        lines = tuple(ListLine(line=0, title=task.title) for task in self._plan.tasks)
+        return ListReport(TaskList(), lines)
 
     @property
-    def _selected(self) -> PlanWarning | ListLine:
-        return self._rows[int(self._lines.selected_key or 1) - 1]
+    def _selected(self) -> ListLine | PlanWarning | str:
+        """The row under the cursor. An empty list gives an empty remark."""
+        if not self._rows:
+            return ""
+        return self._get_row(self._lines.selected_key or "1")
+
+    def _get_row(self, key: str) -> ListLine | PlanWarning | str:
+        """Return the row for a key of the list widget. The keys are the rows' numbers, counted from 1."""
+        return self._rows[int(key) - 1]
+
+    @property
+    def _warning(self) -> PlanWarning | None:
+        """The warning that the note below the list explains: the selected one, or else the first."""
+        row = self._selected
+        return row if isinstance(row, PlanWarning) else next(iter(self._warnings), None)
 
     def _show_plan(self, request: PlanTasks, plan: TaskPlan) -> None:
-        selected = self._selected if self._rows else None
-        if request.source and plan.reading and plan.reading.source.text:  # what was shown is what gets planned
-            request = replace(request, source=request.source._replace(text=plan.reading.source.text))
-        if request.time_limit is None and plan.time_limit is not None:
-            request = replace(request, time_limit=plan.time_limit or _TIME_LIMITS[0])
-        self.request, self._plan, self._error = request, plan, ""
-        numbers = {task.folder: str(number) for number, task in enumerate(plan.tasks, 1)}
-        waits = (task.when._replace(name=numbers.get(task.when.folder, task.when.name)) for task in plan.tasks)
-        tasks = (line for line in self._reading.lines if line.is_task)
-        self._waits = {
-            line: format_condition(when, self.window_state.now()) for line, when in zip(tasks, waits, strict=False)
-        }
-        self._rows = [*plan.warnings, *self._reading.lines] or [ListLine(0, "", plan.sentence)]
-        self._lines.set_line_keys(LineNumberKeys(len(self._rows)))
-        for number, row in enumerate(self._rows, 1):
-            if isinstance(row, ListLine) and isinstance(selected, ListLine) and row.line <= selected.line:
-                self._lines.select_key(str(number))
+        """Adopt a new preview, copy the defaults that the engine chose into the request, and redraw."""
+        selected = self._selected
+        self.request = _fill_in_defaults(request, plan)
+        self._plan = plan
+        # The warnings that a key can settle come first.
+        self._warnings = sorted(plan.warnings, key=lambda warning: not self._describe_solution(warning))
+        self._error = ""
+        self._waits = self._describe_waits()
+        all_tasks_wait = all(self._waits.values())
+        self.get_cached_child("plan-confirm", ConfirmationButton).set_text("Plan" if all_tasks_wait else "Start")
+        self._agent_names = {}
+        if len(plan.agents) > 1:
+            pairs = zip(self._waits, plan.tasks, strict=False)
+            self._agent_names = {line: name_agent(task.agent) for line, task in pairs if not task.other_agent}
         self._redraw()
+        if isinstance(selected, ListLine):
+            self._select_nearest_row(selected.line)
 
-    def _list_settings(self) -> list[tuple[str, str]]:
-        source, request = self._reading.source, self.request
-        settings = [("Run", MEANINGS.get(source.run, ""))] * bool(request.source)
-        settings += [("Nested items", MEANINGS.get(source.nested, ""))] * bool(self._reading.first_nested)
-        limit = request.time_limit or 0
-        settings += [("Time limit", topics.format_time_limit(limit) + " of work for each task" * bool(limit))]
-        return [*settings, ("Mode", describe_mode(request.agent, request.mode, request.arguments or ()))]
+    def _describe_waits(self) -> dict[ListLine, str]:
+        """Return what each task waits for, by its line of the list."""
+        tasks = self._plan.tasks
+        number_by_folder = {task.folder: str(number) for number, task in enumerate(tasks, 1)}
+        task_lines = [line for line in self._reading.lines if line.is_task]
+        now = self.window_state.now()
+        waits = {}
+        for line, task in zip(task_lines, tasks, strict=False):
+            # A task that waits for another one of this plan names it by its number.
+            name = number_by_folder.get(task.when.folder, task.when.name)
+            waits[line] = format_condition_in_plan(task.when._replace(name=name), now)
+        return waits
+
+    def _select_nearest_row(self, line_number: int) -> None:
+        """Move the cursor to the row for this line of the task list, or else to the last one above it."""
+        for number, row in enumerate(self._rows, 1):
+            if isinstance(row, ListLine) and row.line <= line_number:
+                self._lines.select_key(str(number))
 
     @on(Resize)
     @on(LineList.Moved)
     def _redraw(self) -> None:
-        width, plan, row = self.usable_width(self.MAX_WIDTH), self._plan, self._selected
-        project = os.path.basename(plan.tasks[0].project if plan.tasks else self.request.root)
-        title = self.window_state.prefix_title_with_machine(
-            f"Plan {show.pluralize(len(plan.tasks), 'task')} in {project}?"
-        )
-        head = [show.make_sanitized_content(show.fit_to_width(title, width), "b")]
-        head += [show.format_with_hanging_indent(*setting, width, _LABEL_CELLS) for setting in self._list_settings()]
-        note, style = self._reading.note, "$second"
-        if self._error:
-            note, style = self._error, "b $error"
-        elif isinstance(row, PlanWarning):
-            note, style = f"{row.problem}. {self._describe_remedy(row)}.", ""
-        rows = [
-            *show.wrap_text(show.shorten_to_lines(show.sanitize(note), width, _NOTE_ROWS), width),
-            *[""] * _NOTE_ROWS,
+        """Lay out the dialog. If the tasks would not fit, the settings lose their labels and the remarks scroll."""
+        width = self.usable_width(self.MAX_WIDTH)
+        plan = self._plan
+        settings = plan_text.list_settings(self.request, plan, self._reading)
+        head = [
+            show.format_with_hanging_indent(label, value, width, _LABEL_CELLS, _SETTING_ROWS)
+            for label, value in settings
         ]
-        notes = [Content.styled(line, style) for line in rows[: _NOTE_ROWS if plan.warnings or note else 0]]
-        notes += [
-            Content.styled(line, "$faint")
-            for line in show.wrap_text(show.sanitize(name_machine(plan.sentence, self.window_state.machine)), width)
-        ]
-        self.set_widget_text("plan-head", Content("\n").join(head))
+        remarks = self._wrap_remarks(width - _ROW_MARGIN_CELLS)
+        self._rows = [*self._reading.lines, *self._warnings]
+        # The note has a fixed height, so that the list does not move with the cursor.
+        note_rows = _NOTE_ROWS if plan.warnings or self._error else 0
+        available_rows = self.app.size.height - _FRAME_ROWS - note_rows
+        needed_rows = _count_lines(head) + len(self._rows) + len(remarks)
+        if needed_rows > available_rows or not self._rows:
+            joined = show.sanitize(plan_text.join_settings(settings))
+            head = [Content.styled(line, "$second") for line in show.wrap_text(joined, width)]
+            self._rows += remarks
+            remarks = []
+        list_rows = max(1, available_rows - _count_lines(head) - len(remarks))
+
+        self._lines.set_line_keys(LineNumberKeys(len(self._rows)))
+        notes = self._format_note(width)[:note_rows]
+        notes += [Content.styled(line, "$faint") for line in remarks]
+        self.set_widget_text("plan-head", Content("\n").join([self._format_title(width), *head]))
         self.set_widget_text("plan-notes", Content("\n").join(notes))
-        room = max(1, self.app.size.height - _FRAME_ROWS - len(head) - len(notes) + 1)
-        self._lines.styles.height, self._viewer.styles.height = min(room, len(self._rows)) + 2, room + 2
+        self._lines.styles.height = min(list_rows, len(self._rows)) + _BORDER_ROWS
+        self._viewer.styles.height = list_rows + _BORDER_ROWS
         self.update_key_hint_line()
 
+    def _wrap_remarks(self, width: int) -> list[str]:
+        """Return the lines of the engine's remarks on how it read the list and how the tasks will run."""
+        paragraphs = (self._reading.note, name_machine(self._plan.sentence, self.window_state.machine))
+        lines: list[str] = []
+        for paragraph in paragraphs:
+            if paragraph:
+                lines += show.wrap_text(show.sanitize(paragraph), width)
+        return lines
+
+    def _format_title(self, width: int) -> Content:
+        tasks = self._plan.tasks
+        project = os.path.basename(tasks[0].project if tasks else self.request.root)
+        title = self.window_state.prefix_title_with_machine(f"Plan {pluralize(len(tasks), 'task')} in {project}?")
+        if self._warnings:
+            title += f"  {pluralize(len(self._warnings), 'warning')}, after the tasks"
+        return show.make_sanitized_content(show.fit_to_width(title, width), "b")
+
+    def _format_note(self, width: int) -> list[Content]:
+        """Return the lines of the error or else of the current warning, padded with blank ones to the full height."""
+        note = self._error
+        warning = self._warning
+        if warning and not note:
+            note = f"! {warning.problem}. {self._describe_remedy(warning)}."
+        lines = show.wrap_text(show.shorten_to_lines(show.sanitize(note), width, _NOTE_ROWS), width)
+        padding = [""] * _NOTE_ROWS
+        style = "b $error" if self._error else ""
+        return [Content.styled(line, style) for line in (*lines, *padding)]
+
+    def _describe_solution(self, warning: PlanWarning) -> str:
+        """Return what the settle key would do about a warning, or "" if the user must apply the remedy themselves."""
+        return plan_text.describe_solution(warning, self.request, self._plan)
+
     def _describe_remedy(self, warning: PlanWarning) -> str:
-        if warning.topic not in _REMEDIES or (warning.remedy and warning.topic != topics.TRUST):
-            return name_machine(warning.remedy, self.window_state.machine)
-        if warning.topic == topics.MODE and self.explain_why_action_unavailable("mode"):
-            return "Check its own settings"
-        return f"Press {key_label_for('settle', self.WHERE)} to {_REMEDIES[warning.topic]}"
+        solution = self._describe_solution(warning)
+        if not solution:
+            return name_machine(warning.remedy, self.window_state.machine) or "Check its own settings"
+        remedy = f"Press {key_label_for('settle', self.KEY_CONTEXT)} to {solution}"
+        if warning.topic == topics.SANDBOX:
+            remedy += f", or {key_label_for('mode', self.KEY_CONTEXT)} for another mode"
+        return remedy
 
     def _paint(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
-        row = self._rows[int(key) - 1]
-        if isinstance(row, PlanWarning):
-            sign, text, end, part = "!", row.problem, "", "strong"
-        elif row in self._waits:
-            sign, text, end, part = str([*self._waits].index(row) + 1), row.title, self._waits[row], ""
-        else:
-            sign, text, end, part = (
-                "",
-                "  " * row.is_step + row.title,
-                row.left_out and f"left out: {row.left_out}",
-                "dim",
-            )
-        end = show.sanitize(end and f"  {end}")[: width * 2 // 3]
+        row = self._describe_row(self._get_row(key))
+        suffix = ""
+        if row.suffix:
+            max_suffix_chars = width * 2 // 3
+            suffix = show.sanitize(f"  {row.suffix}")[:max_suffix_chars]
+        text_width = width - 2 - show.cell_width(suffix)  # less the cursor bar and the right margin
+        text = show.fit_to_width(show.sanitize(f"{row.marker:>2} {row.text}"), text_width)
         return (
             StyledTextSpan("▌" if selected else " ", "bar"),
-            StyledTextSpan(
-                show.fit_to_width(show.sanitize(f"{sign:>2} {text}"), width - 2 - show.cell_width(end)), part
-            ),
-            StyledTextSpan(end, "second"),
+            StyledTextSpan(text, row.style),
+            StyledTextSpan(suffix, "second"),
         )
+
+    def _describe_row(self, row: ListLine | PlanWarning | str) -> _RowText:
+        """Return the text of a remark, a warning, a numbered task, or a line of the list that is not a task."""
+        if isinstance(row, str):
+            return _RowText(row, style="dim")
+        if isinstance(row, PlanWarning):
+            return _RowText(row.problem, marker="!", style="strong")
+        if row in self._waits:
+            number = list(self._waits).index(row) + 1
+            details = filter(None, (self._agent_names.get(row), self._waits[row]))
+            return _RowText(row.title, marker=str(number), suffix=", ".join(details))
+        title = f"  {row.title}" if row.is_step else row.title
+        suffix = f"left out: {row.left_out}" if row.left_out else ""
+        return _RowText(title, suffix=suffix, style="dim")
 
     # -- keys ----------------------------------------------------------------------------------------------------------
 
     def explain_why_action_unavailable(self, name: str) -> str:
         row = self._selected
+        has_several_agents = len(self._plan.installed_agents) > 1
         is_possible = {
-            "confirm": self._plan.tasks,
-            "run": self.request.source,
-            "details": self._reading.first_nested,
-            "leave_out": isinstance(row, ListLine) and row.line,
+            "confirm": bool(self._plan.tasks),
+            "run": self.request.source is not None,
+            "details": bool(self._reading.first_nested),
+            "leave_out": isinstance(row, ListLine) and row.line != 0,
             "text": isinstance(row, ListLine) and (row.is_task or row.is_step),
-            "settle": isinstance(row, PlanWarning),
+            "settle": self._warning is not None,
+            "agent": row in self._waits and has_several_agents,
+            "share": has_several_agents,
             "time_limit": self.request.time_limit is not None,
-            "mode": catalog.get_agent_definition(self.request.agent).start_modes,
+            "mode": len(self._list_modes()) > 1,
         }
-        return (
-            super().explain_why_action_unavailable(name) if is_possible.get(name, True) else "That does not apply here"
-        )
+        if not is_possible.get(name, True):
+            return "That does not apply here"
+        return super().explain_why_action_unavailable(name)
 
     def get_key_hint_label(self, action: UserAction) -> str:
         row = self._selected
-        return "put back" if action.name == "leave_out" and isinstance(row, ListLine) and row.left_out else action.label
+        is_left_out = isinstance(row, ListLine) and bool(row.left_out)
+        return "put back" if action.name == "leave_out" and is_left_out else action.label
 
     @on(Button.Pressed)
     async def _handle_button_press(self, event: Button.Pressed) -> None:
-        await self.action_act(str(event.button.id).removeprefix("plan-"))
+        await self.run_action_of_button(event.button)
 
     def get_action_owner(self, name: str) -> object:
         scrolled = self._viewer if self._viewer.display else self._lines
@@ -246,32 +370,45 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         self.dismiss(Unplanned.ONE_TASK)
 
     def action_text(self) -> None:
+        """Show the whole text of the selected task in place of the list, or return to the list."""
         if self._viewer.display:
             self._show_text("")
-        else:
-            self._revise(shown=sum(line.line <= self._selected.line for line in self._waits))
+            return
+        row = self._selected
+        if isinstance(row, ListLine):
+            # A step belongs to the task above it, so count the tasks up to this line.
+            tasks_so_far = [task for task in self._waits if task.line <= row.line]
+            self._revise(shown=len(tasks_so_far))
 
     def _show_text(self, text: str) -> None:
-        self._lines.display, self._viewer.display = not text, bool(text)
+        """Show `text` in place of the list, or the list if it is empty."""
+        self._lines.display = not text
+        self._viewer.display = bool(text)
         self._viewer.show_text(text)
 
     # -- corrections ---------------------------------------------------------------------------------------------------
 
-    def _start(self, job: Awaitable[None]) -> None:
+    def _run_job(self, job: Awaitable[None]) -> None:
         self.run_worker(job, group=OPENING, exit_on_error=False)
 
     def _revise(self, **changes: Any) -> None:
-        self._start(self._preview(replace(self.request, **changes)))
+        """Preview the plan with these fields of the request changed."""
+        self._run_job(self._preview(replace(self.request, **changes)))
 
     def _revise_list(self, **changes: Any) -> None:
-        self._revise(source=(self.request.source or TaskList())._replace(**changes))
+        """Preview the plan with these fields of the task list changed."""
+        source = self.request.source or TaskList()
+        self._revise(source=source._replace(**changes))
 
     async def _preview(self, request: PlanTasks) -> None:
         plan = await self.window_state.client.run_command(replace(request, preview=True))
-        if self.is_open and plan.good:
+        if not self.is_open:
+            return
+        if plan.good:
             self._show_text(plan.shown_text)
+            # `shown` asks for one task's text. It is cleared, so that the next preview returns to the list.
             self._show_plan(replace(request, shown=0), plan)
-        elif self.is_open:
+        else:
             self._error = plan.sentence
             self._redraw()
 
@@ -281,29 +418,76 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
     def action_details(self) -> None:
         self._revise_list(nested=_cycle(NESTINGS, self._reading.source.nested))
 
+    def _list_modes(self) -> list[str]:
+        agents = self._plan.agents
+        # An engine that lists no agents knows neither the sandbox nor a name for the user's own mode.
+        modes = [USUAL if agents else ""]
+        modes += (name for name, _ in catalog.get_agent_definition(self.request.agent).start_modes)
+        if any(get_adapter(agent.key).load_sandbox() for agent in agents):
+            modes.append(SANDBOX)
+        return modes
+
     def action_mode(self) -> None:
-        modes = [name for name, _ in catalog.get_agent_definition(self.request.agent).start_modes]
-        self._revise(mode=_cycle(["", *modes], self.request.mode))
+        modes = self._list_modes()
+        self._revise(mode=_cycle(modes, self.request.mode or modes[0]))
+
+    def _list_other_agents(self) -> list[str]:
+        return [agent for agent in self._plan.installed_agents if agent != self.request.agent]
+
+    def action_share(self) -> None:
+        self._revise(shared_with=_cycle(["", *self._list_other_agents()], self.request.shared_with))
+
+    def action_agent(self) -> None:
+        row = self._selected
+        if not isinstance(row, ListLine):
+            return
+        # "" leaves the task to the list's agents. In a shared list, the first of them alone is a choice too.
+        choices = ["", *self._list_other_agents()]
+        if self.request.shared_with:
+            choices.append(self.request.agent)
+        by_line = dict(self.request.agent_by_line)
+        by_line[row.line] = _cycle(choices, by_line.get(row.line, ""))
+        self._revise(agent_by_line=tuple((line, agent) for line, agent in by_line.items() if agent))
 
     def action_time_limit(self) -> None:
-        self._show_plan(replace(self.request, time_limit=_cycle(_TIME_LIMITS, self.request.time_limit)), self._plan)
+        time_limit = _cycle(_TIME_LIMITS, self.request.time_limit)
+        self._show_plan(replace(self.request, time_limit=time_limit), self._plan)
 
     def action_leave_out(self) -> None:
-        row, source = self._selected, self._reading.source
-        reason = row.left_out if isinstance(row, ListLine) else ""
+        row = self._selected
+        if isinstance(row, ListLine):
+            self._toggle_line(row.line, row.left_out)
+
+    def _toggle_line(self, line: int, reason: str = "") -> None:
+        """Leave a line of the list out, or put it back. `reason` says why it is left out now; "" if it is not."""
+        source = self._reading.source
         if reason in {"", BY_USER}:
-            self._revise_list(skip=tuple({*source.skip} ^ {row.line}))
-        else:
-            self._revise_list(keep=(*source.keep, row.line))
+            toggled = {*source.skip} ^ {line}
+            self._revise_list(skip=tuple(toggled))
+        else:  # the engine left it out by a rule of its own, which `keep` overrides
+            self._revise_list(keep=(*source.keep, line))
 
     def action_settle(self) -> None:
-        match topic := self._selected.topic if isinstance(self._selected, PlanWarning) else "":
+        warning = self._warning
+        if warning is None:
+            return
+        if not self._describe_solution(warning):
+            # The remedy is for the user to apply in a shell. Select the warning, which scrolls the other warnings into
+            # view, and preview again in case it has been applied.
+            self._lines.select_key(str(self._rows.index(warning) + 1))
+            self._revise()
+            return
+        match warning.topic:
+            case topics.MODE if self._plan.agents:
+                self._revise(mode=SANDBOX)
             case topics.MODE:
                 self.action_mode()
+            case topics.DEPENDENCY:
+                self._revise_list(run=IN_ORDER)
             case topics.NESTING:
                 self.action_details()
             case topics.PROSE | topics.OUTWARD:
-                self.action_leave_out()
+                self._toggle_line(warning.line)
             case topics.RED_TEST:
                 self._revise_list(run=PHASES)
             case topics.COMMAND:
@@ -311,16 +495,16 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
             case topics.FILES:
                 self._revise(attach_files=True)
             case _:
-                self._start(self._settle_outside(topic))
+                self._run_job(self._settle_in_other_dialog(warning))
 
-    async def _settle_outside(self, topic: str) -> None:
-        """Settle a warning in another dialog. For one that needs a shell, this only looks again."""
-        if topic in {topics.SETUP, topics.CHECK}:
+    async def _settle_in_other_dialog(self, warning: PlanWarning) -> None:
+        """Settle a warning in another dialog, if it has one, and preview the plan again."""
+        if warning.topic in {topics.SETUP, topics.CHECK}:
             await open_project_dialog(self, self.window_state, self.request.root)
-        elif topic == topics.TRUST:
-            self._has_offered_trust = True
+        elif warning.topic == topics.TRUST:
+            self._asked_agents.add(warning.agent)
             self._set_border_subtitle("Waiting for the agent …")
-            terminal = await ask_for_trust(self, self.request, self._plan.tasks[0].project)
+            terminal = await ask_for_trust(self, self.request, self._plan.tasks[0].project, warning.agent)
             self._set_border_subtitle("")
             if terminal and self.is_open:
                 self.dismiss(terminal)
@@ -328,21 +512,32 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         await self._preview(self.request)
 
     def action_confirm(self) -> None:
-        is_untrusted = any(warning.topic == topics.TRUST for warning in self._plan.warnings)
-        self._start(
-            self._settle_outside(topics.TRUST) if is_untrusted and not self._has_offered_trust else self._store()
-        )
+        """Store the plan. If an agent would ask whether to trust the project, show that question first, once."""
+        questions = (warning for warning in self._warnings if warning.topic == topics.TRUST)
+        unasked = next((warning for warning in questions if warning.agent not in self._asked_agents), None)
+        if unasked:
+            self._run_job(self._settle_in_other_dialog(unasked))
+        else:
+            self._run_job(self._store())
 
     async def _store(self) -> None:
-        machine, request, read = self.window_state, self.request, self._reading.source
-        source = request.source and request.source._replace(run=read.run, nested=read.nested)
-        plan = await machine.client.run_command(replace(request, source=source))
-        if not (plan.good and plan.tasks):
+        """Store the plan, and close with the first task's id. If the engine refuses, stay open and say why."""
+        window_state = self.window_state
+        source = self.request.source
+        if source:
+            # Where the user chose nothing, the engine chose from the list's shape. Store the choices that were shown.
+            as_read = self._reading.source
+            source = source._replace(run=as_read.run, nested=as_read.nested)
+        plan = await window_state.client.run_command(replace(self.request, source=source))
+        if not plan.good or not plan.tasks:
             self._error = f"Not planned: {plan.sentence}"
             self._redraw()
             return
-        machine.form = None
-        await machine.poll_briefly_until_true(lambda: plan.tasks[0].id in machine.fleet.planned)
+        window_state.form = None
+        first_id = plan.tasks[0].id
+        # The agent list can select the task only once it has arrived there.
+        await window_state.poll_briefly_until_true(lambda: first_id in window_state.fleet.planned)
         count = len(plan.tasks)
-        machine.show_success(f"Planned {count} tasks. They need no open dashboard" if count > 1 else "Planned the task")
-        self.dismiss(plan.tasks[0].id)
+        message = f"Planned {count} tasks. They need no open dashboard" if count > 1 else "Planned the task"
+        window_state.show_success(message)
+        self.dismiss(first_id)

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import CancelTask, ChangeTask
 from sot_tui.fleet.planned.conditions import NOW
-from sot_tui.screens import show
 from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous
 from sot_tui.screens.planned.edit_dialog import EditTaskDialog
 
@@ -47,17 +47,20 @@ async def _start_now(screen: BaseScreen[None], machine: WindowState, task: Plann
 
 
 async def _cancel(screen: BaseScreen[None], tasks: Sequence[tuple[WindowState, PlannedTask]]) -> None:
-    facts, ids = [("Task", task.title) for _, task in tasks], {task.id for _, task in tasks}
+    facts = [("Task", task.title) for _, task in tasks]
+    ids = {task.id for _, task in tasks}
     for machine, task in tasks:
         followers = (other for other in machine.fleet.planned.values() if other.when.folder == task.folder)
         facts += [("Holds", other.listed_as) for other in followers if other.id not in ids]
-    (machine, first), count = tasks[0], show.pluralize(len(tasks), "planned task")
-    listed = sum(other.is_in_list_of(first) for other in machine.fleet.planned.values()) * (len(tasks) == 1)
-    whole = f"Whole list of {listed}" if listed > 1 else ""
-    dialog = ConfirmDialog(
-        screen.window_state, f"Remove {count}?", tuple(facts), Dangerous("Remove"), whole and Dangerous(whole)
-    )
-    if choice := await screen.push_screen_and_await_result(dialog):
+    machine, first = tasks[0]
+    count = pluralize(len(tasks), "planned task")
+    # For a single task, offer to remove the whole list that it belongs to.
+    listed = sum(other.is_in_list_of(first) for other in machine.fleet.planned.values()) if len(tasks) == 1 else 0
+    whole = Dangerous(f"Whole list of {listed}") if listed > 1 else ""
+    dialog = ConfirmDialog(screen.window_state, f"Remove {count}?", tuple(facts), Dangerous("Remove"), whole)
+    choice = await screen.push_screen_and_await_result(dialog)
+    if choice:
         outcomes = [await machine.client.run_command(CancelTask(task.id, choice == 2)) for machine, task in tasks]
-        count = show.pluralize(listed, "planned task") if choice == 2 else count
-        screen.window_state.show_success_or_error(min(outcomes, key=lambda one: one.good), f"Removed {count}")
+        count = pluralize(listed, "planned task") if choice == 2 else count
+        worst = min(outcomes, key=lambda outcome: outcome.good)
+        screen.window_state.show_success_or_error(worst, f"Removed {count}")

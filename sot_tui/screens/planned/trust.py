@@ -6,7 +6,7 @@ import asyncio
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import CommandOutcome, CreateRow, OpenShell, StopAgentTerminal
+from sot_tui.engine.client import CommandOutcome, CreateRow, ListFolders, OpenShell, StopAgentTerminal
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.planned.values import TRUST
 from sot_tui.fleet.values import State
@@ -20,19 +20,29 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import PlanTasks
     from sot_tui.screens.base_screen import BaseScreen
 
-_POLLS, _POLL_SECS = 30, 1.0
+_POLLS = 30
+_POLL_SECS = 1.0
 
 
-async def ask_for_trust(screen: BaseScreen[Any], request: PlanTasks, project: str) -> str:
-    """Run the agent in the project until it has asked. Return the id of a terminal if it must be answered there."""
+async def ask_for_trust(screen: BaseScreen[Any], request: PlanTasks, project: str, agent: str = "") -> str:
+    """Start an agent in the project so that the user can answer its first questions, and then remove it.
+
+    If a question cannot be answered here, or the agent does not start, a terminal is left open for the user and its id
+    is returned. Otherwise the result is "".
+    """
     machine = screen.window_state
-    start = CreateRow(
-        "", project, request.agent, account=request.account, arguments=request.arguments or (), size=request.size
-    )
-    result, advice = await machine.client.run_command(start), "Answer its question"
+    start = CreateRow("", project, agent or request.agent, size=request.size)
+    if start.agent == request.agent:
+        start = replace(start, account=request.account, arguments=request.arguments or ())
+    else:  # a start replaces the remembered arguments, so it must repeat them
+        remembered = await machine.client.run_command(ListFolders(project))
+        start = replace(start, arguments=dict(remembered.arguments).get(start.agent, ()))
+    result = await machine.client.run_command(start)
+    advice = "Answer its question"
     if not result.good:
-        result, advice = await machine.client.run_command(OpenShell(project, request.size)), f"Run {request.agent} here"
-    elif await _relay_questions(screen, request, make_terminal_agent_id(result.row)):
+        result = await machine.client.run_command(OpenShell(project, request.size))
+        advice = f"Run {start.agent} here"
+    elif await _relay_questions(screen, request, start.agent, make_terminal_agent_id(result.row)):
         await machine.client.run_command(StopAgentTerminal(result.row, remove=True))
         return ""
     if not result.good:
@@ -43,21 +53,31 @@ async def ask_for_trust(screen: BaseScreen[Any], request: PlanTasks, project: st
     return make_terminal_agent_id(result.row)
 
 
-async def _relay_questions(screen: BaseScreen[Any], request: PlanTasks, agent_id: str) -> bool:
-    """Return whether the agent has no more to ask, or the user has declined or gone back."""
+async def _relay_questions(screen: BaseScreen[Any], request: PlanTasks, agent: str, agent_id: str) -> bool:
+    """Show each of the agent's questions to the user, and send the answer.
+
+    Returns True if the terminal is no longer needed: the project is trusted, the agent has ended, or the user has gone
+    back. Returns False if the user must go on in that terminal, because an answer failed or the polls ran out.
+    """
     machine = screen.window_state
     for _ in range(_POLLS):
         await asyncio.sleep(_POLL_SECS)
         line = machine.find_agent_list_entry(agent_id)
         if line is None or line.state is not State.BLOCKED:
             plan = await machine.client.run_command(replace(request, preview=True))
-            if (line and line.agent.ended) or not screen.is_open or all(one.topic != TRUST for one in plan.warnings):
+            is_trusted = not any(warning.topic == TRUST and warning.agent in {"", agent} for warning in plan.warnings)
+            if (line and line.agent.ended) or not screen.is_open or is_trusted:
                 return True
-        elif not isinstance(question := await sending.fetch_question(machine, line, None, whole=True), CommandOutcome):
-            if not (
-                key := await screen.push_screen_and_await_result(FullScreenQuestionScreen(machine, line, question))
-            ):
-                return True
-            if not (question.answer_for_key(key) and (await sending.send_answer(machine, line, question, (key,))).good):
-                return False
+            continue
+        question = await sending.fetch_question(machine, line, None, whole=True)
+        if isinstance(question, CommandOutcome):
+            continue
+        key = await screen.push_screen_and_await_result(FullScreenQuestionScreen(machine, line, question))
+        if not key:
+            return True
+        if not question.answer_for_key(key):
+            return False
+        outcome = await sending.send_answer(machine, line, question, (key,))
+        if not outcome.good:
+            return False
     return False

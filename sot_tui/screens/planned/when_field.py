@@ -36,10 +36,11 @@ def suggest_conditions(fleet: Fleet, typed: str) -> list[str]:
     offers = ["now", "in turn", "at 02:00", "when the limit resets"]
     offers += [f"after {name}{end}" for name in names for end in ("", " is merged")]
     words = typed.lower().replace("@", "").split()
+    # Digits mean that the user is typing a time, unless they are part of an agent's name.
     if typed.strip() in offers or (words[:1] != ["after"] and any(map(str.isdigit, typed))):
         return []
     matches = [offer for offer in offers if all(word in offer.lower() for word in words)]
-    return sorted(matches, key=len) if words[1:] else matches
+    return sorted(matches, key=len) if len(words) > 1 else matches
 
 
 class WhenField(Vertical):
@@ -52,7 +53,8 @@ class WhenField(Vertical):
 
     def __init__(self, text: str, get_fleet: Callable[[], Fleet], leave: Callable[[str], object]) -> None:
         super().__init__()
-        self._get_fleet, self._leave = get_fleet, leave
+        self._get_fleet = get_fleet
+        self._leave = leave
         self.field = TextField(text, "Now. Or in turn, after NAME, at 02:00 …", id="spawn-when", compact=True)
         self.field.intercepted_keys = frozenset({"up", "down", "tab", "enter"})
         self.field.key_handler = self._handle_key
@@ -89,7 +91,10 @@ class WhenField(Vertical):
         self._show_suggestions()  # keys can arrive before the change that precedes them
         if key in {"up", "down"}:
             self._was_chosen = True
-            (self._suggestions.select_previous if key == "up" else self._suggestions.select_next)()
+            if key == "up":
+                self._suggestions.select_previous()
+            else:
+                self._suggestions.select_next()
             return True
         if self._was_chosen or self.field.value:
             self._suggestions.accept_selected_suggestion()

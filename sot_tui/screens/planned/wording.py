@@ -7,14 +7,13 @@ from typing import TYPE_CHECKING
 
 from textual.content import Content
 
-from sot_tui.agents import arguments, catalog
+from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.fleet.planned.agents import name_agents_of_task
 from sot_tui.fleet.planned.values import format_time_limit
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from sot_tui.fleet.planned.values import PlannedTask
 
 ACTION_LABELS = {
@@ -25,7 +24,7 @@ ACTION_LABELS = {
     "move_down": "down",
     "reply": "",
 }
-"""The list's actions that apply to a planned task. One without a label gets no hint."""
+"""The list's actions that apply to a planned task. An action without a label gets no key hint."""
 _SHOWN_CHARS = 4000
 
 
@@ -33,18 +32,22 @@ def explain_not_started(name: str) -> str:
     return f"{name} has not started. Press {key_label_for('run_again')} to start it now"
 
 
-def describe_mode(agent: str, mode: str, argv: Sequence[str]) -> str:
-    if mode:
-        return f"{mode} mode"
-    is_own = arguments.strip_permission_mode(catalog.get_agent_definition(agent), argv) == tuple(argv)
-    return "your usual permissions" if is_own else "permissions as its arguments say"
-
-
 def format_planned_task(task: PlannedTask, now: float) -> Content:
+    """Return the pane's text: what the task waits for, how it will be started, and its prompt."""
     wait = task.describe_wait(now)
-    choices = ["In a new worktree" if task.has_worktree else "In its folder", shlex.join(task.arguments)]
-    choices += [f"up to {task.tries} tries"] * bool(task.tries) + ["then a review"] * task.review
-    choices += [f"time limit {format_time_limit(task.time_limit)}"] * bool(task.time_limit)
+    choices = ["In a new worktree" if task.has_worktree else "In its folder", name_agents_of_task(task)]
+    sandbox = get_adapter(task.agent).load_sandbox()
+    # The sandbox's own arguments are shown as one word.
+    if sandbox and sandbox.is_in(task.arguments):
+        choices += ("sandbox", shlex.join(sandbox.remove_all(task.arguments)))
+    else:
+        choices.append(shlex.join(task.arguments))
+    if task.tries:
+        choices.append(f"up to {task.tries} tries")
+    if task.review:
+        choices.append("then a review")
+    if task.time_limit:
+        choices.append(f"time limit {format_time_limit(task.time_limit)}")
     return Content("\n").join(
         [
             show.make_sanitized_content(wait[:1].upper() + wait[1:], "$error" if task.held_since else "b"),

@@ -32,7 +32,10 @@ if TYPE_CHECKING:
 
 
 class PromptBoxWithQueueSummary(Vertical):
-    """Holds the queue summary and the prompt box. Calls `changed` when the box opens or closes."""
+    """Holds the queue summary and the prompt box.
+
+    It calls `changed` when the box opens or closes, and `on_send` with each task that sends a prompt.
+    """
 
     DEFAULT_CSS = """
     PromptBoxWithQueueSummary { height: auto; }
@@ -41,9 +44,16 @@ class PromptBoxWithQueueSummary(Vertical):
     }
     """
 
-    def __init__(self, window_state: WindowState, changed: Callable[[], None]) -> None:
+    def __init__(
+        self,
+        window_state: WindowState,
+        changed: Callable[[], None],
+        on_send: Callable[[asyncio.Task[bool]], None] = lambda _: None,
+    ) -> None:
         super().__init__()
-        self._window_state, self._changed = window_state, changed
+        self._on_send = on_send
+        self._window_state = window_state
+        self._changed = changed
         self._queue_line = show.ClickableText(self._open_prompt_queue_dialog, id="queue-line")
         self._box: PromptBox | None = None
 
@@ -62,11 +72,10 @@ class PromptBoxWithQueueSummary(Vertical):
 
         None if the prompt box is closed, or the prompt does not have exactly one recipient.
         """
-        return (
-            find_recipient_entry(self._window_state, self.draft_being_edited.recipients[0])
-            if self.draft_being_edited and len(self.draft_being_edited.recipients) == 1
-            else None
-        )
+        draft = self.draft_being_edited
+        if draft is None or len(draft.recipients) != 1:
+            return None
+        return find_recipient_entry(self._window_state, draft.recipients[0])
 
     async def open(self, draft: Draft) -> None:
         if self._box is None:
@@ -74,7 +83,8 @@ class PromptBoxWithQueueSummary(Vertical):
 
             self._box = PromptBox(self._window_state, KeyContext.PROMPT, self._send_prompt, self._changed)
             await self.mount(self._box)
-        if names := format_recipient_names(self._window_state, draft.recipients):
+        names = format_recipient_names(self._window_state, draft.recipients)
+        if names:
             draft.about = f"Prompt for {names}"
         self._box.open(draft)
         self._changed()
@@ -111,35 +121,43 @@ class PromptBoxWithQueueSummary(Vertical):
 
     def list_recipients_with_open_questions(self) -> list[AgentListEntry]:
         """Return the draft's recipients that are waiting for an answer, and cannot take a prompt until they get it."""
-        state, asking = self._window_state, []
-        for recipient in self.draft_being_edited.recipients if self.draft_being_edited else ():
-            if not is_mail_recipient(recipient) and (line := find_recipient_entry(state, recipient)):
-                machine = state.machine_state_for_entry(line)
-                asking += [line] * line.agent.has_open_dialog(machine.now())
+        state = self._window_state
+        draft = self.draft_being_edited
+        if draft is None:
+            return []
+        asking = []
+        for recipient in draft.recipients:
+            line = None if is_mail_recipient(recipient) else find_recipient_entry(state, recipient)
+            if line and line.agent.has_open_dialog(state.machine_state_for_entry(line).now()):
+                asking.append(line)
         return asking
 
     def _format_setup_warning(self, draft: Draft) -> str:
-        """Name those of several recipients that probably cannot be prompted. A single one gets a hint instead."""
+        """Warn about recipients that probably cannot be prompted. A sole recipient gets a hint instead."""
+        if len(draft.recipients) < 2:
+            return ""
         state = self._window_state
         entries = (find_recipient_entry(state, key) for key in draft.recipients if not is_mail_recipient(key))
-        names = [
-            line.caption for line in (entries if draft.recipients[1:] else ()) if line and line.agent.lacks_our_hooks
-        ]
-        whom = "them" if names[1:] else "it"
+        names = [line.caption for line in entries if line and line.agent.lacks_our_hooks]
+        whom = "them" if len(names) > 1 else "it"
         return f"May not reach {', '.join(names)}: started before setup? Restart {whom} first." if names else ""
 
     def _format_open_question_warning(self, draft: Draft) -> str:
-        if not (asking := self.list_recipients_with_open_questions()):
+        asking = self.list_recipients_with_open_questions()
+        if not asking:
             return ""
-        whom = ", ".join(line.caption for line in asking) if draft.recipients[1:] else "its question"
+        whom = ", ".join(line.caption for line in asking) if len(draft.recipients) > 1 else "its question"
         send, back = (key_label_for(name, KeyContext.PROMPT) for name in ("send", "back"))
         return f"This will not answer {whom}: {send} queues a prompt for later. To answer, press {back} first."
 
     def _format_title_and_hint(self, draft: Draft) -> tuple[str, str]:
+        """Return the box's title, which names the recipients, and a hint if the prompt will not simply be sent now."""
         if len(draft.recipients) > 1:
             mailed = format_recipient_names(self._window_state, filter(is_mail_recipient, draft.recipients))
-            names = "" if mailed else f": {format_recipient_names(self._window_state, draft.recipients)}"
-            return f"Prompt for {len(draft.recipients)} agents{names}", mailed and f"as a message to {mailed}"
+            title = f"Prompt for {len(draft.recipients)} agents"
+            if mailed:
+                return title, f"as a message to {mailed}"
+            return f"{title}: {format_recipient_names(self._window_state, draft.recipients)}", ""
         line = self.recipient_entry
         if line is None:
             return (
@@ -152,19 +170,21 @@ class PromptBoxWithQueueSummary(Vertical):
             return f"Prompt for {line.caption}", "it has ended; run it again first"
         if line.agent.lacks_our_hooks:
             return f"Prompt for {line.caption}", "started before setup? Restart it first"
-        is_busy = (
-            line.state in {State.WORKING, State.BLOCKED}
-            or line.agent.status(now := self._window_state.now()).until > now
-        )
+        now = self._window_state.now()
+        is_busy = line.state in {State.WORKING, State.BLOCKED} or line.agent.status(now).until > now
         return f"Prompt for {line.caption}", "will be queued" if is_busy else ""
 
     def _send_prompt(self, draft: Draft) -> None:
-        self._reopen_box_if_send_fails(draft, start_sending_draft(self._window_state, draft))
+        sending = start_sending_draft(self._window_state, draft)
+        self._reopen_box_if_send_fails(draft, sending)
+        self._on_send(sending)
 
     @work(group="prompt", exit_on_error=False)
     async def _reopen_box_if_send_fails(self, draft: Draft, sending: asyncio.Task[bool]) -> None:
+        # If the user has typed since, reopening the box would take keys that are meant for something else.
         sent_at = self._window_state.typed_at
-        if not await asyncio.shield(sending) and self._window_state.typed_at == sent_at and self.screen.is_active:
+        was_sent = await asyncio.shield(sending)  # cancelling this worker must not cancel the send
+        if not was_sent and self._window_state.typed_at == sent_at and self.screen.is_active:
             self._window_state.last_outcome = None  # the box shows the reason
             await self.open(draft)
 

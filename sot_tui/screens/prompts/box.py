@@ -1,4 +1,4 @@
-"""The text box for writing a prompt, and its question when to send it. It saves the draft while the user types."""
+"""The text box for writing a prompt, which saves its draft as the user types, and the dialog for scheduling it."""
 
 from __future__ import annotations
 
@@ -54,13 +54,16 @@ class PromptBox(Vertical):
         self, window_state: WindowState, where: KeyContext, submit: Callable[[Draft], None], changed: Callable[[], None]
     ) -> None:
         super().__init__()
-        self._window_state, self._on_submit, self._on_change = window_state, submit, changed
+        self._window_state = window_state
+        self._on_submit = submit
+        self._on_change = changed
         self.draft: Draft | None = None
         self.field = PromptField(where, self._list_destinations, id="prompt-text")
         self._note = show.SanitizedTextWidget(id="prompt-note")
         self._save_timer: Timer | None = None
         self._labels = ("", "")
-        self._error = self._warning = ""
+        self._error = ""
+        self._warning = ""
 
     def compose(self) -> ComposeResult:
         yield self._note
@@ -69,7 +72,9 @@ class PromptBox(Vertical):
     def open(self, draft: Draft) -> None:
         """Show a draft and take the focus at once, so that the very next key is typed into it."""
         self.close()
-        self.draft, draft.is_editing, self.display = draft, True, True
+        self.draft = draft
+        draft.is_editing = True
+        self.display = True
         draft.close_box = self._close_without_saving
         self.field.set_text(draft.text)
         self.show_error(draft.send_error)
@@ -77,7 +82,8 @@ class PromptBox(Vertical):
 
     def close(self) -> None:
         """Hide the box and save the draft, or delete the draft if it is empty."""
-        if draft := self._hide_and_take_draft():
+        draft = self._hide_and_take_draft()
+        if draft:
             save = self._window_state.drafts.delete if draft.is_empty else self._window_state.drafts.save
             self.app.run_worker(save(draft), group="keep", exit_on_error=False)
             self._on_change()
@@ -102,8 +108,13 @@ class PromptBox(Vertical):
 
     @on(PromptField.WarningChanged)
     def _show_error_or_warning(self) -> None:
-        first = (self._error, "b $error") if self._error else (self._warning, "b $warning")
-        notes = [note for note in ((self.field.warning, "b $warning"), first) if note[0]]
+        notes = []
+        if self.field.warning:
+            notes.append((self.field.warning, "b $warning"))
+        if self._error:
+            notes.append((self._error, "b $error"))
+        elif self._warning:
+            notes.append((self._warning, "b $warning"))
         self._note.display = bool(notes)
         self._note.set_content(
             Content("\n").join(
@@ -135,16 +146,20 @@ class PromptBox(Vertical):
             self._submit()
 
     def _ask_when_to_send(self) -> None:
+        draft = self.draft
+        if draft is None:
+            return
+
         def set_condition(when: StartCondition | None) -> None:
-            if draft and when is not None:
+            if when is not None:
                 draft.when = when
                 self._on_change()
 
-        if draft := self.draft:
-            self.app.push_screen(SendWhenDialog(self._window_state, draft.when), set_condition)
+        self.app.push_screen(SendWhenDialog(self._window_state, draft.when), set_condition)
 
     def _submit(self) -> None:
-        if draft := self._hide_and_take_draft():
+        draft = self._hide_and_take_draft()
+        if draft:
             self._on_submit(draft)
             self._on_change()
 
@@ -153,9 +168,12 @@ class PromptBox(Vertical):
         self._on_change()
 
     def _hide_and_take_draft(self) -> Draft | None:
-        draft, self.draft = self.draft, None
+        draft = self.draft
+        self.draft = None
         if draft is not None:
-            draft.text, draft.is_editing, self.display = self.field.text, False, False
+            draft.text = self.field.text
+            draft.is_editing = False
+            self.display = False
             draft.close_box = None
         return draft
 
@@ -196,13 +214,15 @@ class PromptBox(Vertical):
         if draft is self.draft:
             self.field.set_text(text)
             self.show_error(error)
-        elif draft is not None:
+        elif draft is not None:  # the box was closed meanwhile, and the edit must not be lost
             draft.text = text
             await self._window_state.drafts.save(draft)
 
 
 class SendWhenDialog(Dialog[StartCondition | None]):
-    WHERE = KeyContext.SEND_WHEN
+    """Asks when a prompt should be sent. The result is the condition, or None if the user went back."""
+
+    KEY_CONTEXT = KeyContext.SEND_WHEN
     DEFAULT_CSS = """
     SendWhenDialog TextField#when { background: $foreground 10%; }
     SendWhenDialog #when-note { height: auto; margin-bottom: 1; }
@@ -224,6 +244,7 @@ class SendWhenDialog(Dialog[StartCondition | None]):
     def action_accept(self) -> None:
         text = self.get_cached_child("when", TextField).value
         try:
+            # Unchanged text keeps its condition, instead of being parsed again at a later time.
             self.dismiss(self._current if text == self._text else parse_condition(text, self.window_state.now()))
         except UsageError as error:
             self.set_widget_line("when-note", error.message, "$error")

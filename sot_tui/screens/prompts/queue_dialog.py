@@ -19,7 +19,7 @@ from sot_tui.engine.client import (
 from sot_tui.fleet.planned.conditions import format_condition
 from sot_tui.fleet.values import NO_QUEUE, PromptQueue, QueuedPrompt
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING, Dialog
 from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous
 from sot_tui.screens.prompts import bar
@@ -46,8 +46,8 @@ class PromptQueueDialog(Dialog[None]):
     It stays open when the queue becomes empty, so that keys meant for it do not reach the agent list.
     """
 
-    WHERE = KeyContext.QUEUE
-    OFFERS = True
+    KEY_CONTEXT = KeyContext.QUEUE
+    HIDES_UNAVAILABLE_KEYS = True
     AUTO_FOCUS = "#queued"
     DEFAULT_CSS = """
     PromptQueueDialog > Vertical.frame { height: 22; }
@@ -60,7 +60,8 @@ class PromptQueueDialog(Dialog[None]):
 
     def __init__(self, window_state: WindowState, line: AgentListEntry) -> None:
         super().__init__(window_state)
-        self._target, self._agent_name = line.agent.queue_key, line.caption
+        self._target = line.agent.queue_key
+        self._agent_name = line.caption
         self._list = LineList(self._paint_entry, id="queued")
         self._preview = TextViewer(id="queued-text")
         self._box = PromptBox(
@@ -96,6 +97,7 @@ class PromptQueueDialog(Dialog[None]):
         return self._prompt_queue.prompts[self._selected_index or 0]
 
     def refresh_from_agent_snapshot(self) -> None:
+        """Redraw the queue, and warn in the editor if its prompt is being sent or has left the queue."""
         if not self._list.is_attached:
             return
         queue = self._prompt_queue
@@ -124,9 +126,11 @@ class PromptQueueDialog(Dialog[None]):
             self._preview.show_text(text)
 
     def _paint_entry(self, prompt_id: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
+        """Return a prompt's row: its number, its text on one line, and its send condition or "sending"."""
         for number, prompt in enumerate(self._prompt_queue.prompts, 1):
             if prompt.id == prompt_id:
-                head, tail = f"{number:>2}  ", " sending " if prompt.sending else " "
+                head = f"{number:>2}  "
+                tail = " sending " if prompt.sending else " "
                 if prompt.when.kind:
                     tail = f" {show.sanitize(format_condition(prompt.when, self.window_state.now()))[: width // 2]} "
                 text = show.sanitize(" ".join(prompt.text[: 4 * width].split()))
@@ -147,7 +151,8 @@ class PromptQueueDialog(Dialog[None]):
         return "resume" if action.name == "pause" and self._prompt_queue.paused else action.label
 
     def explain_why_action_unavailable(self, name: str) -> str:
-        if (reason := super().explain_why_action_unavailable(name)) or name in {"back", "help"}:
+        reason = super().explain_why_action_unavailable(name)
+        if reason or name in {"back", "help"}:
             return reason
         if self._selected_index is None:
             return "Nothing is queued"
@@ -155,11 +160,9 @@ class PromptQueueDialog(Dialog[None]):
             return "This prompt is being sent"
         if name == "move_up" and self._selected_index == 0:
             return "It is already the first"
-        return (
-            "It is already the last"
-            if name == "move_down" and self._selected_index == len(self._prompt_queue.prompts) - 1
-            else ""
-        )
+        if name == "move_down" and self._selected_index == len(self._prompt_queue.prompts) - 1:
+            return "It is already the last"
+        return ""
 
     def should_show_key_hint(self, name: str) -> bool:
         """Return whether to show the key hint for an action.
@@ -199,7 +202,8 @@ class PromptQueueDialog(Dialog[None]):
 
     def on_unmount(self) -> None:
         """Save an unfinished edit as a draft, however the dialog was closed."""
-        if draft := self._box.draft:
+        draft = self._box.draft
+        if draft:
             draft.is_editing = False
             self.app.run_worker(self.window_state.drafts.save(draft), group="keep", exit_on_error=False)
 
@@ -211,11 +215,13 @@ class PromptQueueDialog(Dialog[None]):
         self.app.run_worker(self._save_edit(self._edited_id, draft), group=OPENING, exit_on_error=False)
 
     async def _save_edit(self, prompt_id: str, draft: Draft) -> None:
+        """Store an edit in the queue. The draft survives if that fails, and an emptied draft changes nothing."""
         window_state = self.window_state
         if not draft.is_empty:
             await window_state.drafts.save(draft)
             try:
-                if destination := find_destination(window_state, draft.recipients[0]):
+                destination = find_destination(window_state, draft.recipients[0])
+                if destination:
                     await destination.upload(draft.text)
                 outcome = await window_state.client.run_command(EditPrompt(prompt_id, draft.text))
             except RefusedError as refused:
@@ -223,7 +229,9 @@ class PromptQueueDialog(Dialog[None]):
             if not outcome.good:
                 draft.send_error = f"Your edit was not saved: {outcome.reason}"
                 await window_state.drafts.save(draft)
-                window_state.show_error(f"{draft.send_error.rstrip('.')}. It is kept in the drafts (u)")
+                window_state.show_error(
+                    f"{draft.send_error.rstrip('.')}. It is kept in the drafts ({key_label_for('drafts')})"
+                )
                 return
             window_state.show_success("Saved the prompt")
         await window_state.drafts.delete(draft)
@@ -272,7 +280,8 @@ class PromptQueueDialog(Dialog[None]):
 
     @work(group=OPENING, exit_on_error=False)
     async def action_pause(self) -> None:
-        line, pause = find_recipient_entry(self.window_state, self._target), not self._prompt_queue.paused
+        line = find_recipient_entry(self.window_state, self._target)
+        pause = not self._prompt_queue.paused
         outcome = await self.window_state.client.run_command(
             SetPromptQueuePaused(line.agent.id if line else self._target, pause)
         )

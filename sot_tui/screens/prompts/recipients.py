@@ -76,7 +76,10 @@ def find_recipient_entry(window_state: WindowState, recipient: str) -> AgentList
     state, key = window_state.split_key_into_machine_state_and_key(recipient)
     if state is None:
         return None
-    queue, _, conversation = key.partition(" ") if is_queue_tied_to_process(key) else (key, "", "")
+    queue = key
+    conversation = ""
+    if is_queue_tied_to_process(key):
+        queue, _, conversation = key.partition(" ")
     owners = (line for line in state.agents_on_this_machine.entries.values() if line.agent.queue_key == queue)
     return state.find_agent_list_entry(queue) or next(owners, None) or state.find_agent_list_entry(conversation)
 

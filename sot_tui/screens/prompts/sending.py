@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents.prompting import syntax
 from sot_tui.base.errors import SotError
+from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import short_hash
 from sot_tui.engine.client import (
     CommandOutcome,
@@ -18,17 +19,20 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.machine_keys import split_machine_and_key
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
-from sot_tui.screens import show
+from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.prompts.recipients import find_recipient_entry, is_mail_recipient, recipient_for_agent
 from sot_tui.screens.text_box.attaching import Destination
 from sot_tui.screens.text_box.recall import remember_prompt
 
 if TYPE_CHECKING:
+    from collections.abc import Coroutine
+
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.messages.drafts import Draft, DraftStore
     from sot_tui.screens.window_state import WindowState
 
 AGENT_REMOVED_MESSAGE = "it is no longer in the list"
+_QUEUE_POLL_SECS = 0.02
 
 
 async def send_to_agent(window_state: WindowState, line: AgentListEntry, text: str, source: str) -> SendPromptResult:
@@ -65,8 +69,10 @@ async def send_prompt_or_message(
         if line is None:
             return SendPromptResult(good=False, sentence=AGENT_REMOVED_MESSAGE)
         prompt_id = _hash_prompt_into_id(source, recipient, text)
-        key = key if state.find_agent_list_entry(key) else line.agent.id
-        attach = attach and await Destination(state.client, PromptTarget(key)).upload(text)
+        if not state.find_agent_list_entry(key):
+            key = line.agent.id
+        if attach:
+            attach = await Destination(state.client, PromptTarget(key)).upload(text)
         outcome = await state.client.run_command(SendPrompt(key, text, prompt_id, attach=attach, when=when))
     except SotError as error:
         return SendPromptResult(good=False, sentence=error.message)
@@ -89,10 +95,33 @@ def describe_successful_send(outcome: SendPromptResult, subject: str, name: str)
 def start_sending_draft(window_state: WindowState, draft: Draft) -> asyncio.Task[bool]:
     """Send a draft, which stays on disk until every recipient has it. The task's result is whether they all do."""
     draft.sending = True
-    task = asyncio.create_task(_send_draft_in_order(window_state, draft))
+    return start_sending(window_state, _send_draft_in_order(window_state, draft))
+
+
+def start_sending(window_state: WindowState, send: Coroutine[None, None, bool]) -> asyncio.Task[bool]:
+    """Run `send` in a task that outlives the screen. The dashboard waits for it before it exits."""
+    task = asyncio.create_task(send)
     window_state.drafts.send_tasks.add(task)
     task.add_done_callback(window_state.drafts.send_tasks.discard)
     return task
+
+
+async def wait_until_queued(window_state: WindowState, line: AgentListEntry, sending: asyncio.Task[bool]) -> bool:
+    """Return True once a prompt is in the agent's queue or delivered, and False if it is refused.
+
+    `line` is the agent's entry from before the send. The engine replies only after the delivery, which can take
+    seconds. A queued prompt is safe, so the user need not wait for that.
+    """
+    earlier = {prompt.id for prompt in line.agent.queue.prompts}
+    earlier_outcome = window_state.last_outcome
+    while not sending.done():
+        current = window_state.find_agent_list_entry(line.identity)
+        if current and any(prompt.id not in earlier for prompt in current.agent.queue.prompts):
+            if window_state.last_outcome is earlier_outcome:  # otherwise the send has just reported its own
+                window_state.show_success(f"Sending to {line.caption} …")
+            return True
+        await asyncio.wait([sending], timeout=_QUEUE_POLL_SECS)
+    return sending.result()
 
 
 async def update_drafts_after_late_success(drafts: DraftStore, machine: str, command: object) -> None:
@@ -113,7 +142,10 @@ async def update_drafts_after_late_success(drafts: DraftStore, machine: str, com
             draft.close_box()
         if arrived and not draft.is_editing:
             draft.recipients = tuple(key for key in draft.recipients if key not in arrived)
-            await (drafts.save if draft.recipients else drafts.delete)(draft)
+            if draft.recipients:
+                await drafts.save(draft)
+            else:
+                await drafts.delete(draft)
 
 
 async def _send_draft_in_order(window_state: WindowState, draft: Draft) -> bool:
@@ -136,11 +168,12 @@ async def _send_draft(window_state: WindowState, draft: Draft) -> CommandOutcome
     if await window_state.drafts.was_sent_or_deleted_elsewhere(draft):
         return CommandOutcome(good=False, sentence=draft.send_error)
     draft.send_error = ""
+    # Save before sending, so that a crash during the send loses no text.
     await window_state.drafts.save(draft)
-    names = {
-        key: line.caption if (line := find_recipient_entry(window_state, key)) else "an agent"
-        for key in draft.recipients
-    }
+    names = {}
+    for key in draft.recipients:
+        line = find_recipient_entry(window_state, key)
+        names[key] = line.caption if line else "an agent"
     sent = await asyncio.gather(
         *(
             send_prompt_or_message(
@@ -150,7 +183,9 @@ async def _send_draft(window_state: WindowState, draft: Draft) -> CommandOutcome
         )
     )
     outcomes = dict(zip(draft.recipients, sent, strict=True))
-    if failed := {key: outcome for key, outcome in outcomes.items() if not outcome.good}:
+    failed = {key: outcome for key, outcome in outcomes.items() if not outcome.good}
+    if failed:
+        # A retry goes only to the recipients that did not get it.
         draft.recipients = tuple(failed)
         draft.send_error = "\n".join(
             format_command_failure(f"sent to {names[key]}", outcome.sentence, outcome.code)
@@ -158,7 +193,9 @@ async def _send_draft(window_state: WindowState, draft: Draft) -> CommandOutcome
         )
         await window_state.drafts.save(draft)
         summary = draft.send_error if len(sent) == 1 else f"Not sent to {len(failed)} of {len(sent)} agents"
-        return CommandOutcome(good=False, sentence=f"{summary.rstrip('.')}. Your text is kept in the drafts (u)")
+        return CommandOutcome(
+            good=False, sentence=f"{summary.rstrip('.')}. Your text is kept in the drafts ({key_label_for('drafts')})"
+        )
     await window_state.drafts.delete(draft)
     if len(sent) == 1:
         return CommandOutcome(
@@ -170,5 +207,10 @@ async def _send_draft(window_state: WindowState, draft: Draft) -> CommandOutcome
 def _summarize_send_results(outcomes: list[SendPromptResult]) -> str:
     queued = sum(bool(outcome.id) and not outcome.delivered for outcome in outcomes)
     mailed = sum(not outcome.id for outcome in outcomes)
-    details = ", ".join([f"{queued} queued"] * bool(queued) + [f"{mailed} as a message"] * bool(mailed))
-    return f"Sent your prompt to {show.pluralize(len(outcomes), 'agent')}" + (f" ({details})" if details else "")
+    details = []
+    if queued:
+        details.append(f"{queued} queued")
+    if mailed:
+        details.append(f"{mailed} as a message")
+    summary = f"Sent your prompt to {pluralize(len(outcomes), 'agent')}"
+    return f"{summary} ({', '.join(details)})" if details else summary

@@ -41,7 +41,9 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import PullRequestJobProgress, PullRequestPreview
     from sot_tui.screens.window_state import WindowState
 
-_MAX_WIDTH, _LABEL_CELLS, _STATUS_LINES = 90, 11, 3
+_MAX_WIDTH = 90
+_LABEL_CELLS = 11
+_STATUS_LINES = 3
 _CHUNK_CHARS = 1000
 """A long command is wrapped in pieces of this size, because a longer line would be cut off."""
 _FRAME_ROWS = 6
@@ -55,11 +57,16 @@ _STEP_WORDS = {"Setting up": "Running the set-up", "Checking": "Running the chec
 
 
 class PullRequestDialog(YesNoDialog[None]):
-    """A dialog that opens, updates or merges one agent's pull request, or cleans up once it is merged."""
+    """A dialog that opens, updates or merges one agent's pull request, or cleans up once it is merged.
 
-    WHERE = KeyContext.PULL_REQUEST
+    It holds the engine's plan for the next step, and the id and output of the job that runs the step. The status line
+    shows the first of `_progress`, `_error`, the plan's blocker and `_hint` that is set. Once a job has output, that
+    replaces the plan, and the user must reload before confirming again.
+    """
+
+    KEY_CONTEXT = KeyContext.PULL_REQUEST
     AUTO_FOCUS = "#pull-back"
-    OFFERS = True
+    HIDES_UNAVAILABLE_KEYS = True
     SCROLLED = "pull-details"
 
     def __init__(
@@ -70,21 +77,31 @@ class PullRequestDialog(YesNoDialog[None]):
         merge_locally: Callable[[], object] | None = None,
         *,
         was_chosen: bool = True,
+        on_done: Callable[[], object] | None = None,
     ) -> None:
         """Create the dialog for the agent whose key in the agent list is `key`.
 
         `merge_locally` is a callback that opens the local merge dialog. `was_chosen` says whether the user explicitly
         asked for a pull request. If not, a project that is not on GitHub goes straight to the local merge dialog.
+        `on_done` is called when the dialog closes after a success.
         """
         super().__init__(window_state)
         self._was_chosen = was_chosen
-        self._key, self._into, self._merge_locally = key, into, merge_locally
+        self._on_done = on_done
+        self._key = key
+        self._into = into
+        self._merge_locally = merge_locally
         self._plan: PullRequestPreview | None = None
-        self._progress = self._error = self._hint = self._fix_prompt = self._running_job = ""
+        self._progress = ""
+        self._error = ""
+        self._hint = ""
+        self._fix_prompt = ""
+        self._running_job = ""
         self._output: tuple[str, ...] = ()
         self._has_text = False
         """Whether the title and body have been filled in. Planning again leaves the user's edits alone."""
         self._source = os.urandom(8).hex()
+        """Idempotency key: a retry from this dialog counts as the same prompt."""
 
     def compose(self) -> ComposeResult:
         def build_labelled_row(name: str, widget: Widget) -> Horizontal:
@@ -127,23 +144,33 @@ class PullRequestDialog(YesNoDialog[None]):
 
     def action_reload(self) -> None:
         """Fetch the pull request's state from GitHub again."""
-        self._progress, self._error, self._hint, self._fix_prompt, self._output = "Asking GitHub …", "", "", "", ()
+        self._progress = "Asking GitHub …"
+        self._error = ""
+        self._hint = ""
+        self._fix_prompt = ""
+        self._output = ()
         self._update_display()
         self._fetch_pull_request_plan()
 
     @work(group="plan", exclusive=True, exit_on_error=False)
     async def _fetch_pull_request_plan(self) -> None:
-        if (line := self.window_state.find_agent_list_entry(self._key)) is None:
-            self._plan, self._error = None, jobs.AGENT_GONE
+        """Ask the engine for the next step, and fill in the title, the body and the merge methods from its plan."""
+        line = self.window_state.find_agent_list_entry(self._key)
+        if line is None:
+            self._plan = None
+            self._error = jobs.AGENT_GONE
         else:
             job = await jobs.run_pull_request_job(self.window_state, PlanNextPullRequestStep(line.agent.id, self._into))
-            self._plan, self._error = job.plan, "" if job.plan else job.sentence
+            self._plan = job.plan
+            self._error = "" if job.plan else job.sentence
             if job.is_not_on_github and not self._was_chosen and self.is_active:
                 self.action_merge()
                 return
-        if plan := self._plan:
+        plan = self._plan
+        if plan:
             if plan.opens and not self._has_text:
-                self.get_cached_child("pull-title", Input).value, self._has_text = plan.title, True
+                self.get_cached_child("pull-title", Input).value = plan.title
+                self._has_text = True
                 self.get_cached_child("pull-body", SanitizedTextArea).text = plan.body
             methods = self.get_cached_child("pull-how", RadioGroup)
             methods.add_options(RadioOption(method, method) for method in plan.merge_methods)
@@ -162,7 +189,8 @@ class PullRequestDialog(YesNoDialog[None]):
         if name == "merge":
             is_possible = self._merge_locally and not self._running_job and not (self._plan and self._plan.is_merged)
             return "" if is_possible else "There is nothing to merge here"
-        if (reason := super().explain_why_action_unavailable(name) or self._progress) or name == "reload":
+        reason = super().explain_why_action_unavailable(name) or self._progress
+        if reason or name == "reload":
             return reason
         if name == "reply":
             return follow_up.explain_why_fix_cannot_be_requested(
@@ -178,9 +206,11 @@ class PullRequestDialog(YesNoDialog[None]):
     # -- display -------------------------------------------------------------------------------------------------------
 
     def _update_display(self) -> None:
+        """Redraw the dialog from its state, with only those fields that the planned step uses."""
         if not self.is_open:
             return
-        plan, width = self._plan, self.usable_width(_MAX_WIDTH) - 1
+        plan = self._plan
+        width = self.usable_width(_MAX_WIDTH) - 1
         heading = self.window_state.prefix_title_with_machine(plan.heading if plan else "Pull request")
         self.set_widget_line("pull-heading", heading, "b")
         editable = plan if not self._output else None
@@ -192,6 +222,7 @@ class PullRequestDialog(YesNoDialog[None]):
         text = self._progress or error or self._hint
         status = show.format_with_hanging_indent("", text, width, 0, _STATUS_LINES)
         self.set_widget_text("pull-status", status.stylize("b $error" if error and not self._progress else "$second"))
+        # The body's editor gets a third of the free rows, and the plan gets the rest.
         free_rows = self.app.size.height - _FRAME_ROWS - max(1, len(status.split())) - sum(shown.values())
         extra_body_rows = max(1, free_rows // 3) if shown["body"] else 0
         self.get_cached_child("pull-body", SanitizedTextArea).styles.height = 1 + extra_body_rows
@@ -203,12 +234,15 @@ class PullRequestDialog(YesNoDialog[None]):
     on_resize = _update_display
 
     def _render_plan_or_command_output(self, width: int) -> Content:
+        """Render the job's output if there is any, or else the plan for the chosen clean-up option."""
         if self._output or self._plan is None:
             return Content("\n").join(show.make_sanitized_content(line, "$second") for line in self._output)
-        details = (self._get_selected_option("then") == "keep" and self._plan.details_if_kept) or self._plan.details
+        details = self._plan.details
+        if self._get_selected_option("then") == "keep" and self._plan.details_if_kept:
+            details = self._plan.details_if_kept
         return Content("\n").join(
             show.format_with_hanging_indent(
-                label * (at == 0), text[at : at + _CHUNK_CHARS], width, _LABEL_CELLS, _CHUNK_CHARS
+                label if at == 0 else "", text[at : at + _CHUNK_CHARS], width, _LABEL_CELLS, _CHUNK_CHARS
             )
             for label, text in details
             for at in range(0, len(text), _CHUNK_CHARS)
@@ -233,7 +267,7 @@ class PullRequestDialog(YesNoDialog[None]):
 
     @on(Button.Pressed)
     async def _handle_button_press(self, event: Button.Pressed) -> None:
-        await self.action_act(str(event.button.id).removeprefix("pull-"))
+        await self.run_action_of_button(event.button)
 
     def action_confirm(self) -> None:
         """Run the planned step, or show the plan's next page if the user has not seen all of it."""
@@ -244,19 +278,26 @@ class PullRequestDialog(YesNoDialog[None]):
             self._hint = "Read the plan to its end, then confirm again"
         else:
             command = RunPlannedPullRequestStep(
-                line.agent.id, self._plan.fingerprint, self._into,
+                line.agent.id,
+                self._plan.fingerprint,
+                self._into,
                 title=self.get_cached_child("pull-title", Input).value,
                 body=self.get_cached_child("pull-body", SanitizedTextArea).text,
-                draft=self._get_selected_option("as") == "draft", method=self._get_selected_option("how"),
+                draft=self._get_selected_option("as") == "draft",
+                method=self._get_selected_option("how"),
                 clean=self._get_selected_option("then") == "clean",
-            )  # fmt: skip
-            self._progress, self._error, self._hint = "Working …", "", ""
+            )
+            self._progress = "Working …"
+            self._error = ""
+            self._hint = ""
             self.app.run_worker(self._run_pull_request_step(command), exit_on_error=False)  # it outlives the dialog
         self._update_display()
 
     def _show_progress(self, job: PullRequestJobProgress) -> None:
+        # A dialog that closed before the job's id arrived could not cancel the job then.
         was_closed_early = not (self._running_job or self.is_open)
-        self._running_job, self._output = job.id, job.output
+        self._running_job = job.id
+        self._output = job.output
         self._progress = f"{_STEP_WORDS.get(job.sentence, 'Working')} …"
         if was_closed_early:
             self._cancel_running_job()
@@ -267,7 +308,8 @@ class PullRequestDialog(YesNoDialog[None]):
         self._running_job = ""
         if job.good:
             await jobs.mark_finished_turn_seen(self.window_state, self._key)
-        self._fix_prompt, self._output = job.fix_prompt, job.output
+        self._fix_prompt = job.fix_prompt
+        self._output = job.output
         self._close_or_show_error(CommandOutcome(job.good, job.sentence))
 
     def action_reply(self) -> None:
@@ -285,11 +327,15 @@ class PullRequestDialog(YesNoDialog[None]):
         The pull request's title and body stay as the user typed them.
         """
         if self.is_open and not outcome.good:
-            self._progress, self._error = "", outcome.sentence
+            self._progress = ""
+            self._error = outcome.sentence
             self._update_display()
             return
-        for screen in self.app.screen_stack[:0:-1] if self.is_open else ():
-            screen.dismiss()
+        if self.is_open:
+            for screen in reversed(self.app.screen_stack[1:]):
+                screen.dismiss()
+            if self._on_done:
+                self._on_done()
         self.window_state.show_command_result(outcome)
 
     def action_merge(self) -> None:

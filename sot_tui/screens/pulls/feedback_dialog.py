@@ -28,15 +28,19 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import PullRequestFeedbackPreview
     from sot_tui.screens.window_state import WindowState
 
-_MAX_WIDTH, _STATUS_LINES = 110, 3
+_MAX_WIDTH = 110
+_STATUS_LINES = 3
 
 
-class PullRequestFeedbackDialog(YesNoDialog[None]):
-    """Lets the user read a pull request's feedback, and then send it to the agent, copy it or dismiss it."""
+class PullRequestFeedbackDialog(YesNoDialog[bool]):
+    """Lets the user read a pull request's feedback, and then send it to the agent, copy it or dismiss it.
 
-    WHERE = KeyContext.FEEDBACK
+    The dialog's result is True if the feedback was sent.
+    """
+
+    KEY_CONTEXT = KeyContext.FEEDBACK
     AUTO_FOCUS = "#feedback-back"
-    OFFERS = True
+    HIDES_UNAVAILABLE_KEYS = True
     SCROLLED = "feedback-text"
 
     def __init__(self, window_state: WindowState, key: str) -> None:
@@ -63,7 +67,8 @@ class PullRequestFeedbackDialog(YesNoDialog[None]):
 
     @work(exit_on_error=False)
     async def _fetch_feedback(self) -> None:
-        if (line := self.window_state.find_agent_list_entry(self._key)) is None:
+        line = self.window_state.find_agent_list_entry(self._key)
+        if line is None:
             self._show_status(jobs.AGENT_GONE, is_error=True)
             return
         job = await jobs.run_pull_request_job(self.window_state, ReadPullRequestFeedback(line.agent.id))
@@ -92,7 +97,7 @@ class PullRequestFeedbackDialog(YesNoDialog[None]):
 
     @on(Button.Pressed)
     async def _handle_button_press(self, event: Button.Pressed) -> None:
-        await self.action_act(str(event.button.id).removeprefix("feedback-"))
+        await self.run_action_of_button(event.button)
 
     def action_confirm(self) -> None:
         """Send the prompt, or show its next page if the user has not seen all of it."""
@@ -111,11 +116,14 @@ class PullRequestFeedbackDialog(YesNoDialog[None]):
             self.app.run_worker(self._send_or_mark_feedback_seen(self._feedback, send=send), exit_on_error=False)
 
     async def _send_or_mark_feedback_seen(self, feedback: PullRequestFeedbackPreview, *, send: bool) -> None:
-        window_state, subject = self.window_state, f"the feedback on #{feedback.number}"
+        """Mark the feedback as handled, after sending it if `send` is set. A failure keeps the dialog open."""
+        window_state = self.window_state
+        subject = f"the feedback on #{feedback.number}"
         outcome = CommandOutcome(good=True, sentence=f"Marked {subject} as seen")
         if send:
             outcome = await follow_up.send_fix_prompt(window_state, self._key, feedback.text, self._source, subject)
-        if outcome.good and (line := window_state.find_agent_list_entry(self._key)):
+        line = window_state.find_agent_list_entry(self._key)
+        if outcome.good and line:
             marked = await window_state.client.run_command(
                 MarkPullRequestFeedbackHandled(line.agent.id, feedback.feedback_ids)
             )
@@ -124,7 +132,7 @@ class PullRequestFeedbackDialog(YesNoDialog[None]):
             self._show_status(outcome.sentence, is_error=True)
             return
         if self.is_active:
-            self.dismiss()
+            self.dismiss(send)
         window_state.show_command_result(outcome)
 
     def action_copy(self) -> None:

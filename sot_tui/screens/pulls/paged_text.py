@@ -32,14 +32,19 @@ class MustReadTextView(VerticalScroll, can_focus=False):
         if content != self._text.content:
             self._text.set_content(content)
             self._has_reached_end = False
-            (self.scroll_end if from_end else self.scroll_home)(animate=False)
+            if from_end:
+                self.scroll_end(animate=False)
+            else:
+                self.scroll_home(animate=False)
 
     def watch_scroll_y(self, old_value: float, new_value: float) -> None:
         super().watch_scroll_y(old_value, new_value)
-        self._has_reached_end |= old_value < new_value >= self.max_scroll_y
+        if new_value > old_value and new_value >= self.max_scroll_y:
+            self._has_reached_end = True
 
     def scroll_down_if_end_unseen(self) -> bool:
         """Scroll down one page if the user has not yet seen the end of the text. Return whether it scrolled."""
+        # Before its first layout, the text has no height and would seem to be scrolled to its end.
         if self._has_reached_end or (self._text.size.height and self.scroll_y >= self.max_scroll_y):
             return False
         self.scroll_page_down(animate=False)

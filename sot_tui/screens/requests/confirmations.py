@@ -41,6 +41,7 @@ _BY_HEADING = {
 _TRUSTING_LABEL = re.compile(
     r"(yes, (I )?)?trust\b|yes(, proceed|, continue)?$|yes, and remember this folder", re.IGNORECASE
 )
+"""An option that trusts a folder, such as `Yes, I trust this folder` or `Yes, continue`."""
 
 
 def describe_lasting_answer(dialog_lines: tuple[str, ...], label: str) -> AnswerConfirmation:

@@ -16,42 +16,52 @@ if TYPE_CHECKING:
 
     from sot_tui.fleet.values import PendingAgentRequest
 
-_HUNK = re.compile(r"@@ -(\d{1,9})(?:,(\d{1,9}))? \+(\d{1,9})(?:,(\d{1,9}))? @@")
+_HUNK = re.compile(r"@@ -\d{1,9}(?:,(?P<old_count>\d{1,9}))? \+(?P<new_start>\d{1,9})(?:,(?P<new_count>\d{1,9}))? @@")
+"""The header of a diff hunk, such as `@@ -10,2 +10,3 @@`."""
 _NO_FILE = "/dev/null"
 _FILE_TOOL = re.compile(r"(approve (?:Edit|MultiEdit|NotebookEdit|Update|Write|Create|Read|these edits): )(/.*)")
+"""Captures the label and the path in a summary such as `approve Edit: /src/app.py`."""
 
 
 def make_relative(path: str, project: str) -> str:
     """Return a path relative to the project. One that is outside it, or might lead out of it, stays as it is."""
-    is_inside = project and path.startswith(f"{project}/") and posixpath.normpath(path) == path
+    is_inside = bool(project) and path.startswith(f"{project}/") and posixpath.normpath(path) == path
     return path[len(project) + 1 :] if is_inside else path
 
 
 def shorten_summary(summary: str, project: str) -> str:
     """Shorten the paths in a summary such as `approve Edit: /src/shop/tax.py`. A command is never changed."""
-    if match := _FILE_TOOL.fullmatch(summary):
-        return match[1] + ", ".join(make_relative(path, project) for path in match[2].split(", "))
+    match = _FILE_TOOL.fullmatch(summary)
+    if match:
+        prefix, paths = match.groups()
+        return prefix + ", ".join(make_relative(path, project) for path in paths.split(", "))
     return summary
 
 
 @lru_cache(16)
 def shorten_edit(request: PendingAgentRequest, project: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Return the lines above an edit's diff, and the diff."""
-    head, diff = request.lines[: request.body_start], request.lines[request.body_start :]
+    head = request.lines[: request.body_start]
+    diff = request.lines[request.body_start :]
     files = _split_into_files(diff)
-    if not (head and files) or {path for old, new, _ in files for path in (old, new)} - {_NO_FILE} != {*request.paths}:
+    paths_in_diff = {path for old, new, _ in files for path in (old, new)} - {_NO_FILE}
+    # The `file_path` field is left out below, which is safe only if the diff names the same files.
+    if not (head and files) or paths_in_diff != set(request.paths):
         return head, diff
     repeats = {f"{field}: {', '.join(request.paths)}" for field in ("file_path", "notebook_path", "files")}
-    title, fields = head[0], [line for line in head[1:] if line not in repeats]
+    title = head[0]
+    fields = [line for line in head[1:] if line not in repeats]
     names = [_describe_file(old, new, project) for old, new, _ in files]
     if len(files) == 1:
-        return (f"{title} {names[0]}", *fields), tuple(files[0][2])
+        _, _, hunks = files[0]
+        return (f"{title} {names[0]}", *fields), tuple(hunks)
     sections = ((f"File {name}", *hunks) for name, (_, _, hunks) in zip(names, files, strict=True))
     return (title, *fields), tuple(line for section in sections for line in section)
 
 
 def _describe_file(old: str, new: str, project: str) -> str:
-    before, after = make_relative(old, project), make_relative(new, project)
+    before = make_relative(old, project)
+    after = make_relative(new, project)
     if old == _NO_FILE:
         return f"{after} (new)"
     if new == _NO_FILE:
@@ -71,23 +81,33 @@ def _split_into_files(diff: Sequence[str]) -> list[tuple[str, str, list[str]]]:
             files.append((diff[at][4:], diff[at + 1][4:], []))
             at += 2
             continue
-        if not (files and (header := _HUNK.fullmatch(diff[at]))):
+        header = _HUNK.fullmatch(diff[at])
+        if not (files and header):
             return []
-        old, new, end = int(header[2] or 1), int(header[4] or 1), at + 1
-        while end < len(diff) and (old > 0 or new > 0 or diff[end].startswith("\\")):
-            old -= diff[end].startswith((" ", "-"))
-            new -= diff[end].startswith((" ", "+"))
+        old_lines_left = int(header["old_count"] or 1)
+        new_lines_left = int(header["new_count"] or 1)
+        end = at + 1
+        # A line that starts with a backslash ("No newline at end of file") belongs to the hunk but is not counted.
+        while end < len(diff) and (old_lines_left > 0 or new_lines_left > 0 or diff[end].startswith("\\")):
+            if diff[end].startswith((" ", "-")):
+                old_lines_left -= 1
+            if diff[end].startswith((" ", "+")):
+                new_lines_left -= 1
             end += 1
-        if old or new:
+        if old_lines_left or new_lines_left:
             return []
-        files[-1][2].extend(_trim_context(int(header[3]), diff[at + 1 : end]))
+        _, _, hunks = files[-1]
+        hunks.extend(_trim_context(int(header["new_start"]), diff[at + 1 : end]))
         at = end
     return files
 
 
+def _count_leading_context_lines(lines: Sequence[str]) -> int:
+    return len(list(takewhile(lambda line: line.startswith(" "), lines)))
+
+
 def _trim_context(first_line: int, hunk: Sequence[str]) -> list[str]:
     """Keep one unchanged line at each end of a hunk, and head it with its line number."""
-    before, after = (
-        max(0, len(list(takewhile(lambda line: line.startswith(" "), lines))) - 1) for lines in (hunk, hunk[::-1])
-    )
+    before = max(0, _count_leading_context_lines(hunk) - 1)
+    after = max(0, _count_leading_context_lines(hunk[::-1]) - 1)
     return [f"@@ line {max(1, first_line + before)}", *hunk[before : len(hunk) - after]]

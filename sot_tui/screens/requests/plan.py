@@ -35,12 +35,16 @@ _STYLES = {role: Style(color=f"color({number})") for number, role in enumerate(_
 """The renderer needs real colours. These stand in for the theme's variables, so the result suits every theme."""
 _VARIABLES = {_STYLES[role].color: variable for role, variable in _COLOURS.items()}
 _FENCE = re.compile(r"^ *(?:```+|~~~+)([\w+#-]+) *$", re.MULTILINE)
+"""Captures the language of a fenced code block, as in `~~~python`."""
 _ITEM_NUMBER = re.compile(r" +\d+ ")
+"""The number of a list item as it is rendered, such as ` 1 `."""
 _LINK_DEFINITION = re.compile(r"^[\W\d]*\[[^\]]*\]:", re.MULTILINE)
+"""A Markdown link definition, such as `[docs]: https://example.com`."""
 
 
 def render_plan(source: str, width: int) -> list[Content]:
     """Render an agent's plan from Markdown. Return an empty list if that would hide any of its text."""
+    # A link definition is not rendered as text.
     if _LINK_DEFINITION.search(source):
         return []
     lines = EntryRenderer(RenderOptions(width + len(INDENT), 0, _STYLES), "").render_markdown(source)
@@ -50,6 +54,7 @@ def render_plan(source: str, width: int) -> list[Content]:
         ).rstrip()
         for line in lines
     ]
+    # The name of a known language is shown as highlighting, so it does not count as hidden.
     languages = "".join(filter(_is_known_code_language, _FENCE.findall(source)))
     written = _count_alphanumerics("".join(map(show.sanitize_long_line, source.split("\n"))))
     hidden = written - _count_alphanumerics("".join(row.plain for row in rows)) - _count_alphanumerics(languages)

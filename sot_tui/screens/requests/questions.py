@@ -5,8 +5,8 @@ from __future__ import annotations
 from itertools import pairwise
 from typing import TYPE_CHECKING
 
-from sot_tui.agents.doors import effects
-from sot_tui.agents.doors.request_form import NO, QUESTION
+from sot_tui.agents.channels import effects
+from sot_tui.agents.channels.request_form import NO, QUESTION
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.values import KEYS, PendingAgentRequest
 from sot_tui.screens.requests import confirmations
@@ -15,9 +15,12 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import TerminalDialogContent
     from sot_tui.fleet.agent_view import AgentView
 
-NO_KEY, SUBMIT_KEY, TERMINAL_KEY = str(effects.NO_NUMBER), "enter", "terminal"
+NO_KEY = str(effects.NO_NUMBER)
+SUBMIT_KEY = "enter"
+TERMINAL_KEY = "terminal"
 """`TERMINAL_KEY` is not an answer: it stands for the line that leads to the agent's terminal."""
-FREE_TEXT, TICK = "words", "tick"
+FREE_TEXT = "words"
+TICK = "tick"
 """Effects that exist only here: the answer opens a text field, or toggles an option. Neither sends anything."""
 _OPTION_KEYS = "123456789r"
 
@@ -53,7 +56,7 @@ class AgentQuestion(NamedTuple):
     """Empty if only the agent's terminal can answer it."""
     request: PendingAgentRequest
     is_from_screen: bool = False
-    """Whether it was read from the terminal. Then its request has no id, and is identified by its exact lines."""
+    """Whether the question was read from the terminal. Its request then has no id, and is known by its exact lines."""
     is_cut: bool = False
     """Whether the terminal is too small to show all of it."""
     lacks_numbers: bool = False
@@ -93,9 +96,13 @@ def find_reported_question(agent: AgentView, now: float) -> AgentQuestion | None
     return question_from_request(waiting[0], agent.work_folder) if waiting else None
 
 
+_BLANK_REQUEST = PendingAgentRequest(id="", session="", door="", since=0.0, kind="", title="", lines=(), options=())
+"""The basis for a question that the engine has no request for."""
+
+
 def question_from_summary(summary: str) -> AgentQuestion:
     """Build a question without answers, for a request of which only a summary is known."""
-    return question_from_request(PendingAgentRequest("", "", "", 0.0, "", summary, (), ()))
+    return question_from_request(_BLANK_REQUEST._replace(title=summary))
 
 
 def question_from_request(request: PendingAgentRequest, project: str = "") -> AgentQuestion:
@@ -128,11 +135,17 @@ def _classify_answer_option(request: PendingAgentRequest, index: int) -> str:
 
 def question_from_dialog(dialog: TerminalDialogContent) -> AgentQuestion:
     """Build the question for a dialog in an agent's terminal. Every line is kept, as text or as an answer label."""
-    lines, labels = (dialog.lines, dialog.labels) if dialog.labels else _split_text_and_options(dialog)
+    if dialog.labels:
+        lines = dialog.lines
+        labels = dialog.labels
+    else:
+        lines, labels = _split_text_and_options(dialog)
     known = dialog.effects or [effects.classify_option_effect_by_label(label.partition("\n")[0]) for label in labels]
     wordings = (confirmations.describe_lasting_answer(dialog.lines, label) for label in labels)
     answers = (*map(AnswerOption, dialog.keys, labels, known, wordings), AnswerOption(NO_KEY, NO, effects.DENY))
-    request = PendingAgentRequest("", "", KEYS, 0.0, "dialog", "", dialog.lines, labels, effects=tuple(known))
+    request = _BLANK_REQUEST._replace(
+        door=KEYS, kind="dialog", lines=dialog.lines, options=labels, effects=tuple(known)
+    )
     return AgentQuestion(
         lines, answers, request, is_from_screen=True, is_cut=dialog.cut, lacks_numbers=bool(dialog.labels)
     )
@@ -150,7 +163,8 @@ def find_line_range_of_each_option(dialog: TerminalDialogContent) -> list[range]
     starts = [index for index, line in enumerate(dialog.lines) if OPTION.match(line)][-len(dialog.keys) :]
     spans = []
     for start, limit in pairwise([*starts, len(dialog.lines)]):
-        indent, end = " " * dialog.lines[start].index("."), start + 1
+        indent = " " * dialog.lines[start].index(".")
+        end = start + 1
         while end < limit and dialog.lines[end].strip() and dialog.lines[end].startswith(indent):
             end += 1
         spans.append(range(start, end))

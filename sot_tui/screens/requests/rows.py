@@ -43,13 +43,16 @@ def render_question_text(
     question: AgentQuestion, width: int, *, tinted: bool = True
 ) -> tuple[RenderedQuestionLine, ...]:
     """Render a question's text as screen rows. With `tinted`, the changed lines of a diff get a coloured background."""
-    room, request = max(8, width - len(_INDENT) - 1), question.request
+    room = max(8, width - len(_INDENT) - 1)
+    request = question.request
     body_format = request.body_format
+    # The head is plain text, and the body is the diff or Markdown after it. Any other question is all head.
     start = request.body_start if body_format in {"diff", "markdown"} else len(question.lines)
     rendered = []
     if request.asker:
         rendered += _render_plain_text([f"Asked by {request.asker}, not by the main agent"], room, "b")
-    head, body = question.lines[:start], question.lines[start:]
+    head = question.lines[:start]
+    body = question.lines[start:]
     if body_format == "diff":
         head, body = shorten_edit(request, question.project)
     rendered += _render_plain_text(head[:1], room, "$state-blocked") + _render_plain_text(head[1:], room)
@@ -68,6 +71,7 @@ def _render_plain_text(lines: Sequence[str], room: int, style: str = "") -> list
     """Wrap plain text to `room` cells. No words are dropped, but horizontal rules and padding are shortened."""
     wrapped: list[str] = []
     for line in map(_sanitize_line, lines):
+        # Drop the dialog's right border, and shorten long runs of padding.
         short = re.sub(r"(?<=\S) {8,}", "    ", line.removesuffix("│")).rstrip()
         wrapped += show.wrap_text(short if short.strip(_FRAME) else short[:room], room)
     return [Content.styled(line, style) if style else Content(line) for line in wrapped]
@@ -75,6 +79,7 @@ def _render_plain_text(lines: Sequence[str], room: int, style: str = "") -> list
 
 def _render_diff(lines: Sequence[str], room: int, *, tinted: bool) -> Iterator[Content]:
     """Render a diff. Each row of a wrapped line repeats its `+` or `-`, so that it cannot be misread."""
+    # The indexes of the `---` and `+++` header lines. Only the `@@` after them tells them apart from changed lines.
     file_names = {
         index + offset
         for index in range(len(lines) - 2)
@@ -124,13 +129,22 @@ def render_answers(question: AgentQuestion, width: int, ticks: Collection[str] =
 def _render_option(
     answer: AnswerOption, room: int, ticks: Collection[str], *, is_dialog: bool
 ) -> list[RenderedQuestionLine]:
-    checkbox = "" if answer.effect != TICK else "[x] " if answer.key in ticks else "[ ] "
+    """Render one answer: its key, a checkbox if it can be ticked, its wrapped label, and any lasting effect.
+
+    `is_dialog` means that the label was read from the agent's screen, where a line break is only wrapping.
+    """
+    checkbox = ""
+    if answer.effect == TICK:
+        checkbox = "[x] " if answer.key in ticks else "[ ] "
     label = _sanitize_line(answer.label.replace("\n", " ") if is_dialog else answer.label)
     first, *others = show.wrap_text(label, room - len(checkbox))
     lines = [Content(checkbox + first), *(Content(" " * len(checkbox) + line) for line in others)]
     if answer.lasting_effect_note:
         warning = Content.styled(f"({answer.lasting_effect_note})", "i $warning")
-        lines += [lines.pop() + "  " + warning] if lines[-1].cell_length + 2 + len(warning) <= room else [warning]
+        if lines[-1].cell_length + 2 + len(warning) <= room:
+            lines[-1] = lines[-1] + "  " + warning
+        else:
+            lines.append(warning)
     return [
         RenderedQuestionLine(_prefix_with_answer_key(answer.key, lines[0]), answer.key),
         *(RenderedQuestionLine(Content(_INDENT) + line, answer.key) for line in lines[1:]),
@@ -156,9 +170,8 @@ def render_answer_hints_below_dialog(question: AgentQuestion, width: int) -> lis
         if answer.lasting_effect_note
     )
     if not warnings:
-        return rows or [
-            RenderedQuestionLine(Content(_INDENT))
-        ]  # the pane tells by the footer whether the dialog's end is visible
+        # There is always at least one row, because the pane tells by it whether the dialog's end is visible.
+        return rows or [RenderedQuestionLine(Content(_INDENT))]
     note = Content.styled(f"(answer {warnings})", "i $warning")
     if not rows:
         return [RenderedQuestionLine(Content(_INDENT) + note)]
@@ -188,6 +201,7 @@ def build_answer_key_hints(
     """
     if question is not None and not question.answers:
         return []
+    # Each group is some keys and the label that they share, as in "1 2 3 answer".
     groups: list[tuple[tuple[str, ...], str]]
     if question is None or next_step:
         groups = [(("1",), next_step)]
@@ -195,7 +209,8 @@ def build_answer_key_hints(
         groups = [(tuple(answer.key for answer in question.answers if answer.effect == TICK), "tick")]
     else:
         groups = [(question.digit_answer_keys, "answer")]
-    groups += [((SUBMIT_KEY,), "submit")] * can_submit
+    if can_submit:
+        groups.append(((SUBMIT_KEY,), "submit"))
     hints: list[tuple[Content, str]] = []
     for keys, text in [*groups, ((NO_KEY,), "no")]:
         hints += [

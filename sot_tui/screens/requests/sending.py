@@ -31,7 +31,8 @@ async def fetch_question(
     """
     if shown and not (shown.is_cut and whole):
         return shown
-    if (row := line.agent.row) is None:
+    row = line.agent.row
+    if row is None:
         return make_too_late_to_answer_outcome(line)
     dialog = await window_state.client.run_command(
         ReadDialogInEnlargedTerminal(row.id) if whole else ReadTerminalDialog(row.id)
@@ -66,7 +67,11 @@ def make_too_late_to_answer_outcome(line: AgentListEntry) -> CommandOutcome:
 async def send_answer(
     window_state: WindowState, line: AgentListEntry, question: AgentQuestion, keys: tuple[str, ...] = (), text: str = ""
 ) -> CommandOutcome:
-    """Send the chosen keys or free text as the answer, unless the question has changed or closed."""
+    """Send the chosen keys or free text as the answer, unless the question has changed or closed.
+
+    A reported request is answered by its id. A dialog is answered with keys, and its lines let the engine check that
+    the terminal still shows the same one.
+    """
     row = line.agent.row
     if not is_question_still_open(window_state, line, question):
         return make_too_late_to_answer_outcome(line)

@@ -23,6 +23,7 @@ class TickedOptions:
 
     def toggle(self, question: AgentQuestion, key: str) -> None:
         """Tick an option, or remove its tick."""
+        # Removing the entry first moves it to the end, so that the least recently used one is dropped.
         self._keys[question.request] = self._keys.pop(question.request, frozenset()) ^ {key}
         if len(self._keys) > _MAX_REQUESTS:
             del self._keys[next(iter(self._keys))]

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from textual.content import Content
 from textual.message import Message
 
+from sot_tui.base.plurals import pluralize
 from sot_tui.screens import show
 from sot_tui.screens.requests import rows
 from sot_tui.screens.requests.questions import TERMINAL_KEY
@@ -38,8 +39,12 @@ class AgentQuestionView(show.SanitizedTextWidget):
         self._question: AgentQuestion | None = None
         self._visible: Sequence[RenderedQuestionLine] = ()
         self._width = 0
-        self.top = self.page_rows = self.total_rows = 0
-        """The first visible row, the number of visible rows, and the number of all rows that scroll."""
+        self.top = 0
+        """The first visible row."""
+        self.page_rows = 0
+        """The number of visible rows."""
+        self.total_rows = 0
+        """The number of all rows that scroll."""
         self._seen_rows = 0
         self.all_seen = False
         self.seen_at = 0.0
@@ -50,13 +55,17 @@ class AgentQuestionView(show.SanitizedTextWidget):
 
     def show_note_instead_of_question(self, content: Content) -> None:
         """Show a note instead of a question."""
-        self._question, self._visible, self._placement, self.all_seen = None, (), None, False
+        self._question = None
+        self._visible = ()
+        self._placement = None
+        self.all_seen = False
         self.display = bool(content)
         self.set_content(content)
 
     def show_only_footer_rows(self, footer: Sequence[RenderedQuestionLine]) -> None:
         """Show only the footer rows. Used when the question itself is visible in the agent's terminal above."""
-        self._question, self.all_seen = None, False
+        self._question = None
+        self.all_seen = False
         self._show_rows(footer)
 
     def count_rows_needed_for_question(self, question: AgentQuestion, width: int) -> int:
@@ -77,19 +86,29 @@ class AgentQuestionView(show.SanitizedTextWidget):
 
         `waiting` is the number of other open requests, shown as "2 more waiting".
         """
-        text, answers = self._render_question_text(question, width), rows.render_answers(question, width, ticks)
+        text = self._render_question_text(question, width)
+        answers = rows.render_answers(question, width, ticks)
         if room - 1 - len(answers) < min(len(text), _MIN_TEXT_ROWS):
-            text, answers = (*text, rows.render_divider_line("", width, ""), *answers), []
+            text = (*text, rows.render_divider_line("", width, ""), *answers)
+            answers = []
         if question != self._question:
             self.all_seen = False
         if (question, width, len(text)) != (self._question, self._width, self.total_rows):
+            # Rows are wrapped differently now, so the count of those already seen no longer applies.
             self.top = self._seen_rows = 0
-        self._question, self._width, self.total_rows = question, width, len(text)
+        self._question = question
+        self._width = width
+        self.total_rows = len(text)
         self.page_rows = max(0, min(len(text), room - 1 - len(answers)))
         self.top = max(0, min(self.top, len(text) - self.page_rows))
         end = self.top + self.page_rows
-        remarks = [f"↓ {show.pluralize(len(text) - end, 'more line')}"] * (end < len(text))
-        remarks += [f"↑ {self.top:,} above"] * bool(self.top) + [f"{waiting} more waiting"] * bool(waiting)
+        remarks = []
+        if end < len(text):
+            remarks.append(f"↓ {pluralize(len(text) - end, 'more line')}")
+        if self.top:
+            remarks.append(f"↑ {self.top:,} above")
+        if waiting:
+            remarks.append(f"{waiting} more waiting")
         rule = rows.render_divider_line(
             " · ".join(remarks), width, "b $state-blocked" if end < len(text) else "$second"
         )
@@ -99,11 +118,13 @@ class AgentQuestionView(show.SanitizedTextWidget):
         return rows.render_question_text(question, width, tinted=not self.app.native_ansi_color)
 
     def _show_rows(self, visible: Sequence[RenderedQuestionLine]) -> None:
-        self._visible, self.display = visible, True
+        self._visible = visible
+        self.display = True
         self.set_content(Content("\n").join(row.content for row in visible))
         placement = (self._question, self.region.offset, [row.key for row in visible])
         if placement != self._placement:
-            self._placement, self.moved_at = placement, monotonic()
+            self._placement = placement
+            self.moved_at = monotonic()
 
     @property
     def is_laid_out(self) -> bool:
@@ -123,8 +144,10 @@ class AgentQuestionView(show.SanitizedTextWidget):
         """
         end = self.top + self.page_rows
         if self._question and self.top <= self._seen_rows < end and not self.all_seen:
-            self._seen_rows, self.seen_at = end, monotonic()
-        self.all_seen |= self._question is not None and self._seen_rows >= self.total_rows
+            self._seen_rows = end
+            self.seen_at = monotonic()
+        if self._question is not None and self._seen_rows >= self.total_rows:
+            self.all_seen = True
 
     def move_by_lines(self, lines: int) -> None:
         """Scroll down, or up for a negative number, by at most a page."""
@@ -146,7 +169,10 @@ class AgentQuestionView(show.SanitizedTextWidget):
 
     def on_click(self, event: Click) -> None:
         """Act on a clicked answer as if its key had been pressed, so that clicks and keys pass the same checks."""
-        row = self._visible[event.y] if 0 <= event.y < len(self._visible) else None
-        if row and row.key and event.button == 1 and event.x < (row.cells or row.content.cell_length):
+        is_left_button = event.button == 1
+        if not is_left_button or not 0 <= event.y < len(self._visible):
+            return
+        row = self._visible[event.y]
+        if row.key and event.x < (row.cells or row.content.cell_length):
             action = "act('open')" if row.key == TERMINAL_KEY else f"act('answer', '{row.key}')"
             self.app.call_later(self.app.run_action, action, self.screen)

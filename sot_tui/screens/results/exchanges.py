@@ -1,6 +1,7 @@
 """Reads from a conversation what the user asked for, and what the agent answered.
 
-What we asked about a branch, such as to resolve a conflict, is no part of the task. Nor is a message from a peer.
+Prompts that sot-tui sent about a branch, such as to resolve a conflict, do not count as part of the task. Nor do
+messages from other agents.
 """
 
 from __future__ import annotations
@@ -21,64 +22,113 @@ if TYPE_CHECKING:
     from sot_tui.screens.conversation.values import Transcript
 
 _MAX_PAGES = 40
-"""How far a log is read from each of its ends."""
-_ABOUT_BRANCH = re.compile(r"(?:Your branch|Earlier commits of your branch|Please commit your work on) \S+ ")
-"""How the prompts in `work/merge/prompts.py` begin that ask for no new work."""
+"""The most pages that are read from a log's start, and from its end."""
+_BRANCH_UPKEEP_PROMPT = re.compile(
+    r"Your branch \S+ (?:conflicts with|builds on work that|adds conflict markers|points at submodule commits) "
+    r"|Your branch is to land after "
+    r"|Earlier commits of your branch \S+ were merged into "
+    r"|Please commit your work on \S+, so that "
+)
+"""Matches the start of the prompts in `work/merge/prompts.py` that ask for no new work."""
+_COMMAND = r"`(?s:.*?)`"
+"""A project's command in backticks. It may have several lines."""
+_FAILS_IN_LANDING = r".* fails on (?:a clean checkout of|\S+ merged with) "
+_FAILURE_PROMPTS = {
+    re.compile(rf"[^`\n]*{_COMMAND} ran on a clean copy of your work, "): "The check had failed.",
+    re.compile(f"The check {_COMMAND}{_FAILS_IN_LANDING}"): "The check had failed.",
+    re.compile(f"The set-up {_COMMAND}{_FAILS_IN_LANDING}"): "The set-up had failed.",
+    re.compile(r"The repository's \S+ hook refuses your work on "): "A git hook had refused the commit.",
+}
+"""The starts of that module's prompts that send a failure back, each with what a task's page says in its place."""
 
 
 class Exchange(NamedTuple):
+    """A prompt of the user's, and the agent's final answer."""
+
     prompt: str
     answer: str = ""
     key: tuple[int, int] = (0, 0)
+    """The prompt's position in the log."""
+    after_mail: str = ""
+    """The agent's last words, if it has read a message since `answer`."""
+
+
+def describe_failure_in_prompt(prompt: str) -> str:
+    """Return which failure a prompt from sot-tui has sent back, or "" for any other prompt."""
+    return next((summary for pattern, summary in _FAILURE_PROMPTS.items() if pattern.match(prompt)), "")
 
 
 def pair_prompts_with_answers(entries: Iterable[TranscriptEntry]) -> list[Exchange]:
     """Return the user's prompts, each with the last message of its turn."""
     exchanges: list[Exchange] = []
-    is_users_turn = False
+    is_answering_user = False
+    has_read_mail = False
+    previous_kind = ""
+    answer_before_wake = ""
     for entry in entries:
         if entry.kind == PROMPT:
-            is_users_turn = not _ABOUT_BRANCH.match(entry.text)
-            exchanges += [Exchange(entry.text, key=entry.key)] * is_users_turn
-        elif entry.kind == MAIL and exchanges and exchanges[-1].answer:
-            is_users_turn = False
-        elif entry.kind == ANSWER and is_users_turn:
+            is_answering_user = not _BRANCH_UPKEEP_PROMPT.match(entry.text)
+            has_read_mail = False
+            if is_answering_user:
+                exchanges.append(Exchange(entry.text, key=entry.key))
+        elif entry.kind == MAIL and is_answering_user and exchanges[-1].answer:
+            # What the agent says after a peer's message answers that message, not the user's prompt.
+            exchanges[-1] = exchanges[-1]._replace(answer=answer_before_wake or exchanges[-1].answer)
+            is_answering_user = False
+            has_read_mail = True
+        elif entry.kind == ANSWER and is_answering_user:
+            # The notice that wakes an agent for mail leaves no entry. So in ANSWER, ANSWER, MAIL, the first answer
+            # ended the user's turn, and the second is only a remark such as "Checking my mail". The first is kept, so
+            # that the branch above can restore it.
+            answer_before_wake = exchanges[-1].answer if previous_kind == ANSWER else ""
             exchanges[-1] = exchanges[-1]._replace(answer=entry.text)
+        elif entry.kind == ANSWER and has_read_mail:
+            exchanges[-1] = exchanges[-1]._replace(after_mail=entry.text)
+        previous_kind = entry.kind
     # A command such as /model gets no answer, and is not what the user asked for.
-    return [one for one in exchanges if one.answer or not one.prompt.startswith("/")]
+    return [exchange for exchange in exchanges if exchange.answer or not exchange.prompt.startswith("/")]
 
 
 async def read_first_and_last_exchange(client: EngineClient, transcript: Transcript) -> list[Exchange]:
-    """Return the task and, if the user has asked for more since, the last of that. Empty if the log is unreadable."""
+    """Return the first exchange and, if the user has asked for more since, the last. Empty if the log is unreadable."""
     request = ReadConversationPage(transcript.agent, transcript.path, transcript.id)
-    first, is_whole = await _read_from_start(client, request)
-    if is_whole:
-        return first[:1] + first[1:][-1:]
-    last = await _read_from_end(client, request)
-    if not last and not first[1:]:  # one very long turn: its first words are not its answer
-        return [one._replace(answer="") for one in first]
-    return [*(one for one in first[:1] if not last or one.key != last[0].key), *last]
+    opening, is_whole_log = await _read_from_start(client, request)
+    if is_whole_log:
+        return [opening[0], opening[-1]] if len(opening) > 1 else opening
+    last = await _read_last_exchange(client, request)
+    if last is None:
+        if len(opening) > 1:
+            return opening[:1]
+        # The turn is longer than both reads. Only its early messages were seen, and those are not its answer.
+        return [exchange._replace(answer="") for exchange in opening]
+    if opening and opening[0].key == last.key:
+        return [last]  # both reads found the same prompt, and the one from the end has its final answer
+    return [*opening[:1], last]
 
 
 async def _read_from_start(client: EngineClient, request: ReadConversationPage) -> tuple[list[Exchange], bool]:
-    """Read until the second prompt. Return the exchanges, and whether they are all."""
+    """Read until a second prompt is found. Return the exchanges, and whether the log's end was reached."""
     entries: list[TranscriptEntry] = []
     position = 0
     for _ in range(_MAX_PAGES):
         page = await client.run_command(replace(request, position=position, forward=True))
         entries += page.entries
         position = page.end
-        if (exchanges := pair_prompts_with_answers(entries))[1:] or not page.has_more:
+        exchanges = pair_prompts_with_answers(entries)
+        if len(exchanges) > 1 or not page.has_more:
             return exchanges, not page.has_more
     return pair_prompts_with_answers(entries), False
 
 
-async def _read_from_end(client: EngineClient, request: ReadConversationPage) -> list[Exchange]:
+async def _read_last_exchange(client: EngineClient, request: ReadConversationPage) -> Exchange | None:
     entries: list[TranscriptEntry] = []
     for _ in range(_MAX_PAGES):
         page = await client.run_command(request)
-        entries[:0] = page.entries
-        if (last := pair_prompts_with_answers(entries)[-1:]) or not page.has_more:
-            return last
+        entries = [*page.entries, *entries]
+        exchanges = pair_prompts_with_answers(entries)
+        if exchanges:
+            return exchanges[-1]
+        if not page.has_more:
+            break
         request = replace(request, position=page.start)
-    return []
+    return None

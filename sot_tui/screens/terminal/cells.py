@@ -48,7 +48,8 @@ _LOOSE_JAMO = range(0x1160, 0x1200)
 _FIRST_EXTENDED_UNDERLINE = 3
 """The first underline kind (curly) that a Rich style cannot express."""
 _META = "underline"
-_DATA, _ATTRIBUTES = itemgetter(0), itemgetter(slice(1, None))
+_DATA = itemgetter(0)
+_ATTRIBUTES = itemgetter(slice(1, None))
 _HEX_COLOUR = re.compile("[0-9a-f]{6}")
 
 
@@ -65,16 +66,20 @@ def sanitize_cell(data: str, columns: int) -> str:
     """Return a cell's text made safe to draw, in exactly `columns` columns."""
     if data.isascii() and len(data) == 1 and data.isprintable() and columns == 1:
         return data
-    base, marks = data[:1], data[1:]
+    base = data[:1]
+    marks = data[1:]
     code = ord(base) if base else 0x20
     if not base or base in _FILLERS:
         return " " * columns
     if unicodedata.category(base) in _UNSAFE_CATEGORIES or unicodedata.combining(base) or code in _LOOSE_JAMO:
         return _REPLACED + " " * (columns - 1)
     if 0 <= code - _REGIONAL_A < 26:  # two of them would be a flag, which terminals disagree about
-        base, marks = chr(ord("A") + code - _REGIONAL_A), ""
+        base = chr(ord("A") + code - _REGIONAL_A)
+        marks = ""
     elif code in _SKIN_TONES:
-        base, marks = " ", ""
+        base = " "
+        marks = ""
+    # Variation selectors are dropped, because they can change a character's width.
     safe_marks = [
         mark for mark in marks if unicodedata.category(mark) in {"Mn", "Me"} and not 0xFE00 <= ord(mark) <= 0xFE0F
     ]
@@ -96,9 +101,8 @@ def render_row(
 ) -> Strip:
     """Render a terminal row as a strip with overlay styles, padded with the background colour."""
     end = min(columns, len(row))
-    if not overlays and all(
-        map(_is_single_safe_narrow_character, set(map(_DATA, row[: end + 1])))
-    ):  # fast path for most rows
+    # The fast path, for most rows. One more cell is tested, in case the last one starts a wide character.
+    if not overlays and all(map(_is_single_safe_narrow_character, set(map(_DATA, row[: end + 1])))):
         runs = groupby(row[:end], _ATTRIBUTES)
         segments = [Segment("".join(map(_DATA, run)), _cell_style(attributes, palette)) for attributes, run in runs]
     else:
@@ -127,20 +131,21 @@ def _render_cells(
         cell = row[at]
         data = cell.data
         is_wide = bool(data) and at + 1 < last and not row[at + 1].data
+        width = 2 if is_wide else 1
         if cell[1:] != last_attributes:
             last_attributes = cell[1:]
             base_style = _cell_style(last_attributes, palette)
         style = base_style
         for span in overlays:
-            if span.start < at + 1 + is_wide and at < span.end:
+            if span.start < at + width and at < span.end:
                 style += span.style
         if not data or (is_wide and at + 1 >= end):  # half of a wide character whose other half is not drawn
             rendered.append((style, " ", False))
             at += 1
         else:
-            text = sanitize_cell(data, 1 + is_wide)
+            text = sanitize_cell(data, width)
             rendered.append((style, text, not (text.isascii() or (len(text) == 1 and not is_wide))))
-            at += 1 + is_wide
+            at += width
     return rendered
 
 
@@ -154,9 +159,11 @@ def _cell_style(attributes: tuple[object, ...], palette: TerminalPalette | None)
         if kind >= _FIRST_EXTENDED_UNDERLINE or (kind and underline_color != "default")
         else None
     )
-    foreground, background = _parse_color(str(fg)), _parse_color(str(bg))
+    foreground = _parse_color(str(fg))
+    background = _parse_color(str(bg))
     if palette is not None:
         foreground, background = palette.resolve_cell_colours(foreground, background)
+    # Attributes that are off are left as None, which Rich treats as "not set".
     return Style(
         color=_to_rich_color(foreground),
         bgcolor=_to_rich_color(background),
@@ -182,7 +189,9 @@ def _parse_color(name: str) -> int | Color | None:
 
 
 def _to_rich_color(colour: int | Color | None) -> str | None:
-    return f"color({colour})" if isinstance(colour, int) else colour and colour.hex
+    if isinstance(colour, int):
+        return f"color({colour})"
+    return None if colour is None else colour.hex
 
 
 def get_row_text_and_character_columns(row: Sequence[Cell]) -> tuple[str, list[int]]:

@@ -36,24 +36,27 @@ class TerminalPalette(NamedTuple):
         default.
         """
         if isinstance(ground, int):
-            below = self.bars if ground in ({0} if self.dark else {7, 15}) else self.ansi_colours[ground]
+            # Black in a dark theme, and white in a light one, are drawn in the colour of the theme's own bars.
+            bar_colours = {0} if self.dark else {7, 15}
+            background = self.bars if ground in bar_colours else self.ansi_colours[ground]
         else:
-            below = ground or self.background
+            background = ground or self.background
         if isinstance(text, Color):
-            keep_exact = isinstance(ground, Color) or (self.dark and ground is None)
-            return text if keep_exact else ensure_readable_contrast(text, below), below
-        above = self.text if text is None else self.ansi_colours[text]
-        if contrast_ratio(above, below) < MIN_CONTRAST:
-            above = ensure_readable_contrast(
-                max(self.background, self.text, key=lambda candidate: contrast_ratio(candidate, below)), below
-            )
-        return above, below
+            # An exact colour is kept if it is drawn on the background that the program expects.
+            if isinstance(ground, Color) or (self.dark and ground is None):
+                return text, background
+            return ensure_readable_contrast(text, background), background
+        foreground = self.text if text is None else self.ansi_colours[text]
+        if contrast_ratio(foreground, background) < MIN_CONTRAST:
+            best = max(self.background, self.text, key=lambda candidate: contrast_ratio(candidate, background))
+            foreground = ensure_readable_contrast(best, background)
+        return foreground, background
 
 
 def make_terminal_palette(ground: str, text: str, bars: str, *, dark: bool) -> TerminalPalette:
     """Build the terminal palette from a theme's background, text and panel colours."""
     background = Color.parse(ground)
-    sixteen = tuple(
+    ansi_colours = tuple(
         ensure_readable_contrast(Color.parse(f"#{digits}"), background)
         for digits in (_DARK if dark else _LIGHT).split()
     )
@@ -62,7 +65,7 @@ def make_terminal_palette(ground: str, text: str, bars: str, *, dark: bool) -> T
         ensure_readable_contrast(background + Color.parse(text), background),
         background + Color.parse(bars),
         dark,
-        sixteen,
+        ansi_colours,
     )
 
 
@@ -80,6 +83,7 @@ def contrast_ratio(first: Color, second: Color) -> float:
 
 
 def _luminance(colour: Color) -> float:
+    # The constants are those of WCAG's relative luminance for sRGB.
     red, green, blue = (
         part / 12.92 if part <= 0.04045 else ((part + 0.055) / 1.055) ** 2.4 for part in colour.normalized
     )

@@ -1,4 +1,4 @@
-"""The line above the pane. Where it is too long, what repeats the list or the agent's name goes before any fact."""
+"""The line above the pane. If it is too long, details that only repeat the list or the agent's name are cut first."""
 
 from __future__ import annotations
 
@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 from textual.content import Content
 
 from sot_tui.base import paths
-from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.overview import STATE_LABELS, AgentListEntry
 from sot_tui.fleet.terminals import get_terminal_program_name
 from sot_tui.fleet.values import Fleet, State
@@ -23,7 +22,11 @@ if TYPE_CHECKING:
 def format_pane_header(
     fleet: Fleet, line: AgentListEntry, now: float, view_status: str, width: int, git: Sequence[str] = ()
 ) -> Content:
-    """Return the header line above the terminal. `view_status` is shown at its right end."""
+    """Return the header line above the terminal. `view_status` is shown at its right end.
+
+    If the line is too long, the details that repeat something go first, one at a time. Then the title is shortened to
+    leave room for the other details, and finally the end of the line is cut off.
+    """
     right = f"  {view_status} " if view_status else ""
     room = max(1, width - len(right))
     details, repeats = _list_details(fleet, line, now, git)
@@ -33,34 +36,34 @@ def format_pane_header(
         if left.cell_length > room and repeat in details:
             details.remove(repeat)
             left = _join(line, title, details)
-    if left.cell_length > room:
-        left = _join(line, show.fit_to_width(title, room * (3 if line.has_result else 2) // 5).rstrip(), details)
+    if left.cell_length > room and any(details):
+        title_cells = room * 3 // 5 if line.has_result else room * 2 // 5
+        left = _join(line, show.fit_to_width(title, title_cells).rstrip(), details)
     return left.truncate(room, ellipsis=True, pad=True) + Content.styled(right, "$faint")
 
 
 def _list_details(fleet: Fleet, line: AgentListEntry, now: float, git: Sequence[str]) -> tuple[list[str], list[str]]:
     """Return the phrases after the name, and those among them that say nothing new, the least useful first."""
-    agent, row, session = line.agent, line.agent.row, line.agent.session
+    agent = line.agent
+    row = line.agent.row
     address = agent.mention if agent.is_registered else ""
     if line.state is State.YOU:
         return [address], []
-    folder = agent.work_folder
-    if folder == agent.root:
-        folder = (row and (row.folder or row.root)) or (session and session.folder) or agent.root
-    home = fleet.user_home or ("" if line.machine else os.path.expanduser("~"))
-    folder = paths.abbreviate_home(folder, home)
-    status = agent.status(now)
-    is_read = line.has_result and line.state is State.IDLE
-    state_name = STATE_LABELS[State.DONE] if is_read else line.state_label
-    if line.has_result and (check := get_current_check(agent, now)) and check.held:
-        state_name = "Unfinished"
-    state_name += "?" * (status.state is State.WORKING and status.is_doubted)
+    home = fleet.user_home
+    if not home and not line.machine:
+        home = os.path.expanduser("~")
+    folder = paths.abbreviate_home(_get_current_folder(line), home)
+    state_name = _describe_state(line, now)
     program = "" if line.label.place else line.label.kind or get_terminal_program_name(row)
-    program = "" if program == state_name.lower() or (line.is_named_after_project and not line.label.title) else program
+    if program == state_name.lower() or (line.is_named_after_project and not line.label.title):
+        program = ""
+    stray_note = ""
+    if agent.stray_folder:
+        stray_note = f"works in {paths.abbreviate_home(agent.stray_folder, home)}, not in its own folder"
     details = [
         state_name,
-        line.machine and line.label.title and f"on {line.machine}",
-        agent.stray_folder and f"works in {paths.abbreviate_home(agent.stray_folder, home)}, not in its own folder",
+        f"on {line.machine}" if line.machine and line.label.title else "",
+        stray_note,
         line.label.kind_and_location if line.label.place else "",
         *git,
         program,
@@ -76,7 +79,35 @@ def _list_details(fleet: Fleet, line: AgentListEntry, now: float, git: Sequence[
         f"wt/{name}",
         line.label.kind,
     ]
+    if line.has_result and line.label.title:  # a task is known by its title, and the list has its state
+        details = [detail for detail in details if detail not in {address, folder}]
+        repeats.append(state_name)
     return details, repeats
+
+
+def _get_current_folder(line: AgentListEntry) -> str:
+    """Return the folder in which the agent works now. Its root is the last resort, because it may have moved on."""
+    agent = line.agent
+    if agent.work_folder != agent.root:
+        return agent.work_folder
+    if agent.row and (agent.row.folder or agent.row.root):
+        return agent.row.folder or agent.row.root
+    if agent.session and agent.session.folder:
+        return agent.session.folder
+    return agent.root
+
+
+def _describe_state(line: AgentListEntry, now: float) -> str:
+    """Return the agent's state in a word. A question mark means that the evidence for "working" is in doubt."""
+    status = line.agent.status(now)
+    # An agent turns idle once the user has seen its result, but its task is still done.
+    is_read = line.has_result and line.state is State.IDLE
+    state_name = STATE_LABELS[State.DONE] if is_read else line.state_label
+    if line.has_result and line.task and line.task.is_unfinished_result:
+        state_name = "Unfinished"
+    if status.state is State.WORKING and status.is_doubted:
+        state_name += "?"
+    return state_name
 
 
 def _join(line: AgentListEntry, title: str, details: Sequence[str]) -> Content:

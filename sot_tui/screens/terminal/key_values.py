@@ -34,12 +34,15 @@ _NAMED = frozenset({*_LETTERS.values(), *_NUMBERS.values(), *(key.name for key i
 _FULL_NAMES = {short: full for full, short in KEY_NAME_REPLACEMENTS.items()}
 """Maps Textual's shortened character names back to the full Unicode names."""
 _KEY = re.compile(
-    r"\x1b(?:\[1;(?P<of_letter>\d+)|\[|O(?P<of_function>\d)?)(?P<letter>[ABCDFHPQRS])"
-    r"|\x1b\[(?P<number>\d+)(?:;(?P<of_number>\d+))?~"
-    r"|\x1b\[27;(?P<of_code>\d+);(?P<code>\d+)~"
-    r"|\x1b\[\[(?P<console>[A-E])"
+    r"\x1b(?:\[1;(?P<of_letter>\d+)|\[|O(?P<of_function>\d)?)(?P<letter>[ABCDFHPQRS])"  # ESC [1;5A is Ctrl+Up
+    r"|\x1b\[(?P<number>\d+)(?:;(?P<of_number>\d+))?~"  # ESC [3;2~ is Shift+Delete
+    r"|\x1b\[27;(?P<of_code>\d+);(?P<code>\d+)~"  # ESC [27;5;13~ is Ctrl+Enter
+    r"|\x1b\[\[(?P<console>[A-E])"  # ESC [[A is F1 on the Linux console
 )
-_SHIFT, _ALT, _CTRL = 1, 2, 4
+"""The escape sequence of a special key. Each of the "of_" groups holds the modifiers of one form."""
+_SHIFT = 1
+_ALT = 2
+_CTRL = 4
 _SUPPORTED_MODIFIERS = _SHIFT | _ALT | _CTRL
 _LOCKS = 64 | 128
 """Caps Lock and Num Lock bits, which are ignored."""
@@ -78,6 +81,7 @@ def _parse_character(char: str) -> KeyPress | None:
     if char in _CONTROLS:
         return _CONTROLS[char]
     if char < " ":
+        # Ctrl plus a letter is sent as that letter's code minus 0x40.
         return KeyPress(chr(ord(char) + 0x40).lower(), ctrl=True)
     return KeyPress(char) if char.isprintable() else None
 
@@ -87,6 +91,7 @@ def _apply_modifiers(key: KeyPress, modifiers: int) -> KeyPress | None:
 
     Return None if one of them cannot be sent to an agent.
     """
+    # xterm sends the modifier bits plus one.
     bits = (max(1, modifiers) - 1) & ~_LOCKS
     if bits & ~_SUPPORTED_MODIFIERS:
         return None
@@ -112,18 +117,21 @@ def format_textual_key_name(key: KeyPress) -> str:
 @lru_cache(1024)
 def parse_key_name(name: str, character: str | None) -> KeyPress | None:
     """Return the key for a Textual key name, or None if it cannot be sent to an agent."""
-    head, base = (name[:-2], "+") if name.endswith("++") or name == "+" else ("", "")
-    if not base:
+    if name.endswith("++") or name == "+":  # the key itself is the plus sign
+        head = name[:-2]
+        base = "+"
+    else:
         head, _, base = name.rpartition("+")
-    held = frozenset(head.split("+")) if head else frozenset()
-    if not held <= {"alt", "ctrl", "shift"}:
+    modifiers = frozenset(head.split("+")) if head else frozenset()
+    if not modifiers <= {"alt", "ctrl", "shift"}:
         return None
     if base == "backspace" and character == "\b":
         return _CONTROLS["\b"]
-    if not held and character is not None and character.isprintable() and character != " ":
+    if not modifiers and character is not None and character.isprintable() and character != " ":
         return KeyPress(character)
     if base not in _NAMED:
-        base = base if len(base) == 1 else key_to_character(_FULL_NAMES.get(base, base)) or ""
+        if len(base) != 1:
+            base = key_to_character(_FULL_NAMES.get(base, base)) or ""
         if not base.isprintable() or not base:
             return None
-    return _normalize_shift(KeyPress(base, "ctrl" in held, "alt" in held, "shift" in held))
+    return _normalize_shift(KeyPress(base, "ctrl" in modifiers, "alt" in modifiers, "shift" in modifiers))

@@ -10,18 +10,19 @@ from textual import on, work
 from textual.message import Message
 
 from sot_tui.engine.client import EngineClient, TerminalUnavailable
+from sot_tui.fleet.terminals import ACTIVE_PHASES
 from sot_tui.screens.terminal.picture import TerminalDisplay
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import TerminalViewer
     from sot_tui.fleet.values import RowSnapshot
 
-RETRY_SECS, RETRY_COUNT = 0.3, 10
+RETRY_SECS = 0.3
+RETRY_COUNT = 10
 """Retry delay and count for a row that should be running but does not answer. Its capsule may be starting or exiting.
 """
 DEBOUNCE_SECS = 0.15
 """Debounce delay: while the list cursor moves faster than this, no terminal is opened."""
-_RUNNING_PHASES = frozenset({"starting", "ready"})
 
 
 class AutoConnectingTerminalView(TerminalDisplay):
@@ -63,29 +64,32 @@ class AutoConnectingTerminalView(TerminalDisplay):
 
         For an agent on another machine, `client` is the connection to that machine's engine.
         """
-        previous, self.row = self.row, row
-        is_other_machine, self._client = client not in {None, self._client}, client or self._client
-        if (previous and previous.id) != (row and row.id) or (row and is_other_machine):
+        previous = self.row
+        self.row = row
+        # Terminals on different machines can have the same id.
+        is_other_machine = client not in {None, self._client}
+        self._client = client or self._client
+        previous_id = previous.id if previous else None
+        row_id = row.id if row else None
+        if previous_id != row_id or (row and is_other_machine):
             self.workers.cancel_group(self, "open")
-            self.not_live, self.is_opening = None, row is not None
+            self.not_live = None
+            self.is_opening = row is not None
             self.show_static_screen(None)
             if row is not None:
-                self._connect_to_agent_terminal(
-                    row.id, DEBOUNCE_SECS if monotonic() - self._switched_at < DEBOUNCE_SECS else 0
-                )
+                is_switching_quickly = monotonic() - self._switched_at < DEBOUNCE_SECS
+                self._connect_to_agent_terminal(row.id, DEBOUNCE_SECS if is_switching_quickly else 0)
                 self._switched_at = monotonic()
-        elif (
-            row
-            and previous
-            and not self.is_live
-            and (row.phase != previous.phase or (row != previous and not self.is_opening))
-        ):
-            self.is_opening = True
-            self._connect_to_agent_terminal(row.id, 0)
+        elif row and previous and not self.is_live:
+            # Try again when the terminal changes. Only a new phase interrupts an attempt that is under way.
+            has_new_phase = row.phase != previous.phase
+            if has_new_phase or (row != previous and not self.is_opening):
+                self.is_opening = True
+                self._connect_to_agent_terminal(row.id, 0)
 
     def retry_connection(self) -> None:
         """Connect again if the agent's terminal is running but this view is neither connected nor connecting."""
-        if self.row and self.row.phase in _RUNNING_PHASES and not (self.is_live or self.is_opening):
+        if self.row and self.row.phase in ACTIVE_PHASES and not (self.is_live or self.is_opening):
             self.is_opening = True
             self._connect_to_agent_terminal(self.row.id, 0)
 
@@ -94,7 +98,7 @@ class AutoConnectingTerminalView(TerminalDisplay):
         await asyncio.sleep(delay)
         viewer = await self._client.open_viewer(row)
         for _ in range(RETRY_COUNT):
-            if not isinstance(viewer, TerminalUnavailable) or self.row is None or self.row.phase not in _RUNNING_PHASES:
+            if not isinstance(viewer, TerminalUnavailable) or self.row is None or self.row.phase not in ACTIVE_PHASES:
                 break
             await asyncio.sleep(RETRY_SECS)
             viewer = await self._client.open_viewer(row)

@@ -19,21 +19,24 @@ from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens import actions, themes
 from sot_tui.screens.internals.widgets import refresh_changed_lines
 from sot_tui.screens.terminal import cells
+from sot_tui.screens.terminal.search_matches import SearchResults, TerminalSearchMatch
 from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from textual.binding import BindingType
     from textual.strip import Strip
 
     from sot_tui.engine.client import Cell, TerminalSnapshot, TerminalViewer
     from sot_tui.wake.terminal import ScreenSnapshot
 
-TYPED_SECS, FOCUSED_SECS, PREVIEW_SECS = 1 / 60, 1 / 20, 1 / 10
+TYPED_SECS = 1 / 60
+FOCUSED_SECS = 1 / 20
+PREVIEW_SECS = 1 / 10
 """Minimum intervals between snapshots: just after a key press, while the view has focus, and for a preview."""
-BUSY_SECS, BUSY_AFTER = 0.5, 20
-"""The interval for a preview that has changed `BUSY_AFTER` times without such a pause. A spinner needs no more."""
+BUSY_SECS = 0.5
+BUSY_AFTER = 20
+"""A preview is busy once it has changed more than `BUSY_AFTER` times without a pause of `BUSY_SECS`. It is then
+fetched only every `BUSY_SECS`, which is enough for a spinner."""
 ANSWER_SECS = 0.5
 """Output within this time after a key press counts as the response to it."""
 SCROLLBACK_SECS = 0.25
@@ -42,10 +45,24 @@ HISTORY_BATCH_ROWS = 500
 """Scrollback rows fetched per request."""
 HISTORY_CACHE_ROWS = 4000
 """The maximum number of cached scrollback rows."""
-_PLAIN = {"selected": Style(reverse=True), "hit": Style(underline=True), "here": Style(reverse=True, bold=True)}
-"""Overlay styles for themes that use the terminal's own colours."""
+_PLAIN_HIGHLIGHT_STYLES = {
+    "selected": Style(reverse=True),
+    "hit": Style(underline=True),
+    "here": Style(reverse=True, bold=True),
+}
+"""Highlight styles for themes that use the terminal's own colours."""
+_UNDERLINE_CURSOR_SHAPES = frozenset({3, 4})
+"""The blinking and the steady underline, as the DECSCUSR sequence numbers them."""
 _BEYOND_HISTORY = 1 << 52
+"""More rows than any scrollback has."""
+_BEYOND_LINE = 1 << 16
+"""More columns than any line has."""
 CellRow = tuple["Cell", ...]
+_Highlight = tuple[int, int, str]
+"""A start column, an end column and what is drawn there: "selected", "cursor", "hit" (a search match) or "here" (the
+current match). It is a plain tuple because each repaint makes and compares them for every line."""
+_LineState = tuple[CellRow | None, tuple[_Highlight, ...], int]
+"""All that decides how a line looks: its cells, its highlights and the widget's width."""
 
 
 class CellPosition(NamedTuple):
@@ -55,18 +72,25 @@ class CellPosition(NamedTuple):
     column: int
 
 
-class TerminalSearchMatch(NamedTuple):
-    """A search match: its row index, counted from the start of the scrollback, and its columns."""
-
-    row_index: int
-    start: int
-    end: int
+def _find_last_used_row(screen: ScreenSnapshot) -> int:
+    """Return the lowest row that has text, a background colour or the visible cursor; 0 for an empty screen."""
+    last_row = 0
+    for row in reversed(range(screen.lines)):
+        # `groupby` yields a run of equal cells only once, so a blank row is checked quickly.
+        if any(cell.data.strip() or cell.bg != "default" for cell, _ in groupby(screen.rows[row])):
+            last_row = row
+            break
+    return max(last_row, screen.cursor_y) if screen.cursor_visible else last_row
 
 
 class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
     """Draws a terminal.
 
     `attach_viewer` shows a live one, and `show_static_screen` the last screen of one that has ended.
+
+    Rows are numbered in three ways. A "line" is a line of this widget, and a "screen row" is a row of the terminal's
+    screen. A "row index" counts from the start of the scrollback, and continues into the screen at `_screen_start`.
+    Scrollback rows are fetched only when they come into view, and cached by their row index.
     """
 
     ALLOW_SELECT = False
@@ -105,29 +129,37 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         self.snapshot: TerminalSnapshot | None = None
         """The latest snapshot. None unless the terminal is live."""
         self._viewer: TerminalViewer | None = None
-        self._following: asyncio.Task[None] | None = None
+        self._polling_task: asyncio.Task[None] | None = None
         self._has_update = asyncio.Event()
         self._screen: ScreenSnapshot | None = None
         self._deferred_screen: ScreenSnapshot | None = None
         """A screen that arrived while the user was selecting text. It is shown when they finish."""
         self._typed_at = 0.0
-        self._streak = 0
+        self._updates_without_pause = 0
+        """How many updates have arrived without a pause of `BUSY_SECS`."""
         self._scroll_top: int | None = None
         """The index of the first visible row while the user is scrolled up, else None."""
         self._history_cache: dict[int, CellRow] = {}
-        self._wrapped: dict[int, int] = {}
+        self._wrapped_cells_cache: dict[int, int] = {}
         """For each cached row, how many cells wrap into the next row, as in `ScreenSnapshot.wrapped`."""
-        self._first = self._total = 0
-        self._steps = 0
-        self._is_stepping = False
-        self._hits: tuple[TerminalSearchMatch, ...] = ()
-        self._hits_at: dict[int, list[int]] = {}
-        self._hit = -1
+        self._history_start = 0
+        """The index of the oldest row that the scrollback still has."""
+        self._screen_start = 0
+        """The index after the scrollback's last row, which is that of the screen's first row."""
+        self._queued_scroll_lines = 0
+        """Lines of scrolling that have been requested but not applied yet."""
+        self._is_applying_scroll = False
+        self._search_results = SearchResults()
         self._selected_range: tuple[CellPosition, CellPosition] | None = None
         self._is_selecting = False
         self._painted: list[tuple[object, ...]] = []
-        self._end: int | None = None
-        self._rows_cut_off_cache: tuple[object, object, int] = (None, None, 0)
+        """The `_LineState` of each line as it was last painted, or () if it has not been painted."""
+        self._first_hidden_row: int | None = None
+        """This screen row and those below it are hidden. None if all rows are shown."""
+        # The cache of `_hidden_top_row_count`: the count, and the screen and the limits that it was computed for.
+        self._cached_hidden_count = 0
+        self._counted_screen: ScreenSnapshot | None = None
+        self._counted_limits: tuple[int, int | None] | None = None
 
     # -- content -------------------------------------------------------------------------------------------------------
 
@@ -138,14 +170,15 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         viewer.on_changed(self._has_update.set)
         viewer.on_closed(self._has_update.set)
         self._has_update.set()
-        self._following = asyncio.create_task(self._poll_snapshots(viewer), name="terminal")
+        self._polling_task = asyncio.create_task(self._poll_snapshots(viewer), name="terminal")
 
     def detach_viewer(self) -> None:
         """Disconnect from the live terminal, which keeps running."""
-        viewer, self._viewer = self._viewer, None
-        if self._following is not None:
-            self._following.cancel()
-            self._following = None
+        viewer = self._viewer
+        self._viewer = None
+        if self._polling_task is not None:
+            self._polling_task.cancel()
+            self._polling_task = None
         if viewer is not None:
             self._close_viewer_connection(viewer)
         self.snapshot = None
@@ -156,16 +189,20 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
     def show_static_screen(self, screen: ScreenSnapshot | None) -> None:
         """Disconnect, and show a fixed screen or nothing."""
         self.detach_viewer()
-        self._scroll_top, self._selected_range, self._is_selecting, self._deferred_screen = None, None, False, None
+        self._scroll_top = None
+        self._selected_range = None
+        self._is_selecting = False
+        self._deferred_screen = None
         self._clear_history_cache()
-        self._first = self._total = 0
-        self._set_search_matches(())
+        self._history_start = 0
+        self._screen_start = 0
+        self._search_results = SearchResults()
         self._screen = screen
         self.repaint()
 
     def _clear_history_cache(self) -> None:
         self._history_cache.clear()
-        self._wrapped.clear()
+        self._wrapped_cells_cache.clear()
 
     @property
     def is_live(self) -> bool:
@@ -185,34 +222,41 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
     @property
     def match_number_and_total(self) -> tuple[int, int]:
         """The number of the current search match, counted from 1, and the total number of matches."""
-        return self._hit + 1, len(self._hits)
+        return self._search_results.current + 1, len(self._search_results.matches)
 
     async def _poll_snapshots(self, viewer: TerminalViewer) -> None:
         """Fetch and show the terminal's screen whenever it changes, until it closes. Fetches are rate-limited."""
         clock = asyncio.get_running_loop().time
-        self._streak = 0
+        self._updates_without_pause = 0
         try:
             while not viewer.close_reason:
-                ready = clock()
+                waiting_since = clock()
                 await self._has_update.wait()
                 self._has_update.clear()
                 requested_at = clock()
-                self._streak = self._streak + 1 if requested_at - ready < BUSY_SECS else 0
-                self._show_screen_snapshot(await viewer.fetch_screen_snapshot())
+                has_paused = requested_at - waiting_since >= BUSY_SECS
+                self._updates_without_pause = 0 if has_paused else self._updates_without_pause + 1
+                snapshot = await viewer.fetch_screen_snapshot()
+                self._show_screen_snapshot(snapshot)
                 if self._scroll_top is not None:
                     await self._fetch_history(viewer)
                     self.repaint()
                 await asyncio.sleep(self._next_poll_delay(clock() - requested_at))
         except SotError:
-            pass
+            pass  # a failed connection is reported in the same way as a closed one
         self.post_message(self.Closed(viewer))
 
     def _next_poll_delay(self, spent: float) -> float:
+        """Return the pause before the next fetch. `spent` is the time that the last fetch took."""
         if self._scroll_top is not None:
             return SCROLLBACK_SECS - spent
         if asyncio.get_running_loop().time() - self._typed_at < ANSWER_SECS:
             return TYPED_SECS - spent
-        return (FOCUSED_SECS if self.has_focus else BUSY_SECS if self._streak > BUSY_AFTER else PREVIEW_SECS) - spent
+        if self.has_focus:
+            return FOCUSED_SECS - spent
+        if self._updates_without_pause > BUSY_AFTER:
+            return BUSY_SECS - spent
+        return PREVIEW_SECS - spent
 
     def _show_screen_snapshot(self, snapshot: TerminalSnapshot) -> None:
         self.snapshot = snapshot
@@ -223,15 +267,13 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         self.post_message(self.Changed())
 
     def _set_screen_snapshot(self, screen: ScreenSnapshot) -> None:
-        previous, self._screen = self._screen, screen
+        previous = self._screen
+        self._screen = screen
         if previous is None or previous.columns != screen.columns:
             self._clear_history_cache()  # scrollback rows depend on the screen's width
-        if (
-            self._selected_range
-            and self._scroll_top is None
-            and previous is not None
-            and previous.rows is not screen.rows
-        ):
+        # The selection is stored by widget line. Unless the user has scrolled up, new output changes the text under it.
+        have_rows_changed = previous is not None and previous.rows is not screen.rows
+        if have_rows_changed and self._scroll_top is None:
             self._selected_range = None
         self.repaint()
 
@@ -240,118 +282,137 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
     @property
     def _top_row_when_unscrolled(self) -> int:
         """The index of the first visible row when the view is not scrolled up."""
-        return self._total + self._hidden_top_row_count
+        return self._screen_start + self._hidden_top_row_count
+
+    @property
+    def _top_row(self) -> int:
+        """The index of the first visible row."""
+        return self._top_row_when_unscrolled if self._scroll_top is None else self._scroll_top
+
+    @property
+    def _top_screen_row(self) -> int:
+        """The screen row on the widget's first line. It is negative if that line shows the scrollback."""
+        return self._hidden_top_row_count if self._scroll_top is None else self._scroll_top - self._screen_start
 
     @property
     def _hidden_top_row_count(self) -> int:
         """How many top rows of a terminal taller than the widget are cut off, so that its last output shows."""
-        screen, height = self._screen, self.outer_size.height  # it has no border, and `size` is slow
+        screen = self._screen
+        height = self.outer_size.height  # the widget has no border, and `size` is slow
         if screen is None or screen.lines <= height:
             return 0
-        if self._rows_cut_off_cache[0] is not screen or self._rows_cut_off_cache[1] != (height, self._end):
-            drawn = (
-                at
-                for at in reversed(range(screen.lines))
-                if any(cell.data.strip() or cell.bg != "default" for cell, _ in groupby(screen.rows[at]))
-            )
-            end = max(next(drawn, 0), screen.cursor_y * screen.cursor_visible) + 1 if self._end is None else self._end
-            self._rows_cut_off_cache = (screen, (height, self._end), max(0, end - height))
-        return self._rows_cut_off_cache[2]
+        limits = (height, self._first_hidden_row)
+        if screen is not self._counted_screen or limits != self._counted_limits:
+            end = _find_last_used_row(screen) + 1 if self._first_hidden_row is None else self._first_hidden_row
+            self._cached_hidden_count = max(0, end - height)
+            self._counted_screen = screen
+            self._counted_limits = limits
+        return self._cached_hidden_count
 
     def hide_rows_starting_at(self, row: int | None) -> None:
         """Hide the terminal's row `row` and all rows below it. None shows all rows again."""
-        if row != self._end:
-            self._end = row
+        if row != self._first_hidden_row:
+            self._first_hidden_row = row
             self.repaint()
 
     def map_terminal_rows_to_dashboard_rows(self, rows: range, columns: int) -> range:
         """Convert a range of the agent terminal's rows to rows of the dashboard window.
 
-        The result is empty unless all of those rows are fully visible.
+        The result is empty unless all of those rows are visible, each with its first `columns` cells.
         """
-        top = self._hidden_top_row_count if self._scroll_top is None else self._scroll_top - self._total
-        if columns > self.size.width or rows.start < top or rows.stop > top + self.size.height:
+        top = self._top_screen_row
+        are_rows_visible = top <= rows.start and rows.stop <= top + self.size.height
+        if columns > self.size.width or not are_rows_visible:
             return range(0)
-        return range(self.region.y + rows.start - top, self.region.y + rows.stop - top)
+        offset = self.region.y - top
+        return range(rows.start + offset, rows.stop + offset)
 
     def _terminal_row_at_widget_line(self, line: int) -> CellRow | None:
         """Return the terminal row shown on a line of the widget, or None if there is none."""
         screen = self._screen
         if screen is None:
             return None
-        at = line + self._hidden_top_row_count if self._scroll_top is None else self._scroll_top + line - self._total
-        if at >= 0:
-            return screen.rows[at] if at < min(screen.lines, screen.lines if self._end is None else self._end) else None
-        return self._history_cache.get(at + self._total)
+        screen_row = self._top_screen_row + line
+        if screen_row < 0:  # above the screen, in the scrollback
+            return self._history_cache.get(self._screen_start + screen_row)
+        end = screen.lines if self._first_hidden_row is None else min(screen.lines, self._first_hidden_row)
+        return screen.rows[screen_row] if screen_row < end else None
 
     def _count_cells_on_soft_wrapped_line(self, line: int) -> int:
         """Return how many cells of a widget line hold text that continues on the next line; 0 if it does not wrap."""
         screen = self._screen
         if screen is None:
             return 0
-        at = line + self._hidden_top_row_count if self._scroll_top is None else self._scroll_top + line - self._total
-        if at >= 0:
-            return screen.wrapped[at] if at < len(screen.wrapped) else 0
-        return self._wrapped.get(at + self._total, 0)
+        screen_row = self._top_screen_row + line
+        if screen_row < 0:
+            return self._wrapped_cells_cache.get(self._screen_start + screen_row, 0)
+        return screen.wrapped[screen_row] if screen_row < len(screen.wrapped) else 0
 
     def _cursor_position(self) -> CellPosition | None:
         """Return the cursor's position in the widget, even if it is hidden. None if it is out of view."""
         screen = self._screen
-        if screen is None or self._scroll_top is not None or self._viewer is None:
+        is_live_and_unscrolled = self._viewer is not None and self._scroll_top is None
+        if screen is None or not is_live_and_unscrolled:
             return None
-        spot = CellPosition(screen.cursor_y - self._hidden_top_row_count, screen.cursor_x)
-        return spot if 0 <= spot.line < self.outer_size.height else None
+        position = CellPosition(screen.cursor_y - self._hidden_top_row_count, screen.cursor_x)
+        return position if 0 <= position.line < self.outer_size.height else None
 
-    def _list_highlight_and_cursor_spans(self, line: int, row: CellRow | None) -> tuple[tuple[int, int, str], ...]:
-        spans: list[tuple[int, int, str]] = []
-        if self._hits and row is not None:
-            row_index = line + (self._top_row_when_unscrolled if self._scroll_top is None else self._scroll_top)
-            hits = ((at, self._hits[at]) for at in self._hits_at.get(row_index, ()))
-            spans += [(hit.start, hit.end, "here" if at == self._hit else "hit") for at, hit in hits]
+    def _list_highlights(self, line: int, row: CellRow | None) -> tuple[_Highlight, ...]:
+        """Return the search matches, the selection and the cursor on a line."""
+        highlights: list[_Highlight] = []
+        results = self._search_results
+        if results.matches and row is not None:
+            for index in results.list_indices_on_row(self._top_row + line):
+                match = results.matches[index]
+                kind = "here" if index == results.current else "hit"
+                highlights.append((match.start, match.end, kind))
         if self._selected_range:
-            begin, end = sorted(self._selected_range)
-            if begin.line <= line <= end.line:
-                start = begin.column if line == begin.line else 0
-                spans.append((start, end.column + 1 if line == end.line else 1 << 16, "selected"))
-        cursor = self._cursor_position() if self.has_focus and self._screen and self._screen.cursor_visible else None
+            first, last = sorted(self._selected_range)
+            if first.line <= line <= last.line:
+                start = first.column if line == first.line else 0
+                end = last.column + 1 if line == last.line else _BEYOND_LINE
+                highlights.append((start, end, "selected"))
+        shows_cursor = self.has_focus and self._screen is not None and self._screen.cursor_visible
+        cursor = self._cursor_position() if shows_cursor else None
         if cursor is not None and cursor.line == line and not self._is_cursor_drawn_by_outer_terminal:
-            spans.append((cursor.column, cursor.column + 1, "cursor"))
-        return tuple(spans)
+            highlights.append((cursor.column, cursor.column + 1, "cursor"))
+        return tuple(highlights)
 
-    def _get_line_state_for_change_check(
-        self, line: int
-    ) -> tuple[CellRow | None, tuple[tuple[int, int, str], ...], int]:
+    def _get_line_state(self, line: int) -> _LineState:
         row = self._terminal_row_at_widget_line(line)
-        return (row, self._list_highlight_and_cursor_spans(line, row), self.outer_size.width)
+        return (row, self._list_highlights(line, row), self.outer_size.width)
 
     def repaint(self) -> None:
         """Repaint only the lines that have changed."""
         height = self.size.height
         if len(self._painted) != height:
             self._painted = [()] * height
-        keys = map(self._get_line_state_for_change_check, range(height))
-        if changed := {line: key for line, key in enumerate(keys) if key != self._painted[line]}:
-            for line in refresh_changed_lines(self, self._painted, changed):
+        states = map(self._get_line_state, range(height))
+        changed = {line: state for line, state in enumerate(states) if state != self._painted[line]}
+        if changed:
+            moved_lines = refresh_changed_lines(self, self._painted, changed)
+            # A line that has only moved is reused without a call of `render_line`, which would record its state.
+            for line in moved_lines:
                 self._painted[line] = changed[line]
 
     def render_line(self, y: int) -> Strip:
-        row, spans, width = state = self._get_line_state_for_change_check(y)
+        state = self._get_line_state(y)
+        row, highlights, width = state
         if y < len(self._painted):
             self._painted[y] = state
         overlays = [
-            cells.StyledColumnRange(start, end, self._get_style_for_cursor_selection_or_search_match(name))
-            for start, end, name in spans
+            cells.StyledColumnRange(start, end, self._get_highlight_style(kind)) for start, end, kind in highlights
         ]
         palette = None if self.app.native_ansi_color else themes.get_terminal_palette_for_theme(self.app.current_theme)
         return cells.render_row(row or (), width, palette, overlays)
 
-    def _get_style_for_cursor_selection_or_search_match(self, part: str) -> Style:
-        if self.app.native_ansi_color and part in _PLAIN:
-            return _PLAIN[part]
-        if part != "cursor":
-            return self.get_component_rich_style(f"terminal--{part}", partial=True)
-        shape = self._screen.cursor_shape if self._screen else 0
-        return Style(underline=True, bold=True) if shape in {3, 4} else Style(reverse=True)
+    def _get_highlight_style(self, kind: str) -> Style:
+        if kind == "cursor":
+            is_underline = self._screen is not None and self._screen.cursor_shape in _UNDERLINE_CURSOR_SHAPES
+            return Style(underline=True, bold=True) if is_underline else Style(reverse=True)
+        if self.app.native_ansi_color:
+            return _PLAIN_HIGHLIGHT_STYLES[kind]
+        return self.get_component_rich_style(f"terminal--{kind}", partial=True)
 
     def watch_has_focus(self, _has_focus: bool) -> None:
         """Skip Textual's slow restyling. No style rule depends on this widget's focus, and it is repainted anyway."""
@@ -394,44 +455,51 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         self.post_message(self.Changed())
 
     def _reset_scroll(self) -> None:
-        self._steps = 0
+        self._queued_scroll_lines = 0
         if self._scroll_top is not None:
-            self._scroll_top = self._selected_range = None
+            self._scroll_top = None
+            self._selected_range = None
 
     def move_by_lines(self, lines: int) -> None:
         """Scroll down by `lines`, or up for a negative number."""
-        if self._screen is None or (self._scroll_top is None and lines > 0):
+        is_past_bottom = self._scroll_top is None and lines > 0
+        if self._screen is None or is_past_bottom:
             return
-        self._steps += lines
-        if not self._is_stepping:
-            self._is_stepping = True
+        # Scrolling may have to fetch rows. Requests that arrive meanwhile are added up, and applied as one.
+        self._queued_scroll_lines += lines
+        if not self._is_applying_scroll:
+            self._is_applying_scroll = True
             self.run_worker(self._apply_queued_scrolling(), exit_on_error=False)
 
     async def _apply_queued_scrolling(self) -> None:
         try:
-            while self._steps:
-                steps, self._steps = self._steps, 0
-                await self._scroll_to_row(
-                    (self._top_row_when_unscrolled if self._scroll_top is None else self._scroll_top) + steps,
-                    by_step=True,
-                )
+            while self._queued_scroll_lines:
+                lines = self._queued_scroll_lines
+                self._queued_scroll_lines = 0
+                await self._scroll_to_row(self._top_row + lines, is_relative=True)
         except SotError:
             self._reset_scroll()  # the terminal is gone, which is reported elsewhere
         finally:
-            self._is_stepping = False
+            self._is_applying_scroll = False
 
-    async def _scroll_to_row(self, row_index: int, *, by_step: bool = False) -> None:
-        """Scroll so that row `row_index` is at the top, limited to the range from the oldest row to the bottom."""
+    async def _scroll_to_row(self, row_index: int, *, is_relative: bool = False) -> None:
+        """Scroll so that row `row_index` is at the top, limited to the range from the oldest row to the bottom.
+
+        `is_relative` says that the index was computed as a distance from the current position.
+        """
         viewer = self._viewer
         if self._scroll_top is None and viewer is not None:
-            before = self._top_row_when_unscrolled
+            # The scrollback's size is not kept up to date while the view is at the bottom. Fetching it can change
+            # the index of the top row, and a target that was counted from that row has to move with it.
+            previous_top = self._top_row_when_unscrolled
             await self._fetch_history(viewer)
-            row_index += self._top_row_when_unscrolled - before if by_step else 0
+            if is_relative:
+                row_index += self._top_row_when_unscrolled - previous_top
         self._selected_range = None
         if row_index >= self._top_row_when_unscrolled:
             self._reset_scroll()
         else:
-            self._scroll_top = max(row_index, self._first)
+            self._scroll_top = max(row_index, self._history_start)
             if viewer is not None:
                 await self._fetch_history(viewer)
         self.repaint()
@@ -440,79 +508,79 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
     async def _fetch_history(self, viewer: TerminalViewer) -> None:
         """Update the scrollback's size, and fetch the visible rows that are not cached yet."""
         visible = range(0) if self._scroll_top is None else range(self._scroll_top, self._scroll_top + self.size.height)
-        missing = next((row_index for row_index in visible if row_index not in self._history_cache), _BEYOND_HISTORY)
-        history = await viewer.read_scrollback(missing, self.size.height)
-        self._first, self._total = history.first, history.total
+        # If no row is missing, a request beyond the end fetches only the scrollback's size.
+        missing = (row_index for row_index in visible if row_index not in self._history_cache)
+        first_missing = next(missing, _BEYOND_HISTORY)
+        history = await viewer.read_scrollback(first_missing, self.size.height)
+        self._history_start = history.first
+        self._screen_start = history.total
         if len(self._history_cache) > HISTORY_CACHE_ROWS:
             self._clear_history_cache()
         self._history_cache |= dict(enumerate(history.rows, history.start))
-        self._wrapped |= dict(enumerate(history.wrapped, history.start))
+        self._wrapped_cells_cache |= dict(enumerate(history.wrapped, history.start))
         if self._scroll_top is not None:
-            self._scroll_top = max(self._scroll_top, self._first)
+            self._scroll_top = max(self._scroll_top, self._history_start)
 
     # -- searching ---------------------------------------------------------------------------------------------------
 
     async def search(self, query: str) -> None:
         """Search the scrollback and the screen, and scroll to the last match."""
-        self._set_search_matches(())
+        self._search_results = SearchResults()
         lowered = query.lower()
         if lowered and self._screen is not None:
             rows = await self._fetch_all_rows()
-            self._set_search_matches(
-                [
-                    TerminalSearchMatch(row_index, *hit)
-                    for row_index, row in rows
-                    for hit in cells.find_search_matches_in_row(row, lowered)
-                ]
+            self._search_results = SearchResults(
+                TerminalSearchMatch(row_index, start, end)
+                for row_index, row in rows
+                for start, end in cells.find_search_matches_in_row(row, lowered)
             )
-        if self._hits:
-            await self._show_match(len(self._hits) - 1)
+        matches = self._search_results.matches
+        if matches:
+            await self._show_match(len(matches) - 1)
         else:
             self.repaint()
             self.post_message(self.Changed())
 
     async def go_to_next_match(self, offset: int) -> None:
         """Move `offset` matches forward or back, wrapping around at the ends."""
-        if self._hits:
-            await self._show_match((self._hit + offset) % len(self._hits))
+        results = self._search_results
+        if results.matches:
+            await self._show_match((results.current + offset) % len(results.matches))
 
     def end_search(self) -> None:
         """Remove the search highlights."""
-        self._set_search_matches(())
+        self._search_results = SearchResults()
         self.repaint()
 
-    def _set_search_matches(self, hits: Sequence[TerminalSearchMatch]) -> None:
-        self._hits, self._hit = tuple(hits), -1
-        self._hits_at = {}
-        for at, hit in enumerate(self._hits):
-            self._hits_at.setdefault(hit.row_index, []).append(at)
-
     async def _fetch_all_rows(self) -> list[tuple[int, CellRow]]:
+        """Return every row of the scrollback and the screen, with its row index."""
         viewer = self._viewer
         rows: list[tuple[int, CellRow]] = []
         if viewer is not None:
-            at, total = 0, 1
-            while at < total:
-                history = await viewer.read_scrollback(at, HISTORY_BATCH_ROWS)
-                self._first, self._total = history.first, history.total
-                total = history.total
+            next_index = 0
+            while True:
+                history = await viewer.read_scrollback(next_index, HISTORY_BATCH_ROWS)
+                self._history_start = history.first
+                self._screen_start = history.total
                 rows += enumerate(history.rows, history.start)
-                at = history.start + len(history.rows)
-                if not history.rows:
+                next_index = history.start + len(history.rows)
+                if not history.rows or next_index >= history.total:
                     break
-        screen = self._screen
-        return [*rows, *(enumerate(screen.rows, self._total) if screen else ())]
+        if self._screen is not None:
+            rows += enumerate(self._screen.rows, self._screen_start)
+        return rows
 
     async def _show_match(self, index: int) -> None:
-        self._hit = index
-        row_index = self._hits[index].row_index
-        top = self._top_row_when_unscrolled if self._scroll_top is None else self._scroll_top
-        if not top <= row_index < top + self.size.height:
+        """Make a match the current one. If it is out of view, scroll it to the middle of the widget."""
+        self._search_results.current = index
+        row_index = self._search_results.matches[index].row_index
+        top = self._top_row
+        is_in_view = top <= row_index < top + self.size.height
+        if not is_in_view:
             await self._scroll_to_row(row_index - self.size.height // 2)
-        else:
-            if self._scroll_top is not None and self._viewer is not None:
-                await self._fetch_history(
-                    self._viewer
-                )  # the previous search may have been cancelled before its rows arrived
-            self.repaint()
-            self.post_message(self.Changed())
+            return
+        if self._scroll_top is not None and self._viewer is not None:
+            # The previous search may have scrolled here, and been cancelled before the rows to show had arrived.
+            await self._fetch_history(self._viewer)
+        self.repaint()
+        self.post_message(self.Changed())

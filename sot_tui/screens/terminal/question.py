@@ -63,7 +63,8 @@ def _map_lines_to_screen_rows(lines: tuple[str, ...], texts: tuple[str, ...]) ->
     row_of_line: dict[int, int] = {}
     above = len(texts)
     for index in reversed(range(len(lines))):
-        if line := lines[index].strip():
+        line = lines[index].strip()
+        if line:
             above = next((row for row in reversed(range(above)) if line in texts[row]), -1)
             if above < 0:
                 return {}

@@ -13,7 +13,6 @@ from textual import work
 
 from sot_tui.base.clock import format_age
 from sot_tui.engine.client import ReadRemoteScreen, RemoteAgentScreen
-from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import BaseScreen
@@ -33,7 +32,7 @@ POLL_SECS = 2.0
 class RemoteTerminalScreen(BaseScreen[None]):
     """Shows the terminal of an agent on another machine."""
 
-    WHERE = KeyContext.REMOTE_TERMINAL
+    KEY_CONTEXT = KeyContext.REMOTE_TERMINAL
     AUTO_FOCUS = "#far-text"
 
     def __init__(self, window_state: WindowState, handle: str) -> None:
@@ -55,16 +54,15 @@ class RemoteTerminalScreen(BaseScreen[None]):
 
     @work(group="far", exclusive=True, exit_on_error=False)
     async def _poll_remote_screen(self) -> None:
-        viewed = self.window_state.fleet.stance is EngineRole.HOST
+        viewed = self.window_state.fleet.is_host
         while True:
             result = await self.window_state.client.run_command(ReadRemoteScreen(self.handle, viewed))
             if not self.is_open:
                 return
             viewed = viewed and bool(result.fault)  # report the user's viewing only once
             if result.fault and self._last_result is not None and self._last_result.lines:
-                result = RemoteAgentScreen(
-                    self._last_result.lines, result.fault
-                )  # keep the last screen, labelled as old
+                # Keep the last screen, labelled as old.
+                result = RemoteAgentScreen(self._last_result.lines, result.fault)
             else:
                 self._fetched_at = self.window_state.now()
             self._last_result = result
@@ -78,7 +76,8 @@ class RemoteTerminalScreen(BaseScreen[None]):
             self._show_header()
 
     def _show_header(self) -> None:
-        agent, result = self.window_state.fleet.agents.get(self.handle), self._last_result
+        agent = self.window_state.fleet.agents.get(self.handle)
+        result = self._last_result
         host = agent.host if agent is not None else ""
         if result is None:
             status = "loading …"
@@ -91,7 +90,7 @@ class RemoteTerminalScreen(BaseScreen[None]):
         else:
             status = "read-only"
         title = show.fill_markup_template(
-            " [b]@$handle[/] on [b]$host[/]  [$faint]$told[/]", handle=self.handle, host=host, told=status
+            " [b]@$handle[/] on [b]$host[/]  [$faint]$status[/]", handle=self.handle, host=host, status=status
         )
         self.set_widget_text("far-head", title)
 

@@ -19,7 +19,8 @@ DOUBLE_PRESS_SECS = 0.5
 _BRACKET = KeyPress("]", ctrl=True)
 _ALSO_BRACKET = frozenset({KeyPress("5", ctrl=True), KeyPress("9", ctrl=True), KeyPress("9", ctrl=True, alt=True)})
 """The keys that newer terminals report for Ctrl+] on layouts without a `]` key."""
-_F9, _BACKSLASH = KeyPress("f9"), KeyPress("\\", ctrl=True)
+_F9 = KeyPress("f9")
+_BACKSLASH = KeyPress("\\", ctrl=True)
 
 
 class KeysReservedForDashboard(NamedTuple):
@@ -61,22 +62,33 @@ def read_reserved_keys(config: Config) -> tuple[KeysReservedForDashboard, str]:
 
     Return the keys and an error message, which is empty if all are valid. An invalid key falls back to its default.
     """
-    keys, error = KeysReservedForDashboard()._asdict(), ""
+    keys = KeysReservedForDashboard()._asdict()
+    error = ""
     for name in keys:
         setting = config.get_str(name).strip().lower()
-        spelled = re.sub(r"\b(ctrl|alt|shift) *[-+] *", r"\1+", re.sub(r"^(\^|c-|control[-+])", "ctrl+", setting))
-        key = key_values.parse_key_name(spelled, None) if setting else None
-        if not setting or (key and (key.ctrl or key.alt or re.fullmatch(r"f\d+", key.name))):
+        if not setting:
+            keys[name] = None
+            continue
+        key = key_values.parse_key_name(_normalize_modifiers(setting), None)
+        # A key without Ctrl or Alt, other than a function key, is needed for typing to the agent.
+        if key and (key.ctrl or key.alt or re.fullmatch(r"f\d+", key.name)):
             keys[name] = key
         else:
             error = f'{config.path}: {name} = "{setting}" is not used; write a key like "f12" or "ctrl+g"'
-    if (next_need_key := keys["next_need_key"]) in KeysReservedForDashboard(**keys).leave_terminal_keys:
+    next_need_key = keys["next_need_key"]
+    if next_need_key in KeysReservedForDashboard(**keys).leave_terminal_keys:
         keys["next_need_key"] = None
         error = (
             f"{config.path}: {format_key(next_need_key)} leaves a terminal, "
             'so set next_need_key to another key or to ""'
         )
     return KeysReservedForDashboard(**keys), error
+
+
+def _normalize_modifiers(key_name: str) -> str:
+    """Rewrite spellings such as `^g`, `c-g`, `control-g` and `ctrl - g` as `ctrl+g`."""
+    key_name = re.sub(r"^(\^|c-|control[-+])", "ctrl+", key_name)
+    return re.sub(r"\b(ctrl|alt|shift) *[-+] *", r"\1+", key_name)
 
 
 def format_key(key: KeyPress) -> str:

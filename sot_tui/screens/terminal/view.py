@@ -27,7 +27,8 @@ if TYPE_CHECKING:
 
 _MOUSE_MODES = frozenset({9, 1000, 1001, 1002, 1003})
 _BUTTONS = {1: "left", 2: "middle", 3: "right"}
-_SHOW, _HIDE = "\x1b[?25h", "\x1b[?25l\x1b[0 q"
+_SHOW = "\x1b[?25h"
+_HIDE = "\x1b[?25l\x1b[0 q"
 WHEEL_LINES = 3
 
 
@@ -48,7 +49,8 @@ class TerminalView(AutoConnectingTerminalView):
 
         def __init__(self, screen_row: int, *, on_text: bool) -> None:
             super().__init__()
-            self.screen_row, self.on_text = screen_row, on_text
+            self.screen_row = screen_row
+            self.on_text = on_text
 
     class Refused(Message):
         """Posted when input could not be sent to the agent."""
@@ -96,7 +98,8 @@ class TerminalView(AutoConnectingTerminalView):
         Input that is still queued is sent only to the terminal that it was typed into.
         """
         self._pending = deque()
-        self._held_button, self._claimed = "", None
+        self._held_button = ""
+        self._claimed = None
         super().show_static_screen(screen)
 
     def repaint(self) -> None:
@@ -106,7 +109,8 @@ class TerminalView(AutoConnectingTerminalView):
 
     def move_by_lines(self, lines: int) -> None:
         """Scroll down, or up for a negative number."""
-        if lines < 0 and self.has_conversation and self._scroll_top is None and self._screen and self._screen.alternate:
+        lacks_scrollback = self._scroll_top is None and self._screen and self._screen.alternate
+        if lines < 0 and self.has_conversation and lacks_scrollback:
             self.post_message(self.NoScrollback(lines))
         else:
             super().move_by_lines(lines)
@@ -118,7 +122,8 @@ class TerminalView(AutoConnectingTerminalView):
 
     @is_typing.setter
     def is_typing(self, typing: bool) -> None:
-        self._is_typing, self._claimed = typing, None
+        self._is_typing = typing
+        self._claimed = None
         if typing:
             self._reset_scroll()
         self._sync_driver_key_parsing_mode()
@@ -151,7 +156,8 @@ class TerminalView(AutoConnectingTerminalView):
             state = (self.content_region.offset + Offset(column, cursor.line), sequence)
         if state == self._cursor_state:
             return
-        previous, self._cursor_state = self._cursor_state, state
+        previous = self._cursor_state
+        self._cursor_state = state
         if state is None:
             write_to_terminal(self.app, _HIDE)
             return
@@ -162,7 +168,8 @@ class TerminalView(AutoConnectingTerminalView):
         self.refresh(Region(0, cursor.line if cursor else 0, self.size.width, 1))
 
     def _sync_driver_key_parsing_mode(self) -> None:
-        if driver := get_terminal_driver(self.app):
+        driver = get_terminal_driver(self.app)
+        if driver:
             driver.exact = self._is_typing
 
     # -- sending input -------------------------------------------------------------------------------------------------
@@ -177,7 +184,8 @@ class TerminalView(AutoConnectingTerminalView):
 
     def queue_resize_to_dashboard_size(self, size: tuple[int, int], owner: str) -> None:
         """Queue a request to resize the agent's terminal to `size`. It is sent ahead of any keys typed later."""
-        if self._claimed != (request := _ResizeRequest(*size, owner)):
+        request = _ResizeRequest(*size, owner)
+        if request != self._claimed:
             self._claimed = request
             self._pending.append(request)
             self._start_sending_input()
@@ -188,7 +196,8 @@ class TerminalView(AutoConnectingTerminalView):
             return
         if not isinstance(item, MouseInput):
             self._reset_scroll()
-            screen, claimed = self._screen, self._claimed
+            screen = self._screen
+            claimed = self._claimed
             if screen and claimed and (screen.columns, screen.lines) != claimed[:2] and not self._pending:
                 self._pending.append(claimed)  # another window has resized it since
         self._typed_at = asyncio.get_running_loop().time()
@@ -212,7 +221,8 @@ class TerminalView(AutoConnectingTerminalView):
     async def _send_queued_input(self, viewer: TerminalViewer, pending: _Pending) -> None:
         try:
             while pending:
-                if refused := await self._send_next_input(viewer, pending):
+                refused = await self._send_next_input(viewer, pending)
+                if refused:
                     self.post_message(self.Refused(refused))
         except SotError as error:
             pending.clear()
@@ -224,6 +234,7 @@ class TerminalView(AutoConnectingTerminalView):
         self._start_sending_input()
 
     async def _send_next_input(self, viewer: TerminalViewer, pending: _Pending) -> str:
+        """Send the next item of the queue. Return why the terminal refused it, or "" if it was accepted."""
         item = pending.popleft()
         if isinstance(item, _ResizeRequest):
             return await viewer.resize(*item)
@@ -232,6 +243,7 @@ class TerminalView(AutoConnectingTerminalView):
         if isinstance(item, str):
             return await viewer.paste(item)
         pressed = [item]
+        # Consecutive keys are sent in one request.
         while pending and isinstance(pending[0], KeyPress) and len(pressed) < HISTORY_BATCH_ROWS:
             key = pending.popleft()
             if isinstance(key, KeyPress):
@@ -250,7 +262,8 @@ class TerminalView(AutoConnectingTerminalView):
     def _send_mouse_event(self, kind: str, event: events.MouseEvent, button: str) -> bool:
         """Send a mouse event to the agent, unless it is outside the agent's screen. Return whether it was sent."""
         screen = self._screen
-        column, line = event.x, event.y + self._hidden_top_row_count
+        column = event.x
+        line = event.y + self._hidden_top_row_count
         if screen is None or not (0 <= column < screen.columns and 0 <= line < screen.lines):
             return False
         self.send_input(MouseInput(kind, column, line, button, event.ctrl, event.meta, event.shift))
@@ -283,7 +296,8 @@ class TerminalView(AutoConnectingTerminalView):
             return
         screen = self._screen
         if screen is not None and self._agent_wants_mouse():
-            wanted = 1003 in screen.modes or (1002 in screen.modes and self._held_button)
+            # Mode 1003 reports all movement, and mode 1002 only movement with a button held.
+            wanted = 1003 in screen.modes or (1002 in screen.modes and bool(self._held_button))
             last = self._pending[-1] if self._pending else None
             if isinstance(last, MouseInput) and last.what == "move":
                 self._pending.pop()  # only the latest position matters
@@ -295,14 +309,18 @@ class TerminalView(AutoConnectingTerminalView):
         self.release_mouse()
         if self._is_selecting:
             self._is_selecting = False
+            # The screen was frozen during the selection. Read the selected text first, and then catch up.
             if self._deferred_screen is not None:
-                newest, self._deferred_screen = self._deferred_screen, None
+                newest = self._deferred_screen
+                self._deferred_screen = None
                 text = self.selected_text
                 if self._scroll_top is not None or self._selected_range is None:
                     self._set_screen_snapshot(newest)
                 else:
-                    self._screen, marks = newest, self._selected_range
-                    self._selected_range = marks if text == self.selected_text else None
+                    self._screen = newest
+                    # Keep the selection only if the new screen has the same text under it.
+                    if text != self.selected_text:
+                        self._selected_range = None
                     self.repaint()
             else:
                 text = self.selected_text
@@ -323,7 +341,8 @@ class TerminalView(AutoConnectingTerminalView):
     def _scroll_by_wheel(self, event: events.MouseEvent, button: str, direction: int) -> None:
         event.stop()
         screen = self._screen
-        if self._scroll_top is None and self._is_typing and screen and (screen.alternate or self._agent_wants_mouse()):
+        is_typing_at_bottom = self._scroll_top is None and self._is_typing
+        if is_typing_at_bottom and screen and (screen.alternate or self._agent_wants_mouse()):
             self._send_mouse_event("press", event, button)
         else:
             self.move_by_lines(direction * WHEEL_LINES)

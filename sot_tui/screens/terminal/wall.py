@@ -14,6 +14,7 @@ from textual import on
 from textual.containers import Vertical
 from textual.content import Content
 
+from sot_tui.base.plurals import pluralize
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.values import State
@@ -37,10 +38,13 @@ if TYPE_CHECKING:
     from sot_tui.screens.actions import UserAction
     from sot_tui.screens.window_state import WindowState
 
-MAX_TILES, MIN_TILES = 9, 2
+MAX_TILES = 9
+MIN_TILES = 2
 POLL_SECS = 0.5
 """All terminals are polled at the same instants, so that the wall is painted once for all of them."""
-_TILE_COLUMNS, _TILE_ROWS, _SIDE = 38, 7, 3
+_TILE_COLUMNS = 38
+_TILE_ROWS = 7
+_SIDE = 3
 _ACTIVE = (AgentListSection.NEEDS, AgentListSection.WORKING)
 _HEADING_CELLS = 40
 
@@ -50,11 +54,11 @@ def _can_show_agent_as_tile(machine: WindowState, line: AgentListEntry) -> bool:
 
     Its machine must be reachable and its terminal running. An agent without a terminal needs an ongoing conversation.
     """
-    return not machine.outage and (
-        not (line.agent.ended or line.agent.is_resting)
-        if line.agent.row
-        else line.state is not State.ENDED and bool(transcript_for_agent(machine, line))
-    )
+    if machine.outage:
+        return False
+    if line.agent.row:
+        return not (line.agent.ended or line.agent.is_resting)
+    return line.state is not State.ENDED and bool(transcript_for_agent(machine, line))
 
 
 def choose_agents_for_tiles(
@@ -69,21 +73,27 @@ def choose_agents_for_tiles(
         for line in window_state.all_agents.entries.values()
         if _can_show_agent_as_tile(window_state.machine_state_for_entry(line), line)
     )
-    sections = {line.identity: line.sort_key[0] for line in lines}
+    sections = {line.identity: line.sort_key.section for line in lines}
     wanted = [key for key in sections if key in window_state.marked]
     if len(wanted) < MIN_TILES:
+        # The tile under the cursor comes first, then the list's sections in order. Within a section, the agents that
+        # have a tile already come first.
         ranked = sorted(
             (key for key in sections if key not in wanted),
             key=lambda key: (not (key == selected and key in previous), sections[key], key not in previous),
         )
         wanted += [key for key in ranked if sections[key] in _ACTIVE or key in previous]
-        wanted += [key for key in ranked if key not in wanted] if len(wanted) < MIN_TILES else []
+        if len(wanted) < MIN_TILES:
+            wanted += [key for key in ranked if key not in wanted]
     wanted = wanted[:capacity]
     new = (key for key in wanted if key not in previous)
+    # A new agent takes the place of one that has left, so that the others do not move.
     return [*filter(None, [key if key in wanted else next(new, "") for key in previous]), *new]
 
 
 class _TerminalTile(AutoConnectingTerminalView, can_focus=False):
+    """A read-only terminal that polls on the wall's shared schedule, every `POLL_SECS`."""
+
     def _next_poll_delay(self, spent: float) -> float:
         del spent
         return POLL_SECS - monotonic() % POLL_SECS
@@ -100,8 +110,9 @@ class _ConversationTile(ConversationView, can_focus=False):
 class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
     """A grid of agent terminals. It returns the agent that the user picked, and all agents that it showed."""
 
-    WHERE = KeyContext.WALL
-    OFFERS = BLANK = True
+    KEY_CONTEXT = KeyContext.WALL
+    HIDES_UNAVAILABLE_KEYS = True
+    BLANK = True
     DEFAULT_CSS = """
     TerminalGridScreen #tiles { layout: grid; }
     TerminalGridScreen .tile { border: round $foreground 25%; border-title-color: $foreground; }
@@ -113,7 +124,8 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
 
     def __init__(self, window_state: WindowState, selected: str, previous: Sequence[str]) -> None:
         super().__init__(window_state)
-        self.selected, self.shown = selected, list(previous)
+        self.selected = selected
+        self.shown = list(previous)
         self._views = [_TerminalTile(window_state.client) for _ in range(MAX_TILES)]
         self._conversations = [_ConversationTile() for _ in range(MAX_TILES)]
         self._questions = [show.SanitizedTextWidget(classes="question") for _ in range(MAX_TILES)]
@@ -139,14 +151,13 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
         """Choose which agents the grid shows, and update the tile of each."""
         width, height = self.app.size
         across, down = (max(1, min(_SIDE, fit)) for fit in (width // _TILE_COLUMNS, (height - 3) // _TILE_ROWS))
-        shown = self.shown = choose_agents_for_tiles(
-            self.window_state, self.shown, max(MIN_TILES, across * down), self.selected
-        )
-        self.selected = self.selected if self.selected in shown else next(iter(shown), "")
+        shown = choose_agents_for_tiles(self.window_state, self.shown, max(MIN_TILES, across * down), self.selected)
+        self.shown = shown
+        if self.selected not in shown:
+            self.selected = shown[0] if shown else ""
         self._grid_columns = max(1, min(across, math.ceil(math.sqrt(len(shown)))))
-        if (
-            grid := self.get_cached_child("tiles", show.NonPaintingContainer).styles
-        ).grid_size_columns != self._grid_columns:
+        grid = self.get_cached_child("tiles", show.NonPaintingContainer).styles
+        if grid.grid_size_columns != self._grid_columns:
             grid.grid_size_columns = self._grid_columns  # assigning even the same number would repaint everything
         self.get_cached_child("none", show.SanitizedTextWidget).display = not shown
         for at, (tile, view, conversation) in enumerate(
@@ -156,8 +167,9 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
             tile.display = line is not None
             machine = self.window_state.machine_state_for_entry(line)
             fleet = machine.fleet
-            row = line and line.agent.row
-            view.display, conversation.display = row is not None, row is None
+            row = line.agent.row if line else None
+            view.display = row is not None
+            conversation.display = row is None
             view.switch_to_agent_terminal(row, machine.client)
             is_growing = line is not None and line.state is State.WORKING
             conversation.show_transcript(None if row else transcript_for_agent(machine, line), is_growing=is_growing)
@@ -166,9 +178,8 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
                 question = self._render_question_preview_for_tile(line, width // self._grid_columns - 2, tile_rows)
                 self._questions[at].display = bool(question)
                 self._questions[at].set_content(question)
-                tile.set_class(line.why is AttentionReason.BLOCKED, "asks").set_class(
-                    shown[at] == self.selected, "here"
-                )
+                tile.set_class(line.why is AttentionReason.BLOCKED, "asks")
+                tile.set_class(shown[at] == self.selected, "here")
                 shape, part = wording.get_state_symbol_and_colour(line)
                 heading = show.fit_to_width(show.sanitize(line.label.title or line.caption), _HEADING_CELLS).rstrip()
                 name = show.make_sanitized_content(f"{shape} {heading}  ", f"b $state-{part}")
@@ -176,7 +187,8 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
                     wording.format_agent_summary(fleet, line, machine.now()), "$second"
                 )
                 if title != self._titles[at]:
-                    self._titles[at] = tile.border_title = title
+                    self._titles[at] = title
+                    tile.border_title = title
 
     on_resize = refresh_from_agent_snapshot = refresh_on_clock_tick
 
@@ -187,7 +199,8 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
         show the question at all.
         """
         machine = self.window_state.machine_state_for_entry(line)
-        fleet, now = machine.fleet, machine.now()
+        fleet = machine.fleet
+        now = machine.now()
         if line.state is not State.BLOCKED:
             return Content("")
         asked = questions.find_reported_question(line.agent, now) or questions.question_from_summary(
@@ -195,13 +208,14 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
         )
         text = rows.render_question_text(asked, width, tinted=not self.app.native_ansi_color)
         shown = text[: max(1, height * 2 // 3 - 1)]
-        hidden = show.pluralize(len(text) - len(shown), "more line") if len(text) > len(shown) else ""
+        hidden = pluralize(len(text) - len(shown), "more line") if len(text) > len(shown) else ""
         return Content("\n").join(row.content for row in (rows.render_divider_line(hidden, width, "$second"), *shown))
 
     def on_mount(self) -> None:
         """Show the tiles, and report any marked agents that did not get one."""
         self.refresh_on_clock_tick()
-        if names := self.window_state.format_agent_names(self.window_state.marked.difference(self.shown)):
+        names = self.window_state.format_agent_names(self.window_state.marked.difference(self.shown))
+        if names:
             self.call_later(self.window_state.show_success, f"No room or no terminal here for {names}")
 
     def explain_why_action_unavailable(self, name: str) -> str:

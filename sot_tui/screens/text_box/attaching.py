@@ -1,4 +1,4 @@
-"""Copies dropped files on the dashboard's machine, and uploads them to the agent's."""
+"""Recognises files that are dropped into a text box, and uploads attachments to the agent's machine."""
 
 from __future__ import annotations
 
@@ -14,7 +14,8 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import CheckAttachments, EngineClient, PromptTarget, UploadAttachment
 
-_DROP_CHARS = 8192
+_MAX_DROP_CHARS = 8192
+"""A longer paste is treated as text."""
 
 
 def open_local_store() -> AttachmentStore:
@@ -22,18 +23,22 @@ def open_local_store() -> AttachmentStore:
 
 
 def parse_dropped_paths(pasted: str) -> list[str]:
-    """Return the absolute paths that a paste consists of, or none if it holds anything else. Blocks.
+    """Return the absolute paths that a paste consists of, or none if it holds anything else.
 
-    Terminals paste a dropped file bare, quoted, with backslashes or as a URL.
+    Terminals paste a dropped file bare, quoted, with backslashes or as a URL. This blocks on the disk.
     """
     text = pasted.strip()
-    if len(text) > _DROP_CHARS or "\0" in unquote(text):
+    if len(text) > _MAX_DROP_CHARS:
         return []
-    if os.path.isabs(whole := _to_path(text)) and os.path.lexists(whole):
-        return [whole]
+    if "\0" in unquote(text):  # no path contains NUL, which a URL can spell as %00
+        return []
+    # A bare path may contain spaces, so the whole text is tried before it is split.
+    single_path = _to_path(text)
+    if os.path.isabs(single_path) and os.path.lexists(single_path):
+        return [single_path]
     try:
         paths = [_to_path(word) for word in shlex.split(text)]
-    except ValueError:
+    except ValueError:  # an unbalanced quote, as in ordinary text
         return []
     return paths if all(map(os.path.isabs, paths)) else []
 
@@ -51,19 +56,24 @@ class Destination(NamedTuple):
     target: PromptTarget
 
     async def fetch_warning(self, text: str) -> str:
-        """Return what this agent would not get as an attachment, or ""."""
+        """Return a warning about the files in `text` that cannot be attached for this agent, or ""."""
         report = await self.client.run_command(CheckAttachments(self.target, text))
         return report.sentence if report.good else f"Files cannot be attached: {report.sentence}"
 
     async def upload(self, text: str) -> bool:
-        """Give the engine the copies that it lacks, and return whether to ask it to attach. Raises RefusedError."""
+        """Upload the attachments that the agent's machine lacks. Raises RefusedError if one cannot be sent.
+
+        Return whether the prompt is to be sent with attaching turned on.
+        """
         if not syntax.find_references(text):
             return False
         report = await self.client.run_command(CheckAttachments(self.target, text))
+        # An older engine fails this check. An attachment is then an error, but an @mention can still go as plain text.
         if not report.good and syntax.list_attachments(text):
             raise RefusedError(report.sentence)
-        for part in await asyncio.to_thread(open_local_store().split_for_upload, text, report.missing):
+        parts = await asyncio.to_thread(open_local_store().split_for_upload, text, report.missing)
+        for part in parts:
             outcome = await self.client.run_command(UploadAttachment(part))
             if not outcome.good:
                 raise RefusedError(outcome.sentence)
-        return report.good  # an older engine still takes a mention as a word
+        return report.good

@@ -14,7 +14,7 @@ from textual.widgets import TextArea
 
 from sot_tui.engine.client import CompleteWord, Completion, Completions
 from sot_tui.screens import actions, show
-from sot_tui.screens.internals.terminal_driver import get_original_key_press
+from sot_tui.screens.internals.key_parser import get_original_key_press
 from sot_tui.screens.messages import editor
 from sot_tui.screens.text_box import recall
 from sot_tui.screens.text_box.sanitized import SanitizedTextArea
@@ -28,14 +28,19 @@ if TYPE_CHECKING:
     from sot_tui.screens.text_box.attaching import Destination
     from sot_tui.screens.window_state import WindowState
 
-_ROWS, _MAX_CELLS, _BORDER = 6, 72, 2
-TYPING_SECS, ISSUE_SECS = 0.04, 0.4
+_ROWS = 6
+_MAX_CELLS = 72
+_BORDER = 2
+TYPING_SECS = 0.04
+ISSUE_SECS = 0.4
 """The pause in typing after which a word is looked up. An issue costs a request to GitHub."""
 ACCEPT_SECS = 3.0
 """How long Tab waits for completions that are on their way."""
 
 _WORD = re.compile(r'(?<!\S)(?:@"[^"]*|@[^\s"]*|#[0-9]{1,9})\Z')
+"""A file mention or an issue number that ends at the cursor, such as `@src/ap` or `#12`."""
 _COMMAND = re.compile(r"/[\w:-]*")
+"""A slash command that may be partly typed, such as `/comp`."""
 _WORD_CHARS = 300
 _OWN_ACTIONS = frozenset({"new_line", "complete", "suggestion_up", "suggestion_down", "paste_image"})
 
@@ -53,8 +58,11 @@ class CompletionMenu(show.SanitizedTextWidget):
 
     def __init__(self, field: TextArea, accept: Callable[[], object]) -> None:
         super().__init__()
-        self._field, self._accept = field, accept
-        self._completions, self._index, self._top = Completions(), 0, 0
+        self._field = field
+        self._accept = accept
+        self._completions = Completions()
+        self._index = 0
+        self._top = 0
         self.was_browsed = False
         """The user has moved the selection."""
 
@@ -63,7 +71,10 @@ class CompletionMenu(show.SanitizedTextWidget):
         return self._completions.items[self._index] if self._completions.items else None
 
     def offer(self, completions: Completions, hint: str = "") -> None:
-        self._completions, self._index, self._top, self.was_browsed = completions, 0, 0, False
+        self._completions = completions
+        self._index = 0
+        self._top = 0
+        self.was_browsed = False
         self.display = bool(completions.items or completions.fault)
         self.border_subtitle = show.make_sanitized_content(hint if completions.items else "")
         self.redraw()
@@ -73,33 +84,41 @@ class CompletionMenu(show.SanitizedTextWidget):
             self.offer(Completions())
 
     def move(self, step: int) -> None:
-        self._index, self.was_browsed = (self._index + step) % len(self._completions.items), True
+        self._index = (self._index + step) % len(self._completions.items)
+        self.was_browsed = True
         self.redraw()
 
     def redraw(self) -> None:
         """Draw the list below the cursor's line, or above it if it does not fit there."""
         if self._completions == Completions():
             return
-        items, field = self._completions.items, self._field
-        line, width = field.cursor_screen_offset.y, min(field.region.width, _MAX_CELLS)
+        items = self._completions.items
+        field = self._field
+        line = field.cursor_screen_offset.y
+        width = min(field.region.width, _MAX_CELLS)
         below = field.screen.size.height - line - 1
         count = max(1, min(_ROWS, len(items), max(line, below) - _BORDER))
+        # Scroll just far enough to show the selected item.
         self._top = min(max(self._top, self._index - count + 1), self._index)
-        cells, height = width - _BORDER, count + _BORDER
+        cells = width - _BORDER
+        height = count + _BORDER
         rows = [self._paint(index, cells) for index in range(len(items))[self._top : self._top + count]]
         fault = show.fit_to_width(f" {show.sanitize(self._completions.fault)}", cells)
         self.set_content(Content("\n").join(rows) if rows else Content.styled(fault, "$second"))
-        self.styles.width, self.styles.height = width, height
+        self.styles.width = width
+        self.styles.height = height
         if below > min(line, _ROWS + _BORDER):
             top = line + 1
         else:
+            # Put the list above the whole field if it fits there and stays near the cursor, so that it hides no text.
             covers_no_text = field.region.y >= height and line - field.region.y <= _ROWS
             top = max(0, (field.region.y if covers_no_text else line) - height)
         self.absolute_offset = Offset(field.region.x, top)
         self.refresh(layout=True)
 
     def _paint(self, index: int, cells: int) -> Content:
-        item, is_selected = self._completions.items[index], index == self._index
+        item = self._completions.items[index]
+        is_selected = index == self._index
         label = show.sanitize(item.label or item.text)
         if len(label) > cells - 2:  # a path's end tells the most
             label = "…" + label[3 - cells :]
@@ -109,7 +128,8 @@ class CompletionMenu(show.SanitizedTextWidget):
 
     def on_click(self, event: Click) -> None:
         event.stop()
-        if self._completions.items and (offset := event.get_content_offset(self)) is not None:
+        offset = event.get_content_offset(self)
+        if self._completions.items and offset is not None:
             self._index = self._top + offset.y
             self._accept()
 
@@ -141,13 +161,17 @@ class TextBox(SanitizedTextArea):
         id: str,  # noqa: A002  (Textual's own name)
     ) -> None:
         super().__init__(text, id=id, highlight_cursor_line=where not in actions.TYPING)
-        self._where, self.list_destinations = where, destinations
+        self._where = where
+        self.list_destinations = destinations
         self._actions = {key: action.name for action in actions.actions_for_context(where) for key in action.keys}
         self.menu = CompletionMenu(self, self._accept_completion)
-        self._word, self._lookup_done = "", asyncio.Event()
+        self._word = ""
         """The word that the menu is for."""
+        self._lookup_done = asyncio.Event()
         self._recent: list[str] = []
+        """An empty text, followed by the earlier prompts, newest first."""
         self._recalled = 0
+        """The index in `_recent` of the text that is shown."""
 
     def set_text(self, text: str) -> None:
         """Replace the text and put the cursor at its end, without offering to complete its last word."""
@@ -158,9 +182,11 @@ class TextBox(SanitizedTextArea):
 
     async def on_key(self, event: Key) -> None:
         key = get_original_key_press(event)  # Textual reports Alt+Enter as Enter
-        action = "new_line" if key and key.name == "enter" and (key.alt or key.shift) else self._actions.get(event.key)
+        is_modified_enter = key and key.name == "enter" and (key.alt or key.shift)
+        action = "new_line" if is_modified_enter else self._actions.get(event.key)
         if event.key == "enter" and action != "new_line" and self.menu.was_browsed:
             action = "complete"  # otherwise Enter keeps its meaning, whether or not a list has just appeared
+        # The key is not one of the box's own. Returning leaves it to the text area and the dialog's bindings.
         if not (action and await self.run_own_action(action)):
             if self._where not in actions.TYPING or action in {"suggestion_up", "suggestion_down"}:
                 return
@@ -195,6 +221,7 @@ class TextBox(SanitizedTextArea):
         return True
 
     def _leave_or_keep_focus(self) -> bool:
+        """Handle a Tab that completed nothing. Return whether the key is used up, or goes on to the dialog."""
         if self.next_field:
             self.screen.set_focus(self.next_field)
         return self._where in actions.TYPING
@@ -215,12 +242,14 @@ class TextBox(SanitizedTextArea):
     async def _recall(self, step: int) -> bool:
         """Show an older or newer prompt. Text that the user has written or changed is never replaced."""
         if not self.text:
-            self._recent, self._recalled = ["", *map(show.sanitize_for_editing, await recall.load_recent_prompts())], 0
+            self._recent = ["", *map(show.sanitize_for_editing, await recall.load_recent_prompts())]
+            self._recalled = 0
         elif not (self._recalled and self.text == self._recent[self._recalled] and self.cursor_at_end_of_text):
             return False
         index = min(max(self._recalled + step, 0), len(self._recent) - 1)
         self.set_text(self._recent[index])
-        self._recent[index], self._recalled = self.text, index
+        self._recent[index] = self.text
+        self._recalled = index
         return True
 
     # -- completion ----------------------------------------------------------------------------------------------------
@@ -239,7 +268,8 @@ class TextBox(SanitizedTextArea):
 
     @on(TextArea.Changed)
     def _follow_typing(self) -> None:
-        if (word := self.word_at_cursor) == self._word:
+        word = self.word_at_cursor
+        if word == self._word:
             return
         if word and self.has_focus:
             self._start_lookup(word)
@@ -266,16 +296,25 @@ class TextBox(SanitizedTextArea):
         self.menu.close()
 
     def _start_lookup(self, word: str) -> None:
-        self._word, self._lookup_done, self.menu.was_browsed = word, asyncio.Event(), False
+        self._word = word
+        self._lookup_done = asyncio.Event()
+        self.menu.was_browsed = False
         self._look_up(word, self._lookup_done)
 
     @work(group="completion", exclusive=True, exit_on_error=False)
     async def _look_up(self, word: str, done: asyncio.Event) -> None:
-        """Fill the menu, unless `done` is set meanwhile."""
-        is_issue, completions = word.startswith("#"), Completions()
+        """Wait for a pause in typing, ask the engine for completions, and fill the menu.
+
+        `done` is set when the lookup ends, which Tab waits for. Closing the menu sets it early, and the result is then
+        dropped.
+        """
+        is_issue = word.startswith("#")
+        completions = Completions()
         try:
             await asyncio.sleep(ISSUE_SECS if is_issue else TYPING_SECS)
-            for client, target in () if done.is_set() else self.list_destinations()[:1]:
+            destinations = () if done.is_set() else self.list_destinations()
+            if destinations:
+                client, target = destinations[0]
                 completions = await client.run_command(CompleteWord(target, word))
             if not done.is_set():
                 if self.menu.parent is None:

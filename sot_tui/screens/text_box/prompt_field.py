@@ -27,7 +27,7 @@ class PromptField(TextBox):
 
     TAKES_COMMANDS = True
     warning = ""
-    """What the agent would not get as an attachment."""
+    """A sentence about the references in the text that the agent would not get as attachments; "" if none."""
     _checked: frozenset[object] = frozenset()
 
     class WarningChanged(Message):
@@ -41,7 +41,7 @@ class PromptField(TextBox):
             self.error = error
 
     def set_text(self, text: str) -> None:
-        self._checked = frozenset()  # it may be for another agent
+        self._checked = frozenset()  # the new text may be for another agent
         self._set_warning("")
         super().set_text(text)
 
@@ -56,7 +56,8 @@ class PromptField(TextBox):
         """Delete a whole attachment, or else a character."""
         row, column = self.cursor_location
         tags = ATTACHMENT_TAG.finditer(self.document.get_line(row))
-        if self.selection.is_empty and (tag := next((tag for tag in tags if tag.end() == column), None)):
+        tag = next((tag for tag in tags if tag.end() == column), None)
+        if tag and self.selection.is_empty:
             self.type_text("", replacing=len(tag[0]))
         else:
             super().action_delete_left()
@@ -72,11 +73,12 @@ class PromptField(TextBox):
             tags = []
             self.post_message(self.Attached(f"Not attached: {refused.message}"))
         if tags:
-            self._insert_tags(tags, replacing=int(after_at))
+            self._insert_tags(tags, replacing=1 if after_at else 0)
         else:
             await super().paste(text)
 
     async def run_own_action(self, action: str) -> bool:
+        """Handle `paste_image`: attach the clipboard's image, or else paste the text copied in the dashboard."""
         if action != "paste_image":
             return await super().run_own_action(action)
         try:
@@ -110,7 +112,10 @@ class PromptField(TextBox):
         return self.warning in {"", shown}
 
     async def upload(self) -> bool:
-        """Get a task's attachments to its machine, and return whether to go on. The reason not to is posted."""
+        """Send a task's attachments to its machine, and return whether the task may start.
+
+        It may not if a new warning has appeared or the upload failed. A failure is posted as `Attached`.
+        """
         if not self.has_references:
             return True
         try:
@@ -125,7 +130,10 @@ class PromptField(TextBox):
 
     @on(TextArea.Changed)
     def _check_finished_references(self) -> None:
-        if not self.word_at_cursor and (references := syntax.find_references(self.text)) != self._checked:
+        if self.word_at_cursor:  # a reference may still be half typed
+            return
+        references = syntax.find_references(self.text)
+        if references != self._checked:
             self._checked = references
             self.refresh_warning()
 
@@ -137,7 +145,7 @@ class PromptField(TextBox):
         destinations = self.list_destinations() if self.has_references else ()
         warnings = await asyncio.gather(*(destination.fetch_warning(self.text) for destination in destinations))
         warning = ". ".join(filter(None, dict.fromkeys(warnings)))
-        self._set_warning(warning and f"{warning}.")
+        self._set_warning(f"{warning}." if warning else "")
 
     def _set_warning(self, warning: str) -> None:
         if warning != self.warning:
@@ -146,6 +154,7 @@ class PromptField(TextBox):
 
 
 def _copy_dropped_files(pasted: str, *, any_file: bool) -> list[str]:
+    """Store the files whose paths were pasted, and return their tags. Empty if the paste should stay text."""
     paths = parse_dropped_paths(pasted)
     if any(map(os.path.isdir, paths)) or not (any_file or all(path.lower().endswith(IMAGE_SUFFIXES) for path in paths)):
         return []

@@ -14,10 +14,11 @@ RECALL_LIMIT = 100
 _TOTAL_CHARS = 500_000
 _PARSE = stored_as(tuple[str, ...], "prompts")
 _being_saved: list[str] = []
+"""Prompts that were sent but are not in the file yet, so that they can be recalled at once."""
 
 
 async def load_recent_prompts() -> tuple[str, ...]:
-    """Return them newest first."""
+    """Return the prompts that were sent recently, newest first."""
     newest = _being_saved[::-1]
     return tuple(dict.fromkeys((*newest, *await asyncio.to_thread(_read, _open_file()))))
 

@@ -29,6 +29,7 @@ class SanitizedTextArea(TextArea):
         await self.paste(event.text)
 
     async def paste(self, text: str) -> None:
+        # Some terminals paste line breaks as carriage returns.
         clean = sanitize_lines(text.replace("\r", "\n") if "\n" not in text else text, PASTE_LIMIT)
         await paste_text(self, clean[:PASTE_LIMIT])
         if max(len(clean), len(text)) > PASTE_LIMIT:

@@ -54,7 +54,10 @@ class FilterLine(Horizontal):
         yield show.ClickableText(self.clear, id="filter-count")
 
     def _clear_filter_or_focus_list(self, key: str) -> bool:
-        (self.clear if key == "escape" else self.focus_list)()
+        if key == "escape":
+            self.clear()
+        else:
+            self.focus_list()
         return True
 
     def toggle_filter_text(self, text: str) -> None:

@@ -13,8 +13,8 @@ from time import monotonic
 from typing import TYPE_CHECKING, ClassVar, overload
 
 from rich.segment import Segment
-from rich.style import Style, Style as RichStyle
-from textual.geometry import Size
+from rich.style import Style
+from textual.geometry import Region, Size
 from textual.message import Message
 from textual.scroll_view import ScrollView
 from textual.strip import Strip
@@ -105,6 +105,8 @@ class _LinePositionsSnapshot(NamedTuple):
 
 
 class _LineSpansAndStyle(NamedTuple):
+    """Everything that decides how a line looks. `base` is the cursor's or the hover's component class, or ""."""
+
     spans: tuple[StyledTextSpan, ...]
     base: str
     width: int
@@ -255,11 +257,16 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
 
     def repaint(self) -> None:
         """Repaint the visible lines whose content has changed."""
-        top, (width, height) = self.scroll_offset.y, self.size
+        top = self.scroll_offset.y
+        width, height = self.size
+        full_width = max(self.virtual_size.width, width)
+        changed = []
         for y in range(top, top + height):
             if y not in self._painted or self._painted[y] != self._build_spans_and_style_for_line(y, width):
                 self._painted.pop(y, None)  # recomputed when the line is painted
-                self.refresh_line(y)
+                changed.append(Region(0, y - top, full_width, 1))
+        if changed:
+            self.refresh(*changed)  # in one call, because each one measures the widget again
 
     def render_line(self, y: int) -> Strip:
         line = y + self.scroll_offset.y
@@ -315,8 +322,8 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
     def _combine_line_and_span_styles(self, base: str, part: str) -> Style:
         if base and self.get_component_styles(base).text_style.reverse:
             # With reversed terminal colours, a span's own colour would become its background, so drop it.
-            bold = part and self.get_component_styles(f"lines--{part}").text_style.bold
-            return self.get_visual_style(base).rich_style + RichStyle(reverse=True, bold=bool(bold))
+            is_bold = bool(part and self.get_component_styles(f"lines--{part}").text_style.bold)
+            return self.get_visual_style(base).rich_style + Style(reverse=True, bold=is_bold)
         # Resolve both as one visual style, so that a translucent colour blends with the line's background.
         names = [base] if base else []
         if part:
@@ -333,7 +340,9 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
     def _scroll_to_selection(self) -> None:
         if self._selected is None or not self.size.height:
             return
-        line, top, height = self._index_by_key[self._selected], self.scroll_offset.y, self.size.height
+        line = self._index_by_key[self._selected]
+        top = self.scroll_offset.y
+        height = self.size.height
         # Force the scroll: a list that has just grown has no scrollbar yet.
         if line < top:
             self.scroll_to(y=line, animate=False, immediate=True, force=True)
@@ -377,16 +386,16 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
 
     def _remember_previous_line_positions(self, old_layout: _LinePositionsSnapshot) -> None:
         """Remember briefly which line was on which row, to detect clicks aimed at a line that has just moved."""
-        layout = self._layout_snapshot = self._snapshot_line_positions()
-        if old_layout.keys and old_layout != layout:
+        self._layout_snapshot = self._snapshot_line_positions()
+        if old_layout.keys and old_layout != self._layout_snapshot:
             now = monotonic()
-            self._recent_layouts = [entry for entry in self._recent_layouts if now - entry[0] < CLICK_GRACE_SECS] + [
-                (now, old_layout)
-            ]
+            self._recent_layouts = [entry for entry in self._recent_layouts if now - entry[0] < CLICK_GRACE_SECS]
+            self._recent_layouts.append((now, old_layout))
 
     def _has_row_changed_recently(self, y: int, key: str) -> bool:
         """Return whether a different line was on this row within the last `CLICK_GRACE_SECS`."""
-        row, now = self.region.y + y, monotonic()
+        row = self.region.y + y
+        now = monotonic()
         return any(
             now - until < CLICK_GRACE_SECS and layout.line_key_at(row) not in {key, None}
             for until, layout in self._recent_layouts

@@ -55,7 +55,8 @@ class RadioGroup(show.SanitizedTextWidget, can_focus=True):
         self.selected_key = chosen
         """The key of the selected option."""
         self._is_provisional = False
-        self._changed, self._leave = changed, leave
+        self._changed = changed
+        self._leave = leave
 
     def on_mount(self) -> None:
         self._draw_options()
@@ -67,7 +68,8 @@ class RadioGroup(show.SanitizedTextWidget, can_focus=True):
 
         With `is_provisional`, the choice may still change, so its radio button is drawn empty.
         """
-        self.selected_key, self._is_provisional = key, is_provisional
+        self.selected_key = key
+        self._is_provisional = is_provisional
         self._draw_options()
 
     def add_options(self, options: Iterable[RadioOption]) -> None:
@@ -87,12 +89,8 @@ class RadioGroup(show.SanitizedTextWidget, can_focus=True):
             self._leave()
         elif event.key in _STEPS:
             keys = [option.key for option in self.options]
-            self._select_option(
-                keys[
-                    ((keys.index(self.selected_key) if self.selected_key in keys else -1) + _STEPS[event.key])
-                    % len(keys)
-                ]
-            )
+            index = keys.index(self.selected_key) if self.selected_key in keys else -1
+            self._select_option(keys[(index + _STEPS[event.key]) % len(keys)])
         else:
             return
         event.stop()

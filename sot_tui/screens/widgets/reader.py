@@ -55,7 +55,9 @@ class TextViewer(ScrollKeysMixin, ScrollView, can_focus=True):
     def show_text(self, text: str, *, note: str = "", words: tuple[str, ...] = ()) -> None:
         """Show untrusted text from the top, with an optional note below it and search terms highlighted."""
         if (text, note, words) != (self._text, self._note, self._search_terms):
-            self._text, self._note, self._search_terms = text, note, tuple(word.lower() for word in words if word)
+            self._text = text
+            self._note = note
+            self._search_terms = tuple(word.lower() for word in words if word)
             self.scroll_to(y=0, animate=False, immediate=True)
             self._start_wrapping()
 
@@ -94,25 +96,27 @@ class TextViewer(ScrollKeysMixin, ScrollView, can_focus=True):
     # -- painting ----------------------------------------------------------------------------------------------------
 
     def render_line(self, y: int) -> Strip:
-        width, index = self.line_width_in_cells, y + self.scroll_offset.y
+        width = self.line_width_in_cells
+        index = y + self.scroll_offset.y
         if index >= len(self._lines):
             return Strip.blank(width, self.rich_style)
         line, part = self._lines[index]
         base = self._get_component_rich_style(part) if part else self.rich_style
-        strip = Strip(self._highlight_line(line, base, index), show.cell_width(line)).adjust_cell_length(
-            width, self.rich_style
-        )
-        return strip.apply_offsets(0, index)
+        strip = Strip(self._highlight_line(line, base, index), show.cell_width(line))
+        return strip.adjust_cell_length(width, self.rich_style).apply_offsets(0, index)
 
     def _highlight_line(self, line: str, base: Style, index: int) -> list[Segment]:
         """Split a line into segments, highlighting the mouse selection or, without one, the search matches."""
         selection = self.text_selection
         span = selection.get_span(index) if selection is not None else None
         if span is not None:
-            start, end = span[0], len(line) if span[1] == -1 else span[1]
-            spans, style = [(start, end)], base + self._get_component_rich_style("selected")
+            start = span[0]
+            end = len(line) if span[1] == -1 else span[1]
+            spans = [(start, end)]
+            style = base + self._get_component_rich_style("selected")
         else:
-            spans, style = _find_match_spans(line, self._search_terms), base + self._get_component_rich_style("hit")
+            spans = _find_match_spans(line, self._search_terms)
+            style = base + self._get_component_rich_style("hit")
         pieces: list[Segment] = []
         done = 0
         for start, end in spans:
@@ -161,7 +165,8 @@ def _wrap_in_chunks(text: str, note: str, width: int) -> Iterator[list[tuple[str
             chars += len(piece)
             if chars > CHUNK_CHARS:
                 yield chunk
-                chunk, chars = [], 0
+                chunk = []
+                chars = 0
     if note:
         chunk += [("", ""), *((line, "note") for line in show.wrap_text(show.sanitize(note), width))]
     yield chunk
@@ -170,6 +175,7 @@ def _wrap_in_chunks(text: str, note: str, width: int) -> Iterator[list[tuple[str
 def _find_match_spans(line: str, words: tuple[str, ...]) -> list[tuple[int, int]]:
     """Return the non-overlapping spans where the search terms occur in a line, from left to right."""
     lowered = line.lower()
+    # Lowering some characters changes their length, and then the positions would not fit the line.
     if not words or len(lowered) != len(line):
         return []
     matches: list[tuple[int, int]] = []
@@ -179,7 +185,9 @@ def _find_match_spans(line: str, words: tuple[str, ...]) -> list[tuple[int, int]
             matches.append((at, at + len(word)))
             at = lowered.find(word, at + len(word))
     spans: list[tuple[int, int]] = []
+    previous_end = 0
     for start, end in sorted(matches):
-        if not spans or start >= spans[-1][1]:
+        if not spans or start >= previous_end:
             spans.append((start, end))
+            previous_end = end
     return spans

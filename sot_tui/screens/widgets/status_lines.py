@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from itertools import accumulate
 from typing import TYPE_CHECKING, NamedTuple
 
 from textual.content import Content
 from textual.screen import Screen
 
-from sot_tui.fleet.values import EngineRole
 from sot_tui.keys.everyday import KEY_LINE_ORDER
 from sot_tui.screens import actions, show
 
@@ -68,7 +66,8 @@ class StuckLockBanner(show.SanitizedTextWidget):
 
     def update_text(self) -> None:
         """Show the banner if the lock is stuck or was just cleared; otherwise hide it."""
-        lock, cleared = self._window_state.fleet.lock, self._window_state.fleet.lock_cleared
+        lock = self._window_state.fleet.lock
+        cleared = self._window_state.fleet.lock_cleared
         self.display = lock.is_stuck or (
             cleared is not None and 0 <= self._window_state.now() - cleared.at < LOCK_CLEARED_NOTICE_SECS
         )
@@ -93,13 +92,19 @@ class StuckLockBanner(show.SanitizedTextWidget):
         If even the short text is too wide, the machine name in it is truncated, so that the key hint stays visible.
         """
         fleet = self._window_state.fleet
-        lock, host = fleet.lock, show.sanitize(fleet.lock.holder.partition(" pid ")[0])
+        lock = fleet.lock
+        host = show.sanitize(fleet.lock.holder.partition(" pid ")[0])
         key = show.fill_markup_template(
             "[b]$key[/] $does",
             key=actions.key_label_for("clear_lock"),
-            does="clears it" if lock.dead and fleet.stance is EngineRole.HOST else "details",
+            does="clears it" if lock.dead and fleet.is_host else "details",
         )
-        lock_description = "a dead process's lock" if lock.dead else f"a lock held on {host}" if host else "a lock"
+        if lock.dead:
+            lock_description = "a dead process's lock"
+        elif host:
+            lock_description = f"a lock held on {host}"
+        else:
+            lock_description = "a lock"
         short = "Lock delays updates" if lock.dead or not host else f"Locked on {host}"
         end = Content(". Nothing lost. ") + key
         return (
@@ -133,20 +138,24 @@ class KeyHintLine(show.ClickableButtonLine):
 
     def on_resize(self) -> None:
         # Fall back to the window's width before the first layout, so that the first frame has key hints.
-        width = self.content_size.width or (self.app.size.width - self.gutter.width) * isinstance(self.parent, Screen)
+        width = self.content_size.width
+        if not width and isinstance(self.parent, Screen):
+            width = self.app.size.width - self.gutter.width
         room = width + _GAP  # the last hint needs no gap after it
         hints = [
             _KeyHint(action, format_key_hint(key, action.label))
             for action in self._shown
             if (key := actions.format_primary_key(action))
         ]
-        parts = _keep_hint_groups_that_fit(
-            self._lead, room - sum(hint.width_with_gap for hint in hints if hint.action.name == "help")
-        )
+        help_width = sum(hint.width_with_gap for hint in hints if hint.action.name == "help")
+        parts = _keep_hint_groups_that_fit(self._lead, room - help_width)
         chosen = _choose_hints_that_fit(hints, room - sum(text.cell_length for text, _ in parts))
         for hint in sorted(chosen, key=_rank_in_order_of_day):
             parts += [(hint.text, actions.to_namespaced_action_string(hint.action)), GAP]
-        self.set_buttons([*parts[:-1], (parts[-1][0].rstrip(), parts[-1][1])] if parts else [])
+        if parts:
+            last_text, last_action = parts[-1]
+            parts[-1] = (last_text.rstrip(), last_action)
+        self.set_buttons(parts)
 
     on_mount = on_resize
 
@@ -161,6 +170,7 @@ class _KeyHint(NamedTuple):
 
 
 def _rank_in_order_of_day(hint: _KeyHint) -> int:
+    """Return a hint's position in `KEY_LINE_ORDER`. Hints that are not in it, or not of the list, come last."""
     is_ranked = hint.action.where is actions.KeyContext.AGENTS and hint.action.name in KEY_LINE_ORDER
     return KEY_LINE_ORDER.index(hint.action.name) if is_ranked else len(KEY_LINE_ORDER)
 
@@ -171,11 +181,13 @@ def _keep_hint_groups_that_fit(lead: list[tuple[Content, str]], room: int) -> li
     `lead` holds (text, action) pairs: some keys, then their label, which has no action. The result always ends with a
     label, so that no key is shown without one.
     """
-    ends = accumulate(text.cell_length for text, _ in lead)
-    cuts = (
-        count for count, (end, (_, action)) in enumerate(zip(ends, lead, strict=True), 1) if end <= room and not action
-    )
-    return lead[: max(cuts, default=0)]
+    width = 0
+    kept = 0
+    for count, (text, action) in enumerate(lead, 1):
+        width += text.cell_length
+        if width <= room and not action:
+            kept = count
+    return lead[:kept]
 
 
 def _choose_hints_that_fit(hints: list[_KeyHint], room: int) -> list[_KeyHint]:

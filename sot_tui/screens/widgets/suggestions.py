@@ -27,9 +27,12 @@ class Autocomplete:
         `on_accept` takes the accepted suggestion and returns the input's new value. `container` is a widget around the
         list, which is shown and hidden with it.
         """
-        self._field, self._lines, self._accept_callback = field, lines, on_accept
+        self._field = field
+        self._lines = lines
+        self._accept_callback = on_accept
         self._container = container or lines
-        self.select_previous, self.select_next = lines.action_up, lines.action_down
+        self.select_previous = lines.action_up
+        self.select_next = lines.action_down
         lines.can_focus = False
         self._container.display = False
 

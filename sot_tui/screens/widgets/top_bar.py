@@ -2,27 +2,33 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from itertools import takewhile
-from operator import attrgetter
 from typing import TYPE_CHECKING
 
 from textual.content import Content
 
-from sot_tui.base.git.check import CheckState
+from sot_tui.base.plurals import pluralize
 from sot_tui.fleet import overview, usage
+from sot_tui.fleet.identity_cache import cache_last_result
+from sot_tui.fleet.lifecycle.phases import Cause
+from sot_tui.fleet.overview import AgentListSection
 from sot_tui.fleet.status.attention import AttentionReason
-from sot_tui.fleet.values import EngineRole, RegistryReadStatus
+from sot_tui.fleet.values import Fleet, RegistryReadStatus
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
+from sot_tui.screens.changes.status_text import find_git_status, would_merge_only_commit
 from sot_tui.screens.machines import outage
 from sot_tui.screens.terminal import reserved_keys
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
 
+    from sot_tui.screens.messages.drafts import Draft
     from sot_tui.screens.window_state import WindowState
 
+_PART_MARGIN = 3
+"""The cells that each part takes besides its text: a space on each side, and the gap to the next."""
 _NARROW_BELOW = 60
 _NEED_WORDS = {
     AttentionReason.BLOCKED: "ask",
@@ -31,42 +37,97 @@ _NEED_WORDS = {
     AttentionReason.DEAF: "offline",
 }
 """Every other need counts as "stopped"."""
-_CHECK_WORDS = {CheckState.PASSED: "to review", CheckState.FAILED: "failed", CheckState.BASE_FAILS: "on a failing base"}
+_CAUSE_WORDS = {
+    Cause.QUESTION: "ask",
+    Cause.LOST_TESTS: "unfinished",
+    Cause.HANGING_COMMAND: "unfinished",
+    Cause.CHECK_FAILED: "failed",
+    Cause.BASE_FAILS: "on a failing base",
+    Cause.DID_NOT_LAND: "not merged",
+}
+"""The words for finished tasks whose cause says more than "finished" does."""
 
 
 def _name_need(entry: overview.AgentListEntry) -> str:
     word = _NEED_WORDS.get(entry.why, "stopped") if entry.why else ""
-    check = entry.check if entry.why is AttentionReason.DONE else None
-    if check and check.held:
-        return "ask" if check.turn_end.asks else "unfinished"
-    return _CHECK_WORDS.get(check.state, word) if check else word
+    return _CAUSE_WORDS.get(entry.task.cause, word) if entry.task and entry.why is AttentionReason.DONE else word
 
 
-def _format_needs(agents: overview.AgentListSnapshot, width: int) -> tuple[str, str]:
-    """Return a text such as "1 asks, 2 to review", and its style. Finished work alone is not highlighted."""
-    needs = takewhile(attrgetter("why"), agents.entries.values())  # needs sort first, by urgency
-    counts = Counter(_name_need(entry) for entry in needs if entry.why is not AttentionReason.MAIL)
+def _format_needs(needs: Sequence[overview.AgentListEntry], width: int) -> str:
+    """Return a text such as "1 asks, 2 finished"."""
+    counts = Counter(map(_name_need, needs))
     parts = ["1 asks" if (count, word) == (1, "ask") else f"{count} {word}" for word, count in counts.items()]
-    if parts[1:] and len(", ".join(parts)) > width:
+    if len(parts) > 1 and len(", ".join(parts)) > width:
         parts[1:] = [f"{sum(list(counts.values())[1:])} more"]
-    return ", ".join(parts), "b $state-blocked" if set(counts) <= {
-        "finished",
-        "to review",
-    } else "b reverse $state-blocked"
+    return ", ".join(parts)
+
+
+def _format_counts(agents: overview.AgentListSnapshot, width: int) -> list[tuple[str, str, str]]:
+    """Return the text, style and click action of the count of each section in which it is the user's move."""
+    sections = defaultdict(list)
+    for entry in takewhile(lambda entry: entry.sort_key.section <= AgentListSection.ACCEPTED, agents.entries.values()):
+        if entry.why is not AttentionReason.MAIL:
+            sections[entry.sort_key.section].append(entry)
+    needs = sections.pop(AgentListSection.NEEDS, [])
+    counts = []
+    if needs:
+        # Beside other sections' counts, the needs are one number too. Alone, they are counted by kind.
+        text = overview.format_waiting_agent_count(len(needs)) if sections else _format_needs(needs, width)
+        is_only_finished_work = all(_name_need(entry) == "finished" for entry in needs)
+        style = "b $state-blocked" if is_only_finished_work else "b reverse $state-blocked"
+        counts.append((text, style, "app.show('needs')"))
+    for section, entries in sections.items():
+        style = "b $state-blocked" if any(entry.why for entry in entries) else "b"
+        counts.append((f"{len(entries)} {section.label}", style, f"app.show('{section.name.lower()}')"))
+    return counts
+
+
+@cache_last_result
+def _list_lines_of_only_project(agents: overview.AgentListSnapshot) -> list[overview.AgentListEntry]:
+    """Return the lines that build on no other task, or none if the list has several projects."""
+    lines = [line for line in agents.entries.values() if not line.agent.is_user]
+    if any(line.project != lines[0].project for line in lines):
+        return []
+    return [line for line in lines if not (line.follows or line.agent.planned)]
+
+
+def _name_project_and_branch(window_state: WindowState) -> str:
+    """Return a text such as "shop · main". It is empty for several projects, or if git is not known there."""
+    lines = _list_lines_of_only_project(window_state.all_agents)
+    if not lines:
+        return ""
+    fleet = window_state.machine_state_for_entry(lines[0]).fleet
+    branches = set()
+    for line in lines:
+        git = find_git_status(fleet, line)
+        if git:
+            branches.add(git.branch if would_merge_only_commit(git) else git.base)
+    branches.discard("")
+    if not branches:
+        return ""
+    name = lines[0].project.name
+    return show.sanitize(f"{name} · {branches.pop()}" if len(branches) == 1 else name)
 
 
 class TopBar(show.ClickableButtonLine):
     """The bar at the top of every screen, with counts of waiting agents, unread messages and drafts.
 
     `has_list` is a callback that returns whether the agent list has focus. The list shows the key for the next waiting
-    agent itself, so the bar then leaves that hint out.
+    agent itself, so the bar then leaves that hint out. So it does while `leads_to_every_need` is true.
     """
 
     DEFAULT_CSS = "TopBar { dock: top; height: 1; background: $panel; text-wrap: nowrap; text-overflow: clip; }"
 
-    def __init__(self, window_state: WindowState, has_list: Callable[[], bool]) -> None:
+    def __init__(
+        self,
+        window_state: WindowState,
+        has_list: Callable[[], bool],
+        leads_to_every_need: Callable[[], bool] = lambda: False,
+    ) -> None:
         super().__init__(id="top")
-        self._window_state, self._has_list = window_state, has_list
+        self._window_state = window_state
+        self._has_list = has_list
+        self._leads_to_every_need = leads_to_every_need
 
     def on_mount(self) -> None:
         self.update_text()
@@ -74,51 +135,66 @@ class TopBar(show.ClickableButtonLine):
     on_resize = on_mount
 
     def update_text(self) -> None:
+        """Rebuild the bar from its parts, each a text, a style and a click action.
+
+        Counts and problems are always included. The project's name and the plan usage appear only if there is room
+        left.
+        """
         window_state = self._window_state.local_machine_state
-        fleet, needs, unsent = window_state.fleet, window_state.all_agents.needs, window_state.drafts.list_unsent()
+        fleet = window_state.fleet
+        parts = self._list_counts_and_problems(window_state, fleet)
+        free_width = self.size.width - sum(show.cell_width(text) + _PART_MARGIN for text, _, _ in parts) - 2
+        project = _name_project_and_branch(window_state)
+        if project and show.cell_width(project) + _PART_MARGIN <= free_width // 2:
+            parts.insert(0, (project, "$second", ""))
+            free_width -= show.cell_width(project) + _PART_MARGIN
+        # Take the first wording of the usage that fits, and align it to the right.
+        choices, is_high = usage.format_top_bar_usage(fleet, window_state.now())
+        usage_text = next((text for text in map(show.sanitize, choices) if show.cell_width(text) <= free_width), "")
+        if usage_text:
+            padding = " " * (free_width - show.cell_width(usage_text))
+            parts.append((padding + usage_text, "b" if is_high else "$faint", ""))
+        self.set_buttons([(Content.styled(f" {text} ", style), action) for text, style, action in parts], gap=1)
+
+    def _list_counts_and_problems(self, window_state: WindowState, fleet: Fleet) -> list[tuple[str, str, str]]:
+        """Return the parts that the bar shows at any width."""
+        needs = window_state.all_agents.needs
+        unsent = window_state.drafts.list_unsent()
         mail = sum(machine.unopened_message_count for machine in window_state.machines.values())
-        if needs:
-            headline, style = _format_needs(window_state.all_agents, self.app.size.width // 2)
-        else:
-            headline, style = outage.format_no_waiting_agents_text(window_state), "$faint"
-        parts = [(headline, style, "app.show('needs')")]
-        is_reading_machines = window_state.is_loading_machines and not needs
+        counts = _format_counts(window_state.all_agents, self.app.size.width // 2)
+        parts = [*counts] or [(outage.format_no_waiting_agents_text(window_state), "$faint", "app.show('needs')")]
+        # The bar must not say that nobody waits while agents are still being read, or cannot be read.
+        is_reading_machines = window_state.is_loading_machines and not counts
         if fleet.registry.reading is RegistryReadStatus.NOT_YET or is_reading_machines:
             parts = [] if window_state.outage else [("Loading …", "$faint", "")]
         elif fleet.registry.reading is RegistryReadStatus.UNREADABLE:
-            parts = [*(parts if needs else []), ("Address book unreadable", "b $error", "")]
-        if problems := outage.describe_machines_with_stale_data(window_state):
+            parts = [*counts, ("Address book unreadable", "b $error", "")]
+        problems = outage.describe_machines_with_stale_data(window_state)
+        if problems:
             text = ", ".join(problems)
-            if problems[1:] and show.cell_width(text) > self.size.width // 2:
+            if len(problems) > 1 and show.cell_width(text) > self.size.width // 2:
                 text = f"{problems[0]}, and {len(problems) - 1} more"
             parts.append((show.sanitize(text), "b $error", "app.show('machines')"))
-        if needs and window_state.keys.next_need_key and not self._has_list():
-            label = "go" if self.size.width < _NARROW_BELOW else "goes there"
-            parts.append(
-                (
-                    f"{reserved_keys.format_key(window_state.keys.next_waiting_agent_keys[0])} {label}",
-                    "$state-blocked",
-                    "app.next_waiting",
-                )
-            )
+        if needs and window_state.keys.next_need_key and not (self._has_list() or self._leads_to_every_need()):
+            label = "go" if self.size.width < _NARROW_BELOW else "next agent"
+            key = reserved_keys.format_key(window_state.keys.next_waiting_agent_keys[0])
+            parts.append((f"{key} {label}", "$state-blocked", "app.next_waiting"))
         if mail:
-            parts.append((show.pluralize(mail, "message"), "b", "app.show('messages')"))
+            parts.append((pluralize(mail, "message"), "b", "app.show('messages')"))
         if unsent:
-            failed = any(draft.send_error for draft in unsent)
-            text = f"{len(unsent)} not sent" if failed else show.pluralize(len(unsent), "draft")
-            text += f" ({key_label_for('drafts')})" * (failed and self._has_list())  # elsewhere the key may be typed
-            parts.append((text, "b $error" if failed else "$second", "app.show('unsent')"))
+            parts.append(self._format_unsent(unsent))
         if window_state.machines_not_shown:
             text = f"agents on {', '.join(window_state.machines_not_shown)} not shown ({key_label_for('machines')})"
             parts.append((show.sanitize(text), "$second", "app.show('machines')"))
-        if fleet.stance is not EngineRole.HOST and not window_state.outage:
+        if not fleet.is_host and not window_state.outage:
             parts.append(("Read-only", "$second", ""))
-        free_width = self.size.width - sum(show.cell_width(text) + 3 for text, _, _ in parts) - 2
-        choices, is_high = usage.format_top_bar_usage(fleet, window_state.now())
-        if usage_text := next(
-            (text for text in map(show.sanitize, choices) if show.cell_width(text) <= free_width), ""
-        ):
-            parts.append(
-                (" " * (free_width - show.cell_width(usage_text)) + usage_text, "b" if is_high else "$faint", "")
-            )
-        self.set_buttons([(Content.styled(f" {text} ", style), action) for text, style, action in parts], gap=1)
+        return parts
+
+    def _format_unsent(self, unsent: Sequence[Draft]) -> tuple[str, str, str]:
+        """Return the text, style and click action of the count of drafts."""
+        if not any(draft.send_error for draft in unsent):
+            return pluralize(len(unsent), "draft"), "$second", "app.show('unsent')"
+        text = f"{len(unsent)} not sent"
+        if self._has_list():  # elsewhere the key may be typed as text
+            text += f" ({key_label_for('drafts')})"
+        return text, "b $error", "app.show('unsent')"

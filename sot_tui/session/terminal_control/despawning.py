@@ -48,7 +48,8 @@ def despawn_agent(
         try:
             row = _find_target_terminal(existing_rows, target)
         except TerminalRequestFailure:
-            if not (row_id := listed_row()):
+            row_id = listed_row()
+            if not row_id:
                 raise
             row = _find_target_terminal(existing_rows, row_id)
         rows.destroy_terminal(daemon, row.id)
@@ -72,10 +73,11 @@ def _find_target_terminal(existing_rows: list[DaemonTerminalInfo], target: str) 
     handle = user_input.parse_handle(target)
     matches = [row for row in existing_rows if row.handle == handle]
     if not target.startswith("@") and not matches:
-        matches = [row for row in existing_rows if row.id == target] or [
-            row for row in existing_rows if target in {row.slug, row.label}
-        ]
-    matches = matches or [row for row in existing_rows if row.handle and row.handle.lower() == handle.lower()]
+        matches = [row for row in existing_rows if row.id == target]
+        if not matches:
+            matches = [row for row in existing_rows if target in {row.slug, row.label}]
+    if not matches:
+        matches = [row for row in existing_rows if row.handle and row.handle.lower() == handle.lower()]
     if len(matches) == 1:
         return matches[0]
     if matches:

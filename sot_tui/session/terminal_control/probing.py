@@ -50,7 +50,8 @@ def run_in_probe_shell(
         rows.wait_until_terminal_ready(daemon, row, timeout)
         message = f"Probe terminal {row} (@{handle}) at {get_probe_shell_working_folder(home, handle)}."
         if line:
-            message += f" Typed; Enter: {rows.type_line_into_terminal(daemon, row, line, ORIGIN) or 'unknown'}."
+            enter_status = rows.type_line_into_terminal(daemon, row, line, ORIGIN)
+            message += f" Typed; Enter: {enter_status or 'unknown'}."
     except TerminalRequestFailure as failure:
         consequence = "what came of it is not known" if failure.outcome_unknown else "nothing was typed"
         return TerminalCommandFailure(f"FAILED: {failure.message}; {consequence}", notes)

@@ -37,7 +37,11 @@ def prepend_permission_findings(
         notifier.get_notify_socket_path(environ),
         endpoints.local_socket_path(home, environ),
     ]
-    others += [f"{table.config_folder(environ)}/{table.hooks_file}" for table in BUILT_IN.values() if table.hooks_file]
+    others += [
+        f"{definition.config_folder(environ)}/{definition.hooks_file}"
+        for definition in BUILT_IN.values()
+        if definition.hooks_file
+    ]
     folders = {
         "SOT_COMM_HOME": home.path,
         "XDG_STATE_HOME": paths.daemon_state_folder(environ),
@@ -51,7 +55,8 @@ def prepend_permission_findings(
         fact = f"{owned_by_root[0]}{more} belongs to root, probably after a command that was run with sudo"
         step = f"sudo chown -hR {os.geteuid()}:{os.getegid()} {' '.join(map(quote_for_shell, owned_by_root))}"
         return _prepend_root_cause_finding(fault("owner", fact, step), findings, owned_by_root)
-    if read_only := {name: path for name, path in folders.items() if _is_read_only(path)}:
+    read_only = {name: path for name, path in folders.items() if _is_read_only(path)}
+    if read_only:
         fact = (
             f"cannot write to {', '.join(read_only.values())}; choose a writable place and set it in your shell profile"
         )
@@ -89,9 +94,10 @@ def _find_root_owned_paths(path: str, depth: int = _DEPTH) -> Iterator[str]:
     """Yield the paths at, above or below `path` that root owns and the user cannot read."""
     existing = _nearest_existing_path(path)
     with suppress(OSError):
-        if os.lstat(existing).st_uid == 0 and os.geteuid() and not os.access(existing, os.R_OK):
+        if os.lstat(existing).st_uid == 0 and os.geteuid() != 0 and not os.access(existing, os.R_OK):
             if os.stat(os.path.dirname(existing)).st_uid == os.geteuid():
                 yield existing
+        # Only the starting path may be a symlink. One further down could lead anywhere.
         elif depth and (depth == _DEPTH or not os.path.islink(path)):
             for name in os.listdir(path):
                 yield from _find_root_owned_paths(f"{path}/{name}", depth - 1)
@@ -104,4 +110,6 @@ def _is_read_only(path: str) -> bool:
         on_read_only = bool(os.statvfs(existing).f_flag & os.ST_RDONLY)
     except OSError:
         return False  # the folder's own check reports this
-    return on_read_only or (not os.path.lexists(path) and os.path.isdir(existing) and not os.access(existing, os.W_OK))
+    if on_read_only:
+        return True
+    return not os.path.lexists(path) and os.path.isdir(existing) and not os.access(existing, os.W_OK)

@@ -35,18 +35,18 @@ _MISSING_SETTING_EFFECTS = {
 
 def check_daemon(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Check the list of machines (`hosts.toml`), the daemon, and its connections to other machines."""
-    home, host = subject.home, subject.host
+    home = subject.home
+    host = subject.host
     if not host:
         return []
     machines = topology.read_topology(os.environ, home.disk)
     findings = list(assess_hosts_file(paths.hosts_file_path(os.environ), host, machines))
     local = endpoints.find_local_daemon(home, os.environ)
-    socket, ping_error = endpoints.local_socket_path(home, os.environ), probes.ping_daemon(home, host, local.endpoint)
-    pid = (
-        daemon_lock.find_current_lock_holder(home, os.environ).pid
-        if ping_error and local.endpoint == f"unix:{socket}"
-        else ""
-    )
+    socket = endpoints.local_socket_path(home, os.environ)
+    ping_error = probes.ping_daemon(home, host, local.endpoint)
+    pid = ""
+    if ping_error and local.endpoint == f"unix:{socket}":  # the lock says nothing about another endpoint
+        pid = daemon_lock.find_current_lock_holder(home, os.environ).pid
     findings.append(assess_daemon(local.endpoint, local.warnings, ping_error, pid))
     if not local.endpoint and os.path.exists(paths.away_marker_path(os.environ)):
         fact = "you are away, but no background service runs, so no request reaches your phone with buttons"
@@ -60,26 +60,37 @@ def check_daemon(subject: DoctorCheckInputs) -> list[DoctorFinding]:
             host, machine_name.short_host_name(home.procs).lower(), machine_name.machine_name_file_path(os.environ)
         )
     if all(finding.level is not FindingLevel.FAULT for finding in findings):  # a fault above would only be repeated
-        hub_route = endpoints.find_hub(home, os.environ, host)
-        missing_socket, hub = "", machines.hub if isinstance(machines, topology.MachineTopology) else ""
-        if hub and hub != host and hub_route.endpoint.startswith("unix:"):
-            path = hub_route.endpoint.removeprefix("unix:")
-            missing_socket = "" if os.path.exists(path) else path
-        findings.append(assess_hub_endpoint(hub_route.endpoint, hub_route.warnings, missing_socket, hub))
-        link_probe = probes.query_machine_links(home, host)
-        if link_probe is not None:
-            log = paths.events_log_path(os.environ)
-            holder = daemon_lock.find_current_lock_holder(home, os.environ)
-            daemon_process = (holder.process_kind, int(holder.pid) if holder.pid.isdecimal() else 0)
-            findings += assess_machine_links(
-                link_probe.concern, link_probe.standing, link_probe.error, log, daemon_process
-            )
-            if (
-                link_probe.concern.hub
-                and not mounts.is_on_local_disk(home)
-                and mounts.get_lock_manager_if_may_write_inbox(home, daemon=True) is None
-            ):
-                findings.append(report_unwritable_inboxes(home.path, mounts.find_comm_home_mount(home)))
+        findings += _check_hub_and_links(home, host, machines)
+    return findings
+
+
+def _check_hub_and_links(
+    home: CommHome, host: str, machines: MachineTopology | NoRouteToMachine | None
+) -> list[DoctorFinding]:
+    """Check the route to the hub, which relays mail between machines, and the daemon's links if it has any.
+
+    A machine that is linked to a hub must be able to write the mail that arrives, so its inboxes are checked too.
+    """
+    hub_route = endpoints.find_hub(home, os.environ, host)
+    missing_socket = ""
+    hub = machines.hub if isinstance(machines, topology.MachineTopology) else ""
+    if hub and hub != host and hub_route.endpoint.startswith("unix:"):
+        path = hub_route.endpoint.removeprefix("unix:")
+        missing_socket = "" if os.path.exists(path) else path
+    findings = [assess_hub_endpoint(hub_route.endpoint, hub_route.warnings, missing_socket, hub)]
+    link_probe = probes.query_machine_links(home, host)
+    if link_probe is None:
+        return findings
+    log = paths.events_log_path(os.environ)
+    holder = daemon_lock.find_current_lock_holder(home, os.environ)
+    daemon_process = (holder.process_kind, int(holder.pid) if holder.pid.isdecimal() else 0)
+    findings += assess_machine_links(link_probe.concern, link_probe.standing, link_probe.error, log, daemon_process)
+    if (
+        link_probe.concern.hub
+        and not mounts.is_on_local_disk(home)
+        and mounts.get_lock_manager_if_may_write_inbox(home, daemon=True) is None
+    ):
+        findings.append(report_unwritable_inboxes(home.path, mounts.find_comm_home_mount(home)))
     return findings
 
 
@@ -112,7 +123,8 @@ def assess_hosts_file(
     path: str, host: str, machines: MachineTopology | NoRouteToMachine | None
 ) -> tuple[DoctorFinding, ...]:
     """Report whether `hosts.toml` is valid and lists this machine. Both are needed to message other machines."""
-    what, edit = "topology", f"${{EDITOR:-vi}} {quote_for_shell(path)}"
+    what = "topology"
+    edit = f"${{EDITOR:-vi}} {quote_for_shell(path)}"
     if isinstance(machines, NoRouteToMachine):
         return (fault(what, machines.reason, edit),)
     role_name = describe_topology_role(host, machines)
@@ -202,23 +214,33 @@ def report_unwritable_inboxes(path: str, mount: Mount | None) -> DoctorFinding:
     return fault("link", fact, "export SOT_COMM_HOME=/a/folder/on/a/local/disk")
 
 
-def _assess_link_to_hub(hub: str, standing: LinkStatus, host: tuple[str, int]) -> DoctorFinding:
-    age = format_age(standing.since_s)
-    if standing.hub != hub:
-        old_hub = f"the hub {standing.hub}" if standing.hub else "no hub"
-        what, pid = host
-        restart_hint = "close the dashboard (q) and open it again" if what == "dashboard" else "restart it"
-        started_with = f"the {name_process(what or 'daemon')} was started with {old_hub}"
+def _assess_link_to_hub(hub: str, status: LinkStatus, host: tuple[str, int]) -> DoctorFinding:
+    """Report on this machine's link to the hub, with a command that fixes or diagnoses a failure.
+
+    `host` is the kind and the pid of the process that runs the engine. That process reads the hub's name when it
+    starts, so a changed hub needs a restart.
+    """
+    age = format_age(status.since_s)
+    if status.hub != hub:
+        old_hub = f"the hub {status.hub}" if status.hub else "no hub"
+        process_kind, pid = host
+        restart_hint = "close the dashboard (q) and open it again" if process_kind == "dashboard" else "restart it"
+        started_with = f"the {name_process(process_kind or 'daemon')} was started with {old_hub}"
         fact = f"the hub is now {hub}, but {started_with}: {restart_hint}"
-        step = "sot-tui" if what == "dashboard" else f"kill {pid} && sot-tui" if pid else "sot-tui service status"
+        if process_kind == "dashboard":
+            step = "sot-tui"
+        elif pid:
+            step = f"kill {pid} && sot-tui"
+        else:
+            step = "sot-tui service status"
         return fault("link", fact, step)
-    if standing.up:
+    if status.up:
         return ok("link", f"connected to {hub} for {age}")
-    if not standing.why:
+    if not status.why:
         return warn("link", f"connecting to {hub}", "sot-tui doctor")
-    retry = f"next try in {standing.next_try_s} s" if standing.next_try_s else "trying again now"
-    fact = f"disconnected from {hub} for {age}: {standing.why}; {retry}"
-    if standing.why.startswith(wire.HELLO_REFUSED):
+    retry = f"next try in {status.next_try_s} s" if status.next_try_s else "trying again now"
+    fact = f"disconnected from {hub} for {age}: {status.why}; {retry}"
+    if status.why.startswith(wire.HELLO_REFUSED):
         return fault("link", fact, f"ssh -- {quote_for_shell(hub)} sot-tui doctor")
     target, bridge = wire.build_ssh_bridge_command(SshEndpoint(hub, ""), shared=())[-2:]
     return fault(
@@ -226,12 +248,12 @@ def _assess_link_to_hub(hub: str, standing: LinkStatus, host: tuple[str, int]) -
     )
 
 
-def _assess_incoming_links(standing: LinkStatus) -> DoctorFinding:
-    linked = f"linked: {', '.join(standing.linked) or 'none'}"
-    if not standing.missing:
+def _assess_incoming_links(status: LinkStatus) -> DoctorFinding:
+    linked = f"linked: {', '.join(status.linked) or 'none'}"
+    if not status.missing:
         return ok("links", linked)
-    fact = f"not linked: {', '.join(standing.missing)}; {linked}"
-    return warn("links", fact, f"ssh -- {quote_for_shell(standing.missing[0])} sot-tui doctor")
+    fact = f"not linked: {', '.join(status.missing)}; {linked}"
+    return warn("links", fact, f"ssh -- {quote_for_shell(status.missing[0])} sot-tui doctor")
 
 
 class ServiceDiagnostics(NamedTuple):
@@ -268,15 +290,10 @@ def assess_daemon_service(facts: ServiceDiagnostics) -> tuple[DoctorFinding, ...
         return (ok(what, fact, quiet=True),)
     by_hand = facts.state in {ServiceState.FOREIGN, ServiceState.CHANGED}
     install = f"sot-tui service install{' --force' if by_hand else ''}"
-    findings = [
-        DoctorFinding(
-            _MISSING_SETTING_EFFECTS[setting][0],
-            what,
-            f"{facts.path} lacks {setting}: {_MISSING_SETTING_EFFECTS[setting][1]}",
-            install,
-        )
-        for setting in facts.missing_settings
-    ]
+    findings = []
+    for setting in facts.missing_settings:
+        level, effect = _MISSING_SETTING_EFFECTS[setting]
+        findings.append(DoctorFinding(level, what, f"{facts.path} lacks {setting}: {effect}", install))
     if facts.state is ServiceState.OLDER:
         findings.append(warn(what, f"{facts.path} is {facts.state.value}", install))
     if not findings:
@@ -293,25 +310,20 @@ def assess_daemon_service(facts: ServiceDiagnostics) -> tuple[DoctorFinding, ...
 
 
 def _gather_service_diagnostics(home: CommHome) -> ServiceDiagnostics:
+    """Read what `doctor` reports about the service file. An error is returned in the result, not raised."""
     path = "the service file"
     try:
         service_file = services.build_service_file(os.environ, services.find_sotd_executable())
-        path, status = service_file.path, services.inspect_service_file(home.disk, service_file)
+        path = service_file.path
+        status = services.inspect_service_file(home.disk, service_file)
         systemd = service_file.manager is services.ServiceManager.SYSTEMD
-        lacks = (
-            ()
-            if status.state is services.ServiceFileState.MISSING
-            else services.find_missing_keep_alive_settings(home.disk, service_file, status.text)
-        )
         lingers = services.is_linger_enabled(home.disk) if systemd else None
-        exists = status.state is not services.ServiceFileState.MISSING
-        sends = (
-            services.read_service_notification_state(home.disk, service_file, status.text)
-            if exists
-            else services.ServiceNotificationState.NONE
-        )
+        if status.state is services.ServiceFileState.MISSING:
+            return ServiceDiagnostics(path, status.state, enabled=status.enabled, lingers=lingers)
+        lacks = services.find_missing_keep_alive_settings(home.disk, service_file, status.text)
+        sends = services.read_service_notification_state(home.disk, service_file, status.text)
         sender = "" if sends is services.ServiceNotificationState.NONE else sends.value
-        secrets = services.find_omitted_secrets(os.environ) if exists else ()
+        secrets = services.find_omitted_secrets(os.environ)
         secrets_note = services.describe_omitted_secrets(secrets) if secrets else ""
         return ServiceDiagnostics(
             path, status.state, lacks, status.enabled, lingers, sender=sender, omitted_secrets=secrets_note

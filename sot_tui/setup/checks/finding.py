@@ -11,13 +11,16 @@ from enum import Enum
 
 from sot_tui.agents.catalog import BUILT_IN
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import sanitize_line
 
 if TYPE_CHECKING:
     from sot_tui.base.config import Config
     from sot_tui.comm.home import CommHome
 
-JOIN, DASHBOARD, CLEAR = "sot-tui join", "sot-tui", "sot-tui lock-clear"
+JOIN = "sot-tui join"
+DASHBOARD = "sot-tui"
+CLEAR = "sot-tui lock-clear"
 SETUP = "sot-tui setup"
 _TITLES = {
     "comm home": "message folder",
@@ -180,16 +183,13 @@ def name_process(kind: str) -> str:
 
 def format_report(findings: list[DoctorFinding]) -> str:
     """Return the faults, the warnings, the checks that passed and a summary, in that order."""
-    shown = [
-        one for one in findings if not (one.quiet or (one.level is FindingLevel.OK and one.what in _SILENT_WHEN_OK))
-    ]
-    faults, warnings, passed = (
-        [finding for finding in shown if finding.level is level]
-        for level in (FindingLevel.FAULT, FindingLevel.WARN, FindingLevel.OK)
-    )
+    shown = [finding for finding in findings if not finding.quiet]
+    faults = [finding for finding in shown if finding.level is FindingLevel.FAULT]
+    warnings = [finding for finding in shown if finding.level is FindingLevel.WARN]
+    passed = [finding for finding in shown if finding.level is FindingLevel.OK and finding.what not in _SILENT_WHEN_OK]
     sections = ["".join(map(_format_finding, section)) for section in (faults + warnings, passed) if section]
     problems = {"fault": faults, "warning": warnings}
-    counts = [f"{len(items)} {noun}{'' if len(items) == 1 else 's'}" for noun, items in problems.items() if items]
+    counts = [pluralize(len(items), noun) for noun, items in problems.items() if items]
     return "\n".join([*sections, f"{', '.join(counts) or 'No problems found.'}\n"])
 
 

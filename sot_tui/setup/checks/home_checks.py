@@ -11,6 +11,7 @@ from sot_tui.base import paths
 from sot_tui.base.clock import format_age, has_timestamp_format
 from sot_tui.base.disk import FOLDER_MODE
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.plurals import pluralize
 from sot_tui.base.process_proof import UNREADABLE_FIELD, build_record_for_this_process
 from sot_tui.comm import cursor, lock_inspection, mounts, names, registry
 from sot_tui.comm.home import PROTOCOL_VERSION, find_non_private_paths, has_unrelated_files_in_comm_home
@@ -75,7 +76,8 @@ def check_comm_home(subject: DoctorCheckInputs) -> list[DoctorFinding]:
 
 def check_state_root(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Check the folder for this machine's own data (state root), and its free space."""
-    home, root = subject.home, paths.daemon_state_folder(os.environ)
+    home = subject.home
+    root = paths.daemon_state_folder(os.environ)
     folder = machine_checks.assess_state_folder(
         root, mounts.find_mount_for_path_cached(home, root), probes.stat_path(home, root)
     )
@@ -88,7 +90,8 @@ def assess_home_folder(path: str, info: PathStatResult, uid: int, *, anothers: b
 
     Pass `anothers` if the folder holds files that are not sot-tui's. `chmod` is then not suggested as a fix.
     """
-    what, quoted = "comm home", quote_for_shell(path)
+    what = "comm home"
+    quoted = quote_for_shell(path)
     if info.broken_symlink:
         return report_broken_symlink(what, path, info.broken_symlink)
     if info.error:
@@ -132,8 +135,8 @@ def assess_home_file_system(path: str, mount: Mount | None, *, linux: bool) -> D
     if "ro" in mount.options:
         return fault("mount", f"{description}, read-only", f"findmnt --target {quote_for_shell(path)}")
     if mount.fs_type in NFS_TYPES and not mounts.has_server_side_locks(mount):
-        why = next((option for option in mount.options if option.startswith("local_lock=")), "NFS before version 4")
-        why = "NFS before version 4" if why == "local_lock=none" else why
+        local_locks = (option for option in mount.options - {"local_lock=none"} if option.startswith("local_lock="))
+        why = next(local_locks, "NFS before version 4")
         fact = f"{description}: its locks do not work across machines ({why}), so other machines send through the hub"
         return warn("mount", fact, f"findmnt --target {quote_for_shell(path)} -o OPTIONS")
     return ok("mount", description)
@@ -175,7 +178,7 @@ def assess_registry(home: CommHome, snapshot: Registry | RegistryReadFailed, *, 
     """
     if isinstance(snapshot, Registry):
         handles = len(snapshot.entries_by_handle)
-        return ok("registry", f"readable, and lists {handles} agent{'' if handles == 1 else 's'}")
+        return ok("registry", f"readable, and lists {pluralize(handles, 'agent')}")
     if snapshot.missing and dangling:
         return report_broken_symlink("registry", home.registry_path, dangling)
     if snapshot.missing:
@@ -206,7 +209,11 @@ def assess_protocol_version(version: object) -> DoctorFinding:
 
 
 def assess_registry_lock(path: str, inspection: RegistryLockSnapshot, *, here: bool) -> DoctorFinding:
-    """Report the state of the registry lock. `here` is whether its holder is on this machine."""
+    """Report the state of the registry lock. `here` is whether its holder is on this machine.
+
+    A lock that names no holder, or whose holder is provably dead, is a fault. Any other is normal for a short time, and
+    a warning after that.
+    """
     what = "registry lock"
     if inspection.state is LockFileState.FREE:
         return ok(what, "free")
@@ -245,6 +252,9 @@ def assess_delivery_without_daemon(
 
     That needs this machine's lock manager, `own`, to be the one that the file `inbox-lock-manager` names. `record` is
     that file's contents, None if it is missing, or the error message from reading it.
+
+    A lock manager is whatever arbitrates file locks for the message folder. Writers that use different ones would not
+    exclude each other.
     """
     what = "filing mail"
     if own == NO_MANAGER:
@@ -283,22 +293,24 @@ def report_invalid_cursors(home: CommHome, handles: Sequence[str]) -> tuple[Doct
     return (warn("cursors", fact, f"rm {quote_for_shell(path)}"),)
 
 
-def assess_inboxes(home: CommHome, unread: Sequence[tuple[str, PathReadError]]) -> DoctorFinding:
+def assess_inboxes(home: CommHome, unreadable: Sequence[tuple[str, PathReadError]]) -> DoctorFinding:
     """Report registered agents whose inbox cannot be read, so that it is not mistaken for an empty one."""
     what = "inboxes"
-    if not unread:
+    if not unreadable:
         return ok(what, "all can be read")
-    handle, error = unread[0]
-    more = f", and {len(unread) - 1} more" if len(unread) > 1 else ""
+    handle, error = unreadable[0]
+    more = f", and {len(unreadable) - 1} more" if len(unreadable) > 1 else ""
     fact = f"the inbox of @{handle} could not be read: {error.why}{more}"
     return fault(what, fact, _suggest_fix_for_read_error(home.inbox_path(handle), error))
 
 
 def _check_message_folder_contents(home: CommHome, host: str) -> list[DoctorFinding]:
     linux = sys.platform == "linux"
-    mount, fresh = mounts.find_comm_home_mount(home), mounts.comm_home_guarantees_fresh_reads(home)
+    mount = mounts.find_comm_home_mount(home)
+    fresh = mounts.comm_home_guarantees_fresh_reads(home)
     me = build_record_for_this_process(home.procs, fresh_reads=fresh)
-    snapshot, lock = registry.read_registry(home), lock_inspection.inspect_lock(home)
+    snapshot = registry.read_registry(home)
+    lock = lock_inspection.inspect_lock(home)
     findings = [
         assess_home_file_system(home.path, mount, linux=linux),
         assess_stale_lock_detection(me, mount, fresh=fresh),
@@ -309,7 +321,8 @@ def _check_message_folder_contents(home: CommHome, host: str) -> list[DoctorFind
         findings.append(assess_protocol_version(snapshot.protocol_version))
     findings.append(assess_registry_lock(home.registry_lock_path, lock, here=is_lock_holder_on_this_machine(lock, me)))
     hub = topology.is_hub(os.environ, host, home.disk) or mounts.is_on_local_disk(home)
-    own, record = mounts.identify_file_locking_system(home), _read_inbox_lock_manager_record(home)
+    own = mounts.identify_file_locking_system(home)
+    record = _read_inbox_lock_manager_record(home)
     findings.append(assess_delivery_without_daemon(home, own, record, hub=hub, linux=linux))
     if isinstance(snapshot, Registry):
         findings.append(assess_inboxes(home, _find_unreadable_inboxes(home, snapshot)))
@@ -337,6 +350,7 @@ def _check_home_permissions(home: CommHome) -> DoctorFinding:
 
 
 def _read_inbox_lock_manager_record(home: CommHome) -> InboxLockManagerRecord | str | None:
+    """Return the record; None if there is none, or the error as a string if it cannot be read."""
     try:
         return mounts.read_lock_manager_record(home)
     except OSError as error:
@@ -364,6 +378,7 @@ def _has_non_sot_files_in_comm_home(home: CommHome) -> bool:
 
 
 def _find_invalid_cursors(home: CommHome, snapshot: Registry) -> list[str]:
+    """Return the registered addresses whose read cursor would be taken for a timestamp, but is not a valid one."""
     handles = []
     for handle in filter(names.is_file_safe_handle, snapshot.entries_by_handle):
         try:

@@ -9,8 +9,8 @@ import os
 
 from sot_tui.agents import catalog, start_options
 from sot_tui.agents.catalog import BUILT_IN, PROTOCOL_AGENTS
+from sot_tui.agents.channels.plugin_errors import read_plugin_error
 from sot_tui.agents.definition import SANDBOX_STEP
-from sot_tui.agents.doors.plugin_errors import read_plugin_error
 from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.base import processes, program
 from sot_tui.base.errors import SotError
@@ -42,42 +42,54 @@ class HookInstallStatus(NamedTuple):
     missing: int = 0
     """How many of our hook entries are missing or differ from what `install` would write."""
     total: int = 0
+    """How many hook entries a complete install has."""
     error: str = ""
     """Why the settings could not be read."""
 
 
 def check_hooks_and_plugins_of_agents(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Check each agent's hooks, and report how the dashboard can send answers and prompts to each installed agent."""
-    findings = [finding for table in BUILT_IN.values() for finding in _check_agent_installation(subject.home, table)]
+    findings = [
+        finding for definition in BUILT_IN.values() for finding in _check_agent_installation(subject.home, definition)
+    ]
     return findings + check_plugin_connections(subject.home, os.environ)
 
 
-def _check_agent_installation(home: CommHome, table: AgentDefinition) -> list[DoctorFinding]:
+def _check_agent_installation(home: CommHome, definition: AgentDefinition) -> list[DoctorFinding]:
     """Check the setup of one kind of agent, for each of its accounts.
 
     If no problem is found, a finding says how the agent can be answered and messaged. An account without hooks gets no
     warnings about other missing parts, because `sot-tui setup` installs them all.
     """
-    targets = install_targets.list_targets_for_agent(table, os.environ) if table.hooks else ()
+    targets = install_targets.list_targets_for_agent(definition, os.environ) if definition.hooks else ()
     accounts = [(target, _read_hook_status(home, target)) for target in targets]
     per_account = [
         _check_account_hooks_and_skills(home, target, hooks)
         for target, hooks in accounts
-        if hooks.has_folder or table in PROTOCOL_AGENTS
+        if hooks.has_folder or definition in PROTOCOL_AGENTS
     ]
     findings = [finding for group in per_account for finding in group]
-    if not (accounts[0][1].has_folder if accounts else program.find_on_path(table.program, os.environ)):
+    # The first account is the main one, and its first finding is about its hooks.
+    if accounts:
+        _, main_hooks = accounts[0]
+        is_installed = main_hooks.has_folder
+    else:
+        is_installed = bool(program.find_on_path(definition.program, os.environ))
+    if not is_installed:
         return findings
-    has_hooks = not accounts or per_account[0][0].level is FindingLevel.OK
-    findings += check_agent_start_options(home, table, os.environ)
-    findings += _check_sandbox_rules(table) if has_hooks else []
+    has_hooks = True
+    if accounts:
+        hooks_finding, *_ = per_account[0]
+        has_hooks = hooks_finding.level is FindingLevel.OK
+    findings += check_agent_start_options(home, definition, os.environ)
+    if has_hooks:
+        findings += _check_sandbox_rules(definition)
     for target, hooks in accounts:
-        findings += (
-            check_claude_plugin_is_installed(home, target, has_hooks=not hooks.missing) if hooks.has_folder else []
-        )
+        if hooks.has_folder:
+            findings += check_claude_plugin_is_installed(home, target, has_hooks=not hooks.missing)
     has_problem = any(finding.level is not FindingLevel.OK for finding in findings)
-    abilities = table.doors if has_hooks else table.closed_doors
-    return [*findings, ok(f"doors of {table.key}", abilities, quiet=has_problem)]
+    abilities = definition.abilities if has_hooks else definition.abilities_without_hooks
+    return [*findings, ok(f"doors of {definition.key}", abilities, quiet=has_problem)]
 
 
 def assess_hook_installation(status: HookInstallStatus) -> DoctorFinding:
@@ -95,12 +107,14 @@ def assess_hook_installation(status: HookInstallStatus) -> DoctorFinding:
     return warn(what, fact, SETUP)
 
 
-def _check_sandbox_rules(table: AgentDefinition) -> list[DoctorFinding]:
+def _check_sandbox_rules(definition: AgentDefinition) -> list[DoctorFinding]:
     """Warn if the agent has a sandbox but no rules that let sot-tui's message commands run outside it."""
-    if not table.sandbox_rules or os.path.isfile(f"{table.config_folder(os.environ)}/{table.sandbox_rules}"):
+    if not definition.sandbox_rules or os.path.isfile(
+        f"{definition.config_folder(os.environ)}/{definition.sandbox_rules}"
+    ):
         return []
     fact = "blocks the message commands, so it cannot send messages"
-    return [warn(f"sandbox of {table.key}", fact, SANDBOX_STEP)]
+    return [warn(f"sandbox of {definition.key}", fact, SANDBOX_STEP)]
 
 
 def _check_account_hooks_and_skills(
@@ -112,17 +126,16 @@ def _check_account_hooks_and_skills(
         return [finding]
     disabled = [
         warn(finding.what, *blocker)
-        for blocker in disabled_hooks.find_settings_that_disable_hooks(home, target.environ, target.table)
+        for blocker in disabled_hooks.find_settings_that_disable_hooks(home, target.environ, target.definition)
     ]
     if finding.level is not FindingLevel.OK:
         return [finding, *disabled]
-    findings, what = disabled or [finding], f"files of {target.agent_key_and_account}"
+    findings = disabled or [finding]
+    what = f"files of {target.agent_key_and_account}"
     for name, path in target.get_extra_files_to_install().items():
         try:
-            is_stale = skills.check_skill_file_state(home, path, name) in {
-                skills.SkillFileState.MISSING,
-                skills.SkillFileState.OTHER,
-            }
+            state = skills.check_skill_file_state(home, path, name)
+            is_stale = state in {skills.SkillFileState.MISSING, skills.SkillFileState.OTHER}
             if is_stale and name not in plugin.INSTALLED_FILES:  # the plugin has its own check
                 step = f"sot-tui hooks install --agent {hooks.agent}"
                 findings.append(warn(what, f"{path} is missing or out of date", step))
@@ -133,9 +146,10 @@ def _check_account_hooks_and_skills(
 
 def _read_hook_status(home: CommHome, target: InstallTarget) -> HookInstallStatus:
     """Count the hooks missing from an account's settings, by the same rules that `install` uses."""
-    agent, path = target.table.key, target.hook_settings_path
+    agent = target.definition.key
+    path = target.hook_settings_path
     status = HookInstallStatus(
-        agent, path, probes.stat_path(home, target.folder).mode is not None, total=len(target.table.hooks)
+        agent, path, probes.stat_path(home, target.folder).mode is not None, total=len(target.definition.hooks)
     )
     if not status.has_folder:
         return status
@@ -152,16 +166,17 @@ def _read_hook_status(home: CommHome, target: InstallTarget) -> HookInstallStatu
 
 
 def check_agent_start_options(
-    home: CommHome, table: AgentDefinition, environ: Mapping[str, str]
+    home: CommHome, definition: AgentDefinition, environ: Mapping[str, str]
 ) -> list[DoctorFinding]:
     """Report the hooks, skills and plugins that an agent gets when sot-tui starts it, or why it cannot get them."""
-    what, summary = f"{table.name} started here", start_options.get_hook_loading_options(table).summary
-    if why := plugin.explain_why_plugin_is_unsupported(home, table, environ):
-        return [warn(what, f"{why}, so {_FALLBACK}", f"{table.program} update")]
-    if why := plugin.explain_why_plugin_option_is_rejected(home, table, environ):
+    what = f"{definition.name} started here"
+    summary = start_options.get_hook_loading_options(definition).summary
+    if why := plugin.explain_why_plugin_is_unsupported(home, definition, environ):
+        return [warn(what, f"{why}, so {_FALLBACK}", f"{definition.program} update")]
+    if why := plugin.explain_why_plugin_option_is_rejected(home, definition, environ):
         fact = f"{why}, so it starts without the sot-tui plugins; where none is loaded, {_FALLBACK}"
-        setting = start_options.get_hook_loading_options(table).plugins_forbidden
-        policy_file, _ = plugin.find_admin_managed_setting(home, table, environ, setting)
+        setting = start_options.get_hook_loading_options(definition).plugins_forbidden
+        policy_file, _ = plugin.find_admin_managed_setting(home, definition, environ, setting)
         step = "ask your administrator to allow it" if policy_file else ""
         return [warn(what, fact, step)]
     return [ok(what, f"gets {summary} from its start command", quiet=True)] if summary else []
@@ -175,9 +190,10 @@ def check_plugin_connections(home: CommHome, environ: Mapping[str, str]) -> list
 
 def check_claude_plugin_is_installed(home: CommHome, target: InstallTarget, *, has_hooks: bool) -> list[DoctorFinding]:
     """Report whether a Claude Code account has the current plugin, which sessions outside the dashboard load."""
-    if not plugin.is_plugin_supported_by_agent(target.table):
+    if not plugin.is_plugin_supported_by_agent(target.definition):
         return []
-    what, folder = f"plugin of {target.agent_key_and_account}", f"{target.folder}/{plugin.INSTALL_FOLDER}"
+    what = f"plugin of {target.agent_key_and_account}"
+    folder = f"{target.folder}/{plugin.INSTALL_FOLDER}"
     if plugin.is_installed_plugin_up_to_date(home, target.folder):
         return [ok(what, f"installed in {folder}", quiet=True)]
     if plugin.is_plugin_installed(target.folder):
@@ -191,20 +207,21 @@ def check_claude_plugin_is_installed(home: CommHome, target: InstallTarget, *, h
 
 def find_plugin_problems(home: CommHome, environ: Mapping[str, str]) -> list[str]:
     """Return a message for each plugin that does not run or has met an error, and for a server's error."""
-    machine = SessionScanner(home, environ)
+    scanner = SessionScanner(home, environ)
     try:
         sessions = [
             session
-            for session in machine.scan_sessions()
+            for session in scanner.scan_sessions()
             if session.pid and catalog.get_agent_definition(session.agent).prompts_by == "plugin"
         ]
     finally:
-        machine.close()
+        scanner.close()
     relays = (
         pid
         for pid in processes.list_all_pids() or ()
         if sessions and processes.read_arguments_or_process_name(pid)[-1:] == ["prompt-channel"]
     )
+    # A running plugin shows as a `sot-tui prompt-channel` child of its agent.
     connected = {next(processes.iter_ancestors(pid), 0) for pid in relays}
     errors = [
         f"the plugin in {session.folder} got an error from {catalog.get_agent_definition(session.agent).name}: {error}"
@@ -217,4 +234,4 @@ def find_plugin_problems(home: CommHome, environ: Mapping[str, str]) -> list[str
         for session in sessions
         if session.pid not in connected
     ]
-    return [*filter(None, [machine.error]), *errors, *missing]
+    return [*filter(None, [scanner.error]), *errors, *missing]

@@ -48,7 +48,8 @@ class TimestampFromOtherProcess(NamedTuple):
 
 def check_host_name_and_user_address(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Check the machine's name and the user's address."""
-    host, settings = subject.host, subject.settings
+    host = subject.host
+    settings = subject.settings
     if not host:
         return [assess_host_name(host, subject.host_error, is_from_variable=bool(os.environ.get("SOT_SELF_HOST")))]
     return [
@@ -78,10 +79,10 @@ def check_scripts(home: CommHome) -> DoctorFinding:
     installs the scripts.
     """
     status = scripts.inspect_scripts(home, about.RELEASE)
-    awaits_setup = status.state is ScriptsInstallState.MISSING and missing_steps.find_accounts_without_hooks(
-        home, os.environ, notify=False
-    )
-    return assess_installed_scripts(status)._replace(quiet=bool(awaits_setup))
+    finding = assess_installed_scripts(status)
+    if status.state is not ScriptsInstallState.MISSING:
+        return finding
+    return finding._replace(quiet=bool(missing_steps.find_accounts_without_hooks(home, os.environ, notify=False)))
 
 
 def check_clock(home: CommHome, snapshot: Registry | registry.RegistryReadFailed) -> DoctorFinding:
@@ -93,11 +94,8 @@ def check_clock(home: CommHome, snapshot: Registry | registry.RegistryReadFailed
             at = parse_timestamp(entry.get("last_seen"))
             if at is not None:
                 host = entry.get("host")
-                timestamps.append(
-                    TimestampFromOtherProcess(
-                        f"@{handle} on {host if isinstance(host, str) and host else 'an unknown machine'}", at
-                    )
-                )
+                machine = host if isinstance(host, str) and host else "an unknown machine"
+                timestamps.append(TimestampFromOtherProcess(f"@{handle} on {machine}", at))
     with suppress(OSError):  # the registry check reports this
         timestamps.append(TimestampFromOtherProcess("registry.json", home.disk.stat(home.registry_path).st_mtime))
     return assess_clock(home.clock.now(), timestamps)
@@ -105,7 +103,8 @@ def check_clock(home: CommHome, snapshot: Registry | registry.RegistryReadFailed
 
 def check_settings(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Check the settings file and the environment variables."""
-    home, settings = subject.home, subject.settings
+    home = subject.home
+    settings = subject.settings
     there = probes.stat_path(home, settings.path).mode is not None
     warnings = (*settings.warnings, *load_keymap(settings)[1])
     findings = list(assess_settings_file(settings.path, warnings, there=there))
@@ -118,11 +117,13 @@ def check_settings(subject: DoctorCheckInputs) -> list[DoctorFinding]:
 
 def check_installation(_subject: DoctorCheckInputs) -> list[DoctorFinding]:
     """Check where this program is installed, and with which libraries."""
-    if why := program.format_temporary_install_warning(os.environ):
+    why = program.format_temporary_install_warning(os.environ)
+    if why:
         command = warn("command", why, program.INSTALL_ADVICE)
     else:
-        run, link = program.find_executable_for_scripts(os.environ), program.build_add_to_path_command(os.environ)
-        command = assess_command_on_path(*run, program.executable_path(), link)
+        name, resolved = program.find_executable_for_scripts(os.environ)
+        link = program.build_add_to_path_command(os.environ)
+        command = assess_command_on_path(name, resolved, program.executable_path(), link)
     level = FindingLevel.FAULT if libraries.describe_library_conflict(pinned_only=True) else FindingLevel.WARN
     fact, _, step = libraries.describe_library_conflict().partition("; ")
     return [command, DoctorFinding(level, "libraries", fact, step)] if fact else [command]
@@ -172,6 +173,7 @@ def assess_settings_file(path: str, warnings: Sequence[str], *, there: bool) -> 
 
 
 def assess_state_folder(path: str, mount: Mount | None, info: PathStatResult) -> DoctorFinding:
+    """Report whether the state root is a usable folder on a local disk. A missing one is fine."""
     what = "state root"
     if info.broken_symlink:
         return report_broken_symlink(what, path, info.broken_symlink)
@@ -216,7 +218,8 @@ def assess_command_on_path(name: str, resolved: str, own: str, link: str) -> Doc
 
 def assess_installed_scripts(status: ScriptsInspectionResult) -> DoctorFinding:
     """Report whether the `comm-*.sh` scripts, which agents are told to run, are installed and current."""
-    what, install = "scripts", "sot-tui install"
+    what = "scripts"
+    install = "sot-tui install"
     listed = f"{', '.join(status.names[:3])}{', …' if len(status.names) > 3 else ''}"
     version_note = f"VERSION says {status.version!r}" if status.version else "there is no VERSION"
     match status.state:
@@ -227,6 +230,7 @@ def assess_installed_scripts(status: ScriptsInspectionResult) -> DoctorFinding:
             return warn(what, fact, install)
         case ScriptsInstallState.INCOMPLETE:
             return warn(what, f"missing from {status.folder}: {listed}", install)
+        # Only the VERSION file differs. The scripts themselves are what this release would write.
         case ScriptsInstallState.OTHER_VERSION if not status.names:
             return ok(what, f"all {len(SCRIPTS)} in {status.folder} are up to date")
         case ScriptsInstallState.OTHER_VERSION:

@@ -16,7 +16,8 @@ if TYPE_CHECKING:
     from sot_tui.notify.running_senders import PushSenderProcess
     from sot_tui.setup.checks.finding import DoctorCheckInputs
 
-TEST_COMMAND, INFO_COMMAND = "sot-tui notify test", "sot-tui info"
+TEST_COMMAND = "sot-tui notify test"
+INFO_COMMAND = "sot-tui info"
 
 
 def check_notifications(subject: DoctorCheckInputs) -> list[DoctorFinding]:
@@ -35,11 +36,12 @@ def assess_notifier_settings_mismatch(process: PushSenderProcess, *, here: bool)
     This is not a problem if that process has an ntfy topic and this shell has none.
     """
     facts = []
-    if process.sends is not PushTopicMatch.AS_HERE:
-        other = "uses a different topic or token than this shell"
-        only = "has a topic, but this shell has none"
-        has_topic = process.sends is not PushTopicMatch.NOWHERE
-        facts.append((other if here else only) if has_topic else "has no topic, but this shell has one")
+    if process.sends is PushTopicMatch.NOWHERE:
+        facts.append("has no topic, but this shell has one")
+    elif process.sends is not PushTopicMatch.AS_HERE:
+        facts.append(
+            "uses a different topic or token than this shell" if here else "has a topic, but this shell has none"
+        )
     if process.settings:
         facts.append(f"reads its quiet hours from {process.settings}")
     until = ", until you close it (q) and open it again" if process.what == "dashboard" else ""
@@ -63,9 +65,16 @@ def _format_notifier_restart_command(process: PushSenderProcess) -> str:
 
 
 def assess_notifications(facts: PhonePushStatus) -> tuple[DoctorFinding, ...]:
-    """Report on push notifications. Having none configured is fine, but a failed last delivery is a warning."""
-    what, server, last = "pushes", facts.server, facts.last
-    mismatched = [one for one in facts.serving if one.sends is not PushTopicMatch.AS_HERE or one.settings]
+    """Report on push notifications. Having none configured is fine, but a failed last delivery is a warning.
+
+    A running daemon or dashboard may have other settings than this shell. Each such process gets a finding of its own.
+    """
+    what = "pushes"
+    server = facts.server
+    last = facts.last
+    mismatched = [
+        process for process in facts.serving if process.sends is not PushTopicMatch.AS_HERE or process.settings
+    ]
     findings = [warn(what, problem, "env | grep ^STEWARD_NTFY_") for problem in facts.doubts]
     if facts.rate_limit_warning:
         findings.append(warn(what, facts.rate_limit_warning, TEST_COMMAND))

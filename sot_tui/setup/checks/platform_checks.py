@@ -28,7 +28,8 @@ def check_process_inspection(subject: DoctorCheckInputs) -> list[DoctorFinding]:
 
     If they cannot, the safety checks on answering agents and on worktrees refuse the action.
     """
-    source, pid = procfs.ROOT if processes.has_procfs() else "psutil", subject.home.procs.pid()
+    source = procfs.ROOT if processes.has_procfs() else "psutil"
+    pid = subject.home.procs.pid()
     effect = "so the checks that guard answers and worktrees refuse"
     if not processes.has_procfs() and find_spec("psutil") is None:
         install = f"{quote_for_shell(sys.executable)} -m pip install psutil"

@@ -10,7 +10,8 @@ from sot_tui.work.working_copy import question
 
 def check_project(_: DoctorCheckInputs) -> list[DoctorFinding]:
     """Warn about what the project's worktrees would lack. Outside a repository there is nothing to report."""
-    if not (top := git.read_output_or_empty(".", "rev-parse", "--show-toplevel")):
+    top = git.read_output_or_empty(".", "rev-parse", "--show-toplevel")
+    if not top:
         return []
     try:
         missing = question.list_missing_settings(question.read_question(top, only_if_due=True))

@@ -43,10 +43,12 @@ def check_machines(subject: DoctorCheckInputs) -> list[DoctorFinding]:
     from threading import Thread  # noqa: PLC0415  (most users have no other machine)
 
     findings: dict[RemoteMachine, DoctorFinding] = {}
-    threads = [
-        Thread(target=lambda one=one: findings.update({one: _check_machine_connection(subject.home, one)}), daemon=True)
-        for one in added
-    ]
+
+    def check(machine: RemoteMachine) -> None:
+        findings[machine] = _check_machine_connection(subject.home, machine)
+
+    # In parallel, so that the time-outs of unreachable machines do not add up.
+    threads = [Thread(target=check, args=(machine,), daemon=True) for machine in added]
     for thread in threads:
         thread.start()
     for thread in threads:

@@ -14,7 +14,8 @@ if TYPE_CHECKING:
     from sot_tui.setup.checks.finding import DoctorCheckInputs
 
 _TMUX_CLIPBOARD_QUERY = ("tmux", "show-options", "-sv", "set-clipboard")
-MINIMUM_SIZE, FULL_LAYOUT_SIZE = (50, 16), (80, 24)
+MINIMUM_SIZE = (50, 16)
+FULL_LAYOUT_SIZE = (80, 24)
 """In (columns, lines): the dashboard's minimum size, and the size that its full layout needs."""
 
 
@@ -94,6 +95,9 @@ def _detect_terminal_capabilities() -> TerminalCapabilities:
     tty_fds = [descriptor for descriptor in (1, 2, 0) if os.isatty(descriptor)]
     term = os.environ.get("TERM", "")
     size: tuple[int, int] | None = None
+    clipboard = ""
+    if tty_fds and os.environ.get("TMUX"):
+        clipboard = runner.run_and_capture_stdout(_TMUX_CLIPBOARD_QUERY, 2.0)
     if tty_fds:
         with suppress(OSError):
             size = (*os.get_terminal_size(tty_fds[0]),)
@@ -104,7 +108,5 @@ def _detect_terminal_capabilities() -> TerminalCapabilities:
         no_colour=bool(os.environ.get("NO_COLOR")),
         utf8=is_utf8_locale(os.environ),
         size=size,
-        clipboard=runner.run_and_capture_stdout(_TMUX_CLIPBOARD_QUERY, 2.0)
-        if tty_fds and os.environ.get("TMUX")
-        else "",
+        clipboard=clipboard,
     )

@@ -26,6 +26,7 @@ from sot_tui.comm.home import CommHome
 from sot_tui.setup import services
 from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, fault, ok
 from sot_tui.setup.self_test import stand_in_agent
+from sot_tui.wire import endpoints
 from sot_tui.wire.local_engine import LocalEngineClient
 
 if TYPE_CHECKING:
@@ -69,8 +70,8 @@ def _redact_paths_in_error(text: str, folder: str, environ: Mapping[str, str]) -
     """Shorten an error to one line that names neither the temporary folder nor the user's home folder."""
     text = text.replace(folder, "$TEST")
     home = paths.home_folder(environ).rstrip("/")
-    for spelling in (os.path.realpath(home), home) if home else ():
-        text = text.replace(spelling, "~")
+    if home:
+        text = text.replace(os.path.realpath(home), "~").replace(home, "~")
     return " ".join(text.split())[:400]
 
 
@@ -78,7 +79,9 @@ class SelfTest:
     """One run of `doctor --self-test`. Each check returns a description of its result, or raises RefusedError."""
 
     def __init__(self, folder: str, environ: Mapping[str, str], clean_up: ExitStack) -> None:
-        self._folder, self._project, self._clean_up = folder, f"{folder}/project", clean_up
+        self._folder = folder
+        self._project = f"{folder}/project"
+        self._clean_up = clean_up
         self._home = CommHome(f"{folder}/.sot-comm")
         self._environ = {name: environ[name] for name in _KEPT_VARIABLES if name in environ} | {
             "HOME": folder,
@@ -101,22 +104,30 @@ class SelfTest:
             ("detached job", "terminal starts", self._check_orphan_cannot_answer_for_user),
             ("listed once", "terminal starts", self._check_agent_is_listed_once),
         ]
-        installed = (table for table in catalog.WITH_HOOKS.values() if shutil.which(table.program))
+        installed = (definition for definition in catalog.WITH_HOOKS.values() if shutil.which(definition.program))
         proofs += (
-            (f"options of {table.key}", None, partial(get_adapter(table.key).prove_deprecated_options, self._environ))
-            for table in installed
+            (
+                f"options of {definition.key}",
+                None,
+                partial(get_adapter(definition.key).prove_deprecated_options, self._environ),
+            )
+            for definition in installed
         )
         findings: dict[str, DoctorFinding] = {}
         for name, precondition, prove in proofs:
             if precondition and findings[precondition].level is not FindingLevel.OK:
-                level, fact = FindingLevel.WARN, f'not tested, because "{precondition}" did not pass'
+                level = FindingLevel.WARN
+                fact = f'not tested, because "{precondition}" did not pass'
             else:
                 try:
-                    level, fact = FindingLevel.OK, prove()
+                    fact = prove()
+                    level = FindingLevel.OK
                 except SotError as error:
-                    level, fact = FindingLevel.FAULT, error.message
+                    level = FindingLevel.FAULT
+                    fact = error.message
                 except OSError as error:
-                    level, fact = FindingLevel.FAULT, describe_error(error)
+                    level = FindingLevel.FAULT
+                    fact = describe_error(error)
             findings[name] = DoctorFinding(level, name, fact)
         return [finding for finding in findings.values() if finding.fact]
 
@@ -124,7 +135,8 @@ class SelfTest:
         command = services.find_sotd_executable()
         if not command:
             raise RefusedError("there is no `sotd` beside this program or on the search path")
-        log_path, null = f"{self._folder}/daemon.log", subprocess.DEVNULL
+        log_path = f"{self._folder}/daemon.log"
+        null = subprocess.DEVNULL
         with open(log_path, "wb") as log:
             daemon = subprocess.Popen(
                 # With --while-rows, it exits even if this process is killed.
@@ -142,7 +154,7 @@ class SelfTest:
             if daemon.poll() is not None:
                 last_line = os.fsdecode(self._home.disk.read(log_path)).strip().rpartition("\n")[2]
                 raise RefusedError(f"sotd exited with {daemon.returncode}: {last_line}")
-            return bool(self._create_engine_client().endpoint)
+            return endpoints.is_engine_listening(self._home, self._environ)
 
         self._poll_until(is_daemon_listening, "sotd did not open its socket")
         return "it listens on its socket"
@@ -220,6 +232,7 @@ class SelfTest:
         return output
 
     def _wait_for_step_result(self, step: str, timeout_error: str) -> tuple[int, str]:
+        """Wait until the stand-in agent has run a step, and return the step's exit code and output."""
         path = f"{self._project}/{step}"
         self._poll_until(lambda: os.path.exists(path), timeout_error)
         result = json.loads(self._home.disk.read(path))

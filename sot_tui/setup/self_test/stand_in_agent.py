@@ -15,7 +15,11 @@ from sot_tui.session.user_check import AGENT_VARIABLES
 
 MODULE = "sot_tui.setup.self_test.stand_in_agent"
 SESSION_ID = "5e1f7e57-0000-4000-8000-000000000001"
-STARTED, JOINED, POLLED, ANSWERED, MAIL_SENT = "started", "joined", "polled", "answered", "mail-sent"
+STARTED = "started"
+JOINED = "joined"
+POLLED = "polled"
+ANSWERED = "answered"
+MAIL_SENT = "mail-sent"
 """The names of the files through which this program and the self-test report their steps."""
 POLL_SECS = 0.05
 
@@ -32,6 +36,7 @@ def main(lifetime_secs: float, sot_tui: str) -> None:
     _run_command_and_save_result(JOINED, sot_tui, "join")
     _run_answer_command_as_orphan(sot_tui)
     has_polled = False
+    # The file disappears when the self-test removes its folder.
     while time.monotonic() < deadline and os.path.exists(STARTED):
         if not has_polled and os.path.exists(MAIL_SENT):
             _run_command_and_save_result(POLLED, sot_tui, "poll")
@@ -53,13 +58,15 @@ def _run_answer_command_as_orphan(sot_tui: str) -> None:
 
     The command runs as an orphaned process, outside the terminal and without the agent's environment variables.
     """
-    if child := os.fork():
+    child = os.fork()
+    if child:
         os.waitpid(child, 0)
         return
     try:
         os.setsid()
         parent = os.getpid()
         if not os.fork():
+            # The grandchild waits until its parent has exited, which makes it an orphan.
             while os.getppid() == parent:
                 time.sleep(POLL_SECS)
             for name in AGENT_VARIABLES:

@@ -40,43 +40,47 @@ def main(argv: list[str]) -> int:
     """
     gc.enable()  # this runs longer than other verbs
     gc.set_threshold(100_000)
-    args, archive = options.parse_args(argv, USAGE), TranscriptArchive(get_current_comm_home(), os.environ)
+    args = options.parse_args(argv, USAGE)
+    archive = TranscriptArchive(get_current_comm_home(), os.environ)
     if argv == ["--index"]:
         write_stdout(f"{index.update_index(archive):,} files are indexed in {index.index_path(os.environ)}\n")
         return ExitCode.OK
     terms = text_search.parse_query(" ".join(args.positionals))
-    limit = args.values_by_option_name.get("--limit", "9" * 9)
-    error = (
-        "--index takes no other arguments"
-        if args.has_option("--index")
-        else ""
-        if terms
-        else "say which words to look for"
-    )
-    if not (limit.isdecimal() and len(limit) <= 9 and int(limit)):
-        error = "--limit needs a number from 1 to 999999999"
-    if error := args.error or error:
+    limit = args.values_by_option_name.get("--limit", "999999999")
+    error = args.error or _find_usage_error(args, limit, has_terms=bool(terms))
+    if error:
         return report_usage_error(USAGE, f"sot-tui find: {error}")
-    as_json, count, buffer = args.has_option("--json"), 0, ""
+    as_json = args.has_option("--json")
+    count = 0
+    buffer = ""
     for count, hit in enumerate(islice(search.search_conversations(archive, terms, may_index=True), int(limit)), 1):
         if as_json:
-            buffer += ('{"hits": [\n  ' if count == 1 else " ,") + jsonline.encode_strict_json(
-                _search_hit_as_json(hit), indent=None
-            )
+            buffer += '{"hits": [\n  ' if count == 1 else " ,"
+            buffer += jsonline.encode_strict_json(_search_hit_as_json(hit), indent=None)
         else:
             buffer += _format_search_hit(hit)
-        if count < _BATCH_SIZE or not count % _BATCH_SIZE:
+        if count < _BATCH_SIZE or count % _BATCH_SIZE == 0:
             write_stdout(buffer)
             buffer = ""
     write_stdout(buffer)
     if as_json:
         skipped = [{"file": path, "why": why} for path, why in archive.skipped.items()]
-        write_stdout('{"hits": [' * (not count) + f'], "skipped": {jsonline.encode_strict_json(skipped).rstrip()}}}\n')
+        opening = "" if count else '{"hits": ['  # otherwise the first hit has opened the document
+        write_stdout(f'{opening}], "skipped": {jsonline.encode_strict_json(skipped).rstrip()}}}\n')
     elif not count:
         print_stderr("sot-tui find: no conversation has a message with all of these words")
-    if note := archive.describe_skipped_files():
+    note = archive.describe_skipped_files()
+    if note:
         print_stderr(note)
     return ExitCode.OK
+
+
+def _find_usage_error(args: options.ParsedArgs, limit: str, *, has_terms: bool) -> str:
+    if not (limit.isdecimal() and len(limit) <= 9 and int(limit)):
+        return "--limit needs a number from 1 to 999999999"
+    if args.has_option("--index"):
+        return "--index takes no other arguments"
+    return "" if has_terms else "say which words to look for"
 
 
 def _search_hit_as_json(hit: search.ConversationHit) -> dict[str, object]:

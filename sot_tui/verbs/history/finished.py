@@ -46,7 +46,8 @@ def main(argv: list[str]) -> int:
         write_stdout(
             "\n".join(blocks) or f"nothing was finished {'today' if args.has_option('--today') else 'this week'}\n"
         )
-    if note := archive.describe_skipped_files():
+    note = archive.describe_skipped_files()
+    if note:
         print_stderr(note)
     return ExitCode.OK
 

@@ -39,9 +39,12 @@ def main(argv: list[str]) -> int:
         return report_usage_error(USAGE, f"sot-tui install: {args.error_including_stray_arguments}")
     if {"--steward", "--no-steward"} <= args.values_by_option_name.keys():
         return report_usage_error(USAGE, "sot-tui install: give --steward or --no-steward, not both")
-    steward = args.has_option("--steward") or (False if args.has_option("--no-steward") else None)
+    steward = None  # leaves it as it is
+    if args.has_option("--steward", "--no-steward"):
+        steward = args.has_option("--steward")
     home = get_current_comm_home()
-    if steward and (other := _find_other_steward_on_path(f"{home.path}/bin")):
+    other = _find_other_steward_on_path(f"{home.path}/bin") if steward else ""
+    if other:
         print_stderr(
             f"sot-tui install: {other} is another program of that name and would be hidden; nothing was written"
         )

@@ -40,7 +40,9 @@ def main(argv: list[str]) -> int:
         return report_usage_error(
             USAGE, f"sot-tui setup: {args.error_including_stray_arguments or 'give --yes or --dry-run, not both'}"
         )
-    home, removes = get_current_comm_home(), args.has_option("--remove")
+    home = get_current_comm_home()
+    removes = args.has_option("--remove")
+    # Hooks name this program's path, so it must not be a temporary one. Removing them needs no such check.
     if not removes:
         program.require_permanent_install(os.environ)
         if not install_targets.list_existing_targets(os.environ):
@@ -65,7 +67,9 @@ def main(argv: list[str]) -> int:
 
 
 def _format_setup_preview(plan: other_terminals.AgentSetupPlan) -> str:
-    lines = [] if plan.is_empty else ["This removes:" if plan.removes else "This adds or updates:"]
+    lines = []
+    if not plan.is_empty:
+        lines.append("This removes:" if plan.removes else "This adds or updates:")
     for change in plan.changes:
         lines.append(f"{change.account_display_name}, in {change.target.folder}")
         lines += [f"  {part.label}" if plan.removes else f"  {part.label:<15}{part.value}" for part in change.parts]

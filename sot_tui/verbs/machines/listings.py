@@ -96,7 +96,8 @@ def merge_pending_request_listings(local: dict[str, Any], replies: Sequence[Mach
     # With a shared registry, both machines list the same need under one id, and only the agent's own can answer it.
     listed_there = {(need["id"].rpartition("@")[0], need["handle"]) for need in remote if need["handle"]}
     own = [need for need in local["needs"] if need["door"] or (need["id"], need["handle"]) not in listed_there]
-    needs = sorted([*({**need, "machine": None} for need in own), *remote], key=lambda need: not need["door"])
+    needs = [{**need, "machine": None} for need in own] + remote
+    needs.sort(key=lambda need: not need["door"])  # those that can be answered from here come first
     return {**local, "needs": needs, "machines": machine_states_as_json(replies)}
 
 
@@ -105,15 +106,18 @@ def merge_agent_listings(local: dict[str, Any], replies: Sequence[MachineReply])
     if not replies:
         return local
     combined = {
-        key: [{**one, "machine": None} for one in local[key]] for key in ("agents", "sessions", "planned", "needs_you")
+        key: [{**entry, "machine": None} for entry in local[key]]
+        for key in ("agents", "sessions", "planned", "needs_you")
     }
     counts = dict(local["counts"])
     shared = {(agent["handle"], agent["host"]): agent for agent in combined["agents"] if not agent["here"]}
     for reply in replies:
-        name, already_listed = reply.machine.name, set()
+        name = reply.machine.name
+        already_listed = set()
         for key in ("agents", "sessions"):
             for agent in reply.payload.get(key, ()):
-                if twin := shared.get((agent["handle"], agent["host"])):  # both machines use one registry
+                twin = shared.get((agent["handle"], agent["host"]))
+                if twin:  # both machines use one registry
                     twin["machine"] = name
                     already_listed.add(agent["handle"])
                     continue
@@ -121,10 +125,11 @@ def merge_agent_listings(local: dict[str, Any], replies: Sequence[MachineReply])
                 combined[key].append(agent | labelled)
                 if isinstance(counts.get(agent["state"]), int):
                     counts[agent["state"]] += 1
-                counts["needs_you"] += agent["needs_you"] is not None
-        for task in reply.payload.get("planned", ()):
-            combined["planned"].append({**task, "listed_as": f"{task['listed_as']}@{name}", "machine": name})
-            counts["needs_you"] += bool(task.get("needs_you"))
+                if agent["needs_you"] is not None:
+                    counts["needs_you"] += 1
+        tasks = reply.payload.get("planned", ())
+        combined["planned"] += [{**task, "listed_as": f"{task['listed_as']}@{name}", "machine": name} for task in tasks]
+        counts["needs_you"] += sum(1 for task in tasks if task.get("needs_you"))
         needs = reply.payload.get("needs_you", ())
         combined["needs_you"] += [{**need, "machine": name} for need in needs if need["handle"] not in already_listed]
     for key in ("agents", "sessions"):
@@ -132,18 +137,27 @@ def merge_agent_listings(local: dict[str, Any], replies: Sequence[MachineReply])
     return {**local, **combined, "counts": counts, "machines": machine_states_as_json(replies)}
 
 
+def _format_age_suffix(age: int | None) -> str:
+    if age is None:
+        return ""
+    return f" · {format_age(age)} ago" if age >= 60 else " · just now"
+
+
 def format_remote_agents(replies: Sequence[MachineReply]) -> str:
     """Return a section of `sot-tui list` for each machine that has answered."""
     lines: list[str] = []
     for reply in (reply for reply in replies if reply.error is None):
-        name, agents = reply.machine.name, [*reply.payload["agents"], *reply.payload["sessions"]]
-        lines += [f"on {name}:", *([] if agents else ["  (none)"])]
+        name = reply.machine.name
+        agents = [*reply.payload["agents"], *reply.payload["sessions"]]
+        lines.append(f"on {name}:")
+        if not agents:
+            lines.append("  (none)")
         for agent in agents:
-            age = agent["age_s"]
-            when = "" if age is None else f" · {format_age(age)} ago" if age >= 60 else " · just now"
+            when = _format_age_suffix(agent["age_s"])
             lines.append(f"  {agent['listed_as'] + '@' + name:<19} {agent['root'] or ''}")
             lines.append(f"    [{agent['state']}] {agent['summary']}".rstrip() + when)
-            lines += [f"    {agent['title']}"] if agent["title"] else []
+            if agent["title"]:
+                lines.append(f"    {agent['title']}")
         lines += [f"  {task['listed_as']}@{name}  planned: {task['summary']}" for task in reply.payload["planned"]]
         lines.append("")
     return "".join(f"{sanitize_line(line)}\n" for line in lines)

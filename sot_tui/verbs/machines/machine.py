@@ -46,14 +46,16 @@ def main(argv: list[str]) -> int:
     """Run the `machine` subcommand. Exit codes: 0, 1 (failed), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
     action, *operands = args.positionals or ["list"]
-    if error := args.error or _find_usage_error(action, operands, args):
+    error = args.error or _find_usage_error(action, operands, args)
+    if error:
         return report_usage_error(USAGE, f"sot-tui machine: {error}")
     home = get_current_comm_home()
     if action == "serve":
         return _bridge_stdio_to_daemon(home, may_start=not args.has_option("--no-start"))
     if action == "list":
         return _print_machines(home, as_json=args.has_option("--json"))
-    if reason := remote_agents.explain_why_caller_is_not_user(home):
+    reason = remote_agents.explain_why_caller_is_not_user(home)
+    if reason:
         raise RefusedError(f"only you can {action} a machine, and not this process: {reason}")
     if action == "add":
         return _add_machine(
@@ -77,8 +79,14 @@ def _find_usage_error(action: str, operands: list[str], args: options.ParsedArgs
 
 
 def _add_machine(home: CommHome, target: str, name: str, *, install: bool) -> int:
+    """Connect to `target`, which is a new ssh destination or a known machine, and add it to the list.
+
+    sot-tui is installed there only with `install`, or if the user agrees in a terminal. The user is asked when it is
+    missing there, and when it has another version.
+    """
     known = None if name else stored.find_machine(stored.list_machines(home, os.environ), target)
-    machine, is_interactive = known or stored.parse_machine(target, name), os.isatty(0) and os.isatty(2)
+    machine = known or stored.parse_machine(target, name)
+    is_interactive = os.isatty(0) and os.isatty(2)
 
     def connect_and_add_machine(*, install: bool) -> adding.AddedMachine:
         if install:
@@ -124,10 +132,14 @@ def _print_machines(home: CommHome, *, as_json: bool) -> int:
     elif not described:
         write_stdout("No other machines. Add one with: sot-tui machine add HOST\n")
     else:
-        name_width, target_width = (max(len(one[key]) for one in described) for key in ("name", "target"))
-        for one in described:
-            state = f"{one['state']}: {one['reason']}" if one["reason"] else f"{one['state']}, sot-tui {one['version']}"
-            write_stdout(f"{one['name']:<{name_width}}  {one['target']:<{target_width}}  {state}\n")
+        name_width, target_width = (max(len(machine[key]) for machine in described) for key in ("name", "target"))
+        for machine in described:
+            state = (
+                f"{machine['state']}: {machine['reason']}"
+                if machine["reason"]
+                else f"{machine['state']}, sot-tui {machine['version']}"
+            )
+            write_stdout(f"{machine['name']:<{name_width}}  {machine['target']:<{target_width}}  {state}\n")
     survey.print_machines_not_yet_added()
     return ExitCode.OK
 
@@ -142,10 +154,11 @@ def _bridge_stdio_to_daemon(home: CommHome, *, may_start: bool) -> int:
     if not asked.removesuffix(" --no-start").endswith(("machine serve", "sotd stdio-bridge")):
         raise RefusedError("this key only serves the dashboard, and list, needs, answer, prompt, wait and spawn")
     write_stdout(f"\n{ssh.SERVING_BANNER}{program.stable_executable_path(os.environ)}\n")
-    if may_start and not asked.endswith("--no-start") and not endpoints.find_running_engine(home, os.environ):
+    if may_start and not asked.endswith("--no-start") and not endpoints.is_engine_listening(home, os.environ):
         daemon = f"{program.install_folder()}/sotd"
         os.execv(daemon, [daemon, "stdio-bridge", "--start"])  # noqa: S606  (our own program)
-    if error := bridge.bridge_to_daemon_socket(home, endpoints.local_socket_path(home, os.environ)):
+    error = bridge.bridge_to_daemon_socket(home, endpoints.local_socket_path(home, os.environ))
+    if error:
         print_stderr(error)
         return ExitCode.FAILED
     return ExitCode.OK

@@ -36,9 +36,8 @@ def resolve_machine(host: str) -> stored.RemoteMachine:
     """
     if not host:
         raise UsageError("--on needs a machine, as in: sot-tui --on atlas")
-    return stored.find_machine(stored.list_machines(get_current_comm_home(), os.environ), host) or stored.parse_machine(
-        host
-    )
+    added = stored.list_machines(get_current_comm_home(), os.environ)
+    return stored.find_machine(added, host) or stored.parse_machine(host)
 
 
 def run_on_remote_machine(machine: stored.RemoteMachine, args: list[str]) -> int:
@@ -46,15 +45,16 @@ def run_on_remote_machine(machine: stored.RemoteMachine, args: list[str]) -> int
     import subprocess  # noqa: PLC0415  (slow to import)
 
     home = get_current_comm_home()
-    if reason := remote_agents.explain_why_caller_is_not_user(
-        home
-    ):  # over there, the command would count as the user's
+    # This must be checked here, because on the other machine the command counts as the user's.
+    reason = remote_agents.explain_why_caller_is_not_user(home)
+    if reason:
         raise RefusedError(f"only you can run a command on another machine, and not this process: {reason}")
     is_merge = args[0] == "merge"
     if is_merge:  # its plan names only branches and folders, which this machine may have too
         write_stdout(f"On {machine.name}:\n")
     command = ssh.build_remote_command(machine, args, from_terminal=is_merge and os.isatty(0))
-    argv, pipe = ssh.build_ssh_command(home, os.environ, machine, command, may_prompt=os.isatty(0)), subprocess.PIPE
+    argv = ssh.build_ssh_command(home, os.environ, machine, command, may_prompt=os.isatty(0))
+    pipe = subprocess.PIPE
     with subprocess.Popen(argv, stdout=pipe, stderr=pipe, bufsize=0) as process:
         try:
             stderr = _relay_sanitized_output(process)

@@ -68,7 +68,8 @@ def find_remote_agent(
     asked, one of them could claim a name that is meant for another.
     """
     name, machine = split_name_and_machine(home, user_input.parse_handle(text), on)
-    machine = machine or (_find_machine_of_address(home, name) if by_plain_name else None)
+    if not machine and by_plain_name:
+        machine = _find_machine_of_address(home, name)
     if machine is None:
         return None
     session = open_remote_daemon_session(home, machine)
@@ -90,7 +91,7 @@ def _find_machine_of_address(home: CommHome, address: str) -> RemoteMachine | No
         machines = stored.list_machines(home, os.environ)
     except SotError:
         return None  # the name is then looked up here, and reported as unknown
-    machine = next((one for one in machines if address.lower().endswith(f"-{one.name}")), None)
+    machine = next((added for added in machines if address.lower().endswith(f"-{added.name}")), None)
     if machine is None:
         return None
     known = registry.read_registry(home)

@@ -42,12 +42,8 @@ def spawn_on_machine(
         with remote_agents.open_remote_daemon_session(home, machine) as session:
             folder, remembered = resolve_remote_folder_and_args(session, request)
             if request.arguments is None and remembered:
-                notes = (
-                    (
-                        f"note: using the remembered arguments {sanitize_line(' '.join(remembered))} (a bare "
-                        "-- clears them)"
-                    ),
-                )
+                arguments = sanitize_line(" ".join(remembered))
+                notes = (f"note: using the remembered arguments {arguments} (a bare -- clears them)",)
             started = session.run_command(
                 "create_row",
                 label=request.label,
@@ -61,14 +57,16 @@ def spawn_on_machine(
     except SotError as error:
         return TerminalCommandFailure(f"FAILED: {error.message}", notes, undelivered_task=request.task)
     warnings = started.get("warnings")
-    notes += tuple(f"warning: {sanitize_line(str(text))}" for text in warnings) if isinstance(warnings, list) else ()
+    if isinstance(warnings, list):
+        notes += tuple(f"warning: {sanitize_line(str(text))}" for text in warnings)
     row = sanitize_line(get_str(started, "row"))
     return TerminalCommandSuccess(f"On {machine.name}: {sanitize_line(started['sentence'])} (terminal {row}).", notes)
 
 
 def resolve_remote_folder_and_args(session: RemoteDaemonSession, request: SpawnRequest) -> tuple[str, list[str]]:
     """Return the folder's path on the remote machine, and the agent's command-line arguments saved for that project."""
-    folder, own_home = request.folder, paths.home_folder(os.environ)
+    folder = request.folder
+    own_home = paths.home_folder(os.environ)
     folder = folder if folder.startswith(("/", "~")) else f"~/{folder}"
     try:
         project = session.send_request("tui.project", folder=folder)

@@ -44,7 +44,9 @@ class MultiMachineQuery:
         *,
         local_only: bool = False,
     ) -> None:
-        self._home, self._ask, self._on = home, ask, on
+        self._home = home
+        self._ask = ask
+        self._on = on
         self._notes: list[str] = []
         self._unshown: tuple[str, ...] = ()
         self.machines: tuple[stored.RemoteMachine, ...] = (on,) if on else ()
@@ -54,7 +56,10 @@ class MultiMachineQuery:
                 self._unshown = stored.list_hosts_toml_machines_not_added(home, os.environ)
             except SotError as error:
                 self._notes.append(f"note: no other machine is shown: {error.message}")
-        self._replies = {one: MachineReply(one, {}, error=SotError("it could not be asked")) for one in self.machines}
+        # Each thread replaces its machine's entry, unless it fails unexpectedly.
+        self._replies = {
+            machine: MachineReply(machine, {}, error=SotError("it could not be asked")) for machine in self.machines
+        }
         self._threads = [self._start_query_thread(machine) for machine in self.machines]
 
     def collect_replies(self) -> list[MachineReply]:
@@ -64,8 +69,10 @@ class MultiMachineQuery:
         """
         for thread in self._threads:
             thread.join()
-        if self._on and (error := self._replies[self._on].error):
-            raise SotError(f"{self._on.name}: {error.message}")
+        if self._on:
+            error = self._replies[self._on].error
+            if error:
+                raise SotError(f"{self._on.name}: {error.message}")
         return list(self._replies.values())
 
     def print_missing_machine_notes(self) -> None:
@@ -76,7 +83,9 @@ class MultiMachineQuery:
 
     def print_machines_not_yet_added(self) -> None:
         """If stderr is a terminal, name the machines that exchange mail with this one but have not been added."""
-        for name in self._unshown if os.isatty(2) else ():
+        if not os.isatty(2):
+            return
+        for name in self._unshown:
             print_stderr(f"note: the agents on {name} are not shown; to add it: sot-tui machine add {name}")
 
     def _start_query_thread(self, machine: stored.RemoteMachine) -> Thread:

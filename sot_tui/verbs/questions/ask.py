@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 import os
-from contextlib import suppress
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError
-from sot_tui.comm import questions, registry
-from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.session import identity, operators, routes
+from sot_tui.comm import names, questions, registry
+from sot_tui.comm.home import get_current_comm_home
+from sot_tui.session import handle_spelling, identity, routes
 from sot_tui.verbs.questions import wait
 from sot_tui.verbs.send import parse_recipient
+from sot_tui.verbs.shared import addressing
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_json, print_result, print_stderr, report_failure, report_usage_error
-from sot_tui.wire.local_engine import LocalEngineClient
 
 USAGE = """\
 Examples:
@@ -28,12 +27,6 @@ Give --choice up to nine times. The answer comes as a message, so an agent can e
 With --wait, the output and exit codes are those of sot-tui wait.
 """
 
-USER_UNREACHABLE = (
-    "nobody is there: no dashboard is open, and no background service "
-    "takes answers from a phone (sot-tui notify answers on); "
-    "nothing was sent"
-)
-
 
 def main(argv: list[str]) -> int:
     """Run `sot-tui ask`, which sends a question to an agent or the user.
@@ -41,22 +34,27 @@ def main(argv: list[str]) -> int:
     Exit codes: 0, 1 (not sent), 2 (usage). With `--wait`, the exit codes are those of `sot-tui wait`.
     """
     args = options.parse_args(argv, USAGE)
-    target, text = parse_recipient(args.positionals), " ".join(args.positionals[1:]).strip()
+    target = parse_recipient(args.positionals)
+    text = " ".join(args.positionals[1:]).strip()
     choices = tuple(" ".join(value.split()) for name, value in args.options if name == "--choice")
-    if error := args.error or _validate_question(args, target, text, choices):
+    error = args.error or _validate_question(args, target, text, choices)
+    if error:
         return report_usage_error(USAGE, f"sot-tui ask: {error}")
-    home, seconds = get_current_comm_home(), wait.parse_timeout(args)
+    home = get_current_comm_home()
+    seconds = wait.parse_timeout(args)
     caller = identify_caller(home)
-    if (refusal := identity.explain_why_cannot_send(caller)) or isinstance(
-        caller.registry_snapshot, registry.RegistryReadFailed
-    ):
+    refusal = identity.explain_why_cannot_send(caller)
+    if refusal or isinstance(caller.registry_snapshot, registry.RegistryReadFailed):
         return report_failure(f"FAILED -> {target}: {refusal}")
-    to, user = wait.resolve_recipient(home, caller.registry_snapshot, target)
+    try:
+        address = addressing.resolve_address(home, caller.registry_snapshot, target)
+    except RefusedError as refused:
+        return report_failure(f"FAILED -> {target}: {refused.message}")
+    to = handle_spelling.resolve_handle_spelling(home, caller.registry_snapshot, address)
+    if not names.is_file_safe_handle(to):
+        raise RefusedError(names.format_invalid_handle_error(to))
     if to == caller.name:
         return report_failure(f"FAILED -> @{to}: a session cannot ask itself")
-    no_user_inbox = wait.is_operator_alias(target) and not operators.is_operator_handle(home, to)
-    if no_user_inbox or (to == user and not _is_user_reachable(home, caller.registry_snapshot, user)):
-        return report_failure(f"FAILED -> @{to}: {USER_UNREACHABLE}")
     question = questions.AgentToAgentQuestion(os.urandom(4).hex(), caller.name, to, text, choices)
     registry.update_last_seen(home, caller.name)  # before sending: the answer may come at once, and needs a live handle
     sent = routes.send_message(home, caller.name, caller.project.repo, to, question.body)
@@ -76,6 +74,7 @@ def main(argv: list[str]) -> int:
 
 
 def _validate_question(args: options.ParsedArgs, target: str, text: str, choices: tuple[str, ...]) -> str:
+    """Return the usage error in a question and its choices; "" if there is none."""
     if not (target and text):
         return "give @ADDRESS and a question"
     if len(text) > questions.MAX_TEXT_CHARS:
@@ -85,18 +84,3 @@ def _validate_question(args: options.ParsedArgs, target: str, text: str, choices
     if not all(0 < len(choice) <= questions.MAX_CHOICE_CHARS for choice in choices):
         return f"a choice has 1 to {questions.MAX_CHOICE_CHARS} characters"
     return "--timeout needs --wait" if args.has_option("--timeout") and not args.has_option("--wait") else ""
-
-
-def _is_user_reachable(home: CommHome, snapshot: registry.Registry, user: str) -> bool:
-    """Return whether a question would reach the user.
-
-    The registry is not enough: it lists the user as online for minutes after the last dashboard closes.
-    """
-    is_live = registry.is_entry_recently_seen(snapshot.entry(user), home.clock.now())
-    engine = LocalEngineClient(home, os.environ)
-    if is_live and operators.is_operator_handle(home, user):
-        with suppress(RefusedError):  # an older or busy daemon: fall back to the registry
-            return bool(
-                engine.endpoint and ((presence := engine.send_request("tui.person"))["window"] or presence["phone"])
-            )
-    return is_live

@@ -10,16 +10,17 @@ import gc
 import os
 import re
 
-from sot_tui.base import config, options, paths, user_input
+from sot_tui.base import config, options, paths
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import inbox, names, questions, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.fleet import from_registry, scan
+from sot_tui.fleet import notice_policy, scan
 from sot_tui.fleet.planned import readiness, task_file
-from sot_tui.fleet.queries import turn_progress
+from sot_tui.fleet.queries import recipients, turn_progress
+from sot_tui.fleet.queries.agent_names import TaskNotStartedError
 from sot_tui.fleet.roster import get_roster
 from sot_tui.session import handle_spelling
 from sot_tui.verbs.machines import remote_agents
@@ -49,50 +50,66 @@ Exit codes: 0 answered or done; 1 ended, failed or unanswered; 4 blocked (it pri
 """
 
 EXIT_CODES = {"answered": 0, "done": 0, "ended": 1, "failed": 1, "unanswered": 1, "blocked": 4, "timeout": 124}
-INBOX_SECS, STATE_SECS, TOUCH_SECS = 0.1, 1.0, 60.0
+INBOX_SECS = 0.1
+STATE_SECS = 1.0
+TOUCH_SECS = 60.0
 
 
 class AgentWaitResult(NamedTuple):
+    """How a wait ended. `outcome` is a key of `EXIT_CODES`, and `choice` is set if the reply picked a choice."""
+
     outcome: str
     text: str
     choice: int | None = None
 
 
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
-    """Run `sot-tui wait`: wait for an agent and print the outcome. Exits with one of `EXIT_CODES`, or 2 (usage)."""
+    """Run `sot-tui wait`: wait for an agent and print the outcome. Exits with one of `EXIT_CODES`, or 2 (usage).
+
+    The target decides which waiter is used: an agent on another machine, a planned task, an agent without an address,
+    or a registered address. Only the last can be waited on for a reply.
+    """
     args = options.parse_args(argv, USAGE)
     if args.error or len(args.positionals) != 1 or sum(map(args.has_option, ("--done", "--check", "--reply"))) > 1:
         return report_usage_error(
             USAGE, f"sot-tui wait: {args.error or 'give one @AGENT, and one of --done, --check and --reply ID'}"
         )
-    home, seconds = get_current_comm_home(), parse_timeout(args)
-    as_json, check = args.has_option("--json"), args.has_option("--check")
-    if remote := remote_agents.find_remote_agent(
-        home, args.positionals[0], on, by_plain_name=not args.has_option("--reply")
-    ):
+    home = get_current_comm_home()
+    seconds = parse_timeout(args)
+    as_json = args.has_option("--json")
+    check = args.has_option("--check")
+    awaits_reply = args.has_option("--reply")
+    remote = remote_agents.find_remote_agent(home, args.positionals[0], on, by_plain_name=not awaits_reply)
+    if remote:
         with remote.session:
-            if args.has_option("--reply"):
+            if awaits_reply:
                 raise RefusedError("--reply takes the address that the question was sent to, without a machine")
             return RemoteAgentWaiter(home, remote).wait_and_report(seconds, as_json=as_json, check=check)
     snapshot = registry.read_registry(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
         raise RefusedError(f"the registry could not be read: {snapshot.why}")
-    if not args.has_option("--reply") and (
-        listed := _create_waiter_by_display_name(home, snapshot, args.positionals[0])
-    ):
+    listed = None if awaits_reply else _create_waiter_by_display_name(home, snapshot, args.positionals[0])
+    if listed:
         return listed.wait_and_report(seconds, as_json=as_json, check=check)
-    (handle, _), question, own_handle = resolve_recipient(home, snapshot, args.positionals[0]), None, ""
-    if args.has_option("--reply"):
-        name, own_handle = args.values_by_option_name["--reply"].strip().lower(), identify_caller(home).name
+    address = recipients.resolve_recipient(home, os.environ, snapshot, args.positionals[0])
+    handle = handle_spelling.resolve_handle_spelling(home, snapshot, address)
+    if not names.is_file_safe_handle(handle):
+        raise RefusedError(names.format_invalid_handle_error(handle))
+    question = None
+    own_handle = ""
+    if awaits_reply:
+        name = args.values_by_option_name["--reply"].strip().lower()
+        own_handle = identify_caller(home).name
         question = questions.read_questions(home, handle).get(name)
+        # A question to another machine is stored there, so its id has to be taken on trust.
         is_remote = (
-            own_handle
+            bool(own_handle)
             and handle not in snapshot.entries_by_handle
             and os.path.lexists(paths.hosts_file_path(os.environ))
         )
         if not question and not (is_remote and re.fullmatch(questions.ID_PATTERN, name)):
             raise RefusedError(f"@{handle} was asked no question with the id {name[:40]}")
-        question = question or questions.AgentToAgentQuestion(name, own_handle, handle, "", ())
+        question = question or questions.AgentToAgentQuestion(name, own_handle, handle, text="", choices=())
     return AgentWaiter(home, handle, question, own_handle).wait_and_report(seconds, as_json=as_json, check=check)
 
 
@@ -102,16 +119,21 @@ def _create_waiter_by_display_name(home: CommHome, snapshot: registry.Registry, 
     Returns None if `target` is a messaging address instead, or matches no agent.
     """
     name = handle_spelling.resolve_handle_spelling(home, snapshot, target)
-    if name in snapshot.entries_by_handle or is_operator_alias(target):
+    if name in snapshot.entries_by_handle or recipients.is_operator_alias(target):
         return None
     fleet = scan.read_agent_states(home, os.environ, config.load_config(os.environ, home.disk), snapshot)
-    if task := next((task for task in fleet.planned.values() if task.listed_as == name), None):
+    # By this name a task is still found while its agent is starting.
+    task = next((task for task in fleet.planned.values() if task.listed_as == name), None)
+    if task:
         return PlannedTaskWaiter(home, task)
     if not agent_lookup.find_matching_agents(home, fleet, name):
         return None
-    agent = agent_lookup.resolve_agent(home, fleet, name)
+    try:
+        agent = agent_lookup.resolve_agent(home, fleet, name)
+    except TaskNotStartedError as error:
+        return PlannedTaskWaiter(home, error.task)
     if agent.is_registered:
-        return AgentWaiter(home, agent.address, None, "")
+        return AgentWaiter(home, agent.address)
     session = agent.session
     return AddresslessAgentWaiter(home, name, agent.id, session.id if session else "")
 
@@ -124,46 +146,32 @@ def parse_timeout(args: options.ParsedArgs) -> float:
     return float(text)
 
 
-def resolve_recipient(home: CommHome, snapshot: registry.Registry, target: str) -> tuple[str, str]:
-    """Return the addresses (handles) of the recipient and the user. Raises RefusedError for an invalid one.
-
-    `@operator` is short for the user's address.
-    """
-    user = from_registry.get_user_mail_address(
-        names.get_configured_host_name(os.environ, home.procs), config.load_config(os.environ, home.disk)
-    )
-    handle = (
-        user if user and is_operator_alias(target) else handle_spelling.resolve_handle_spelling(home, snapshot, target)
-    )
-    if not names.is_file_safe_handle(handle):
-        raise RefusedError(names.format_invalid_handle_error(handle))
-    return handle, user
-
-
-def is_operator_alias(name: str) -> bool:
-    """Return whether `name` is `@operator`, which always means the user, even if an agent has that name."""
-    return user_input.parse_handle(name).lower() == "operator"
-
-
 class AgentWaiter:
     """Waits for an agent to answer a question or, without a question, to finish its turn.
 
     `own_handle` is the address (handle) of the waiting session.
+
+    This class has the polling loop. Subclasses change only how the agent is found and its state is read.
     """
 
     def __init__(
-        self, home: CommHome, handle: str, question: questions.AgentToAgentQuestion | None, own_handle: str
+        self, home: CommHome, handle: str, question: questions.AgentToAgentQuestion | None = None, own_handle: str = ""
     ) -> None:
-        self._home, self._handle, self._question, self._own_handle = home, handle, question, own_handle
+        self._home = home
+        self._handle = handle
+        self._question = question
+        self._own_handle = own_handle
         self._settings = config.load_config(os.environ, home.disk)
         self._state = "not known"
+        """The agent's last known status, which is reported on a timeout."""
         self._awaits_check = False
 
     def wait_and_report(self, seconds: float, *, as_json: bool, check: bool = False) -> int:
         """Wait for the agent, print how the wait ended, and return the exit code for `sot-tui wait`."""
         self._awaits_check = check
         gc.enable()  # subcommands start with it disabled, as most exit at once
-        result, question_id = self._poll_until_finished(seconds), self._question.id if self._question else None
+        result = self._poll_until_finished(seconds)
+        question_id = self._question.id if self._question else None
         if as_json:
             print_json({"handle": self._get_handle_to_report(), "id": question_id, **result._asdict()})
         elif result.outcome == "answered":
@@ -177,16 +185,27 @@ class AgentWaiter:
         return self._handle
 
     def _poll_until_finished(self, seconds: float) -> AgentWaitResult:
-        home, question, started = self._home, self._question, self._home.clock.monotonic()
+        """Poll until the question has a reply, the agent's state ends the wait, or `seconds` have passed.
+
+        Three things happen at their own intervals: the inbox is checked every `INBOX_SECS`, the agent's state every
+        `STATE_SECS` and once more at the timeout, and the asker's `last_seen` is refreshed before it can look offline.
+        """
+        home = self._home
+        question = self._question
+        started = self._home.clock.monotonic()
         next_check = next_touch = 0.0
         last_version = None
         while True:
-            waited, result = home.clock.monotonic() - started, None
+            waited = home.clock.monotonic() - started
+            result = None
             if waited >= min(next_check, seconds):
-                result, next_check = self._get_result_if_wait_is_over(), waited + STATE_SECS
+                result = self._get_result_if_wait_is_over()
+                next_check = waited + STATE_SECS
             # Check the inbox after the state, so an agent that answers and then exits counts as answered.
-            if question and (version := inbox.read_inbox_and_cursor_fingerprint(home, question.asker)) != last_version:
-                last_version, reply = version, questions.find_reply(home, question)
+            version = inbox.read_inbox_and_cursor_fingerprint(home, question.asker) if question else None
+            if question and version != last_version:
+                last_version = version
+                reply = questions.find_reply(home, question)
                 if reply:
                     return AgentWaitResult(
                         "answered" if reply.kind == questions.ANSWER else "unanswered", reply.text, reply.choice
@@ -208,14 +227,14 @@ class AgentWaiter:
     def _get_result_if_agent_is_done(self, snapshot: registry.Registry) -> AgentWaitResult | None:
         home = self._home
         if self._handle not in snapshot.entries_by_handle:
-            is_remote = self._question and not home.disk.exists(home.inbox_path(self._handle))
+            # A question to an address without an inbox here went to another machine, so its reply can still come.
+            is_remote = self._question is not None and not home.disk.exists(home.inbox_path(self._handle))
             return None if is_remote else AgentWaitResult("ended", "it is not in the list")
-        unread = scan.count_unread_mail(
-            home, self._handle, locked=False
-        ).unread  # read first: an agent that has read its mail since is working
+        # Count the mail before reading the state: an agent that has read it in between is then seen working.
+        unread = scan.count_unread_mail(home, self._handle, locked=False).unread
         fleet = scan.read_agent_states(home, os.environ, self._settings, snapshot)
         agent = get_roster(fleet).at_address(self._handle)
-        turn_is_due = bool(unread) and turn_progress.does_new_mail_start_turn(agent)
+        turn_is_due = bool(unread) and notice_policy.does_new_mail_start_turn(agent)
         return self._get_result_if_turn_is_over(fleet, agent, turn_is_due=turn_is_due)
 
     def _get_result_if_turn_is_over(
@@ -225,7 +244,7 @@ class AgentWaiter:
             fleet, agent, self._home.clock.now(), turn_is_due=turn_is_due, awaits_reply=bool(self._question)
         )
         if self._awaits_check:
-            progress = turn_progress.include_check(progress, agent, self._home.clock.now())
+            progress = turn_progress.include_check(progress, fleet, agent, self._home.clock.now())
         self._state = progress.status
         return AgentWaitResult(progress.outcome, progress.text) if progress.outcome else None
 
@@ -234,7 +253,7 @@ class RemoteAgentWaiter(AgentWaiter):
     """Waits for an agent on another machine to finish its turn. Reconnects as needed until the timeout."""
 
     def __init__(self, home: CommHome, agent: remote_agents.RemoteAgent) -> None:
-        super().__init__(home, f"{agent.name}@{agent.session.machine.name}", None, "")
+        super().__init__(home, f"{agent.name}@{agent.session.machine.name}")
         self._agent = agent
 
     def _get_handle_to_report(self) -> str | None:
@@ -246,11 +265,13 @@ class RemoteAgentWaiter(AgentWaiter):
         except MachineUnreachable as error:
             self._state = f"not known: {error.message}"
             return None
-        if self._awaits_check and isinstance(checked := reply.get("checked"), dict):
+        checked = reply.get("checked")
+        if self._awaits_check and isinstance(checked, dict):
             reply = checked
         elif self._awaits_check and reply.get("outcome") != "ended":
             raise RefusedError(f"--check needs a newer sot-tui on {self._agent.session.machine.name}")
-        self._state, outcome = get_str(reply, "status"), get_str(reply, "outcome")
+        self._state = get_str(reply, "status")
+        outcome = get_str(reply, "outcome")
         return AgentWaitResult(outcome, get_str(reply, "text")) if outcome in EXIT_CODES else None
 
 
@@ -258,8 +279,9 @@ class AddresslessAgentWaiter(AgentWaiter):
     """Waits for an agent that has no messaging address yet, and keeps tracking it if it gets one meanwhile."""
 
     def __init__(self, home: CommHome, name: str, key: str, session_id: str) -> None:
-        super().__init__(home, name, None, "")
-        self._key, self._session_id = key, session_id
+        super().__init__(home, name)
+        self._key = key
+        self._session_id = session_id
 
     def _get_handle_to_report(self) -> str | None:
         return None
@@ -267,19 +289,18 @@ class AddresslessAgentWaiter(AgentWaiter):
     def _get_result_if_agent_is_done(self, snapshot: registry.Registry) -> AgentWaitResult | None:
         fleet = scan.read_agent_states(self._home, os.environ, self._settings, snapshot)
         keys = (self._key, *(key for key, session in fleet.sessions.items() if session.id == self._session_id))
-        agent = next(filter(None, (get_roster(fleet).find(key) for key in keys)), None)
-        return (
-            self._get_result_if_turn_is_over(fleet, agent, turn_is_due=False)
-            if agent
-            else AgentWaitResult("ended", "it is not in the list")
-        )
+        matches = (get_roster(fleet).find(key) for key in keys)
+        agent = next((match for match in matches if match), None)
+        if not agent:
+            return AgentWaitResult("ended", "it is not in the list")
+        return self._get_result_if_turn_is_over(fleet, agent, turn_is_due=False)
 
 
 class PlannedTaskWaiter(AgentWaiter):
     """Waits for a task to start, and then for its agent."""
 
     def __init__(self, home: CommHome, task: PlannedTask) -> None:
-        super().__init__(home, task.listed_as, None, "")
+        super().__init__(home, task.listed_as)
         self._task = task
 
     def _get_handle_to_report(self) -> str | None:
@@ -287,10 +308,12 @@ class PlannedTaskWaiter(AgentWaiter):
 
     def _get_result_if_agent_is_done(self, snapshot: registry.Registry) -> AgentWaitResult | None:
         # Read first: a task leaves this file only after its agent is listed.
-        if task := task_file.read_task_file(self._home, os.environ).planned.get(self._task.id):
+        task = task_file.read_task_file(self._home, os.environ).planned.get(self._task.id)
+        if task:
             self._state = task.describe_wait(self._home.clock.now())
             return AgentWaitResult("failed", self._state) if task.held_since else None
         fleet = scan.read_agent_states(self._home, os.environ, self._settings, snapshot)
-        if agent := readiness.find_agent_in_folder(fleet, self._task.folder):
+        agent = readiness.find_agent_in_folder(fleet, self._task.folder)
+        if agent:
             return self._get_result_if_turn_is_over(fleet, agent, turn_is_due=False)
         return AgentWaitResult("ended", "it is not in the list")

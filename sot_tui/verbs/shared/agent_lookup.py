@@ -38,8 +38,11 @@ def run_on_agents_machine(home: CommHome, command: list[str], names: Sequence[st
     machines.
     """
     qualified = [name for name in names if "@" in name[1:]]
-    if qualified and os.path.lexists(home.registry_path) and (fleet := fleet_snapshot.read_all_agent_states(home)):
-        qualified = [name for name in qualified if not find_matching_agents(home, fleet, name.removeprefix("@"))]
+    if qualified and os.path.lexists(home.registry_path):
+        # A local agent may have an `@` in its name, and takes precedence.
+        fleet = fleet_snapshot.read_all_agent_states(home)
+        if fleet:
+            qualified = [name for name in qualified if not find_matching_agents(home, fleet, name.removeprefix("@"))]
     if not qualified:
         return None
     from sot_tui.verbs.machines import on_machine, remote_agents  # noqa: PLC0415  (slow to import)
@@ -48,7 +51,8 @@ def run_on_agents_machine(home: CommHome, command: list[str], names: Sequence[st
     machine, *others = {machine for _, machine in split.values()}
     if others:
         raise UsageError("these agents run on different machines; name those of one machine at a time")
-    plain_command = [split[word][0] if word in split else word for word in command]
+    plain_names = {word: name for word, (name, _) in split.items()}
+    plain_command = [plain_names.get(word, word) for word in command]
     return on_machine.run_on_remote_machine(machine, plain_command) if machine else None
 
 

@@ -31,8 +31,10 @@ def append_attachments(text: str, args: ParsedArgs) -> str:
 
 def read_task(args: ParsedArgs, machine: RemoteMachine | None = None) -> str:
     """Return the text of `--task` with its attachments, which are then on the agent's machine."""
-    home, values = get_current_comm_home(), args.values_by_option_name
-    task, agent = values.get("--task", ""), values.get("--agent", catalog.DEFAULT.key)
+    home = get_current_comm_home()
+    values = args.values_by_option_name
+    task = values.get("--task", "")
+    agent = values.get("--agent", catalog.DEFAULT.key)
     if ATTACH not in values:
         return task
     if not task.strip() or "--endpoint" in values:

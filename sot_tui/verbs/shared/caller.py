@@ -25,7 +25,9 @@ def print_identity_notes(caller: identity.SessionIdentity, *, needs_address: boo
 
     Having joined in another project is normal for a shell, so it is mentioned only if the command needs an address.
     """
-    joined_elsewhere = caller.notes and not caller.name and caller.self_file.belongs_to_other_project(caller.project)
+    joined_elsewhere = (
+        bool(caller.notes) and not caller.name and caller.self_file.belongs_to_other_project(caller.project)
+    )
     if joined_elsewhere and not needs_address:
         return
     if joined_elsewhere and os.isatty(ERR):

@@ -1,4 +1,4 @@
-"""Prints a project's part in a worktree command: its commands' output, escaped, and what its settings lack."""
+"""For the worktree subcommands: prints the output of a project's commands, escaped, and names its missing settings."""
 
 from __future__ import annotations
 
@@ -31,20 +31,21 @@ class CommandOutputForwarder:
 
     def print_complete_lines(self, data: bytes) -> None:
         """Print the complete lines in a chunk of command output, and keep an unfinished last line for later."""
-        complete, _, self._buffer = (self._buffer + data + b"\n" * (len(self._buffer) > _MAX_LINE_BYTES)).rpartition(
-            b"\n"
-        )
+        if len(self._buffer) > _MAX_LINE_BYTES:
+            data += b"\n"  # break an endless line, so that the buffer stays small
+        complete, _, self._buffer = (self._buffer + data).rpartition(b"\n")
         print_stderr(*(f"  {line}" for line in project.split_output_into_lines(complete)))
 
 
 def print_missing_settings(prefix: str, folder: str) -> None:
     with suppress(SotError, OSError):  # the command itself reports a repository that cannot be read
         asked = question.read_question(folder, only_if_due=True)
-        if missing := question.list_missing_settings(asked):
+        missing = question.list_missing_settings(asked)
+        if missing:
             print_stderr(
                 f"{prefix} this project is not set up: {'; '.join(item.problem for item in missing)}.",
                 f"To set it up, {approval.HOW_TO_ANSWER}, or run:",
                 *(f"  {item.command}" for item in missing),
-                *asked.notes,
+                *asked.list_notes_for_terminal(),
                 "An existing worktree is then set up when sot-tui next starts an agent in it.",
             )

@@ -1,4 +1,4 @@
-"""Output, error reporting and caller identification for the subcommands.
+"""Output and error reporting for the subcommands.
 
 stdout carries data and stderr diagnostics (RES-01, RES-02). Both are written straight to their descriptors. A pipe gets
 no escape sequence; on a terminal, all control characters in untrusted text are escaped.
@@ -12,7 +12,8 @@ from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, StdoutWriteError
 from sot_tui.base.text import sanitize_for_stderr, sanitize_for_stdout
 
-OUT, ERR = 1, 2
+OUT = 1
+ERR = 2
 _NEWLINE_SYMBOL = "\u240a"
 """Replaces a line break inside a one-line message."""
 _UNKNOWN_ADDRESS = "Nobody here has that address; `sot-tui list` shows the addresses."
@@ -21,6 +22,7 @@ _ADVICE = {
     "Join first: comm-join.sh": "Run `sot-tui join` here to get an address, or `sot-tui join NAME` to get yours back.",
     "no registry row for this session": "Run `sot-tui join` here first.",
     "gave no endpoint for this box": f"{_UNKNOWN_ADDRESS} To get one yourself, open the dashboard (sot-tui).",
+    "nobody is there": "To be reached, open the dashboard (sot-tui) or start `sotd run`.",
     "no box knows that handle": _UNKNOWN_ADDRESS,
     "no live session holds": "It is offline. Send again once it runs; `sot-tui list` shows who is live.",
     "the registry could not be read": "`sot-tui doctor` says why, and how to repair it.",

@@ -33,10 +33,12 @@ def main(argv: list[str]) -> int:
 
     Raises RefusedError if it cannot be turned on, and UsageError for bad arguments.
     """
-    home, share_login = get_current_comm_home(), SHARE_LOGIN in argv
+    home = get_current_comm_home()
+    share_login = SHARE_LOGIN in argv
     enable = user_input.parse_bool(" ".join(arg for arg in argv if arg != SHARE_LOGIN))
     target = settings.read_push_target(home, os.environ)
-    if (argv and enable is None) or (share_login and not enable):
+    has_unknown_word = bool(argv) and enable is None
+    if has_unknown_word or (share_login and not enable):
         raise UsageError(f"notify answers takes on, off, or on {SHARE_LOGIN}")
     if enable:
         _enable_phone_answers(home, target, share_login=share_login)
@@ -44,8 +46,10 @@ def main(argv: list[str]) -> int:
         with suppress(FileNotFoundError):
             home.disk.unlink(switch.get_phone_answer_settings_path(os.environ))
     if switch.read_phone_answer_settings(home, os.environ, target):
-        print_result("Answers from away are on." + " A test notification was sent: tap its button." * bool(enable))
-        if reason := _wait_for_phone_answer_listener(home, _DAEMON_SECS if enable else 0.0):
+        hint = " A test notification was sent: tap its button." if enable else ""
+        print_result(f"Answers from away are on.{hint}")
+        reason = _wait_for_phone_answer_listener(home, _DAEMON_SECS if enable else 0.0)
+        if reason:
             print_stderr(f"note: nothing listens for the buttons: {reason}")
     elif home.disk.exists(switch.get_phone_answer_settings_path(os.environ)):
         print_result("Answers from away were switched on, but not for this shell's push topic.")
@@ -58,7 +62,8 @@ def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *,
     from sot_tui.notify import sender  # noqa: PLC0415  (HTTP is slow to import)
     from sot_tui.notify.phone import buttons, listener, offers  # noqa: PLC0415  (as above)
 
-    if reason := user_check.explain_why_caller_is_not_user(home, os.environ, home.procs.pid()):
+    reason = user_check.explain_why_caller_is_not_user(home, os.environ, home.procs.pid())
+    if reason:
         raise RefusedError(f"only a person may do this, and not this process: {reason}")
     if target is None:
         raise RefusedError(
@@ -79,12 +84,14 @@ def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *,
         raise RefusedError(
             "the push topic's address is not valid. Press P in the dashboard, or correct STEWARD_NTFY_URL"
         ) from None
-    if not (read := listener.check_topic_is_readable(setting.build_ntfy_topic_for_answers(target))).delivered:
+    read = listener.check_topic_is_readable(setting.build_ntfy_topic_for_answers(target))
+    if not read.delivered:
         raise RefusedError(
             f"topics named {switch.ANSWER_TOPIC_PREFIX}* cannot be "
             f"read ({sender.explain_send_failure(read)}); nothing was changed"
         )
-    if not (sent := sender.PushSender(button_target, host).send(PushNotification("test", "test", INFO))).delivered:
+    sent = sender.PushSender(button_target, host).send(PushNotification("test", "test", INFO))
+    if not sent.delivered:
         advice = (
             f"let everyone write to the topics {switch.ANSWER_TOPIC_PREFIX}*, "
             f"or add {SHARE_LOGIN} to put your login into each button"
@@ -94,7 +101,8 @@ def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *,
                 f"a button could not post its answer ({sender.explain_send_failure(sent)}); nothing was changed"
             )
         raise RefusedError(f"a button could not post its answer ({sent.failure_description}); {advice}")
-    warning = SECURITY_WARNING.format(minutes=offers.BUTTON_TTL_SECS // 60, login=_LOGIN_WARNING * share_login)
+    login_warning = _LOGIN_WARNING if share_login else ""
+    warning = SECURITY_WARNING.format(minutes=offers.BUTTON_TTL_SECS // 60, login=login_warning)
     notice = PushNotification(f"Answers from away · {host}", warning, INFO)
     button = buttons.PushTitleAndReplyTopic(notice.title, button_target).build_ntfy_actions_header([("Try it", code)])
     sent = sender.PushSender.with_shared_rate_limit(home, base, target, host).send(notice, button)
@@ -103,25 +111,22 @@ def _enable_phone_answers(home: CommHome, target: settings.PushTarget | None, *,
             f"the test notification was not delivered ({sender.explain_send_failure(sent)}); nothing was changed"
         )
     JsonFile(home.disk, switch.get_phone_answer_settings_path(os.environ)).write(setting._asdict())
-    decision_log.log_engine_push_result(
-        home, base, engine_pushes.TEST, notice, sent
-    )  # makes the daemon reload the setting
+    # A new entry in this log makes the daemon reload the setting.
+    decision_log.log_engine_push_result(home, base, engine_pushes.TEST, notice, sent)
     print_result(warning)
 
 
 def _wait_for_phone_answer_listener(home: CommHome, seconds: float) -> str:
-    engine, deadline = LocalEngineClient(home, os.environ), home.clock.monotonic() + seconds
+    """Wait until the daemon listens for the buttons. Return why it never will, or ""."""
+    engine = LocalEngineClient(home, os.environ)
+    deadline = home.clock.monotonic() + seconds
     try:
-        while (
-            (status := engine.send_request("tui.person"))["phone"]
-            and not status["live"]
-            and home.clock.monotonic() < deadline
-        ):
+        status = engine.send_request("tui.person")
+        while status["phone"] and not status["live"] and home.clock.monotonic() < deadline:
             home.clock.sleep(0.2)
+            status = engine.send_request("tui.person")
     except RefusedError as refused:
         return refused.message
-    return (
-        ""
-        if status["phone"]
-        else "the background service has another ntfy topic, or none; sot-tui doctor says what to do"
-    )
+    if status["phone"]:
+        return ""
+    return "the background service has another ntfy topic, or none; sot-tui doctor says what to do"

@@ -38,7 +38,8 @@ def send_back_in_order(home: CommHome, staying: Sequence[tuple[AgentView, MergeR
 
 def send_task_to_agent(home: CommHome, caller: SessionIdentity, agent: AgentView, task: str) -> None:
     """Send a task as the user's prompt or, failing that, as a message. Raises RefusedError."""
-    if agent.accepts_prompts and (engine := find_engine_for_user(home)):
+    engine = find_engine_for_user(home) if agent.accepts_prompts else None
+    if engine:
         print_result(sanitize_line(send_prompt(engine.run_command, agent.id, task)["sentence"]))
     elif agent.is_registered:
         _send_task_as_message(home, caller, agent.address, task)

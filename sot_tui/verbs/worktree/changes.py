@@ -27,7 +27,9 @@ Examples:
 
 Usage: sot-tui changes @AGENT [--json]
 """
-_GITHUB_TIMEOUT_S, _LIST_TIMEOUT_S, _THREADS = 5, 10, 4
+_GITHUB_TIMEOUT_S = 5
+_LIST_TIMEOUT_S = 10
+_THREADS = 4
 
 
 def main(argv: list[str]) -> int:
@@ -39,7 +41,8 @@ def main(argv: list[str]) -> int:
     if args.error or len(args.positionals) != 1:
         return report_usage_error(USAGE, f"sot-tui changes: {args.error or 'name one agent'}")
     home = get_current_comm_home()
-    if (code := agent_lookup.run_on_agents_machine(home, ["changes", *argv], args.positionals)) is not None:
+    code = agent_lookup.run_on_agents_machine(home, ["changes", *argv], args.positionals)
+    if code is not None:
         return code
     fleet = fleet_snapshot.read_all_agent_states(home)
     if fleet is None:
@@ -60,8 +63,9 @@ def main(argv: list[str]) -> int:
         ]
         for file in facts.files:
             added, removed = summary.format_line_counts(file.added, file.removed)
-            about = summary.describe_file_change(file)
-            lines.append(f"{added:>7} {removed:>6}  {file.path}{about and f'  ({about})'}")
+            description = summary.describe_file_change(file)
+            note = f"  ({description})" if description else ""
+            lines.append(f"{added:>7} {removed:>6}  {file.path}{note}")
         write_stdout("".join(f"{sanitize_line(diff.reveal_hidden_characters(line))}\n" for line in lines if line))
     return report_failure(f"FAILED: {folder}: {facts.notes[-1]}") if facts.files is None else ExitCode.OK
 
@@ -70,8 +74,11 @@ def add_git_status_to_agents_json(home: CommHome, agents: list[dict[str, Any]]) 
     """Add a `git` key to each agent's JSON object, within one overall timeout and without contacting GitHub."""
     import threading  # noqa: PLC0415  (few verbs need it)
 
+    # The threads share one iterator, so each folder is read once.
     folders = iter({agent["work_folder"] for agent in agents if agent["here"] and agent["work_folder"]})
-    deadline, tracker, by_folder = time.monotonic() + _LIST_TIMEOUT_S, PullRequestTracker(home), {}
+    deadline = time.monotonic() + _LIST_TIMEOUT_S
+    tracker = PullRequestTracker(home)
+    by_folder = {}
 
     def read_git_status_of_folders() -> None:
         for folder in folders:

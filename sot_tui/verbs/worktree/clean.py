@@ -63,7 +63,8 @@ def main(argv: list[str]) -> int:
     if discard and not wanted:
         return report_usage_error(USAGE, f"{_PREFIX} name the worktrees to discard")
     home = get_current_comm_home()
-    if discard and (reason := user_check.explain_why_caller_is_not_user(home, os.environ, os.getpid())):
+    reason = user_check.explain_why_caller_is_not_user(home, os.environ, os.getpid()) if discard else ""
+    if reason:
         return report_failure(f"{_PREFIX} only you can discard work, and not this process: {reason}")
     caller = identify_caller(home, needs_address=False)
     if caller.refusal:
@@ -87,9 +88,8 @@ def main(argv: list[str]) -> int:
     states = [remove_worktree.read_worktree_state_for_removal(repo, tree, snapshot, home.clock.now()) for tree in trees]
     states = status.exclude_from_live_agents(states, status.find_addresses_of_ended_agents(home))
     code = ExitCode.FAILED if wanted and not all(unfinished.values()) else ExitCode.OK
-    for missing in sorted(
-        set(wanted) - {name for state in states for name in _list_names(repo, state)} - set(unfinished)
-    ):
+    known_names = {name for state in states for name in _list_names(repo, state)}
+    for missing in sorted(set(wanted) - known_names - set(unfinished)):
         print_stderr(f"{_PREFIX} there is no worktree {missing}; `sot-tui worktree-status` lists them")
         code = ExitCode.FAILED
     kept_any = _remove_or_keep_worktrees(repo, states, args, cwd)
@@ -104,8 +104,11 @@ def _remove_or_keep_worktrees(
     repo: git.Repository, states: list[WorktreeState], args: options.ParsedArgs, cwd: str
 ) -> bool:
     """Remove the named worktrees, or all if none is named, and return whether any of them had to be kept."""
-    wanted, kept_any = args.positionals, False
-    discard, dry, ignored = (args.has_option(name) for name in ("--discard", "--dry-run", "--ignored"))
+    wanted = args.positionals
+    kept_any = False
+    discard = args.has_option("--discard")
+    dry = args.has_option("--dry-run")
+    ignored = args.has_option("--ignored")
     remaining = {state.tree.path: state for state in states}
     for state in worktrees.sort_for_removal(states):
         if wanted and _list_names(repo, state).isdisjoint(wanted):
@@ -137,8 +140,11 @@ def _discard_unfinished_worktrees(repo: git.Repository, wanted: Sequence[str], *
     """
     outcomes = {}
     for name in worktree_journal.list_journaled_worktree_names(git.find_common_git_folder(repo.main.path)):
+        if wanted and name not in wanted:
+            continue
         journal = worktree_journal.WorktreeJournal(repo, name)
-        if (wanted and name not in wanted) or not (entry := journal.read_entry()):
+        entry = journal.read_entry()
+        if not entry:
             continue
         if entry.operation == worktree_journal.REMOVAL and journal.is_worktree_complete():
             continue  # nothing was deleted, or it was restored, so the usual rules apply
@@ -159,7 +165,8 @@ def _discard_unfinished_worktrees(repo: git.Repository, wanted: Sequence[str], *
 
 def _tear_down(path: str) -> None:
     """Run the project's teardown. As with the set-up, a new command is asked about only in a terminal."""
-    if command := project.read_project_settings(path).teardown:
+    command = project.read_project_settings(path).teardown
+    if command:
         if os.isatty(0) and not approval.ask_in_terminal(git.find_common_git_folder(path), "teardown", lambda: command):
             raise RefusedError("its teardown was not run")
         print_stderr(f"Tearing down: {command}")
@@ -170,19 +177,24 @@ def _remove_worktree_and_branch(repo: git.Repository, state: WorktreeState, *, d
     """Remove a worktree and its branch, unless this is a dry run. Return git's error, or "" on success."""
     tree = state.tree
     if dry:
-        print_result(f"would remove {tree.path}" + f" and {tree.branch}" * bool(state.shortname))
+        branch = f" and {tree.branch}" if state.shortname else ""
+        print_result(f"would remove {tree.path}{branch}")
         return ""
     try:
         if not tree.missing:
             _tear_down(tree.path)
         if discard:
+            # `restore` is the command that brings the work back. `reason` says why the branch stays, if it does.
             restore, reason = discard_worktree.save_work_and_remove_worktree(repo, state)
         else:
-            restore, reason = "", remove_worktree.remove_worktree_and_branch(repo, tree)
+            restore = ""
+            reason = remove_worktree.remove_worktree_and_branch(repo, tree)
     except SotError as error:
         return error.message
-    branch = f"; {tree.branch} stays: {reason}" if reason else f" and {tree.branch}"
-    print_result(f"removed {tree.path}" + branch * bool(tree.branch))
+    branch = ""
+    if tree.branch:
+        branch = f"; {tree.branch} stays: {reason}" if reason else f" and {tree.branch}"
+    print_result(f"removed {tree.path}{branch}")
     if restore and not (reason and state.shortname and state.origin):
         print_result(f"  to get its work back: {restore}")
     for handle in state.handles:

@@ -6,21 +6,26 @@ It needs a daemon only to stop a running agent, or to resume one after an undo.
 from __future__ import annotations
 
 import os
-from contextlib import suppress
 from functools import partial
 
 from sot_tui.base import config, options, user_input
 from sot_tui.base.errors import ExitCode, RefusedError, SotError
-from sot_tui.base.git.landing import RESUMES_LABEL, describe_check, summarize_landing
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.git.landing import RESUMES_LABEL
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.task_text import make_commit_subject
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet import labels, occupants, scan
-from sot_tui.fleet.checks.current import get_current_check, list_passed_agents
+from sot_tui.fleet.checks.current import get_current_check
+from sot_tui.fleet.checks.merge_warnings import list_merge_warnings
+from sot_tui.fleet.lifecycle.status import list_passed_tasks
+from sot_tui.fleet.planned.task_folders import read_task_folders
 from sot_tui.fleet.queries.agent_names import UnknownAgentError
+from sot_tui.fleet.queries.branch_titles import add_titles_to_branches
+from sot_tui.fleet.queries.combined_requests import list_tasks_of_update
 from sot_tui.fleet.roster import get_roster
+from sot_tui.github.cache import PullRequestCache
 from sot_tui.history.agent_task import read_task
 from sot_tui.history.merge_status import locate_removed_worktree
 from sot_tui.session import identity, spawning, user_check
@@ -29,12 +34,17 @@ from sot_tui.verbs.shared import agent_lookup
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.command_output import CommandOutputForwarder, print_missing_settings
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error, write_stdout
-from sot_tui.verbs.worktree import pull_request
+from sot_tui.verbs.worktree import combined_request, pull_request
 from sot_tui.verbs.worktree.asking import find_engine_for_user, send_back_in_order, send_task_to_agent
+from sot_tui.verbs.worktree.merge_plan_text import PlannedMerge, collect_titles_by_branch, print_merge_plans, print_plan
+from sot_tui.verbs.worktree.merge_usage import NO_AGENT_HINT, find_usage_error
 from sot_tui.wire.machines.ssh import TERMINAL_VARIABLE
 from sot_tui.work import git
-from sot_tui.work.merge import landing, messages, order, passed_trees, plan as plans, undo, wording
+from sot_tui.work.merge import landing, messages, order, plan as plans, undo, wording
 from sot_tui.work.merge.context import MergeContext, MergeFailureReason, MergeResult, MergeStage
+from sot_tui.work.merge.upstream import UpstreamFetcher
+from sot_tui.work.pulls import description
+from sot_tui.work.pulls.combined import following, sending
 from sot_tui.work.remove_worktree import RemovalConsent
 from sot_tui.work.worktrees import join_names_with_limit
 
@@ -42,6 +52,8 @@ if TYPE_CHECKING:
     from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values import Fleet
+    from sot_tui.github.values import CombinedRequest
+    from sot_tui.wire.local_engine import LocalEngineClient
 
 USAGE = """\
 Examples:
@@ -49,6 +61,7 @@ Examples:
   sot-tui merge @api-wt-login-mac --dry-run    only try it
   sot-tui merge @cart @tax @docs --squash      land several after one check, each as one commit
   sot-tui merge --passed                       land all work in this project that passed its check
+  sot-tui merge --passed --together            send it as one pull request instead
   sot-tui merge api/login@atlas                merge an agent on the machine atlas
   sot-tui merge --undo                         take back the last landing in this project
 
@@ -56,11 +69,13 @@ Usage: sot-tui merge @AGENT... [--passed] [--merge | --squash | --rebase | --pr]
                      [--commit] [--commit-message TEXT] [--keep] [--check | --no-check] [--no-verify]
                      [--ask-agent] [--dry-run] [--yes]
        sot-tui merge @AGENT... --pr [--draft] [--force-with-lease] [--into BRANCH] [--message TEXT]
+       sot-tui merge @AGENT... [--passed] --together [--draft] [--into BRANCH] [--message TEXT] [--commit] [--keep]
        sot-tui merge @AGENT... --on-github [--merge | --squash | --rebase] [--keep]
        sot-tui merge --undo [@AGENT] [--dry-run] [--yes]
 
   --passed       take the worktrees that passed, with the uncommitted files that they passed with
-  --pr           push the branch, and open or update its pull request with gh; --message gives the title and body
+  --pr           push each branch, and open or update its pull request; --message gives the title and body
+  --together     push the checked result of all as one pull request, with one commit for each
   --draft        open it as a draft
   --force-with-lease    agree to replace the agent's own commits on the remote, after a rebase
   --on-github    merge the pull request there, or enable auto-merge; a draft is only marked as ready
@@ -71,13 +86,16 @@ Usage: sot-tui merge @AGENT... [--passed] [--merge | --squash | --rebase | --pr]
   --no-verify    skip the hooks that git's --no-verify skips
   --ask-agent    send a conflict, a failed check or uncommitted work back as your prompt; several go in order
   --dry-run      build the result and throw it away; the set-up and the check run only with --check or --yes
-  --undo         move the target back, unless something is built on the merge or it has been pushed
+  --undo         move the target back, unless something is built on the merge or it has been pushed;
+                 for an agent that was sent --together, withdraw that pull request
   --yes          do not ask first (it asks only if its input is a terminal)
 
+The target is fetched first, and if it is only behind its upstream, the landing starts from that. Nothing is pushed.
 The result is built with git's hooks and settings in a scratch worktree, and is checked there before the target moves.
 If several fail the check together, halving finds those at fault, and the others land.
 In the main checkout, --commit checks and commits the files that changed since the agent started.
-A branch whose pull request has been merged is only cleaned up.
+A branch whose pull request has been merged is only cleaned up. One that was sent --together updates that request.
+Without GitHub or gh, the branch is pushed and the forge's address for opening the request is shown.
 The exit code is 1 if any branch could not be merged. Uncommitted work is never removed.
 Only worktrees that sot-tui created are cleaned up; remove others with git worktree remove.
 --ask-agent needs an open dashboard or sotd. Without either, a shell that has joined sends a message.
@@ -85,16 +103,22 @@ Run by an agent, it always sends a message from that agent.
 """
 _PREFIX = "sot-tui merge:"
 _UNDO_SECS = 600.0
-_WITHOUT_AGENT = "If the worktree has no agent, start one there (n in the dashboard; it needs no task)"
+"""How long to wait for the engine to undo a merge."""
+_MAX_TITLES_IN_QUESTION = 3
+_MAX_ANSWER_BYTES = 1024
+_STDIN = 0
+_STDOUT = 1
 
 
 def main(argv: list[str]) -> int:
     """Print the merge plans and run them. Exit codes: 0, 1 (not merged), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
-    if mistake := args.error or _find_usage_error(args):
+    mistake = args.error or find_usage_error(args)
+    if mistake:
         return report_usage_error(USAGE, f"{_PREFIX} {mistake}")
     home = get_current_comm_home()
-    if (code := agent_lookup.run_on_agents_machine(home, ["merge", *argv], args.positionals)) is not None:
+    code = agent_lookup.run_on_agents_machine(home, ["merge", *argv], args.positionals)
+    if code is not None:
         return code
     caller = identify_caller(home, needs_address=False)
     if caller.refusal:
@@ -103,256 +127,391 @@ def main(argv: list[str]) -> int:
         command = _MergeCommand(home, caller, args)
         return command.undo_last_merge() if args.has_option("--undo") else command.merge_agents()
     except UnknownAgentError as error:
-        return report_failure(f"{_PREFIX} {error.message}. {_WITHOUT_AGENT}")
+        return report_failure(f"{_PREFIX} {error.message}. {NO_AGENT_HINT}")
     except SotError as error:
         return report_failure(f"{_PREFIX} {error.message}")
 
 
-def _find_usage_error(args: options.ParsedArgs) -> str | None:
-    extra = next((name for name in args.values_by_option_name if name not in {"--undo", "--dry-run", "--yes"}), "")
-    errors = {
-        f"name an agent from `sot-tui list`. {_WITHOUT_AGENT}": not (
-            args.positionals or args.has_option("--undo", "--passed")
-        )
-        or not all(map(user_input.parse_handle, args.positionals)),
-        "choose one of --merge, --squash, --rebase and --pr": sum(
-            args.has_option(f"--{name}") for name in plans.METHODS
-        )
-        > 1,
-        "--draft and --force-with-lease are for pushing, with --pr": args.has_option("--draft", "--force-with-lease")
-        and args.has_option("--merge", "--squash", "--rebase", "--on-github"),
-        "choose one of --check and --no-check": args.has_option("--check") and args.has_option("--no-check"),
-        "--into needs a value": args.values_by_option_name.get("--into") == "",
-        "--commit-message needs a value": not args.values_by_option_name.get("--commit-message", "-").strip(),
-        "a rebase keeps the commits' own messages, so it takes no --message": args.has_option("--rebase")
-        and args.has_option("--message"),
-        "--message is for one agent": args.has_option("--message")
-        and (args.positionals[1:] or args.has_option("--passed")),
-        f"--undo does not go with {extra}": args.has_option("--undo") and extra,
-        "--undo takes back one merge at a time": args.has_option("--undo") and args.positionals[1:],
-    }
-    return next((message for message, applies in errors.items() if applies), None)
-
-
-class _PlannedMerge(NamedTuple):
-    agent: AgentView
-    plan: plans.MergePlan
-    options: plans.MergeOptions
-
-    @property
-    def can_start(self) -> bool:
-        """Whether it would change anything, as far as its own plan shows."""
-        has_effect = wording.has_work_to_merge(*self[1:]) or wording.will_remove_worktree(*self[1:])
-        return has_effect and not wording.find_merge_blocker(self.plan, self.options)
-
-
 class _MergeCommand:
-    """One run of `sot-tui merge`."""
+    """One run of `sot-tui merge`.
+
+    Each agent's work takes one of three routes: a pull request that combines several tasks, a pull request of its own,
+    or a local merge. The agents' states are read once for planning, and again whenever the merge asks who is working.
+    """
 
     def __init__(self, home: CommHome, caller: identity.SessionIdentity, args: options.ParsedArgs) -> None:
-        self._home, self._caller, self._args = home, caller, args
-        # Removed from the environment, so that the project's check and git's hooks do not inherit it.
-        self._can_ask = bool(os.environ.pop(TERMINAL_VARIABLE, "")) or os.isatty(0)
-        self._fleet = _read_agent_states_or_raise(home)
-        self._relay = CommandOutputForwarder()
+        self._home = home
+        self._caller = caller
+        self._args = args
+        # Over ssh, stdin is no terminal, and this variable says that the user has one at the other end. It is removed
+        # from the environment, so that the project's check and git's hooks do not inherit it.
+        has_remote_terminal = bool(os.environ.pop(TERMINAL_VARIABLE, ""))
+        self._can_ask = has_remote_terminal or os.isatty(_STDIN)
+        pull_requests = PullRequestCache(home, os.environ).read().get_pull_request_status_by_folder()
+        self._fleet = _read_agent_states_or_raise(home)._replace(pull_requests=pull_requests)
+        self._fetcher = UpstreamFetcher()
+        self._committing: set[str] = set()
+        """The agents whose uncommitted files are committed first."""
+        self._titles: dict[str, str] = {}
+        """The titles of the tasks that were planned last, by branch."""
+        self._output_forwarder = CommandOutputForwarder()
         self._context = MergeContext(
-            home, self._list_running_agents_and_shells, self._stop_agent, self._relay.print_complete_lines,
-            requester=_describe_requester(home, caller), on_stage=_report_waiting_for_other_merge,
-        )  # fmt: skip
+            home,
+            self._list_running_agents_and_shells,
+            self._stop_agent,
+            self._output_forwarder.print_complete_lines,
+            requester=_describe_requester(home, caller),
+            on_stage=_report_waiting_for_other_merge,
+        )
+
+    # -- merging -------------------------------------------------------------------------------------------------------
 
     def merge_agents(self) -> int:
-        """Show the plan, ask once, and land the branches together. One that fails does not stop the others."""
-        merges, code = self._plan_merges()
-        ordered = order.order_plans([merge.plan for merge in merges])
-        merges = [merges[position]._replace(plan=plan) for position, plan in ordered.items()]
-        if self._args.has_option("--passed"):
-            for merge in [merge for merge in merges if order.is_left_behind(merge.plan, list(ordered.values()))]:
-                code = report_failure(
-                    f"{_PREFIX} {merge.plan.source.branch}: {order.describe_missing_base(merge.plan)}"
-                )
-                merges.remove(merge)
-        self._print_plans(merges)
-        titles = [wording.format_merge_title(merge.plan, merge.options) for merge in merges if merge.can_start]
-        if titles and not self._ask_user_to_confirm(join_names_with_limit(titles, 3, "; ")):
-            raise RefusedError("Cancelled. Nothing was merged")
-        tasks = [landing.MergeTask(plan, choices, len(plan.commit_subjects)) for _, plan, choices in merges]
-        blockers = [wording.find_merge_blocker(merge.plan, merge.options) for merge in merges]
-        with self._relay:
-            if all(blockers):
-                results = list(filter(None, blockers))
-            elif self._args.has_option("--dry-run"):
-                results = self._rehearse(tasks)
+        """Land each branch in the way that the options or its project say. One that fails does not stop the others."""
+        args = self._args
+        agents = self._select_agents()
+        together = [agent for agent in agents.values() if combined_request.goes_together(agent, args)]
+        others = {folder: agent for folder, agent in agents.items() if agent not in together}
+        codes = [0]
+        if together:
+            # An update of a combined request can include tasks that were not named. Their files are not committed.
+            tasks = list_tasks_of_update(self._fleet, together, self._home.clock.now())
+            unnamed = {agent.id for agent in tasks} - {agent.id for agent in together}
+            self._committing -= unnamed
+            codes.append(self._land(tasks, for_request=True))
+        self._warn_of_conflicts_between_requests(list(others))
+        to_merge_locally = []
+        for folder, agent in others.items():
+            if combined_request.is_pushed_without_gh(self._home, folder, args):
+                codes.append(self._land([agent], for_request=True))
+                continue
+            code = self._run_pull_request_flow(agent, folder)
+            if code is None:
+                to_merge_locally.append(agent)
             else:
-                results = landing.land_tasks(self._context, tasks)
+                codes.append(code)
+        if to_merge_locally:
+            codes.append(self._land(to_merge_locally, name_branches=len(agents) > 1))
+        return max(codes)
+
+    def _warn_of_conflicts_between_requests(self, folders: list[str]) -> None:
+        """Warn if worktrees that each get a pull request of their own conflict with one another."""
+        if len(folders) < 2:
+            return
+        with_own_request = [folder for folder in folders if combined_request.wants_pull_request(folder, self._args)]
+        if len(with_own_request) > 1:
+            into = self._args.values_by_option_name.get("--into", "")
+            combined_request.warn_of_conflicts_between(self._home, with_own_request, into)
+
+    def _select_agents(self) -> dict[str, AgentView]:
+        """Return the agents to merge, by their folders, and set `_committing`.
+
+        Agents whose combined pull request has landed are left out. So are those that only `--passed` selects and whose
+        work is in a pull request already.
+        """
+        named = [agent_lookup.resolve_agent(self._home, self._fleet, name) for name in self._args.positionals]
+        passed = self._list_passed_agents() if self._args.has_option("--passed") else []
+        agents = {agent_lookup.require_local_agent_folder(agent): agent for agent in (*named, *passed)}
+        if self._args.has_option("--commit", "--commit-message"):
+            self._committing = {agent.id for agent in agents.values()}
+        else:
+            # Work that passed its check with uncommitted files is merged as it passed.
+            self._committing = {agent.id for agent in passed}
+        if not self._args.has_option("--dry-run"):
+            ended = combined_request.follow_requests_of(self._context, agents, self._caller.row)
+            agents = {folder: agent for folder, agent in agents.items() if folder not in ended}
+        now = self._home.clock.now()
+        unnamed = [agent for agent in agents.values() if agent not in named]
+        sent = [agent for agent in unnamed if combined_request.is_sent_already(self._fleet, agent, now)]
+        if sent:
+            print_stderr(f"{_PREFIX} left out the work that is in a pull request already")
+        return {folder: agent for folder, agent in agents.items() if agent not in sent}
+
+    def _land(self, agents: list[AgentView], *, for_request: bool = False, name_branches: bool = False) -> int:
+        """Show the plan, ask once, and land the branches together, or send them in a combined pull request."""
+        merges, planning_code = self._plan_merges(agents, for_request=for_request)
+        requests = combined_request.plan_requests(merges) if for_request else []
+        self._print_plans(merges, [fact for request in requests for fact in request.facts])
+        blocker = next((request.blocker for request in requests if request.blocker), "")
+        if blocker:
+            return report_failure(f"{_PREFIX} {blocker}")
+        self._confirm_merges(merges)
+        with self._output_forwarder:
+            results = self._carry_out(merges, {request.fingerprint for request in requests})
         outcomes = list(zip(merges, results, strict=True))
-        codes = [self._report_result(*outcome, name_branch=len(merges) > 1 or bool(code)) for outcome in outcomes]
+        # The tasks of one pull request all have the same message, which is printed once.
+        request_messages = dict.fromkeys(result.message for result in results if result.request_branch)
+        for message in request_messages:
+            print_result(sanitize_line(message))
+        name_branch = name_branches or len(agents) > 1
+        codes = [planning_code]
+        for merge, result in outcomes:
+            if not result.request_branch:
+                codes.append(self._report_result(merge, result, name_branch=name_branch))
         if self._args.has_option("--ask-agent") and not self._args.has_option("--dry-run"):
             self._send_back([(merge, result) for merge, result in outcomes if result.fix_prompt or result.follows])
-        return max((code, *codes))
+        return max(codes)
 
-    def _plan_merges(self) -> tuple[list[_PlannedMerge], int]:
-        """Plan each agent's merge, and deal with those that take a pull request. Return the exit code so far too."""
-        found = [agent_lookup.resolve_agent(self._home, self._fleet, name) for name in self._args.positionals]
-        passed = self._list_passed_agents() if self._args.has_option("--passed") else []
-        agents = {agent_lookup.require_local_agent_folder(agent): agent for agent in (*found, *passed)}
-        codes, planning = [0], []
+    def _confirm_merges(self, merges: list[PlannedMerge]) -> None:
+        """Ask whether to go ahead, unless no merge can start. Raises RefusedError if the user declines."""
+        titles = [wording.format_merge_title(merge.plan, merge.options) for merge in merges if merge.can_start]
+        if not titles:
+            return
+        subject = self._name_tasks_in(join_names_with_limit(titles, _MAX_TITLES_IN_QUESTION, "; "))
+        if not self._ask_user_to_confirm(subject):
+            raise RefusedError("Cancelled. Nothing was merged")
+
+    def _carry_out(self, merges: list[PlannedMerge], confirmed_requests: set[str]) -> list[MergeResult]:
+        """Rehearse, land or send the merges, and return one result for each.
+
+        `confirmed_requests` has the fingerprints of the pull requests that the user was shown; it is empty for a local
+        merge.
+        """
+        args = self._args
+        tasks = [landing.MergeTask(merge.plan, merge.options, len(merge.plan.commit_subjects)) for merge in merges]
+        blockers = [wording.find_merge_blocker(merge.plan, merge.options) for merge in merges]
+        if all(blockers):  # nothing can be merged, and each blocker is that merge's result
+            return list(filter(None, blockers))
+        if args.has_option("--dry-run"):
+            return self._rehearse(tasks)
+        if not confirmed_requests:
+            return landing.land_tasks(self._context, tasks)
+        message = args.values_by_option_name.get("--message", "").strip()
+        choices = sending.SendingOptions(message, args.has_option("--draft"))
+        return sending.send_tasks(self._context, tasks, confirmed_requests, choices)
+
+    def _plan_merges(self, agents: list[AgentView], *, for_request: bool) -> tuple[list[PlannedMerge], int]:
+        """Return the plans in merge order and the exit code so far, and set `_titles`.
+
+        An agent that cannot be merged is reported and left out.
+        """
         from concurrent.futures import ThreadPoolExecutor  # noqa: PLC0415  (slow to import)
 
         with ThreadPoolExecutor(plans.PLANNING_THREADS) as pool:
-            for folder, agent in agents.items():
-                if (code := self._run_pull_request_flow(agent, folder)) is None:
-                    planning.append(pool.submit(self._plan_merge, agent, folder, commits=agent in passed))
-                codes.append(code or 0)
+            futures = [pool.submit(self._plan_merge, agent, for_request=for_request) for agent in agents]
+        code = 0
         merges = []
-        for planned in planning:
+        for future in futures:
             try:
-                merges.append(planned.result())
+                merges.append(future.result())
             except RefusedError as error:
-                codes.append(report_failure(f"{_PREFIX} {error.message}"))
-        return merges, max(codes)
+                code = report_failure(f"{_PREFIX} {error.message}")
+        ordered = order.order_plans([merge.plan for merge in merges])
+        merges = [merges[position]._replace(plan=plan) for position, plan in ordered.items()]
+        self._titles = collect_titles_by_branch(self._fleet, merges)
+        if for_request or self._args.has_option("--passed"):
+            for merge, reason in self._find_followers_left_behind(merges):
+                message = self._name_tasks_in(f"{merge.plan.source.branch}: {reason}")
+                code = report_failure(f"{_PREFIX} {message}")
+                merges.remove(merge)
+        return merges, code
+
+    def _find_followers_left_behind(self, merges: list[PlannedMerge]) -> list[tuple[PlannedMerge, str]]:
+        """Return the tasks that would only be merged into a task that is not among `merges`, each with that reason."""
+        # Merging into another task's branch is fine if the user has asked for it, by naming the agent or the target.
+        is_target_implied = self._args.has_option("--passed") and not self._args.has_option("--into")
+        task_folders = read_task_folders(self._home, os.environ, self._fleet) if is_target_implied else {}
+        all_plans = [merge.plan for merge in merges]
+        followers = (merge for merge in merges if order.is_left_behind(merge.plan, all_plans, task_folders))
+        return [(merge, order.describe_missing_base(merge.plan, task_folders)) for merge in followers]
+
+    def _name_tasks_in(self, text: str) -> str:
+        return add_titles_to_branches(text, self._titles)
 
     def _run_pull_request_flow(self, agent: AgentView, folder: str) -> int | None:
-        """Return the exit code, or None if the branch is to be merged locally."""
+        """Handle the agent's own pull request and return the exit code, or None if it is to be merged locally."""
         send_task = partial(send_task_to_agent, self._home, self._caller, agent)
         owner = pull_request.AgentBeingMerged(
             folder, agent.session, send_task, self._ask_user_to_confirm, self._caller.row
         )
         try:
-            with self._relay:
+            with self._output_forwarder:
                 return pull_request.run_pull_request_flow_if_needed(self._context, owner, self._args)
         except RefusedError as error:
             return report_failure(f"{_PREFIX} {error.message}")
 
     def _list_passed_agents(self) -> list[AgentView]:
-        common, now = git.find_common_git_folder(identity.get_working_folder()), self._home.clock.now()
+        """Return this project's agents that passed their check, and warn of unfinished checks. Raises RefusedError."""
+        common = git.find_common_git_folder(identity.get_working_folder())
+        now = self._home.clock.now()
         checks = filter(None, (get_current_check(agent, now) for agent in get_roster(self._fleet).listed))
-        if count := sum(check.repository == common and not check.is_final for check in checks):
-            print_stderr(f"{_PREFIX} left out {count} task{'s' * (count > 1)} whose check has not ended")
-        if not (agents := list_passed_agents(self._fleet, common, now)):
+        unfinished = [check for check in checks if check.repository == common and not check.is_final]
+        if unfinished:
+            noun = "tasks" if len(unfinished) > 1 else "task"
+            print_stderr(f"{_PREFIX} left out {len(unfinished)} {noun} whose check has not ended")
+        agents = list_passed_tasks(self._fleet, common, now)
+        if not agents:
             raise RefusedError("No work in this project is known to have passed. `sot-tui list --json` has the checks")
         return agents
 
-    def undo_last_merge(self) -> int:
-        folder, agent_folder = identity.get_working_folder(), ""
-        for name in self._args.positionals:
-            agent = agent_lookup.resolve_agent(self._home, self._fleet, name)
-            agent_folder = os.path.realpath(agent_lookup.require_local_agent_folder(agent))
-            folder = agent_folder if os.path.isdir(agent_folder) else locate_removed_worktree(agent_folder)[1] or folder
-        plan = undo.plan_undo(self._home, folder, self._list_running_agents_and_shells())
-        folders = tuple(f"{os.path.realpath(record.folder)}/" for record in plan.landing)
-        if agent_folder and not f"{agent_folder}/".startswith(folders):
-            raise RefusedError(f"The last merge was that of {plan.subject}, and only the last can be undone")
-        engine, facts = find_engine_for_user(self._home, _UNDO_SECS), list[tuple[str, str]]()
-        with suppress(RefusedError):  # the undo itself needs no engine
-            request = {"command": "plan_merge_undo", "fields": {"folder": plan.repo.main.path}}
-            facts = engine.send_request("tui.do", **request)["outcome"].get("facts", []) if engine else []
-        resumes = RESUMES_LABEL in dict(facts)
-        _print_plan(undo.format_undo_title(plan), facts if resumes else undo.describe_undo(plan))
-        if plan.blocker:
-            raise RefusedError(plan.blocker)
-        if self._args.has_option("--dry-run"):
-            return ExitCode.OK
-        if not self._ask_user_to_confirm(undo.format_undo_title(plan)):
-            raise RefusedError("Cancelled. Nothing was undone")
-        if engine and resumes:
-            text = engine.run_command("undo_merge", repository=plan.repo.main.path, commit=plan.record.new)["sentence"]
-        elif (result := undo.execute_undo(self._context, plan)).ok:
-            text = result.message
-        else:
-            raise RefusedError(result.message)
-        print_result(sanitize_line(text))
-        return ExitCode.OK
-
-    def _plan_merge(self, agent: AgentView, folder: str, *, commits: bool) -> _PlannedMerge:
-        args, clean = self._args, not self._args.has_option("--keep")
+    def _plan_merge(self, agent: AgentView, *, for_request: bool) -> PlannedMerge:
+        """Plan one agent's merge, and choose its method and messages from the options. Raises RefusedError."""
+        args = self._args
+        folder = agent_lookup.require_local_agent_folder(agent)
+        clean = not args.has_option("--keep")
         present = occupants.list_agent_folders_and_activity(
             self._fleet, self._home.clock.now(), labels.get_display_names_by_key(self._fleet)
         )
-        consent = RemovalConsent(teardown=git.read_output_or_empty(folder, "config", "sot-tui.teardown").strip())
+        teardown = git.read_output_or_empty(folder, "config", "sot-tui.teardown").strip()
+        consent = RemovalConsent(teardown=teardown)
+        into = args.values_by_option_name.get("--into", "")
         plan = plans.plan_merge(
-            self._home, folder, present, args.values_by_option_name.get("--into", ""), clean=clean, consent=consent
+            self._home,
+            folder,
+            present,
+            into,
+            clean=clean,
+            consent=consent,
+            fetcher=self._fetcher,
+            for_request=for_request,
         )
+        # Cleaning up would stop the terminal in which this command runs.
         if any(occupant.row == self._caller.row for occupant in plan.rows):
             reason = "this command runs in its terminal"
             plan = plan._replace(keep_reason=reason, keep_reason_if_committed=reason)
-        subject, task = make_commit_subject(*labels.list_topics(agent)), read_task(self._home, os.environ, agent)
-        suggested = ""
-        if plan.uncommitted_files and (commits or args.has_option("--commit")):
+        choices = self._choose_merge_options(agent, plan)
+        if for_request:
+            # In a combined pull request each task is one commit, and `--message` is the text of the request instead.
+            answer = description.read_session_title_and_last_answer(agent.session).last_answer
+            choices = choices._replace(method=plans.SQUASH, message="", answer=answer, agent_folder=folder)
+        warnings = list_merge_warnings(self._fleet, agent, self._home.clock.now())
+        return PlannedMerge(agent, plan, choices, ". ".join(warnings))
+
+    def _choose_merge_options(self, agent: AgentView, plan: plans.MergePlan) -> plans.MergeOptions:
+        """Return what the command line asks for, with the plan's defaults for the method and the commit message."""
+        args = self._args
+        subject = make_commit_subject(*labels.list_topics(agent))
+        task = read_task(self._home, os.environ, agent)
+        commit_message = ""
+        if plan.uncommitted_files and agent.id in self._committing:
             suggested = messages.add_task(messages.suggest_commit_subject(plan, subject), task)
-        choices = plans.MergeOptions(
-            method=next((name for name in plans.METHODS if args.has_option(f"--{name}")), plan.default_method),
-            clean=clean,
+            commit_message = args.values_by_option_name.get("--commit-message", suggested).strip()
+        method = next((name for name in plans.METHODS if args.has_option(f"--{name}")), plan.default_method)
+        return plans.MergeOptions(
+            method=method,
+            clean=not args.has_option("--keep"),
             check=not args.has_option("--no-check"),
             message=args.values_by_option_name.get("--message", "").strip(),
-            commit_message=args.values_by_option_name.get("--commit-message", suggested).strip(),
+            commit_message=commit_message,
             hooks=not args.has_option("--no-verify"),
             subject=subject,
             task=task,
         )
-        return _PlannedMerge(agent, plan, choices)
 
-    def _print_plans(self, merges: list[_PlannedMerge]) -> None:
-        for _, plan, choices in merges:
-            _print_plan(wording.format_merge_title(plan, choices), wording.list_merge_plan_details(plan, choices))
-        if merges[1:]:
-            commits = any(merge.options.commit_message for merge in merges)
-            by_folder = {merge.plan.source.path: merge.plan for merge in merges}
-            _, first, choices = merges[0]
-            is_checked = choices.check and any(plan.settings.check for plan in by_folder.values())
-            check = describe_check(is_checked=is_checked, secs=passed_trees.read_duration(first))
-            forecasts = order.forecast_landing(by_folder, commits_first=commits)
-            summary = summarize_landing(forecasts, {key: plan.source.branch for key, plan in by_folder.items()}, check)
-            _print_plan(f"Of these {len(merges)}:", [(f"{count:>10}", text) for count, text in summary])
-        for folder in {merge.plan.common: merge.plan.source.path for merge in merges}.values():
+    def _print_plans(self, merges: list[PlannedMerge], request_facts: list[tuple[str, str]]) -> None:
+        print_merge_plans(merges, request_facts, self._titles, in_full=self._args.has_option("--dry-run"))
+        folder_by_repository = {merge.plan.common: merge.plan.source.path for merge in merges}
+        for folder in folder_by_repository.values():
             print_missing_settings(_PREFIX, folder)
 
     def _rehearse(self, tasks: list[landing.MergeTask]) -> list[MergeResult]:
+        """Carry out a dry run, and return one result for each task."""
         # Without one of these options, the user has not agreed to the project's commands, and may not have seen them.
         run_commands = self._args.has_option("--check", "--yes")
         results = landing.rehearse_tasks(self._context, tasks, run_commands=run_commands)
+        described = []
+        for task, result in zip(tasks, results, strict=True):
+            if result.ok:
+                message = _describe_successful_dry_run(task.plan, task.options, ran_commands=run_commands)
+                described.append(result._replace(message=message))
+            else:
+                described.append(result)
+        return described
 
-        def describe_success(plan: plans.MergePlan, choices: plans.MergeOptions) -> str:
-            if not wording.has_work_to_merge(plan, choices):
-                return "Dry run: nothing was changed"
-            hooks_need_setup = bool(plan.settings.setup and plan.hooks_to_run(choices))
-            untried = ["the check"] * bool(choices.check and plan.settings.check) + ["the hooks"] * hooks_need_setup
-            rest = f", but {' and '.join(untried)} did not run (add --check)" if untried and not run_commands else ""
-            return f"Dry run: {plan.source.branch} can be merged{rest}. Nothing was changed"
-
-        return [
-            result._replace(message=describe_success(task.plan, task.options)) if result.ok else result
-            for task, result in zip(tasks, results, strict=True)
-        ]
-
-    def _report_result(self, merge: _PlannedMerge, result: MergeResult, *, name_branch: bool) -> int:
+    def _report_result(self, merge: PlannedMerge, result: MergeResult, *, name_branch: bool) -> int:
+        """Print one merge's result and return its exit code. A failure names the options that could get past it."""
         if result.ok:
-            print_result(sanitize_line(result.message))
+            print_result(sanitize_line(self._name_tasks_in(result.message)))
             return ExitCode.OK
         branch = merge.plan.source.branch
         subject = f"{branch}: " if name_branch and not result.message.startswith(branch) else ""
-        hints = ["--commit commits it"] * bool(
-            merge.plan.uncommitted_files and not wording.has_work_to_merge(merge.plan, merge.options)
-        )
-        hints += ["--commit includes uncommitted files"] * (
-            result.ran_without_files and not merge.options.commit_message
-        )
-        hints += ["--ask-agent asks the agent to deal with that"] * bool(
-            result.fix_prompt and not self._args.has_option("--ask-agent")
-        )
-        hints += ["see git config sot-tui.copy, .setup and .check"] * (result.failure is MergeFailureReason.PROJECT)
+        hints = []
+        if merge.plan.uncommitted_files and not wording.has_work_to_merge(merge.plan, merge.options):
+            hints.append("--commit commits it")
+        if result.ran_without_files and not merge.options.commit_message:
+            hints.append("--commit includes uncommitted files")
+        if result.fix_prompt and not self._args.has_option("--ask-agent"):
+            hints.append("--ask-agent asks the agent to deal with that")
+        if result.failure is MergeFailureReason.PROJECT:
+            hints.append("see git config sot-tui.copy, .setup and .check")
         hint = f"; {', and '.join(hints)}" if hints else ""
-        return report_failure(f"{_PREFIX} {subject}{result.message}{hint}")
+        return report_failure(f"{_PREFIX} {self._name_tasks_in(subject + result.message)}{hint}")
 
-    def _send_back(self, staying: list[tuple[_PlannedMerge, MergeResult]]) -> None:
-        method = staying[0][0].options.method if staying else ""
-        if staying[1:] and send_back_in_order(self._home, [(merge.agent, result) for merge, result in staying], method):
-            return
+    def _send_back(self, staying: list[tuple[PlannedMerge, MergeResult]]) -> None:
+        """Ask the agents whose work did not land to fix it. Several are asked in order, if that is possible."""
+        if len(staying) > 1:
+            first_merge, _ = staying[0]
+            method = first_merge.options.method
+            if send_back_in_order(self._home, [(merge.agent, result) for merge, result in staying], method):
+                return
         for merge, result in staying:
             try:
                 if result.fix_prompt:
                     send_task_to_agent(self._home, self._caller, merge.agent, result.fix_prompt)
             except RefusedError as error:
                 report_failure(f"{_PREFIX} {error.message}")
+
+    # -- undoing -------------------------------------------------------------------------------------------------------
+
+    def undo_last_merge(self) -> int:
+        """Take back the repository's last landing, or withdraw the combined pull request of the named agent.
+
+        A named agent must have been part of that landing.
+        """
+        folder = identity.get_working_folder()
+        agent_folder = ""
+        if self._args.positionals:
+            agent = agent_lookup.resolve_agent(self._home, self._fleet, self._args.positionals[0])
+            combined = PullRequestCache(self._home, os.environ).read().find_combined_request(agent.work_folder)
+            if combined:
+                return self._withdraw(combined)
+            agent_folder = os.path.realpath(agent_lookup.require_local_agent_folder(agent))
+            if os.path.isdir(agent_folder):
+                folder = agent_folder
+            else:  # the merge has removed its worktree
+                _, repository = locate_removed_worktree(agent_folder)
+                folder = repository or folder
+        plan = undo.plan_undo(self._home, folder, self._list_running_agents_and_shells())
+        # The trailing slashes let the agent's folder match a landed worktree or any folder inside it.
+        landed_folders = tuple(f"{os.path.realpath(record.folder)}/" for record in plan.landing)
+        if agent_folder and not f"{agent_folder}/".startswith(landed_folders):
+            raise RefusedError(f"The last merge was that of {plan.subject}, and only the last can be undone")
+        return self._confirm_and_undo(plan)
+
+    def _confirm_and_undo(self, plan: undo.UndoPlan) -> int:
+        """Show the plan, ask, and undo the merge. The engine does the undo only if it has an agent to resume."""
+        engine = find_engine_for_user(self._home, _UNDO_SECS)
+        engine_facts = _fetch_undo_facts(engine, plan.repo.main.path) if engine else []
+        resumes_agent = RESUMES_LABEL in dict(engine_facts)
+        title = undo.format_undo_title(plan)
+        print_plan(title, engine_facts if resumes_agent else undo.describe_undo(plan))
+        if plan.blocker:
+            raise RefusedError(plan.blocker)
+        if self._args.has_option("--dry-run"):
+            return ExitCode.OK
+        if not self._ask_user_to_confirm(title):
+            raise RefusedError("Cancelled. Nothing was undone")
+        if engine and resumes_agent:
+            text = engine.run_command("undo_merge", repository=plan.repo.main.path, commit=plan.record.new)["sentence"]
+        else:
+            result = undo.execute_undo(self._context, plan)
+            if not result.ok:
+                raise RefusedError(result.message)
+            text = result.message
+        print_result(sanitize_line(text))
+        return ExitCode.OK
+
+    def _withdraw(self, request: CombinedRequest) -> int:
+        title, facts = following.describe_withdrawal(request)
+        print_plan(title, facts)
+        if self._args.has_option("--dry-run"):
+            return ExitCode.OK
+        if not self._ask_user_to_confirm(title):
+            raise RefusedError("Cancelled. Nothing was withdrawn")
+        print_result(sanitize_line(following.withdraw_request(self._context, request).summary))
+        return ExitCode.OK
+
+    # -- the user and the agents ---------------------------------------------------------------------------------------
 
     def _ask_user_to_confirm(self, subject: str) -> bool:
         """Ask the user on the terminal whether to go ahead, even if stdout is a pipe, and return the answer.
@@ -361,15 +520,16 @@ class _MergeCommand:
         """
         if self._args.has_option("--yes", "--dry-run") or not self._can_ask:
             return True
-        if os.isatty(1):
+        if os.isatty(_STDOUT):
             write_stdout("Go ahead? [y/N] ")
         else:
             try:
-                with open(os.ttyname(0), "wb", buffering=0, opener=_open_tty_for_writing) as terminal:
+                with open(os.ttyname(_STDIN), "wb", buffering=0, opener=_open_tty_for_writing) as terminal:
                     terminal.write(f"{sanitize_line(subject)}. Go ahead? [y/N] ".encode("utf-8", "replace"))
             except OSError:  # after `su` the terminal belongs to another user, and over ssh there is none
                 print_stderr(f"{subject}. Go ahead? [y/N]")
-        return bool(user_input.parse_bool(os.fsdecode(os.read(0, 1024))))
+        answer = os.fsdecode(os.read(_STDIN, _MAX_ANSWER_BYTES))
+        return bool(user_input.parse_bool(answer))
 
     def _list_running_agents_and_shells(self) -> list[AgentOrShellInFolder]:
         fleet = _read_agent_states_or_raise(self._home)
@@ -378,20 +538,38 @@ class _MergeCommand:
         )
 
     def _stop_agent(self, row: str) -> None:
-        if isinstance(
-            ended := despawning.despawn_agent(self._home, os.environ, self._caller, row),
-            spawning.TerminalCommandFailure,
-        ):
+        ended = despawning.despawn_agent(self._home, os.environ, self._caller, row)
+        if isinstance(ended, spawning.TerminalCommandFailure):
             raise RefusedError(ended.message)
 
 
+def _fetch_undo_facts(engine: LocalEngineClient, repository: str) -> list[tuple[str, str]]:
+    """Return the engine's plan for the undo as (label, text) lines. Empty if it refuses: the undo needs no engine."""
+    try:
+        reply = engine.send_request("tui.do", command="plan_merge_undo", fields={"folder": repository})
+    except RefusedError:
+        return []
+    facts: list[tuple[str, str]] = reply["outcome"].get("facts", [])
+    return facts
+
+
+def _describe_successful_dry_run(plan: plans.MergePlan, choices: plans.MergeOptions, *, ran_commands: bool) -> str:
+    if not wording.has_work_to_merge(plan, choices):
+        return "Dry run: nothing was changed"
+    untried = []
+    if choices.check and plan.settings.check:
+        untried.append("the check")
+    if plan.settings.setup and plan.hooks_to_run(choices):  # hooks may need what the set-up installs
+        untried.append("the hooks")
+    caveat = ""
+    if untried and not ran_commands:
+        caveat = f", but {' and '.join(untried)} did not run (add --check)"
+    return f"Dry run: {plan.source.branch} can be merged{caveat}. Nothing was changed"
+
+
 def _open_tty_for_writing(path: str, _flags: int) -> int:
+    """Open a terminal without creating or truncating anything, and without making it the controlling terminal."""
     return os.open(path, os.O_WRONLY | os.O_NOCTTY)
-
-
-def _print_plan(title: str, facts: list[tuple[str, str]]) -> None:
-    lines = (title, *(f"  {label:<10} {text}" for label, text in facts))
-    write_stdout("".join(f"{sanitize_line(line, len(line) + 1)}\n" for line in lines))
 
 
 def _report_waiting_for_other_merge(stage: MergeStage) -> None:
@@ -402,8 +580,10 @@ def _report_waiting_for_other_merge(stage: MergeStage) -> None:
 def _describe_requester(home: CommHome, caller: identity.SessionIdentity) -> str:
     """Describe for the event log who ran this command: the user, or an agent and how it was identified."""
     pid = home.procs.pid()
-    if reason := user_check.explain_why_caller_is_not_user(home, os.environ, pid):
-        return f"{f'@{caller.name}' if caller.name else 'an agent or script'} (pid {pid}: {reason})"
+    reason = user_check.explain_why_caller_is_not_user(home, os.environ, pid)
+    if reason:
+        name = f"@{caller.name}" if caller.name else "an agent or script"
+        return f"{name} (pid {pid}: {reason})"
     return f"the user (pid {pid})"
 
 
@@ -414,7 +594,8 @@ def _read_agent_states_or_raise(home: CommHome) -> Fleet:
             "The address book could not be read, so it is not known who is working. `sot-tui doctor` says why"
         )
     fleet = scan.read_agent_states(home, os.environ, config.load_config(os.environ, home.disk), snapshot)
-    if any(error.duty == "rows" for error in fleet.faults):
+    are_terminals_unknown = any(fault.duty == "rows" for fault in fleet.faults)
+    if are_terminals_unknown:
         raise RefusedError(
             "The background service does not answer, so it is not known who is working. `sot-tui doctor` says why"
         )

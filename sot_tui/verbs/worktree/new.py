@@ -55,14 +55,20 @@ _NO_ROW = "--no-row"
 
 
 def main(argv: list[str]) -> int:
-    """Create the worktree and print its path. Exit codes: 0, 1 (failed), 2 (usage)."""
+    """Create the worktree and print its path. Exit codes: 0, 1 (failed), 2 (usage).
+
+    If an agent may be started and a daemon runs, the agent starts in the new worktree. Otherwise the project's set-up
+    command runs here, and the address that an agent would get there is printed.
+    """
     args = options.parse_args(argv, USAGE)
     values = args.values_by_option_name
     operands, agent_args = split_agent_arguments(argv, args)
     agent = values.get("--agent", catalog.DEFAULT.key)
-    if usage_error := args.error or _find_usage_error(args, operands, agent_args):
+    usage_error = args.error or _find_usage_error(args, operands, agent_args)
+    if usage_error:
         return report_usage_error(USAGE, f"{_PREFIX} {usage_error}")
-    home, task = get_current_comm_home(), attaching.read_task(args)
+    home = get_current_comm_home()
+    task = attaching.read_task(args)
     caller = identify_caller(home, needs_address=False)
     if caller.refusal:
         return report_failure(f"{_PREFIX} {caller.refusal}")
@@ -77,19 +83,19 @@ def main(argv: list[str]) -> int:
     print_stderr(*(f"{_PREFIX} {warning}" for warning in warnings))
     print_result(f"made {path} on {worktrees.branch_name_for_worktree(operands[0])}, from {base}")
     print_missing_settings(_PREFIX, path)
+    request = spawning.SpawnRequest(path, agent=agent, task=task, arguments=agent_args)
+    # A plain shell that gives no task or arguments gets only the worktree.
     may_start = caller.name or caller.row.endswith(rows.SIDE_SHELL_SUFFIX) or task.strip() or agent_args
     if not args.has_option(_NO_ROW) and may_start and endpoints.find_local_daemon(home, os.environ).endpoint:
-        return _spawn_agent_in_worktree(
-            home, caller, spawning.SpawnRequest(path, agent=agent, task=task, arguments=agent_args)
-        )
-    if reason := _run_setup_command(path):
+        return _spawn_agent_in_worktree(home, caller, request, operands[0])
+    reason = _run_setup_command(path)
+    if reason:
         return report_failure(f"{_PREFIX} {reason}")
-    snapshot, project = registry.read_registry(home), identity.build_project_for_folder(os.path.realpath(path))
-    free = (
-        ""
-        if isinstance(snapshot, registry.RegistryReadFailed)
-        else AddressOwnerLookup(home, os.environ, project).first_free_handle(snapshot, caller.handle_host)
-    )
+    snapshot = registry.read_registry(home)
+    project = identity.build_project_for_folder(os.path.realpath(path))
+    free = ""
+    if not isinstance(snapshot, registry.RegistryReadFailed):
+        free = AddressOwnerLookup(home, os.environ, project).first_free_handle(snapshot, caller.handle_host)
     handle = free or names.derive_handle(project.folder, caller.handle_host, 1)
     print_result(f"  its session is @{handle}: start an agent there, and it joins by itself")
     if task.strip() or agent_args:
@@ -97,7 +103,9 @@ def main(argv: list[str]) -> int:
             f"{_PREFIX} no agent was started: {'--no-row was given' if args.has_option(_NO_ROW) else rows.NO_DAEMON}"
         )
         print_undelivered_task(task)
-        return ExitCode.OK if args.has_option(_NO_ROW) else ExitCode.FAILED
+        if not args.has_option(_NO_ROW):
+            _print_how_to_go_on(request, operands[0])
+            return ExitCode.FAILED
     return ExitCode.OK
 
 
@@ -110,7 +118,8 @@ def _find_usage_error(args: options.ParsedArgs, operands: Sequence[str], agent_a
         return "a short name has letters, digits, '.', '_' and '-', 40 at most"
     if not catalog.is_known_agent(agent, os.environ):
         return f"no such agent: {agent}"
-    if args.has_option("--restore") and (agent_args or "--task" in values or "--agent" in values):
+    has_agent_options = bool(agent_args) or "--task" in values or "--agent" in values
+    if args.has_option("--restore") and has_agent_options:
         return "--restore starts no agent"
     if agent_args and (args.has_option(_NO_ROW) or agent == catalog.SHELL.key):
         return "no agent is started, so nothing takes the arguments after --"
@@ -127,7 +136,8 @@ def _restore_worktree(shortname: str, base: str) -> int:
     print_stderr(*(f"{_PREFIX} {warning}" for warning in worktree.errors))
     print_result(f"restored {worktree.path} on {worktrees.branch_name_for_worktree(shortname)}")
     print_result("  resume its conversation from the dashboard's history, or start a new agent there")
-    return report_failure(f"{_PREFIX} {reason}") if (reason := _run_setup_command(worktree.path)) else ExitCode.OK
+    reason = _run_setup_command(worktree.path)
+    return report_failure(f"{_PREFIX} {reason}") if reason else ExitCode.OK
 
 
 def _run_setup_command(path: str) -> str:
@@ -147,10 +157,32 @@ def _run_setup_command(path: str) -> str:
     return f"the set-up failed (exit {code}); the worktree stays, so you can run it there again" if code else ""
 
 
-def _spawn_agent_in_worktree(home: CommHome, caller: SessionIdentity, request: spawning.SpawnRequest) -> ExitCode:
+def _spawn_agent_in_worktree(
+    home: CommHome, caller: SessionIdentity, request: spawning.SpawnRequest, shortname: str
+) -> ExitCode:
     """Ask the daemon to start an agent in the worktree. If that fails, the worktree is kept."""
     outcome = spawning.spawn_agent(home, os.environ, caller, request)
     code = report_spawn_outcome(outcome)
     if isinstance(outcome, spawning.TerminalCommandFailure) and not outcome.started_message:
-        print_stderr(f"{_PREFIX} the worktree was kept; to try again, run: sot-tui spawn {request.folder}")
+        if not outcome.undelivered_task:  # otherwise it has just been printed
+            print_undelivered_task(request.task)
+        _print_how_to_go_on(request, shortname)
     return code
+
+
+def _print_how_to_go_on(request: spawning.SpawnRequest, shortname: str) -> None:
+    """Running this command again would fail, because the worktree exists."""
+    import shlex  # noqa: PLC0415  (only needed after a failure)
+
+    command = ["sot-tui", "spawn", request.folder]
+    if request.agent != catalog.DEFAULT.key:
+        command += ["--agent", request.agent]
+    if request.task.strip():
+        command += ["--task", "TEXT"]
+    if request.arguments:
+        command += ["--", *request.arguments]
+    print_stderr(
+        f"{_PREFIX} the worktree was kept",
+        f"  to remove it: sot-tui worktree-clean {shortname}",
+        f"  to start its agent: {shlex.join(command)}",
+    )

@@ -68,6 +68,7 @@ def run_pull_request_flow_if_needed(context: MergeContext, agent: AgentBeingMerg
     obstacle = plan.blocker
     if args.has_option("--dry-run"):
         return report_failure(f"{_PREFIX} {obstacle}") if obstacle else ExitCode.OK
+    # A confirmation agrees to a forced push too, since the plan has shown it.
     asks = not (obstacle or args.has_option("--yes")) and os.isatty(0)
     if asks and not agent.confirm(wording.format_plan_title(plan)):
         raise RefusedError("Cancelled. Nothing was changed")
@@ -77,8 +78,9 @@ def run_pull_request_flow_if_needed(context: MergeContext, agent: AgentBeingMerg
     if result.ok:
         print_result(sanitize_line(result.message))
         return ExitCode.OK
-    for line in () if result.failure else result.output:  # a check's output has been shown already
-        print_stderr(sanitize_line(line))
+    if not result.failure:  # a check's output has been shown already
+        for line in result.output:
+            print_stderr(sanitize_line(line))
     return _report_failure(result.message, result.fix_prompt, agent, args)
 
 
@@ -104,15 +106,16 @@ def _should_use_pull_request(context: MergeContext, folder: str, args: ParsedArg
     if args.has_option("--commit", "--commit-message"):
         return True
     target = args.values_by_option_name.get("--into") or source.base_ref
-    return bool(pull) or git.read_output_or_empty(folder, "rev-list", "--count", f"{target}..HEAD", "--") not in {
-        "",
-        "0",
-    }
+    if pull:
+        return True
+    commit_count = git.read_output_or_empty(folder, "rev-list", "--count", f"{target}..HEAD", "--")
+    return commit_count not in {"", "0"}
 
 
 def _build_pull_request_options(plan: plans.PullRequestPlan, args: ParsedArgs, method: str) -> steps.PullRequestOptions:
     title, body = plan.text
-    if message := args.values_by_option_name.get("--message", "").strip():
+    message = args.values_by_option_name.get("--message", "").strip()
+    if message:
         title, _, body = message.partition("\n")
         body = body.strip() or plan.template
     return steps.PullRequestOptions(
@@ -126,7 +129,7 @@ def _print_plan(plan: plans.PullRequestPlan, options: steps.PullRequestOptions) 
     details = wording.list_pull_request_plan_details(plan, check=options.check, clean=options.clean)
     if plan.step is PullRequestStep.OPEN and not plan.blocker:
         details.append(("Draft" if options.draft else "Title", options.title))
-        details += [("Body" * (index == 0), line) for index, line in enumerate(options.body.splitlines())]
+        details += [("Body" if index == 0 else "", line) for index, line in enumerate(options.body.splitlines())]
     if plan.step in {PullRequestStep.MERGE, PullRequestStep.AUTO_MERGE} and plan.merge_methods:
         details.append(("Method", options.method or plan.merge_methods[0]))
     lines = (wording.format_plan_title(plan), *(f"  {label:<10} {text}".rstrip() for label, text in details))

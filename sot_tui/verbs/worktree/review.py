@@ -33,25 +33,27 @@ _POLL_SECS = 0.5
 
 
 def main(argv: list[str]) -> int:
-    """Run `sot-tui review`. Exit codes: 0, 1 (refused, failed or cancelled), 2 (usage)."""
+    """Run `sot-tui review`. Exit codes: 0, 1 (refused, failed or cancelled), 2 (usage).
+
+    The engine runs the review. This command waits for its findings, except with `--cancel` or `--after-check`.
+    """
     args = options.parse_args(argv, USAGE)
     reviewer = args.values_by_option_name.get("--by", "")
-    as_json, after_check, cancels = map(args.has_option, ("--json", "--after-check", "--cancel"))
-    errors = {
-        args.error: bool(args.error),
-        "name one agent": len(args.positionals) != 1,
-        f"--by takes {' or '.join(REVIEWERS)}": reviewer and reviewer not in REVIEWERS,
-        "these options do not go together": as_json + after_check + cancels > 1 or (cancels and reviewer),
-    }
-    if error := next((text for text, applies in errors.items() if applies), ""):
+    as_json = args.has_option("--json")
+    after_check = args.has_option("--after-check")
+    cancels = args.has_option("--cancel")
+    error = args.error or _find_usage_error(args, reviewer)
+    if error:
         return report_usage_error(USAGE, f"sot-tui review: {error}")
     home = get_current_comm_home()
-    if (code := agent_lookup.run_on_agents_machine(home, ["review", *argv], args.positionals)) is not None:
+    code = agent_lookup.run_on_agents_machine(home, ["review", *argv], args.positionals)
+    if code is not None:
         return code
     engine = LocalEngineClient(home, os.environ)
     if not engine.endpoint:
         return report_failure(f"sot-tui review: {NO_ENGINE}")
-    if (fleet := fleet_snapshot.read_all_agent_states(home)) is None:
+    fleet = fleet_snapshot.read_all_agent_states(home)
+    if fleet is None:
         return ExitCode.FAILED
     try:
         folder = agent_lookup.require_local_agent_folder(agent_lookup.resolve_agent(home, fleet, args.positionals[0]))
@@ -67,6 +69,17 @@ def main(argv: list[str]) -> int:
     except RefusedError as refused:
         return report_failure(f"sot-tui review: {sanitize_line(refused.message)}")
     return ExitCode.OK
+
+
+def _find_usage_error(args: options.ParsedArgs, reviewer: str) -> str:
+    if len(args.positionals) != 1:
+        return "name one agent"
+    if reviewer and reviewer not in REVIEWERS:
+        return f"--by takes {' or '.join(REVIEWERS)}"
+    modes = [name for name in ("--json", "--after-check", "--cancel") if args.has_option(name)]
+    if len(modes) > 1 or (reviewer and "--cancel" in modes):
+        return "these options do not go together"
+    return ""
 
 
 def _wait_for_review(home: CommHome, engine: LocalEngineClient, folder: str) -> reviews.AgentReview:

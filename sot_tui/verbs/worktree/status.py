@@ -22,6 +22,8 @@ from sot_tui.work import git, remove_worktree, worktrees
 if TYPE_CHECKING:
     from typing import Any
 
+    from sot_tui.fleet.agent_view import AgentView
+
 
 USAGE = """\
 Examples:
@@ -49,53 +51,80 @@ def main(argv: list[str]) -> int:
     states = [
         remove_worktree.read_worktree_state_for_removal(repo, tree, readable, home.clock.now()) for tree in repo.linked
     ]
-    ended = find_addresses_of_ended_agents(home)
+    stopped = _list_stopped_agents(home)
+    ended = {agent.address for agent in stopped}
+    # A finished task's agent has been stopped, so it is in nobody's way. Its address stays live for messages.
+    finished = {agent.address for agent in stopped if agent.is_resting}
+    finished &= {handle for state in states for handle in state.live}
     states = exclude_from_live_agents(states, ended)
     if args.has_option("--json"):
-        entries = [_worktree_as_json(state, cwd) for state in states]
+        entries = [_worktree_as_json(state, cwd, finished) for state in states]
         print_json({"main": repo.main.path, "base": repo.main.branch or repo.main.head, "worktrees": entries})
     else:
         agents = from_registry.parse_registry_agents(readable).agents if readable is not None else {}
         starting = {handle for handle, agent in agents.items() if is_newly_registered(agent, Moment(home.clock.now()))}
         write_stdout(
-            "".join(_format_worktree(state, starting - ended) for state in states)
+            "".join(_format_worktree(state, starting - ended, finished) for state in states)
             or f"{repo.main.path} has no other worktrees\n"
         )
     return ExitCode.FAILED if any(state.error for state in states) else ExitCode.OK
 
 
-def _format_worktree(state: worktrees.WorktreeState, starting: set[str]) -> str:
+def _format_worktree(state: worktrees.WorktreeState, starting: set[str], finished: set[str]) -> str:
     tree = state.tree
     location = f"{tree.path}  {tree.branch or 'no branch'}"
-    notes = dict.fromkeys(starting, " (starting)") | dict.fromkeys(state.live, "")
+    notes = (
+        dict.fromkeys(starting, " (starting)") | dict.fromkeys(finished, " (finished)") | dict.fromkeys(state.live, "")
+    )
     agents = "".join(f"  agent @{handle}{notes.get(handle, ' (offline)')}" for handle in state.handles)
     return f"{location}{agents}\n    {', '.join(_describe_git_state(state))}\n"
 
 
 def _describe_git_state(state: worktrees.WorktreeState) -> list[str]:
+    """Return the phrases that describe a worktree: its files, its commits, and anything unusual about it."""
     if state.interrupted:
         return [f"its {state.interrupted} is not finished; worktree-clean removes what is left"]
     parts = []
     if state.changes is not None:
         changed, untracked, ignored = state.changes
-        parts += [] if changed or untracked else ["clean"]
-        parts += [f"{changed} changed"] * bool(changed) + [f"{untracked} untracked"] * bool(untracked)
-        parts += [f"{ignored} ignored"] * bool(ignored)
+        counts = {"changed": changed, "untracked": untracked, "ignored": ignored}
+        if not changed and not untracked:
+            parts.append("clean")
+        parts += [f"{count} {kind}" for kind, count in counts.items() if count]
     if state.ahead is not None and state.behind is not None:
-        if state.ahead:
-            parts += [f"{state.ahead} ahead of {state.base}", *["squashed"] * (state.unsaved == 0)]
-        elif not state.reverted:
-            unknown = f"no commits that {state.base} lacks"
-            parts += [{True: f"merged into {state.base}", False: "no commits", None: unknown}[state.has_commits]]
-        parts += [f"{state.reverted} reverted in {state.base}"] if state.reverted else []
-        parts += [f"{state.behind} behind"] if state.behind else []
-    parts += [f"{state.operation} is in progress"] if state.operation else []
-    parts += ["locked"] if state.tree.locked else []
-    parts += [] if state.origin else ["not made by worktree-new"]
-    return parts + ([f"not known: {state.error}"] if state.error else [])
+        parts += _compare_with_base(state)
+    if state.operation:
+        parts.append(f"{state.operation} is in progress")
+    if state.tree.locked:
+        parts.append("locked")
+    if not state.origin:
+        parts.append("not made by worktree-new")
+    if state.error:
+        parts.append(f"not known: {state.error}")
+    return parts
 
 
-def _worktree_as_json(state: worktrees.WorktreeState, cwd: str) -> dict[str, Any]:
+def _compare_with_base(state: worktrees.WorktreeState) -> list[str]:
+    """Return the phrases that compare a worktree's commits with its base branch."""
+    parts = []
+    if state.ahead:
+        parts.append(f"{state.ahead} ahead of {state.base}")
+        # The base lacks the commits, but has all of their changes.
+        if state.unsaved == 0:
+            parts.append("squashed")
+    elif not state.reverted:
+        if state.has_commits is None:
+            parts.append(f"no commits that {state.base} lacks")
+        else:
+            parts.append(f"merged into {state.base}" if state.has_commits else "no commits")
+    if state.reverted:
+        parts.append(f"{state.reverted} reverted in {state.base}")
+    if state.behind:
+        parts.append(f"{state.behind} behind")
+    return parts
+
+
+def _worktree_as_json(state: worktrees.WorktreeState, cwd: str, finished: set[str]) -> dict[str, Any]:
     changed, untracked, ignored = state.changes or (None, None, None)
     return {
         "path": state.tree.path,
@@ -113,7 +142,7 @@ def _worktree_as_json(state: worktrees.WorktreeState, cwd: str) -> dict[str, Any
         "busy": state.operation or None,
         "locked": state.tree.locked,
         "handles": list(state.handles),
-        "live": list(state.live),
+        "live": [handle for handle in state.handles if handle in state.live or handle in finished],
         "stays": worktrees.find_removal_blocker(state, cwd, named=True, ignored=False) or None,
         "fault": state.error or None,
     }
@@ -121,10 +150,14 @@ def _worktree_as_json(state: worktrees.WorktreeState, cwd: str) -> dict[str, Any
 
 def find_addresses_of_ended_agents(home: CommHome) -> set[str]:
     """Return the addresses of the agents whose terminal in sot-tui is known to have ended."""
+    return {agent.address for agent in _list_stopped_agents(home)}
+
+
+def _list_stopped_agents(home: CommHome) -> list[AgentView]:
     fleet = scan.read_snapshot_of_all_agents(home, os.environ, config.load_config(os.environ, home.disk))
     if isinstance(fleet, registry.RegistryReadFailed):
-        return set()
-    return {agent.address for agent in get_roster(fleet) if agent.is_registered and (agent.ended or agent.is_resting)}
+        return []
+    return [agent for agent in get_roster(fleet) if agent.is_registered and (agent.ended or agent.is_resting)]
 
 
 def exclude_from_live_agents(states: list[worktrees.WorktreeState], ended: set[str]) -> list[worktrees.WorktreeState]:

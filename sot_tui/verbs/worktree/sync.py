@@ -53,6 +53,10 @@ def main(argv: list[str]) -> int:
 
 
 def _remind_agents_behind_base(home: CommHome, caller: identity.SessionIdentity) -> ExitCode:
+    """Send a message to each other live agent whose worktree is behind its base.
+
+    An unreadable worktree or a failed message makes the exit code 1, but does not stop the remaining reminders.
+    """
     snapshot = registry.read_registry(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
         return report_failure(_REGISTRY_UNREADABLE)
@@ -60,14 +64,17 @@ def _remind_agents_behind_base(home: CommHome, caller: identity.SessionIdentity)
     if error:
         return report_failure(f"FAILED: {error}; nobody was reminded")
     repo = git.find_repository(identity.get_working_folder())
-    code, reminded = ExitCode.OK, 0
+    code = ExitCode.OK
+    reminded = 0
     for tree in repo.linked:
         state = worktree_state.read_worktree_state(repo, tree, snapshot, home.clock.now())
         if state.behind is None:
             print_stderr(f"{_PREFIX} {tree.path} could not be read: {state.error}")
             code = ExitCode.FAILED
             continue
-        for handle in state.handles if state.behind else ():
+        if not state.behind:
+            continue
+        for handle in state.handles:
             if handle == caller.name:
                 continue
             if handle not in state.live:
@@ -111,6 +118,7 @@ def _merge_base_branch(home: CommHome) -> ExitCode:
     if not state.behind:
         print_result(f"{tree.branch} is up to date with {state.base}")
         return ExitCode.OK
+    # Git would silently overwrite an ignored file.
     overwritten = git.find_path_merge_would_overwrite(tree.path, state.base_ref.removeprefix("refs/heads/"))
     if overwritten:
         return report_failure(

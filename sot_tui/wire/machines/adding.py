@@ -94,7 +94,8 @@ def add_machine(
     """
     listed = stored.list_machines(home, environ)
     stored.raise_if_machine_cannot_be_added(listed, machine)
-    machine = machine._replace(program=next((old.program for old in listed if old.target == machine.target), ""))
+    known_program = next((old.program for old in listed if old.target == machine.target), "")
+    machine = machine._replace(program=known_program)
     if install:
         machine = machine._replace(program=install_this_version(home, environ, machine, may_prompt=may_prompt))
     with RemoteDaemonSession(home, environ, machine, login_secs=None if may_prompt else LOGIN_SECS) as session:
@@ -125,23 +126,33 @@ def install_this_version(
 
     name, wheel = build_wheel()
     command = " ".join(map(ssh.quote_for_login_shell, ("sh", "-c", " ".join(_SCRIPT.split()), "sh", name)))
-    unsent, output, deadline = memoryview(wheel), b"", home.clock.monotonic() + INSTALL_SECS
+    unsent = memoryview(wheel)
+    output = b""
+    deadline = home.clock.monotonic() + INSTALL_SECS
     with ssh.start_ssh(home, environ, machine, command, may_prompt=may_prompt) as process:
         assert process.stdin and process.stdout and process.stderr  # noqa: S101, PT018  (for mypy)
         outputs = [process.stderr, process.stdout]
         try:
-            while process.stdout in outputs and (remaining := deadline - home.clock.monotonic()) > 0:
+            # The wheel is written while the output is read, so that neither side blocks on a full pipe.
+            while process.stdout in outputs:
+                remaining = deadline - home.clock.monotonic()
+                if remaining <= 0:
+                    break
                 readable, writable, _ = select.select(outputs, [process.stdin] if unsent else [], [], remaining)
                 for pipe in readable:
                     chunk = os.read(pipe.fileno(), _OUTPUT_BYTES)
                     output = (output + chunk)[-_OUTPUT_BYTES:]
-                    outputs = [other for other in outputs if chunk or other is not pipe]
-                if writable and not (unsent := _write_chunk_to_pipe(process.stdin.fileno(), unsent)):
-                    process.stdin.close()
+                    if not chunk:
+                        outputs.remove(pipe)
+                if writable:
+                    unsent = _write_chunk_to_pipe(process.stdin.fileno(), unsent)
+                    if not unsent:
+                        process.stdin.close()
         finally:
             process.kill()
     lines = [line for line in output.decode("utf-8", "replace").splitlines() if line.strip()]
-    if path := next((line.removeprefix(_INSTALLED) for line in lines if line.startswith(_INSTALLED)), None):
+    path = next((line.removeprefix(_INSTALLED) for line in lines if line.startswith(_INSTALLED)), "")
+    if path:
         return path
     error = ssh.build_ssh_exit_error(machine, ssh.SSH_FAILED, output)
     raise type(error)(f"sot-tui could not be installed on {machine.name}: {sanitize_line(error.message, 300)}")
@@ -150,6 +161,7 @@ def install_this_version(
 def _write_chunk_to_pipe(descriptor: int, data: memoryview) -> memoryview:
     """Write one chunk to a ready pipe without blocking. Return the unwritten bytes, or b"" if the pipe is closed."""
     try:
+        # 512 bytes is the least that POSIX lets a writable pipe accept.
         return data[os.write(descriptor, data[:512]) :]
     except BrokenPipeError:
         return data[:0]
@@ -179,7 +191,8 @@ def build_wheel() -> tuple[str, bytes]:
         f"{release}.dist-info/entry_points.txt": installed.read_text("entry_points.txt") or "",
     }
     files = dict(_read_package_files()) | {name: f"{text}\n".encode() for name, text in texts.items()}
-    record, archive = "", io.BytesIO()
+    record = ""
+    archive = io.BytesIO()
     with zipfile.ZipFile(archive, "w", zipfile.ZIP_DEFLATED) as wheel:
         for name, data in files.items():
             wheel.writestr(name, data)

@@ -46,5 +46,8 @@ def log_command(home: CommHome, environ: Mapping[str, str], machine: RemoteMachi
 
 def describe_lost_command_outcome(fate: object) -> str:
     """Return the log text for a remote command whose connection was lost: it ran, did not run, or is unknown."""
-    outcome = "it ran" if fate == "ran" else "it did not run" if fate == "not_run" else "whether it ran is unknown"
-    return f"cut off; {outcome}"
+    if fate == "ran":
+        return "cut off; it ran"
+    if fate == "not_run":
+        return "cut off; it did not run"
+    return "cut off; whether it ran is unknown"

@@ -64,11 +64,15 @@ class RemoteDaemonSession:
         `why_not_user` is a permission check that runs before each command. It returns why this process may not act on
         the user's behalf, or "" if it may.
         """
-        self._home, self._environ, self._why_not_user, self._login_secs = home, environ, why_not_user, login_secs
-        self.machine, self._serve_command = machine, serve_command
-        self.daemon = handshake.RemoteDaemonInfo("", "", "")
+        self._home = home
+        self._environ = environ
+        self._why_not_user = why_not_user
+        self._login_secs = login_secs
+        self.machine = machine
+        self._serve_command = serve_command
+        self.daemon = handshake.RemoteDaemonInfo(version="", host="", session="")
         self.program = ""
-        """The path of sot-tui there, as it has reported it."""
+        """The path of sot-tui on that machine, as reported when connecting."""
         self._process: Popen[bytes] | None = None
         self._buffer = self._stderr = self._unsent = b""
         self._last_id = 0
@@ -80,7 +84,8 @@ class RemoteDaemonSession:
         self.close()
 
     def close(self) -> None:
-        process, self._process = self._process, None
+        process = self._process
+        self._process = None
         if process is not None:
             with process:
                 process.kill()
@@ -130,14 +135,20 @@ class RemoteDaemonSession:
         raise MachineUnreachable("its list of requests does not end")
 
     def run_command(self, name: str, /, **fields: object) -> dict[str, Any]:
-        """Run a remote command at most once, as the user, and return its outcome. Raises RefusedError on failure."""
-        if reason := self._why_not_user():
+        """Run a remote command at most once, as the user, and return its outcome. Raises RefusedError on failure.
+
+        In the outcome, `good` says whether the command succeeded, and `sentence` is the message for the user.
+        """
+        reason = self._why_not_user()
+        if reason:
             command_log.log_command(self._home, self._environ, self.machine, name, f"refused: {reason}")
             raise RefusedError(f"only a person may do this, and not this process: {reason}")
         try:
-            session, command_id, began = self.connect().session, os.urandom(12).hex(), self._home.clock.monotonic()
+            session = self.connect().session
         except MachineUnreachable as error:
             raise RefusedError(f"{self.machine.name} cannot be reached: {error.message}; nothing was sent") from error
+        command_id = os.urandom(12).hex()
+        began = self._home.clock.monotonic()
         command_log.log_command(self._home, self._environ, self.machine, name, "sent")
         try:
             reply = self.send_request("tui.do", command=name, fields=fields, once=command_id)
@@ -157,12 +168,15 @@ class RemoteDaemonSession:
 
         Returns the command's reply if it ran. Raises RefusedError if it did not, or if that is unknown.
         """
-        clock, fate, reply = self._home.clock, None, dict[str, object]()
+        clock = self._home.clock
+        fate = None
+        reply = dict[str, object]()
         deadline = clock.monotonic() + FATE_SECS
         while not reply and clock.monotonic() < deadline:
             try:
                 self.connect()
                 reply = self.send_request("tui.fate", once=command_id, age=clock.monotonic() - sent_at)
+                # A daemon that has restarted since cannot know what the earlier one did.
                 fate = reply.get("fate") if self.daemon.session == session else None
             except MachineUnreachable:
                 clock.sleep(1)
@@ -171,7 +185,8 @@ class RemoteDaemonSession:
         )
         if fate == "ran":
             return reply
-        lost, noun = f"the connection to {self.machine.name} was lost", command_log.describe_command(name)
+        lost = f"the connection to {self.machine.name} was lost"
+        noun = command_log.describe_command(name)
         if fate == "not_run":
             raise RefusedError(f"{lost} before your {noun} arrived; nothing was done")
         raise RefusedError(f"{lost}, and whether your {noun} arrived is not known; check before you send it again")
@@ -189,7 +204,7 @@ class RemoteDaemonSession:
                 frame = wire.decode_frame(line)
                 if frame is None and line.startswith(ssh.SERVING_BANNER.encode()):
                     self.program = os.fsdecode(line).removeprefix(ssh.SERVING_BANNER)
-                    seconds = max(seconds, RESPONSE_SECS)
+                    seconds = max(seconds, RESPONSE_SECS)  # the login is over, but the daemon may have to start
                 elif frame and (frame.kind, frame.number) == ("res", self._last_id) and isinstance(frame.payload, dict):
                     return dict(untrusted.sanitize_json_value(frame.payload))
         except ValueError as error:
@@ -223,15 +238,17 @@ class RemoteDaemonSession:
             if process.stderr in readable:
                 self._collect_error_output()
             if process.stdout in readable:
-                if not (chunk := os.read(process.stdout.fileno(), _CHUNK)):
+                chunk = os.read(process.stdout.fileno(), _CHUNK)
+                if not chunk:
                     raise self._build_ssh_exit_error(process)
                 self._buffer += chunk
         raise MachineUnreachable(f"no answer within {seconds:g} s")
 
     def _collect_error_output(self) -> None:
-        pipe = self._process and self._process.stderr
+        pipe = self._process.stderr if self._process else None
         if pipe and not pipe.closed and select.select([pipe], [], [], 0)[0]:
-            if chunk := os.read(pipe.fileno(), _CHUNK):
+            chunk = os.read(pipe.fileno(), _CHUNK)
+            if chunk:
                 self._stderr = (self._stderr + chunk)[-ssh.STDERR_BYTES :]
             else:
                 pipe.close()

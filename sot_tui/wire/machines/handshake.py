@@ -46,7 +46,8 @@ def build_hello(own_host: str, *, is_dashboard: bool) -> dict[str, object]:
 
 def parse_hello_response(machine: RemoteMachine, payload: dict[str, Any]) -> RemoteDaemonInfo:
     """Parse a remote daemon's response to the hello frame. Raises MachineUnreachable if it is incompatible."""
-    response, version = wire.DaemonResponse(payload), sanitize_line(jsonline.get_str(payload, "app_version"), 60)
+    response = wire.DaemonResponse(payload)
+    version = sanitize_line(jsonline.get_str(payload, "app_version"), 60)
     if response.error_code == "protocol_mismatch":
         raise MachineNeedsUpgrade(sanitize_line(response.error_message, 200))
     if response.error_message:
@@ -60,7 +61,8 @@ def parse_hello_response(machine: RemoteMachine, payload: dict[str, Any]) -> Rem
         raise MachineNeedsUpgrade(
             f"it runs sot-tui {version}; upgrade sot-tui on this machine ({about.get_package_version()})"
         )
-    host, session = (sanitize_line(jsonline.get_str(payload, key), 100) for key in ("host", "session_id"))
+    host = sanitize_line(jsonline.get_str(payload, "host"), 100)
+    session = sanitize_line(jsonline.get_str(payload, "session_id"), 100)
     return RemoteDaemonInfo(version, host, session)
 
 

@@ -56,6 +56,7 @@ _CONTROL_PATH_SUFFIX = 17
 """ssh first binds its control socket under a name that is this much longer."""
 
 _SAFE_PATH = re.compile(r"/[\w ./@+,=:~-]{1,1000}")
+"""An absolute path without quotes or control characters, such as `/home/me/.local/bin/sot-tui`."""
 _FIND_AND_RUN = (
     'p=$1; shift; [ -x "$p" ] || p=$(PATH="$PATH:$HOME/.local/bin:$HOME/.local/share/sot/bin:$HOME/bin:'
     '/opt/homebrew/bin:/usr/local/bin"; command -v sot-tui) || '
@@ -67,7 +68,10 @@ _FIND_AND_RUN = (
 
 
 class SshTimeouts(NamedTuple):
-    """The defaults are short: a shared connection that has died must end soon, as reconnecting goes through it."""
+    """The time-outs for connecting and for noticing that a connection has died.
+
+    The defaults are short: reconnecting goes through the shared connection, so a dead one must end soon.
+    """
 
     connect: int = _CONNECT_SECS
     alive_interval: int = 5
@@ -96,13 +100,16 @@ def read_ssh_timeouts(environ: Mapping[str, str], target: str) -> SshTimeouts:
         return ours
     config = runner.run_and_capture_stdout(["ssh", "-G", "--", target], _READ_CONFIG_SECS, env=environ)
     numbers = {name: int(value) for name, value in re.findall(r"(?m)^(\w+) (\d{1,6})$", config)}
-    interval, count = numbers.get("serveraliveinterval", 0), numbers.get("serveralivecountmax", _SSH_DEFAULT_COUNT)
+    interval = numbers.get("serveraliveinterval", 0)
+    count = numbers.get("serveralivecountmax", _SSH_DEFAULT_COUNT)
+    # Debian's ssh sets this interval by itself in batch mode, so it is not the user's choice.
     if interval == _DEBIAN_BATCH_INTERVAL and "batchmode yes" in config:
         interval = 0
+    user_set_keepalive = bool(interval) or count != _SSH_DEFAULT_COUNT
     return SshTimeouts(
-        numbers.get("connecttimeout", ours.connect),
-        interval or ours.alive_interval,
-        count if interval or count != _SSH_DEFAULT_COUNT else ours.alive_count,
+        connect=numbers.get("connecttimeout", ours.connect),
+        alive_interval=interval or ours.alive_interval,
+        alive_count=count if user_set_keepalive else ours.alive_count,
     )
 
 
@@ -136,12 +143,11 @@ def build_ssh_command(
     timeouts: SshTimeouts | None = None,
 ) -> list[str]:
     """Return the arguments that run a shell command on a machine. Only with `may_prompt` can ssh ask the user."""
-    options = [
-        *_OPTIONS,
-        *(timeouts or read_ssh_timeouts(environ, machine.target)).options,
-        *(() if may_prompt else ("BatchMode=yes",)),
-        *_build_connection_sharing_options(home, environ, machine),
-    ]
+    timeouts = timeouts or read_ssh_timeouts(environ, machine.target)
+    options = [*_OPTIONS, *timeouts.options]
+    if not may_prompt:
+        options.append("BatchMode=yes")
+    options += _build_connection_sharing_options(home, environ, machine)
     words = [word for option in options for word in ("-o", option)]
     return ["ssh", "-t" if tty else "-T", "-k", *words, "--", machine.target, command]
 

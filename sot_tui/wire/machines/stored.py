@@ -26,7 +26,9 @@ MACHINES_LIMIT = 50
 """The most machines that can be added. Each keeps one ssh process running while a dashboard is open."""
 
 _NAME = re.compile(r"[a-z0-9][a-z0-9._-]{0,39}", re.ASCII)
+"""A machine's name, such as `build-2`."""
 _SSH_TARGET = re.compile(r"(ssh://)?([\w][\w.+@-]*@)?(?P<host>\w[\w.-]*|\[[\w:.%]+\])(?(1)(:\d{1,5})?)", re.ASCII)
+"""A destination such as `me@build` or `ssh://me@build:2222`. Only the URL form can have a port."""
 _TARGET_CHARS = 300
 
 
@@ -40,7 +42,7 @@ class RemoteMachine(NamedTuple):
     program: str = ""
     """The path of `sot-tui` there; empty if it has to be searched for."""
     is_hub: bool = False
-    """It is listed because `hosts.toml` links this machine to it, not because the user added it."""
+    """The machine is listed because `hosts.toml` links this one to it, not because the user added it."""
 
 
 class _StoredMachines(NamedTuple):
@@ -94,7 +96,8 @@ def list_hosts_toml_machines_not_added(home: CommHome, environ: Mapping[str, str
     hosts = topology.read_topology(environ, home.disk)
     if not isinstance(hosts, topology.MachineTopology):
         return ()
-    own, listed = names.get_configured_host_name(environ, home.procs).lower(), list_machines(home, environ)
+    own = names.get_configured_host_name(environ, home.procs).lower()
+    listed = list_machines(home, environ)
     hidden = _read_machines_file(_open_machines_file(home, environ)).hidden_hubs
     is_frontend = own in hosts.machines and hosts.machines[own].frontend and own != hosts.hub
     return tuple(
@@ -109,14 +112,17 @@ def list_hosts_toml_machines_not_added(home: CommHome, environ: Mapping[str, str
 
 def find_machine(machines: tuple[RemoteMachine, ...], name_or_target: str) -> RemoteMachine | None:
     """Return the machine with this name, else the one with this ssh destination."""
-    by_name = (machine for machine in machines if machine.name == name_or_target.lower())
-    return next(by_name, None) or next((machine for machine in machines if machine.target == name_or_target), None)
+    for machine in machines:
+        if machine.name == name_or_target.lower():
+            return machine
+    return next((machine for machine in machines if machine.target == name_or_target), None)
 
 
 def raise_if_machine_cannot_be_added(machines: tuple[RemoteMachine, ...], new: RemoteMachine) -> None:
     """Raise RefusedError if the new machine's name is used for another ssh destination, or the list is full."""
     others = [machine for machine in machines if machine.target != new.target and not machine.is_hub]
-    if taken := next((machine for machine in others if machine.name == new.name), None):
+    taken = next((machine for machine in others if machine.name == new.name), None)
+    if taken:
         raise RefusedError(f"the name {new.name} already stands for {taken.target}; choose another with --name")
     if len(others) >= MACHINES_LIMIT:
         raise RefusedError(f"there are already {MACHINES_LIMIT} machines; remove one first")
@@ -140,7 +146,9 @@ def remove_machine(home: CommHome, environ: Mapping[str, str], name: str) -> Rem
         machine = find_machine(list_machines(home, environ), name)
         if machine is None:
             raise RefusedError(f"there is no machine '{sanitize_line(name, 80)}'; `sot-tui machine list` shows them")
-        stored, hub = _read_machines_file(file), _find_linked_hub(home, environ)
+        stored = _read_machines_file(file)
+        hub = _find_linked_hub(home, environ)
+        # The hub comes from `hosts.toml`, so it would reappear unless it is marked as hidden.
         hidden = (hub.name,) if hub and find_machine((machine,), hub.name) else stored.hidden_hubs
         _write_machines_file(
             file, _StoredMachines(tuple(other for other in stored.machines if other != machine), hidden)
@@ -150,7 +158,9 @@ def remove_machine(home: CommHome, environ: Mapping[str, str], name: str) -> Rem
 
 def _find_linked_hub(home: CommHome, environ: Mapping[str, str]) -> RemoteMachine | None:
     hosts = topology.read_topology(environ, home.disk)
-    link = hosts and links.find_hub_link_endpoint(hosts, names.get_configured_host_name(environ, home.procs))
+    if hosts is None:
+        return None
+    link = links.find_hub_link_endpoint(hosts, names.get_configured_host_name(environ, home.procs))
     return RemoteMachine(link.target, link.target, is_hub=True) if link else None
 
 
@@ -172,5 +182,7 @@ def _read_machines_file(file: JsonFile) -> _StoredMachines:
 
 
 def _write_machines_file(file: JsonFile, stored: _StoredMachines) -> None:
-    entries = [{"name": one.name, "target": one.target, "program": one.program} for one in stored.machines]
+    entries = [
+        {"name": machine.name, "target": machine.target, "program": machine.program} for machine in stored.machines
+    ]
     file.write_or_raise_user_error({"machines": entries, "hidden_hubs": list(stored.hidden_hubs)})

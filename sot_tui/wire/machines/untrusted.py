@@ -29,6 +29,7 @@ _MAX_INTEGER = 1 << 63
 _MAX_FLOAT = float(1 << 35)
 """Most floats are times, and formatting a later one fails."""
 _CONTROL_CHARACTERS = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]")
+"""A control character other than tab, newline and carriage return."""
 
 
 def parse_untrusted_json(text: str) -> Any:

@@ -3,6 +3,9 @@
 The search begins with the branch that the worktree was created from. sot-tui records that branch for its own worktrees,
 and reads git's reflogs for all others. Renames are followed. If the branch has been deleted, or belongs to another
 worktree and has been merged, its own base is used instead. Nothing is written.
+
+A worktree's "origin" is our record of where it started. A "follower" is a worktree whose origin names another task's
+branch, which is then "below" it.
 """
 
 from __future__ import annotations
@@ -33,7 +36,7 @@ class BaseBranch(NamedTuple):
 
     name: str = ""
     ref: str = ""
-    """Its local ref, or its remote-tracking ref if the local branch has been deleted."""
+    """The branch's local ref, or its remote-tracking ref if the local branch has been deleted."""
     deleted: str = ""
     """The earlier base that this one replaces because it no longer exists."""
     dropped: tuple[str, ...] = ()
@@ -61,7 +64,9 @@ def write_worktree_origin(git_folder: str, origin: WorktreeOrigin) -> None:
 
 def list_followers(repo: Repository, branch: str) -> Iterator[tuple[Worktree, str, WorktreeOrigin]]:
     """Yield each worktree whose origin names `branch`, with its git folder and that origin. Raises UnreadableError."""
-    for tree in repo.linked if branch else ():
+    if not branch:
+        return
+    for tree in repo.linked:
         git_folder = worktrees.read_gitdir_from_dot_git_file(tree.path)
         origin = read_worktree_origin(git_folder) if git_folder else None
         if origin and branch in (origin.builds_on, origin.base, *origin.fallbacks):
@@ -75,30 +80,44 @@ class BaseBranchFinder:
     """
 
     def __init__(self, reader: GitReader, common_git_folder: str) -> None:
-        self._reader, self._common = reader, common_git_folder
+        self._reader = reader
+        self._common = common_git_folder
         self.consulted_refs: set[str] = set()
         """The refs whose movement could change an answer that was given."""
         self._branches: dict[str, refs.BranchRefs] = {}
 
     def find_base(self, branch: str, head: str, origin: WorktreeOrigin | None) -> BaseBranch:
-        """Return the base of a linked worktree that is at the commit `head`. `branch` is empty if it is detached."""
+        """Return the base of a linked worktree that is at the commit `head`. `branch` is empty if it is detached.
+
+        Every short-lived branch below it is then searched for commits that it has dropped, and that this worktree still
+        has.
+        """
         base = self._find_base_recursively(branch, head, origin, frozenset())
-        dropped, seen, origins = list[str](), {branch, ""}, [origin or worktrees.WorktreeOrigin(base.name, "")]
-        for below in origins if head else ():  # it grows by the origin of each task that is found
+        if not head:
+            return base._replace(dropped=())
+        dropped = list[str]()
+        seen = {branch, ""}
+        origins = [origin or worktrees.WorktreeOrigin(base.name, "")]
+        for below in origins:  # it grows by the origin of each task that is found
             dropped += below.dropped
             for name in [name for name in (below.base, *below.fallbacks, below.builds_on) if name not in seen]:
                 seen.add(name)
-                if (parent := self._read_branch_refs_cached(name)).commit and self._is_short_lived_branch(parent):
-                    dropped += stacked.list_dropped_commits(
-                        self._reader, parent, branch, head, below.start * (name == below.base)
-                    )
-                    origins.extend(filter(None, [self._read_branch_worktree_origin(parent)]))
+                parent = self._read_branch_refs_cached(name)
+                if parent.commit and self._is_short_lived_branch(parent):
+                    start = below.start if name == below.base else ""
+                    dropped += stacked.list_dropped_commits(self._reader, parent, branch, head, start)
+                    parent_origin = self._read_branch_worktree_origin(parent)
+                    if parent_origin:
+                        origins.append(parent_origin)
         return base._replace(dropped=tuple(dict.fromkeys(dropped)))
 
     def list_base_branch_chain(self, name: str) -> tuple[str, ...]:
         """Return the base of the branch `name`, then that branch's base, and so on."""
         chain = [name]
-        while (branch := self._read_branch_refs_cached(chain[-1])).commit and not _LONG_LIVED.fullmatch(chain[-1]):
+        while True:
+            branch = self._read_branch_refs_cached(chain[-1])
+            if not branch.commit or _LONG_LIVED.fullmatch(chain[-1]):
+                break
             base = self.find_base(branch.name, branch.commit, self._read_branch_worktree_origin(branch)).name
             if not base or base in chain:
                 break
@@ -120,6 +139,7 @@ class BaseBranchFinder:
             candidates = [origin.base, *origin.fallbacks]
         else:
             candidates = [self._find_parent_branch_in_reflog(branch)] if branch and head else []
+        # Take the first candidate that still exists. If none does, guess, and report the first one as deleted.
         deleted = ""
         for name in filter(None, candidates):
             base = self._read_branch_refs_following_rename(name)
@@ -131,13 +151,15 @@ class BaseBranchFinder:
                 return self._choose_base_skipping_merged_parent(base, head, above | {branch})._replace(deleted=deleted)
             deleted = deleted or name
         name = self._find_closest_branch(branch, "" if deleted else head)
-        return BaseBranch(name, name and refs.HEADS + name, deleted)
+        return BaseBranch(name, refs.HEADS + name if name else "", deleted)
 
     def _prefer_merged_in_branch(self, name: str, head: str, base: BaseBranch) -> BaseBranch:
         """Return the branch `name` if `head` has work of it that `base` lacks, and otherwise `base`."""
         self.consulted_refs.add(refs.HEADS + name)
         tip = self._read_branch_refs_cached(name).commit
-        shared = tip and head and base.name and self._reader.read_output_text("merge-base", tip, head)
+        if not (tip and head and base.name):
+            return base
+        shared = self._reader.read_output_text("merge-base", tip, head)
         if shared and not landed.compare_commit_with_target_branch(self._reader, base.name, shared).is_merged:
             return BaseBranch(name, refs.HEADS + name)
         return base
@@ -170,9 +192,11 @@ class BaseBranchFinder:
         if base.name in {"", parent.name}:
             return unchanged
         reflog = refs.read_reflog(self._reader, parent.local_or_remote_ref) if parent.commit and not origin else []
-        start = origin.start if origin else reflog[-1].commit if reflog else ""
+        created_at = reflog[-1].commit if reflog else ""
+        start = origin.start if origin else created_at
         # The part that this branch is built on is enough, so that later work on the parent does not take it back.
         for commit in dict.fromkeys(filter(None, (self._reader.read_output_text("merge-base", tip, head), tip))):
+            # A parent without commits of its own would look merged.
             has_work = not start or not refs.is_ancestor(self._reader, commit, start)
             own_branch = parent.name if parent.commit else ""
             if (
@@ -183,6 +207,7 @@ class BaseBranchFinder:
         return unchanged
 
     def _is_short_lived_branch(self, branch: refs.BranchRefs) -> bool:
+        """Return whether a branch looks like a task's: it has our prefix or a worktree, or a copy was deleted."""
         if _LONG_LIVED.fullmatch(branch.name):
             return False
         is_partly_deleted = not branch.commit or bool(branch.upstream and branch.upstream not in branch.remotes)
@@ -190,7 +215,7 @@ class BaseBranchFinder:
         return branch.name.startswith(worktrees.BRANCH_PREFIX) or has_linked_worktree or is_partly_deleted
 
     def _read_branch_worktree_origin(self, branch: refs.BranchRefs) -> WorktreeOrigin | None:
-        git_folder = branch.folder and worktrees.read_gitdir_from_dot_git_file(branch.folder)
+        git_folder = worktrees.read_gitdir_from_dot_git_file(branch.folder) if branch.folder else ""
         return read_worktree_origin(git_folder) if git_folder else None
 
     def _find_parent_branch_in_reflog(self, branch: str) -> str:
@@ -199,15 +224,18 @@ class BaseBranchFinder:
         source = reflog[-1].action.partition("branch: Created from ")[2] if reflog else ""
         if not source or source.startswith("-"):
             return ""
+        # The reflog names a commit and no branch, so look for a branch that holds that commit.
         if re.search(r"[~^:@]|^[0-9a-f]{7,}$|HEAD$", source):
             default = refs.find_default_branch(self._reader)
             # Claude Code names a commit, which is origin's default branch if there is one, and otherwise HEAD.
-            candidates = [*self._list_main_checkout_branches(reflog[-1].at), *[default] * (source != "HEAD")]
+            candidates = self._list_main_checkout_branches(reflog[-1].at)
+            if source != "HEAD":
+                candidates.append(default)
             for name in sorted(
                 set(candidates) - {"", branch}, key=lambda name: (name != default, candidates.index(name))
             ):
-                found = self._read_branch_refs_following_rename(name)
-                tips = filter(None, (found.commit, *found.remotes.values()))
+                candidate = self._read_branch_refs_following_rename(name)
+                tips = filter(None, (candidate.commit, *candidate.remotes.values()))
                 if any(refs.is_ancestor(self._reader, reflog[-1].commit, tip) for tip in tips):
                     return name
             return ""
@@ -228,7 +256,8 @@ class BaseBranchFinder:
         for entry in refs.read_reflog(self._reader, "HEAD", self._common):
             if entry.at < at:
                 break
-            if match := re.fullmatch(r"checkout: moving from (\S+) to \S+", entry.action):
+            match = re.fullmatch(r"checkout: moving from (\S+) to \S+", entry.action)
+            if match:
                 names = [match[1], *names] if entry.at == at else [match[1]]
         return list(filter(None, names))
 
@@ -243,13 +272,17 @@ class BaseBranchFinder:
         if branch and branch == default:
             return ""
         names = [name for name in dict.fromkeys((default, current)) if name and name != branch]
-        branches = [found for found in (self._read_branch_refs_cached(name) for name in names) if found.commit]
+        branches = [
+            candidate for candidate in (self._read_branch_refs_cached(name) for name in names) if candidate.commit
+        ]
 
         def count_commits_not_on_branch(other: refs.BranchRefs) -> int:
             excluded = (other.commit, *other.remotes.values())
             return int(self._reader.read_output_text("rev-list", "--count", head, "--not", *excluded, "--"))
 
-        self.consulted_refs |= {ref for found in branches for ref in (found.local_or_remote_ref, *found.remotes)}
+        self.consulted_refs |= {
+            ref for candidate in branches for ref in (candidate.local_or_remote_ref, *candidate.remotes)
+        }
         if head and len(branches) > 1:
             branches.sort(key=count_commits_not_on_branch)
         return branches[0].name if branches else ""

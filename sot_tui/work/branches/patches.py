@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
 _MAX_PATHSPECS = 1000
 """With more paths than this, whole commits are read, because a command line has a limited length."""
+# Its groups are the line above, the removed lines, the added lines and the line below.
 _EDITED_LINES = re.compile(rb"(?m)(?:^ (.*)\n|^)((?:-.*\n(?:\\.*\n)?)*)((?:\+.*\n(?:\\.*\n)?)*)(?<=\n)(?= (.*)|)")
 
 
@@ -85,7 +86,8 @@ def _find_header_field(header: bytes, pattern: bytes) -> bytes:
 
 def _parse_file_names(section: bytes) -> frozenset[bytes]:
     header = section.partition(b"\n@@")[0]
-    if old_name := _find_header_field(header, rb"rename from (.*)"):
+    old_name = _find_header_field(header, rb"rename from (.*)")
+    if old_name:
         return frozenset((old_name, _find_header_field(header, rb"rename to (.*)")))
     both_names = header.partition(b"\n")[0]  # `a/NAME b/NAME`, each perhaps in quotes
     return frozenset((both_names[len(both_names) // 2 + 1 :].strip(b'"')[2:],))
@@ -99,8 +101,10 @@ def _parse_edits(section: bytes) -> list[PatchChange]:
         PatchChange(field(rb"(?:old|deleted file) mode (.*)"), field(rb"(?:new|new file) mode (.*)")),
     ]
     if not hunks:
+        # A binary file has no hunks, so its blob ids stand for its content.
         edits.append(PatchChange(field(rb"index (\w+)"), field(rb"index \w+\.\.(\w+)")))
     edits += [
+        # The signs are replaced with spaces, so that removed lines can be compared with added ones.
         PatchChange(
             (b"\n" + removed).replace(b"\n-", b"\n ")[1:], (b"\n" + added).replace(b"\n+", b"\n ")[1:], (above, below)
         )
@@ -140,14 +144,12 @@ def build_pathspec_args(paths: Collection[str]) -> list[str]:
 def _diff_commit_ranges(
     reader: GitReader, ranges: Sequence[tuple[str, str]], paths: Collection[str], *options: str
 ) -> list[bytes]:
+    """Return the output of `git diff-tree` for each (old, new) pair, using a single git process for all."""
     if not ranges:
         return []
     separator = f"~{os.urandom(12).hex()}\n"  # git copies an input line that names no commit to its output
     lines = "".join(f"{f'{new} {old}'.strip()}\n{separator}" for old, new in ranges)
     # Git keeps a commit's substituted parent for the rest of its run, so a commit must not appear twice in `ranges`.
-    output = reader.read_output_bytes(
-        *("diff-tree", "--stdin", "-r", "--root", "--no-commit-id", "--ignore-submodules=none", *options),
-        *("--", *build_pathspec_args(paths)),
-        stdin=lines.encode(),
-    )
+    command = ("diff-tree", "--stdin", "-r", "--root", "--no-commit-id", "--ignore-submodules=none")
+    output = reader.read_output_bytes(*command, *options, "--", *build_pathspec_args(paths), stdin=lines.encode())
     return output.split(separator.encode())[:-1]

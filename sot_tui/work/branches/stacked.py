@@ -26,13 +26,16 @@ LANDED_REFS = "refs/sot-tui/landed"
 
 
 class StackRecords(NamedTuple):
+    """The refs above, as read. `landings` maps a commit to the merge result that stands in for it."""
+
     owners: dict[str, str]
-    """The branch of each snapshot."""
+    """The branch that each snapshot was taken from, by the snapshot's commit."""
     landings: dict[str, str]
 
 
 def create_snapshot(folder: str, head: str, tree: str) -> str:
     """Return a commit of `tree` on `head`, the same one each time. No ref moves and no hook runs."""
+    # A fixed author and date make the commit's id depend only on `head` and `tree`.
     date = git.read_output(folder, "log", "-1", "--no-show-signature", "--format=@%ct +0000", head, "--")
     environ = {**git.PLACEHOLDER_IDENTITY, "GIT_AUTHOR_DATE": date, "GIT_COMMITTER_DATE": date}
     names = [sanitize_line(os.path.basename(name)) for name in _list_changed_files(folder, head, tree)]
@@ -55,7 +58,8 @@ def prepare_stacking(folder: str, branch: str, commit: str) -> None:
 
 def read_records(reader: GitReader, commits: Sequence[str] = ()) -> StackRecords:
     """Read all snapshots, and the landings of `commits`."""
-    records, patterns = StackRecords({}, {}), (f"{LANDED_REFS}/{commit}" for commit in commits)
+    records = StackRecords({}, {})
+    patterns = (f"{LANDED_REFS}/{commit}" for commit in commits)
     listing = reader.read_output_text("for-each-ref", "--format=%(objectname) %(refname)", SNAPSHOT_REFS, *patterns)
     for line in filter(None, listing.split("\n")):
         commit, _, ref = line.partition(" ")
@@ -68,6 +72,7 @@ def read_records(reader: GitReader, commits: Sequence[str] = ()) -> StackRecords
 
 
 def holds_any_file(folder: str, snapshot: str, names: Collection[str]) -> bool:
+    """Return whether a snapshot changes any of the files `names`."""
     return bool(names) and not set(_list_changed_files(folder, f"{snapshot}^", snapshot)).isdisjoint(names)
 
 
@@ -97,7 +102,9 @@ def list_dropped_commits(reader: GitReader, parent: refs.BranchRefs, branch: str
     """
     reflog = refs.read_reflog(reader, refs.HEADS + parent.name)
     is_complete = bool(reflog) and reflog[-1].action.startswith("branch: Created")
-    tips = {entry.commit for entry in reflog} | ({start} if start and not is_complete else set())
+    tips = {entry.commit for entry in reflog}
+    if start and not is_complete:
+        tips.add(start)
     former = "\n".join((*tips, f"^{parent.commit}")).encode()
     gone = reader.read_output_bytes("rev-list", "--ignore-missing", "--stdin", stdin=former).decode().split()
     inherited = set(reader.read_output_text("rev-list", head, "--not", parent.commit, "--").split() if gone else ())

@@ -49,30 +49,41 @@ def choose_start_point(folder: str, requested: str) -> BranchStartPoint:
         return BranchStartPoint(requested, requested, "")
     if not git.run(folder, "check-ref-format", refs.HEADS + requested).ok:
         raise not_found
-    branch, remotes = refs.read_branch_refs(GitReader(folder), requested), git.read_output(folder, "remote").split()
-    named_remote = "" if branch.commit else _find_remote(remotes, refs.REMOTES + requested)
+
+    # Find the local branch and its remote branch. Either may be missing.
+    branch = refs.read_branch_refs(GitReader(folder), requested)
+    remotes = git.read_output(folder, "remote").split()
+    named_remote = "" if branch.commit else find_remote(remotes, refs.REMOTES + requested)
     if named_remote:
         alias = git.read_output_or_empty(folder, "symbolic-ref", "-q", refs.REMOTES + requested)  # origin/HEAD
         remote_ref = alias or refs.REMOTES + requested
         branch = refs.read_branch_refs(GitReader(folder), remote_ref.removeprefix(f"{refs.REMOTES}{named_remote}/"))
     else:
-        remote_ref = next(iter(branch.remotes), "" if branch.commit else f"{refs.REMOTES}origin/{requested}")
+        remote_ref = _choose_remote_ref(branch, requested)
+    needs_remote = bool(named_remote) or not branch.commit
+
+    # Bring the remote branch up to date.
     remote_name = remote_ref.removeprefix(refs.REMOTES)
-    remote = _find_remote(remotes, remote_ref)
-    fetch = _fetch_branch(folder, remote, remote_ref) if remote else None
-    fetched = remote_ref and git.read_output_or_empty(folder, "rev-parse", "-q", "--verify", f"{remote_ref}^{{commit}}")
-    failure = f"could not fetch {remote_name} ({fetch.error.removeprefix('fatal: ')})" if fetch and not fetch.ok else ""
-    if not fetched and (named_remote or not branch.commit):
-        is_offline = failure and "couldn't find remote ref" not in failure
-        raise RefusedError(f"{not_found.message}: {failure}") if is_offline else not_found
+    remote = find_remote(remotes, remote_ref)
+    fetch = fetch_branch(folder, remote, remote_ref) if remote else None
+    fetched = ""
+    if remote_ref:
+        fetched = git.read_output_or_empty(folder, "rev-parse", "-q", "--verify", f"{remote_ref}^{{commit}}")
+    failure = ""
+    if fetch and not fetch.ok:
+        failure = f"could not fetch {remote_name} ({fetch.error.removeprefix('fatal: ')})"
+    if needs_remote and not fetched:
+        is_offline = bool(failure) and "couldn't find remote ref" not in failure
+        if is_offline:
+            raise RefusedError(f"{not_found.message}: {failure}")
+        raise not_found
     warnings: tuple[str, ...] = (f"{failure}; using what was fetched before",) if failure else ()
+
+    # Choose between the two.
     from_remote = BranchStartPoint(fetched, remote_name, branch.name, "" if branch.commit else remote_ref, warnings)
-    if named_remote or not branch.commit:
+    if needs_remote:
         return from_remote
-    counts = fetched and git.read_output(
-        folder, "rev-list", "--left-right", "--count", f"{branch.commit}...{fetched}", "--"
-    )
-    ahead, behind = map(int, (counts or "0 0").split())
+    ahead, behind = _count_commits_ahead_and_behind(folder, branch.commit, fetched) if fetched else (0, 0)
     if behind and not ahead:
         return from_remote
     if behind:
@@ -82,11 +93,26 @@ def choose_start_point(folder: str, requested: str) -> BranchStartPoint:
     return BranchStartPoint(branch.commit, branch.name, branch.name, warnings=warnings)
 
 
-def _find_remote(remotes: list[str], ref: str) -> str:
+def _choose_remote_ref(branch: refs.BranchRefs, name: str) -> str:
+    """Return the remote-tracking ref to fetch for a branch, or "" if the branch is only local."""
+    if branch.remotes:
+        return next(iter(branch.remotes))
+    if branch.commit:
+        return ""
+    return f"{refs.REMOTES}origin/{name}"  # it may exist there, and never have been fetched
+
+
+def _count_commits_ahead_and_behind(folder: str, local: str, remote: str) -> tuple[int, int]:
+    ahead, behind = git.read_output(folder, "rev-list", "--left-right", "--count", f"{local}...{remote}", "--").split()
+    return int(ahead), int(behind)
+
+
+def find_remote(remotes: list[str], ref: str) -> str:
+    # A remote's name may contain a slash, so several can match.
     return max((name for name in remotes if ref.startswith(f"{refs.REMOTES}{name}/")), key=len, default="")
 
 
-def _fetch_branch(folder: str, remote: str, remote_ref: str) -> git.GitResult | None:
+def fetch_branch(folder: str, remote: str, remote_ref: str) -> git.GitResult | None:
     """Fetch one remote-tracking ref and return git's result, or None if `sot-tui.fetch` is false."""
     if git.read_output_or_empty(folder, "config", "--bool", "sot-tui.fetch") == "false":
         return None

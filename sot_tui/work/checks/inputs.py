@@ -18,7 +18,8 @@ if TYPE_CHECKING:
 
 def find_repository_without_git(folder: str) -> str:
     """Return the shared git folder of the checkout that contains `folder`, or ""."""
-    if not os.path.isdir(folder) or not (top := find_checkout_above(folder)):
+    top = find_checkout_above(folder) if os.path.isdir(folder) else ""
+    if not top:
         return ""
     own = worktrees.read_gitdir_from_dot_git_file(top) or f"{top}/.git"
     return os.path.realpath(f"{own}/../.." if os.path.exists(f"{own}/commondir") else own)
@@ -39,14 +40,20 @@ def read_inputs(work_tree: Checkout) -> CheckInputs:
 
 
 def read_inputs_again(inputs: CheckInputs) -> CheckInputs:
-    """Raises SotError or OSError."""
+    """Return `inputs` with the current hashes. Raises SotError or OSError."""
     settings = project.read_project_settings(inputs.top)
-    facts = (
+    facts: tuple[object, ...] = (
         git.read_output_or_empty(inputs.top, "rev-parse", "HEAD"),
         git.read_output(inputs.top, "for-each-ref", *inputs.refs),
         settings.check_recipe,
         find_unapproved_command(inputs.common, settings),
-        *[project.UNTESTED_KEY] * settings.finds_untested,
     )
+    if settings.finds_untested:
+        facts += (project.UNTESTED_KEY,)
     files = uncommitted.read_uncommitted_files(inputs.top).fingerprint
-    return inputs._replace(commits_and_commands=short_hash(repr(facts)), files=files)
+    head, _related_refs, *commands = facts
+    return inputs._replace(
+        commits_and_commands=short_hash(repr(facts)),
+        own_commit_and_commands=short_hash(repr((head, commands))),
+        files=files,
+    )

@@ -18,6 +18,7 @@ _SKIPPED = re.compile(
     r"(?:^\s*|[,;|:=] +)(\d{1,9}) (?:(?:tests? )?skip(?:ped)?|pending|ignored(?=;))(?=$|[,;]| in | \()"
     r"|(?:skipped=|Skipped: |^\W+skip(?:ped)? +)(\d{1,9})|^\s*--- SKIP"
 )
+"""A runner's report of skipped tests, such as `5 passed, 2 skipped`, `OK (skipped=2)` or `--- SKIP`."""
 _FAILED_TEST = re.compile(
     r"(?:FAILED|ERROR) (\S+\.py.*?)(?: - .*)?$"  # pytest
     r"|(?:FAIL|ERROR): (\w+ \(.*\))|--- FAIL: (\S+)|test (\S+) \.\.\. FAILED"  # unittest, Go, Cargo
@@ -43,7 +44,9 @@ def list_failed_tests(output: Sequence[str]) -> list[str]:
 def pick_failure_line(output: Sequence[str]) -> str:
     """Return the line of a failed command's output that most likely says what failed, or ""."""
     lines = [line for line in output if line.strip() and not re.match(_WRAPPER_LINE, line)]
-    lines = lines or [line for line in output if re.match(_NPM_CAUSE, line)][:1] or list(output)
+    if not lines:  # only make or npm has printed anything
+        npm_causes = [line for line in output if re.match(_NPM_CAUSE, line)]
+        lines = npm_causes[:1] or list(output)
     matches = (line for pattern in _FAILURE_LINES for line in lines if re.search(pattern, line))
     line = next(matches, lines[-1] if lines else "").strip()[:4000]
     # The scratch worktree's long path would push a file's name off the line.

@@ -11,7 +11,7 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.git.check import CheckState, PassEvidence, WorkCheck, WorkDoubts, describe_skipped_tests
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
-from sot_tui.work import checkout, git, project
+from sot_tui.work import changes, checkout, git, project
 from sot_tui.work.branches import landed, stacked
 from sot_tui.work.checks import inputs, untested
 from sot_tui.work.checks.changed_tests import find_changed_tests, run_base_tests
@@ -35,12 +35,15 @@ if TYPE_CHECKING:
 def try_base(context: MergeContext, folder: str) -> tuple[bool, str]:
     """Run the set-up and the check on a checkout's commit. Return whether it passed, and a sentence."""
     work_tree = checkout.find_checkout(folder)
-    common, branch = work_tree.common, work_tree.branch
+    common = work_tree.common
+    branch = work_tree.branch
+    # It starts again each time that it has given way to a merge.
     while True:
         try:
             with locking.lock_repository(context, common, gives_way=True):
                 plan = plans.plan_merge_of_committed_work(work_tree._replace(base=branch), ())
-                if name := inputs.find_unapproved_command(common, plan.settings):
+                name = inputs.find_unapproved_command(common, plan.settings)
+                if name:
                     raise RefusedError(f"its {name} command is not approved")
                 with workbench.Workbench(locking.give_way_to_merges(context, common)) as bench:
                     skipped = describe_skipped_tests(bench.check(plan, plan.onto, "", None).skipped)
@@ -52,31 +55,52 @@ def try_base(context: MergeContext, folder: str) -> tuple[bool, str]:
 
 
 class TurnCheck:
-    """One check of one folder. `earlier` is from the same agent's previous check."""
+    """One check of one folder at the end of a turn. `earlier` is from the same agent's previous check.
+
+    The result is built up step by step in `_check` and `_details`. A "repeat" is a check of the same files with the
+    same command as last time, which keeps the earlier evidence. Work that conflicts with its base is checked alone, and
+    the conflict is reported beside the result.
+    """
 
     def __init__(self, context: MergeContext, folder: str, earlier: CheckDetails, time_limit: float) -> None:
-        self._caller, self._folder, self._earlier = context, folder, earlier
+        self._caller = context
+        self._folder = folder
+        self._earlier = earlier
         self._context = context._replace(
             on_output=self._add_output, on_stage=self._note_stage, is_cancelled=self._must_stop, time_limit=time_limit
         )
         self._check = WorkCheck()
         self._details = earlier._replace(inputs=CheckInputs(), command="", work_tree="")
-        self._output, self._is_on_base = b"", False
+        self._output = b""
+        self._is_on_base = False
+        self._is_repeat = False
         self._commands: dict[MergeStage, str] = {}
-        self._conflict = self._conflict_prompt = ""
+        self._conflict = ""
+        self._conflict_prompt = ""
 
     def run(
-        self, *, reuse_pass: bool, task_period: tuple[float, float] | None = None, find_untested: bool = False
+        self,
+        *,
+        reuse_pass: bool,
+        keep_result: bool = False,
+        task_period: tuple[float, float] | None = None,
+        find_untested: bool = False,
     ) -> CheckReport:
         """Return the result. Its state is still CHECKING if it was cancelled or gave way to a merge.
 
         `task_period` is when the turn began (0 if unknown) and ended, if the work is a task and not a conversation.
+        With `keep_result`, work that is the same as at the earlier check is not checked again on a newer base.
+
+        Without `reuse_pass`, the check runs even if the same files have passed before.
         """
         try:
             with locking.lock_repository(self._caller, git.find_common_git_folder(self._folder), gives_way=True):
                 plan = self._plan_work()
+                if keep_result and plan and self._is_repeat:
+                    return self._report_earlier_result(plan)
                 self._check = self._check._replace(doubts=self._find_doubts(plan, task_period))
                 if plan is None:
+                    self._check = self._check._replace(is_merged=self._is_merged())
                     return self._report(CheckState.NO_CHANGES, "It has no changes to merge")
                 if not reuse_pass:
                     passed_trees.forget_pass(plan, plan.result.tree)
@@ -93,7 +117,9 @@ class TurnCheck:
     def _plan_work(self) -> MergePlan | None:
         """Plan the merge as if the uncommitted files were committed. Return None if it would change nothing."""
         work_tree = checkout.find_checkout(self._folder)
-        top, commit, occupants = work_tree.top, work_tree.head, self._context.list_occupants()
+        top = work_tree.top
+        commit = work_tree.head
+        occupants = self._context.list_occupants()
         self._details = self._details._replace(inputs=inputs.read_inputs(work_tree))
         self._check = WorkCheck(
             branch=work_tree.branch, base=work_tree.base, commit=commit, repository=work_tree.common
@@ -102,15 +128,20 @@ class TurnCheck:
         if is_in_place and not uncommitted.read_uncommitted_files(top).names:
             return None
         plan = plans.plan_merge(self._context.home, top, occupants, clean=False)
-        tree = committed = git.read_output(top, "rev-parse", f"{commit}^{{tree}}")
-        if (names := plan.uncommitted_files) and (tree := uncommitted.write_tree(top, names)) != committed:
+        committed = git.read_output(top, "rev-parse", f"{commit}^{{tree}}")
+        names = plan.uncommitted_files
+        tree = uncommitted.write_tree(top, names) if names else committed
+        if tree != committed:
             commit = stacked.create_snapshot(top, commit, tree)
             plan = plans.plan_merge_of_committed_work(plan.work_tree._replace(head=commit), occupants)
         self._check = self._check._replace(commit=commit, conflicts=plan.result.conflicts[:MAX_LISTED_PATHS])
-        is_repeat = (tree, plan.settings.check) == (self._earlier.work_tree, self._earlier.command)
-        evidence = self._earlier.evidence if is_repeat else PassEvidence()
+        earlier = self._earlier
+        # After a failed set-up, that is the command that the result shows.
+        self._is_repeat = tree == earlier.work_tree and earlier.command in {plan.settings.check, plan.settings.setup}
+        evidence = earlier.evidence if self._is_repeat else PassEvidence()
         self._details = self._details._replace(work_tree=tree, command=plan.settings.check, evidence=evidence)
-        if conflicts := plan.result.conflicts:
+        conflicts = plan.result.conflicts
+        if conflicts:
             self._conflict = f"{wording.describe_conflict(plan, conflicts)}, so it was checked alone"
             asked = plan._replace(uncommitted_files=names)
             self._conflict_prompt = prompts.build_resolve_conflicts_prompt(asked, conflicts, plan.default_method)
@@ -119,8 +150,25 @@ class TurnCheck:
             return plan._replace(commits=commits, result=TrialMergeResult(tree))
         return plan if plan.changes else None
 
+    def _report_earlier_result(self, plan: MergePlan) -> CheckReport:
+        """Return a report that keeps the earlier result, with the conflicts as they are on the present base."""
+        earlier = self._earlier
+        details = earlier._replace(inputs=self._details.inputs)
+        if earlier.has_passed:  # all that its message and prompt can be about is a conflict
+            details = details._replace(message=self._conflict, fix_prompt=self._conflict_prompt)
+        is_current = earlier.has_passed and not self._conflict and passed_trees.has_passed(plan, plan.result.tree)
+        return CheckReport(self._check._replace(has_base_moved=not is_current), details)
+
+    def _is_merged(self) -> bool:
+        if not self._check.base or self._check.doubts.is_untouched:
+            return False
+        return changes.read_git_snapshot(self._folder).to_git_status_summary().is_merged
+
     def _find_doubts(self, plan: MergePlan | None, task_period: tuple[float, float] | None) -> WorkDoubts:
-        check, earlier, doubts = self._check, self._earlier, WorkDoubts()
+        """Return what git shows against the work: no changes at all, edits in the main checkout, or lost tests."""
+        check = self._check
+        earlier = self._earlier
+        doubts = WorkDoubts()
         if task_period and not self._details.inputs.is_main_checkout:
             strays = list_main_checkout_changes(check.repository, *task_period) if task_period[0] else ()
             is_new = landed.has_commit_made_on_branch(GitReader(self._folder), check.branch) is False
@@ -128,6 +176,7 @@ class TurnCheck:
         if plan is None:
             return doubts
         lost = find_lost_tests(plan.source.path, plan.commits.start, plan.result.tree)
+        # A test that the agent added, saw fail and then deleted does not show against the base.
         if not lost and earlier.failed_tree and earlier.failed_base == plan.commits.start:
             with suppress(RefusedError):  # git has dropped that tree
                 lost = find_lost_tests(plan.source.path, earlier.failed_tree, plan.result.tree)
@@ -137,33 +186,39 @@ class TurnCheck:
         return doubts._replace(lost_tests=lost)
 
     def _check_plan(self, plan: MergePlan) -> CheckReport:
-        top, tree, base = plan.source.path, plan.result.tree, plan.commits.start
+        """Run the check on the plan's result, unless that has passed before. Raises RefusedError if it may not run.
+
+        If the work changes tests, the base's tests are run as well, before the pass is recorded.
+        """
+        top = plan.source.path
+        tree = plan.result.tree
+        base = plan.commits.start
         if not plan.settings.check:
             self._check = self._check._replace(project_has_none=True)
             raise RefusedError(f"The project has no check; {HOW_TO_ANSWER}")
-        if name := inputs.find_unapproved_command(plan.common, plan.settings):
+        name = inputs.find_unapproved_command(plan.common, plan.settings)
+        if name:
             raise RefusedError(f"The project's {name} command is not approved; {HOW_TO_ANSWER}")
         if any(plan.defects):
             prompt = prompts.build_fix_defects_prompt(plan, plan.defects)
             return self._report(CheckState.FAILED, wording.describe_merge_result_defects(plan, plan.defects), prompt)
-        is_known, evidence = passed_trees.has_passed(plan, tree), self._details.evidence
+        is_known = passed_trees.has_passed(plan, tree)
+        evidence = self._details.evidence
         if not is_known:
             self._commands = {MergeStage.SETUP: plan.settings.setup, MergeStage.CHECK: plan.settings.check}
             try:
-                found = workbench.check_predicted_result(self._context, plan)
+                new_evidence = workbench.check_predicted_result(self._context, plan)
             except MergeStoppedError as stopped:
                 return self._report_failure(plan, stopped.result)
             # A race in the same work has not gone away because it did not show this time.
-            first_failure = found.first_failure or evidence.first_failure
-            evidence = found._replace(
+            first_failure = new_evidence.first_failure or evidence.first_failure
+            evidence = new_evidence._replace(
                 first_failure=first_failure, base_tests=evidence.base_tests, search=evidence.search
             )
-        is_same_work = self._earlier.work_tree == self._details.work_tree
-        changed = self._earlier.changed_tests if is_same_work else ()
-        changed = changed or find_changed_tests(top, plan.settings.check, base, tree, self._earlier)
+        changed = find_changed_tests(top, plan.settings.check, base, tree)
         if changed and not evidence.base_tests:
             self._context.begin_stage(MergeStage.BASE_TESTS)
-            evidence = evidence._replace(base_tests=run_base_tests(self._context, plan, changed))
+            evidence = evidence._replace(base_tests=run_base_tests(self._context, plan))
         if not is_known:
             passed_trees.record_pass(plan, tree)
         self._check = self._check._replace(changed_tests=changed)
@@ -171,7 +226,10 @@ class TurnCheck:
         return self._report(CheckState.PASSED, "The same files passed before" if is_known else "")
 
     def _report_failure(self, plan: MergePlan, result: MergeResult) -> CheckReport:
-        output, state, message = self._read_output(), CheckState.FAILED, result.message
+        """Report a run that stopped. The agent gets a prompt only if its own work is at fault."""
+        output = self._read_output()
+        state = CheckState.FAILED
+        message = result.message
         summary = pick_failure_line(output) if message.startswith("The check failed") else ""
         if result.failure is MergeFailureReason.CANCELLED:
             return self._report(CheckState.CHECKING, "")
@@ -206,8 +264,10 @@ class TurnCheck:
 
     def _note_stage(self, stage: MergeStage) -> None:
         if stage in self._commands:  # the result shows one command, so it keeps only that one's output
-            self._output, self._details = b"", self._details._replace(command=self._commands[stage])
-        self._is_on_base |= stage is MergeStage.BASE
+            self._output = b""
+            self._details = self._details._replace(command=self._commands[stage])
+        if stage is MergeStage.BASE:
+            self._is_on_base = True
         self._caller.on_stage(stage)
 
     def _must_stop(self) -> bool:

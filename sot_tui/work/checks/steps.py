@@ -15,11 +15,13 @@ class StepKind(Enum):
 
 
 SIMPLE_COMMAND = re.compile(r"""(?:\$\([^()]*\)|\\.|>&|'[^']*'|"[^"]*"|[^&;|()\n'"])+""")
+"""One command between the shell's operators, such as `pytest -k "a|b" 2>&1`."""
 _WRAPPERS = re.compile(
     r"(?:\w+=\S*\s+|\S*/bin/|(?:uvx|npx|bunx|(?:uv|poetry|coverage) run|(?:pnpm|npm) exec)\s+"
     r"(?:(?:--(?:with|extra|group|only-group|python|package|source)|-p)\s+\S+\s+|-\S+\s+)*"
     r"|python[\d.]*\s+(?:-[WX] ?\S+\s+)*-\w*m\s+)*"
 )
+"""What comes before the real program, as in `CI=1 uv run pytest` or `python -m pytest`."""
 _TOOLS = {
     StepKind.INSTALL: r"(?:uv )?pip3? install|uv sync|poetry install|(?:npm|pnpm|yarn|bun) (?:ci|i|install)"
     r"|yarn(?: --[\w-]+)*$|go mod download|cargo fetch",
@@ -35,6 +37,7 @@ _TASKS = re.compile(
     r" ([\w:.-]+)|(?:make|just|task)(?: -C \S+| -\S+)*((?: [\w:./-]+(?!\S))+)|(?:tox(?: run)? -e|nox -s) ?([\w,.-]+)"
     r"|(?:[\w.-]*/)+([\w.-]+)|([\w-]+)\.(?:sh|py|[cm]?js)\b"
 )
+"""Captures the name of a task or script, as in `npm run lint`, `make test`, `tox -e py312` or `./check.sh`."""
 _NAMES = {  # the first match counts, so that `test:types` and `format-check` are no tests
     StepKind.TEST: r"(?:^|-)and-|^(?:ci|check|verify|py\d*)$",
     StepKind.TYPES: r"\b(?:types?|typecheck|typing|tsc|mypy|pyright)\b",
@@ -56,11 +59,12 @@ def classify_step(command: str) -> StepKind | None:
     for kind, pattern in _TOOLS.items():
         if any(re.match(rf"(?:{pattern})(?!\S)", text) for text in tools):
             return kind
-    kinds = {_classify_name(name) for name in list_task_names(command)}
+    kinds = {_classify_name(name) for name in _list_task_names(command)}
+    # A command with several tasks is unknown if any of them is. Otherwise it has the kind that runs latest.
     return None if None in kinds else next((kind for kind in reversed(StepKind) if kind in kinds), None)
 
 
-def list_task_names(command: str) -> list[str]:
+def _list_task_names(command: str) -> list[str]:
     match = _TASKS.match(strip_wrappers(command))
     return re.findall(r"[^\s,]+", "".join(match.groups(""))) if match else []
 

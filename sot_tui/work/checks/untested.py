@@ -37,14 +37,18 @@ if TYPE_CHECKING:
 
 MAX_CHANGES = 200
 _MAX_FILE_CHARS = 1 << 20
-_SLOWDOWN, _LEAST_SECS = 10, 120
-"""Half-undone code may loop for ever, so a run gets this many times the check's duration."""
+_SLOWDOWN = 10
+_LEAST_SECS = 120
+"""Half-undone code may loop for ever, so a run gets `_SLOWDOWN` times the check's duration, or at least this long."""
 _NOT_SOURCE = re.compile(
     r"(?:^|/)(?:\.|(?:docs?|examples?|vendor|changelog\.d)/|(?:LICEN[CS]E|COPYING|AUTHORS|NEWS|README|CHANGES)[A-Z]*$)"
     r"|\.(?:mdx?|rst|txt|adoc|svg|pyi|d\.[cm]?ts|snap)$|(?:^|/)(?:go\.mod|MANIFEST\.in|CODEOWNERS)$"
 )
+"""A file that needs no test, such as `docs/conf.py`, `README.md` or `.gitignore`."""
 _GENERATED = re.compile(r"@generated|DO NOT EDIT|(?i:auto-?generated)")
+"""The notice at the top of a generated file, such as `DO NOT EDIT`."""
 _INLINE_TEST = re.compile(r"#\[(?:\w+::)?test\b|#\[cfg\(test\)|import\.meta\.vitest")
+"""The start of tests within a source file, such as `#[cfg(test)]`."""
 
 
 def begin_search(plan: MergePlan, details: CheckDetails) -> CheckDetails:
@@ -53,14 +57,21 @@ def begin_search(plan: MergePlan, details: CheckDetails) -> CheckDetails:
     changes = _list_source_hunks(plan.source.path, base, details.work_tree, CheckFiles(plan.settings.check))
     # Unless exactly these tests have passed on exactly these files, begin by undoing nothing.
     has_passed = plan.result.tree == details.work_tree and keep_only_tests(plan.settings.check) == plan.settings.check
-    pending = ((changes,) if has_passed else ((), changes)) if changes else ()
+    pending: list[tuple[Hunk, ...]] = []
+    if changes:
+        pending = [changes] if has_passed else [(), changes]
     return details._replace(fork=base).with_search(UntestedSearch(), pending)
 
 
 def _list_source_hunks(top: str, base: str, tree: str, check_files: CheckFiles) -> tuple[Hunk, ...]:
+    """List the hunks that a test could be expected to notice.
+
+    Docs, generated files and the check's own files are skipped. So are hunks that change only comments or imports, and
+    those that hold tests themselves.
+    """
     changes = list_changed_paths(top, base, tree, "-M")
     generated = classify_generated_files(GitReader(top), [change.name for change in changes])
-    found = []
+    source_hunks = []
     for change in changes:
         if change.name in generated or change.name in check_files or _NOT_SOURCE.search(change.name):
             continue
@@ -68,17 +79,18 @@ def _list_source_hunks(top: str, base: str, tree: str, check_files: CheckFiles) 
         text = "".join(edit.new or edit.old)
         if "\0" in text or len(text) > _MAX_FILE_CHARS or _GENERATED.search(text[:300]):
             continue
-        old, new = _strip_comments(change.name, edit.old), _strip_comments(change.name, edit.new)
+        old = _strip_comments(change.name, edit.old)
+        new = _strip_comments(change.name, edit.new)
         # Undoing a test together with its code would go unnoticed.
-        tests_from = next((at for at, line in enumerate(new) if _INLINE_TEST.search(line)), len(new))
+        tests_from = next((index for index, line in enumerate(new) if _INLINE_TEST.search(line)), len(new))
         for hunk in edit.hunks:
             removed = list(filter(None, old[hunk.old_start : hunk.old_end]))
             added = list(filter(None, new[hunk.start : hunk.end]))
             is_import = all(map(hunks.is_import, removed + added)) and (not added or hunks.only_adds(removed, added))
             has_doctest = any(line.lstrip().startswith(">>> ") for line in edit.new[hunk.start : hunk.end])
             if removed != added and hunk.end <= tests_from and not (is_import or has_doctest):
-                found.append(hunk)
-    return tuple(found)
+                source_hunks.append(hunk)
+    return tuple(source_hunks)
 
 
 def _strip_comments(name: str, lines: list[str]) -> list[str]:
@@ -96,13 +108,17 @@ def _strip_comments(name: str, lines: list[str]) -> list[str]:
 
 def advance_search(context: MergeContext, details: CheckDetails) -> CheckDetails:
     """Try the next group of hunks. The context's time limit is the budget of the whole search."""
-    common, clock, search = details.inputs.common, context.home.clock, details.evidence.search or UntestedSearch()
+    common = details.inputs.common
+    clock = context.home.clock
+    search = details.evidence.search or UntestedSearch()
     try:
         with locking.lock_repository(context, common, gives_way=True):
             plan = plans.plan_merge(context.home, details.inputs.top, context.list_occupants(), clean=False)
-            if name := inputs.find_unapproved_command(common, plan.settings):
+            name = inputs.find_unapproved_command(common, plan.settings)
+            if name:
                 raise RefusedError(f"the {name} command is not approved")
-            began, left = clock.monotonic(), context.time_limit - search.secs
+            began = clock.monotonic()
+            left = context.time_limit - search.secs
             duration = passed_trees.read_duration(plan)
             limit = min(left, max(_LEAST_SECS, _SLOWDOWN * duration))
             run_secs = search.secs / search.runs if search.runs else duration
@@ -117,8 +133,10 @@ def advance_search(context: MergeContext, details: CheckDetails) -> CheckDetails
         return details.stop_search(describe_error(error))
     search = search._replace(runs=search.runs + 1, secs=search.secs + clock.monotonic() - began)
     is_late = search.secs >= context.time_limit
+    # A group whose undoing was noticed is split by file, or goes to the back as single hunks. One that went unnoticed
+    # is tried next, hunk by hunk. Only a single unnoticed hunk is marked.
     if outcome.failure and is_late:
-        pending.append(group)
+        pending.append(group)  # it may only have run out of time, so it counts as not reached
     elif outcome.failure and not group:
         return details.stop_search("the tests fail on this work alone")
     elif len(group) > 1 and outcome.failure:
@@ -135,7 +153,7 @@ def advance_search(context: MergeContext, details: CheckDetails) -> CheckDetails
 
 
 def _split_into_hunks(groups: Sequence[tuple[Hunk, ...]]) -> list[tuple[Hunk, ...]]:
-    """The empty group, which undoes nothing, stays."""
+    """Make a group of each hunk. The empty group, which undoes nothing, is kept."""
     return [group[at : at + 1] for group in groups for at in range(len(group) or 1)]
 
 
@@ -143,10 +161,11 @@ def _undo_hunks(top: str, details: CheckDetails, group: Sequence[Hunk]) -> str:
     """Return the work's tree without these hunks."""
     files = {}
     for change in list_changed_paths(top, details.fork, details.work_tree, "-M"):
-        if not (own := [hunk for hunk in group if hunk.path == change.name]):
+        own = [hunk for hunk in group if hunk.path == change.name]
+        if not own:
             continue
         old, lines, _ = hunks.read_edit(top, change)
-        for hunk in reversed(own):
+        for hunk in reversed(own):  # from the end, so that the earlier line numbers stay valid
             lines[hunk.start : hunk.end] = old[hunk.old_start : hunk.old_end]
         blob = git.read_output(top, "hash-object", "-w", "--stdin", stdin_data=os.fsencode("".join(lines)))
         files[change.name] = "" if change.old_mode == ABSENT_MODE else f"{change.old_mode} blob {blob}"

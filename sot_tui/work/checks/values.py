@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sot_tui.base.git.check import Hunk, PassEvidence, UntestedSearch, WorkCheck
+from sot_tui.base.git.check import CheckState, Hunk, PassEvidence, UntestedSearch, WorkCheck
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -12,7 +12,10 @@ _MAX_UNREACHED = 20
 
 
 class CheckInputs(NamedTuple):
-    """Tells whether anything that a result depends on has changed."""
+    """A fingerprint of everything that a check's result depends on, to tell later whether any of it has changed.
+
+    `top` is the checkout's top folder, and `common` is the repository's shared git folder.
+    """
 
     top: str = ""
     common: str = ""
@@ -21,8 +24,10 @@ class CheckInputs(NamedTuple):
     """Files that change with the refs, the commands and their approval."""
     is_main_checkout: bool = False
     commits_and_commands: str = ""
-    """This and `files`, which is about the uncommitted ones, are hashes."""
+    """A hash of the commits and of the project's commands. `files` is a hash for the uncommitted files."""
     files: str = ""
+    own_commit_and_commands: str = ""
+    """Like `commits_and_commands`, but without the base."""
 
 
 class CheckDetails(NamedTuple):
@@ -42,21 +47,30 @@ class CheckDetails(NamedTuple):
     has_passed: bool = False
     lost_tests: tuple[str, ...] = ()
     evidence: PassEvidence = PassEvidence()
-    """That of `work_tree`'s last pass. It outlasts a move of the base."""
+    """The evidence from the last pass of `work_tree`. It outlasts a move of the base."""
     pending: tuple[tuple[Hunk, ...], ...] = ()
     """The groups of hunks between `fork` and `work_tree` that the search for untested changes has yet to undo."""
     fork: str = ""
 
     def with_search(self, search: UntestedSearch, pending: Sequence[tuple[Hunk, ...]]) -> CheckDetails:
+        """Return a copy with the progress of the search for untested changes, which runs while hunks are pending."""
         evidence = self.evidence._replace(search=search._replace(is_running=bool(pending)))
         return self._replace(evidence=evidence, pending=tuple(pending))
 
     def stop_search(self, reason: str) -> CheckDetails:
+        """Return a copy in which the search has ended early, and names the files that it did not reach."""
         files = sorted({hunk.path for group in self.pending for hunk in group})[:_MAX_UNREACHED]
         search = self.evidence.search or UntestedSearch()
         return self.with_search(search._replace(unreached=tuple(files), reason=reason), ())
 
 
 class CheckReport(NamedTuple):
+    """A worker's answer: the check as the list shows it, and its details."""
+
     check: WorkCheck
     details: CheckDetails
+
+    @property
+    def keeps_result(self) -> bool:
+        """Whether the earlier result stands: no command ran, and only the relation to the base was read again."""
+        return self.check.state is CheckState.AFTER_TURN

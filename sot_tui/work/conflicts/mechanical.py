@@ -22,9 +22,11 @@ PLAIN_FILE = "100644 blob "
 
 
 class LockConflict(NamedTuple):
+    """A lock file that conflicts, and that its package manager can generate again."""
+
     path: str
     command: str
-    """Regenerates it, when run in its folder."""
+    """The command that regenerates the file, when run in the file's folder."""
     versions: tuple[str, str, str]
     """The blobs of the common ancestor, the target and the branch."""
 
@@ -33,11 +35,11 @@ class MergedTree(NamedTuple):
     """The result of merging a branch into its target, in memory."""
 
     tree: str
-    """Conflicting files contain markers, and `lock_files` are still the target's."""
+    """The merged tree. Conflicting files in it contain markers, and `lock_files` are still the target's."""
     conflicts: tuple[str, ...] = ()
     """The files that need a person or an agent."""
     changelogs: tuple[str, ...] = ()
-    """Those that were merged by their entries."""
+    """The changelogs that were merged by their entries."""
     lock_files: tuple[LockConflict, ...] = ()
 
 
@@ -48,24 +50,29 @@ def resolve(reader: GitReader, sides: tuple[str, str, str], by_git: MergedTree, 
     """
     paths = [path for path in dict.fromkeys((*by_git.conflicts, *changed)) if changelog.is_changelog(path)]
     paths += [path for path in by_git.conflicts if toolchains.is_lock_file(path)]
-    if not paths or sides[0] == sides[1]:
+    ancestor, target, branch = sides
+    if not paths or ancestor == target:
         return by_git
     listings = [_list_files(reader, tree, paths) for tree in (*sides, by_git.tree)]
-    conflicts, files, locks = dict.fromkeys(by_git.conflicts), dict[str, str](), []
+    conflicts = dict.fromkeys(by_git.conflicts)
+    files = dict[str, str]()
+    locks = []
     for path in _leave_out_attributed_files(reader, paths):
         base, ours, theirs, merged = (listing.get(path, "") for listing in listings)
         if not (ours and theirs and merged) or base in {ours, theirs} or ours == theirs:
-            continue
+            continue  # it was deleted, or the two sides do not disagree
         if not changelog.is_changelog(path):
-            siblings = reader.read_output_text("ls-tree", "-z", "--name-only", f"{sides[2]}:{os.path.dirname(path)}")
-            if command := toolchains.find_lock_command(path, siblings.split("\0")):
+            siblings = reader.read_output_text("ls-tree", "-z", "--name-only", f"{branch}:{os.path.dirname(path)}")
+            command = toolchains.find_lock_command(path, siblings.split("\0"))
+            if command:
                 locks.append(LockConflict(path, command, (base, ours, theirs)))
-        elif (blob := _merge_changelog(reader, base, ours, theirs, "" if path in conflicts else merged)) != merged:
-            if blob:
-                files[path] = PLAIN_FILE + blob
-                conflicts.pop(path, None)
-            else:
-                conflicts[path] = None
+            continue
+        blob = _merge_changelog(reader, base, ours, theirs, "" if path in conflicts else merged)
+        if not blob:
+            conflicts[path] = None
+        elif blob != merged:
+            files[path] = PLAIN_FILE + blob
+            conflicts.pop(path, None)
     changelogs = tuple(files)
     # The lock file's tool is covered by the approval of the set-up, which runs the same tool on the same files.
     if locks and (len(locks) < len(conflicts) or not reader.read_output_text("config", "sot-tui.setup").strip()):
@@ -77,13 +84,16 @@ def resolve(reader: GitReader, sides: tuple[str, str, str], by_git: MergedTree, 
 
 def read_blobs(reader: GitReader, blobs: Sequence[str]) -> list[str]:
     """Return the text of each blob, and "" for an empty name. Raises UnreadableError."""
-    names, texts = list(filter(None, blobs)), {"": ""}
+    names = list(filter(None, blobs))
+    texts = {"": ""}
     rest = reader.read_output_bytes("cat-file", "--batch", stdin="\n".join(names).encode())
     for name in names:
         header, _, rest = rest.partition(b"\n")
-        if not (size := header.rpartition(b" ")[2]).isdigit():
+        size = header.rpartition(b" ")[2]
+        if not size.isdigit():
             raise UnreadableError(f"git does not have the file {name}")
-        texts[name], rest = os.fsdecode(rest[: int(size)]), rest[int(size) + 1 :]
+        texts[name] = os.fsdecode(rest[: int(size)])
+        rest = rest[int(size) + 1 :]
     return [texts[blob] for blob in blobs]
 
 
@@ -102,10 +112,10 @@ def _leave_out_attributed_files(reader: GitReader, paths: Sequence[str]) -> list
 
 def _merge_changelog(reader: GitReader, base: str, ours: str, theirs: str, by_git: str) -> str:
     """Return the blob of the merged changelog, or "" if it conflicts."""
-    *texts, text_by_git = read_blobs(reader, (base, ours, theirs, by_git))
-    if any("\0" in text for text in texts):
+    base_text, our_text, their_text, text_by_git = read_blobs(reader, (base, ours, theirs, by_git))
+    if any("\0" in text for text in (base_text, our_text, their_text)):  # a binary file
         return by_git
-    merged = changelog.merge_changelog(texts[0], texts[1], texts[2], text_by_git if by_git else None)
+    merged = changelog.merge_changelog(base_text, our_text, their_text, text_by_git if by_git else None)
     if merged is None:
         return ""
     return reader.read_output_bytes("hash-object", "-w", "--stdin", stdin=os.fsencode(merged)).decode().strip()

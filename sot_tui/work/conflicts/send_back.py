@@ -23,15 +23,17 @@ if TYPE_CHECKING:
 
 
 class StayingTask(NamedTuple):
+    """A task that did not land, with what `chain_tasks` needs to put it in order. `files` are those that it changes."""
+
     branch: str
     base: str
     files: frozenset[str]
     has_prompt: bool
-    """Otherwise it was held only because its base stayed."""
+    """Whether the landing left a prompt for it. If not, it stayed only because the task that it is built on did."""
     can_follow: bool = True
     """Whether its worktree is ours, so that it can be given another base."""
     has_failed: bool = False
-    """It has more to mend than a conflict."""
+    """The task has more to fix than a conflict, such as a failed check."""
 
 
 def chain_tasks(tasks: Sequence[StayingTask], changed_on_target: frozenset[str]) -> dict[int, int | None]:
@@ -41,35 +43,44 @@ def chain_tasks(tasks: Sequence[StayingTask], changed_on_target: frozenset[str])
     Failed tasks and their followers come last, since they may fail again and would hold all that wait for them.
     """
     positions = {task.branch: position for position, task in enumerate(tasks)}
+    # For each task, the positions of the tasks that it is built on.
     below: list[set[int]] = []
     for position, task in enumerate(tasks):
         base = positions.get(task.base, position)
         below.append({base, *below[base]} if base < position else set())
+    # Choose the tasks to prompt. A task is "crossed" if the target or an unrelated task changes one of its files.
     prompted: set[int] = set()
     for position, task in enumerate(tasks):
         others = (
             other.files
-            for at, other in enumerate(tasks)
-            if at not in {position, *below[position]} and position not in below[at]
+            for index, other in enumerate(tasks)
+            if index not in {position, *below[position]} and position not in below[index]
         )
         is_crossed = bool(task.files & changed_on_target.union(*others))
-        if task.has_prompt or (is_crossed and any(tasks[at].has_prompt for at in below[position])):
+        if task.has_prompt or (is_crossed and any(tasks[index].has_prompt for index in below[position])):
             prompted |= {position, *below[position]}
+    # Group them into chains. Tasks that share a file, or are built on one another, belong to the same chain.
     chains: list[set[int]] = []
     for position in sorted(prompted):
-        related = {at for at in prompted if tasks[at].files & tasks[position].files} | below[position]
+        related = {index for index in prompted if tasks[index].files & tasks[position].files} | below[position]
         joined = [chain for chain in chains if chain & related]
         chains = [*(chain for chain in chains if chain not in joined), {position}.union(*joined)]
+    # Link each chain. A task that cannot be given another base is prompted alone, and the chain goes on past it.
     order: dict[int, int | None] = {}
     for chain in sorted(chains, key=min):
         last = None
-        for position in sorted(chain, key=lambda at: (any(tasks[one].has_failed for one in {at, *below[at]}), at)):
+        for position in sorted(
+            chain, key=lambda index: (any(tasks[member].has_failed for member in {index, *below[index]}), index)
+        ):
             order[position] = last if tasks[position].can_follow or not tasks[position].has_prompt else None
-            last = position if order[position] == last else last
+            if order[position] == last:
+                last = position
     return order
 
 
 class ReturningTask(NamedTuple):
+    """A task that goes back to its agent, with the prompt that its landing left for it, if any."""
+
     folder: str
     prompt: str
     is_conflict: bool
@@ -83,16 +94,21 @@ class ReturningTask(NamedTuple):
 def prepare_round(
     environ: Mapping[str, str], tasks: Sequence[ReturningTask], method: str
 ) -> dict[int, tuple[str, int | None]]:
-    """Return, in order, the prompt for each task that needs one and the task to wait for. Raises SotError or OSError.
+    """Return the prompt for each task that needs one, and the task to wait for. Raises SotError or OSError.
 
-    Each one's present work counts as seen from now on, so that its next review shows only what the agent resolved.
+    The result maps a position in `tasks` to the prompt and the position of the task to wait for, or None. It is in the
+    order in which to queue the prompts. A task that waits is also recorded as building on the other's branch.
+
+    Each prompted task's present work counts as seen from now on, so that its next review shows only what the agent
+    resolved.
     """
     reader = ReviewDiffReader(environ, writes=True)
     try:
         snapshots = [reader.take_snapshot(task.folder) for task in tasks]
     finally:
         reader.close()
-    if unread := next((snapshot for snapshot in snapshots if snapshot.files is None), None):
+    unread = next((snapshot for snapshot in snapshots if snapshot.files is None), None)
+    if unread:
         raise UnreadableError(unread.notes[-1])
     origins = [base_branch.read_worktree_origin(snapshot.work_tree.git_folder) for snapshot in snapshots]
     staying = [
@@ -106,7 +122,9 @@ def prepare_round(
     )
     steps: dict[int, tuple[str, int | None]] = {}
     for position, after in chain_tasks(staying, on_target).items():
-        task, snapshot, origin = tasks[position], snapshots[position], origins[position]
+        task = tasks[position]
+        snapshot = snapshots[position]
+        origin = origins[position]
         prompt = task.prompt
         if after is not None:
             branch = staying[after].branch
@@ -121,6 +139,7 @@ def prepare_round(
 
 
 def _list_files(snapshot: GitSnapshot) -> frozenset[str]:
+    """Return the paths that a task changes. Changelogs are left out, because a landing merges them by itself."""
     paths = (path for file in snapshot.files or () for path in (file.path, file.old_path))
     return frozenset(path for path in paths if path and not is_changelog(path))
 

@@ -25,16 +25,17 @@ if TYPE_CHECKING:
 
 _COMMAND_NOT_FOUND = 127
 _KEPT_BYTES = 1 << 20
-_SETUP, _CHECK = MergeFailureReason.SETUP, MergeFailureReason.CHECK
+_SETUP = MergeFailureReason.SETUP
+_CHECK = MergeFailureReason.CHECK
 
 
 class StepOutcome(NamedTuple):
     """How one run of the set-up or the check ended."""
 
     failure: str = ""
-    """Such as `failed (exit 1)`; empty if it passed."""
+    """How the step failed, such as `failed (exit 1)`; empty if it passed."""
     code: int = 0
-    """0 too if it ran out of time or rewrote files, which no second run would change."""
+    """The exit code. It is also 0 if the step ran out of time or rewrote files, which no second run would change."""
     printed: bytes = b""
 
     @property
@@ -50,15 +51,20 @@ class StepOutcome(NamedTuple):
 
 
 class ScratchCommands:
-    """The project's commands for the scratch worktree's plan. A failure raises MergeStoppedError. Always `close` it.
+    """Runs the project's commands in a scratch worktree. A failure raises MergeStoppedError.
 
-    `base` is the name and the commit of what is tried without the agent's work after a failure, if anything.
+    Always call `close`, which runs the teardown if any command has run since the last one.
+
+    The methods' `base` is the name and commit of the branch to try without the agent's work after a failure, or None. A
+    failure that the base has too is the project's, and the agent gets no prompt for it.
     """
 
     def __init__(self, context: MergeContext, scratch: ScratchWorktree) -> None:
-        self._context, self._scratch = context, scratch
+        self._context = context
+        self._scratch = scratch
         self._commands = {_SETUP: scratch.plan.settings.setup, _CHECK: scratch.plan.settings.check}
-        self._needs_teardown = self._is_quiet = False
+        self._needs_teardown = False
+        self._is_quiet = False
         self._time_limit = context.time_limit or load_config(os.environ).get_seconds("check_secs")
 
     @cached_property
@@ -75,17 +81,20 @@ class ScratchCommands:
     def set_up(self, base: tuple[str, str] | None) -> None:
         if self._commands[_SETUP]:
             self._context.begin_stage(MergeStage.SETUP)
-        if (outcome := self._run_setup()).failure:
+        outcome = self._run_setup()
+        if outcome.failure:
             raise self._explain_failure(_SETUP, outcome, base)
 
     def check(self, base: tuple[str, str] | None, *, once: bool) -> PassEvidence:
-        """Run the check, and after a failure once more, unless `once`."""
+        """Run the check, and return the evidence of its pass. A failure gets a second run, unless `once`."""
         self._context.begin_stage(MergeStage.CHECK)
         self._refuse_foreign_code()
         copied = disposable.read_record(self._scratch.working_copy.git_folder)
-        if warning := databases.describe_shared_database(self._scratch.path, copied):
+        warning = databases.describe_shared_database(self._scratch.path, copied)
+        if warning:
             self._context.on_output(f"{warning}\n".encode())
-        commit, outcome = self._scratch.read_git_output("rev-parse", "HEAD"), self._run(_CHECK)
+        commit = self._scratch.read_git_output("rev-parse", "HEAD")
+        outcome = self._run(_CHECK)
         self._refuse_foreign_code()  # the check may have linked packages itself
         if not outcome.failure:
             return PassEvidence("", warning, count_skipped_tests(outcome.lines))
@@ -99,7 +108,8 @@ class ScratchCommands:
     def run_tests(self, swapped: str) -> StepOutcome:
         """Run the set-up and the check's tests, once and quietly. The tree `swapped`, if any, goes in between."""
         self._is_quiet = True
-        if (outcome := self._run_setup()).failure:
+        outcome = self._run_setup()
+        if outcome.failure:
             return outcome
         if swapped:
             self._scratch.run_git_without_hooks("read-tree", "--reset", "-u", swapped)
@@ -112,14 +122,22 @@ class ScratchCommands:
 
     def _tear_down(self) -> None:
         """Undo what the set-up started, so that it can run again. A failure is only reported."""
-        plan, scratch, command = self._scratch.plan, self._scratch, self._scratch.plan.settings.teardown
+        plan = self._scratch.plan
+        scratch = self._scratch
+        command = self._scratch.plan.settings.teardown
         if self._needs_teardown and command and teardown.may_run(plan.checkout, command, plan.consent.teardown):
             self._needs_teardown = False
-            if failure := teardown.run_teardown(scratch.path, command, self._environ):
+            failure = teardown.run_teardown(scratch.path, command, self._environ)
+            if failure:
                 self._context.on_output(os.fsencode(f"\nThe {failure}\n"))
 
     def _run_setup(self) -> StepOutcome:
-        settings, scratch = self._scratch.plan.settings, self._scratch
+        """Tear down any earlier run, bring in the ignored files, and run the set-up.
+
+        If it fails in a worktree that was used before, it runs once more without the folders kept from then.
+        """
+        settings = self._scratch.plan.settings
+        scratch = self._scratch
         self._tear_down()
         scratch.add_ignored_files_and_submodules()
         if not settings.setup:
@@ -136,18 +154,24 @@ class ScratchCommands:
         """Run a step. One that rewrites tracked files, such as a stale lock file, has not passed what would land."""
         import shutil  # noqa: PLC0415  (slow to import)
 
-        top, folder = self._scratch.path, self._scratch.working_copy.git_folder
+        top = self._scratch.path
+        folder = self._scratch.working_copy.git_folder
         index = {"GIT_INDEX_FILE": shutil.copy2(f"{folder}/index", f"{folder}/index-before")}  # it may run `git add`
         diff = (f"--git-dir={folder}", f"--work-tree={top}", "diff", "--name-only", "-z", "--ignore-submodules=all")
         before = git.read_nul_separated_output(top, *diff, extra_env=index)  # wrong line ends always count as changed
-        if (outcome := self._run_command(step, self._commands[step])).failure:
+        outcome = self._run_command(step, self._commands[step])
+        if outcome.failure:
             return outcome
         names = sorted(set(git.read_nul_separated_output(top, *diff, extra_env=index)) - set(before))
         return outcome._replace(failure=f"rewrote the tracked {join_names_with_limit(names, 3)}") if names else outcome
 
     def _run_command(self, step: MergeFailureReason, command: str) -> StepOutcome:
-        scratch, context, printed = self._scratch, self._context, bytearray()
-        if cause := isolation.find_shared_install(scratch.working_copy, command, scratch.command_environ):
+        """Run a shell command within the time limit, unless it would install into another checkout's environment."""
+        scratch = self._scratch
+        context = self._context
+        printed = bytearray()
+        cause = isolation.find_shared_install(scratch.working_copy, command, scratch.command_environ)
+        if cause:
             raise MergeStoppedError(MergeFailureReason.PROJECT, f"The {step.value} was refused: {cause}")
         self._needs_teardown = True
         argv, environ = prepare_command(command, self._environ, scratch.path)
@@ -167,31 +191,43 @@ class ScratchCommands:
             code = project.run_program(argv, scratch.path, environ, on_output, stop_children=not serves_check)
             failure = f"failed (exit {code})" if code else ""
         except TimeoutError:
-            code, failure = 0, f"did not finish in {format_age(self._time_limit)}"
+            code = 0
+            failure = f"did not finish in {format_age(self._time_limit)}"
         return StepOutcome(failure, code, bytes(printed))
 
     def _refuse_foreign_code(self) -> None:
+        """Raise MergeStoppedError if the check would test another checkout's code instead of the merge result."""
         scratch = self._scratch
-        if cause := isolation.find_foreign_code(scratch.working_copy, self._commands[_CHECK], scratch.command_environ):
+        cause = isolation.find_foreign_code(scratch.working_copy, self._commands[_CHECK], scratch.command_environ)
+        if cause:
             raise MergeStoppedError(MergeFailureReason.PROJECT, f"The check was refused: {cause}")
 
     def _explain_failure(
         self, step: MergeFailureReason, outcome: StepOutcome, base: tuple[str, str] | None
     ) -> MergeStoppedError:
-        plan, message = self._scratch.plan, f"The {step.value} {outcome.failure}"
-        missing, left_out = self._list_missing_ignored_paths(), plan.files_left_out
+        """Return the error for a failed step, after trying the step on `base` to see whose failure it is.
+
+        The message also names the ignored and uncommitted files that the scratch worktree lacked, as likely causes.
+        """
+        plan = self._scratch.plan
+        message = f"The {step.value} {outcome.failure}"
+        missing = self._list_missing_ignored_paths()
+        left_out = plan.files_left_out
         ran_without = ""
-        if count := len(left_out):
+        if left_out:
+            files = "files" if len(left_out) > 1 else "file"
             ran_without = (
-                f". It ran without {count:,} uncommitted file{'s' * (count > 1)}: {join_names_with_limit(left_out, 3)}"
+                f". It ran without {len(left_out):,} uncommitted {files}: {join_names_with_limit(left_out, 3)}"
             )
         if base and self._run_afresh(MergeStage.BASE, base[1], step) is step:
             message += f", and also fails on {base[0]} alone{self._describe_what_is_missing(missing, outcome)}"
-            step, prompt = MergeFailureReason.PROJECT, ""
+            step = MergeFailureReason.PROJECT
+            prompt = ""
         else:
             message += self._describe_what_is_missing(list(filter(question.is_local_settings_file, missing)), outcome)
             subject = f"The {step.value} `{self._commands[step]}`"
-            subject += "" if outcome.code else f" {outcome.failure}, so it"
+            if not outcome.code:
+                subject += f" {outcome.failure}, so it"
             prompt = prompts.build_failed_command_prompt(plan, subject, outcome.output)
         error = MergeStoppedError(step, message + ran_without, prompt, outcome.output)
         error.result = error.result._replace(ran_without_files=bool(left_out))
@@ -201,7 +237,8 @@ class ScratchCommands:
         """Run the steps up to `last` on a commit, without what earlier runs left. Return the one that fails."""
         self._context.begin_stage(stage)
         self._tear_down()
-        self._is_quiet, self._scratch.is_new = True, False
+        self._is_quiet = True
+        self._scratch.is_new = False
         self._scratch.run_git_without_hooks("reset", "--quiet", "--hard", commit)
         self._scratch.restore_files()
         if self._run_setup().failure:
@@ -218,8 +255,11 @@ class ScratchCommands:
         return sorted(missing, key=lambda name: not question.is_local_settings_file(name))
 
     def _describe_what_is_missing(self, missing: list[str], outcome: StepOutcome) -> str:
-        text, plan = "", self._scratch.plan
-        if files := [name for name in missing if not disposable.is_cache(plan.checkout, name)]:
+        """Return sentences to append about uncopied files and uninstalled tools, each starting with ". ", or ""."""
+        text = ""
+        plan = self._scratch.plan
+        files = [name for name in missing if not disposable.is_cache(plan.checkout, name)]
+        if files:
             text += f". Ignored files that were not copied for it: {join_names_with_limit(files, 4)}"
         installed = [name for name in missing if name.endswith(("node_modules/", "venv/"))]
         if not plan.settings.setup and (installed or outcome.code == _COMMAND_NOT_FOUND):

@@ -63,9 +63,7 @@ def find_reason_to_keep_worktree(
         return "it is the project's main folder"
     sessions = registry.read_registry(home)
     known = None if isinstance(sessions, registry.RegistryReadFailed) else sessions
-    as_merged = (
-        ending is not None or git.run(tree.path, "merge-base", "--is-ancestor", "HEAD", git.to_full_ref_name(target)).ok
-    )
+    as_merged = ending is not None or git.is_known_ancestor(tree.path, "HEAD", git.to_full_ref_name(target))
     state = remove_worktree.read_worktree_state_for_removal(
         repo, tree, known, home.clock.now(), target, as_merged=as_merged
     )
@@ -82,8 +80,9 @@ def find_reason_to_keep_worktree(
         reasons.append(consent.describe_other_ignored_files(state))
     if any(reasons):
         return "; ".join(filter(None, reasons))
-    return remove_worktree.find_reason_to_keep_parent_worktree(repo, tree, target) or (
-        remove_worktree.find_hidden_reason_to_keep_worktree(tree.path, [item.row for item in ending or ()])
+    return (
+        remove_worktree.find_reason_to_keep_parent_worktree(repo, tree, target)
+        or remove_worktree.find_hidden_reason_to_keep_worktree(tree.path, [item.row for item in ending or ()])
         or teardown.find_blocker(tree.path, consent.teardown)
     )
 
@@ -109,18 +108,19 @@ def remove_merged_worktree(
     reason if the worktree is kept.
     """
     confirmed_rows = {occupant.row for occupant in confirmed}
-    if busy := [
+    busy = [
         occupant.name
         for occupant in list_agents_and_shells_in_checkout(source.path, context.list_occupants())
         if occupant.in_turn or (occupant.row and not (occupant.at_rest and occupant.row in confirmed_rows))
-    ]:
+    ]
+    if busy:
         raise RefusedError(f"{busy[0]} has started working there")
-    if confirmed and (  # the check may have taken minutes, and no agent should end for a worktree that stays
-        reason := find_reason_to_keep_worktree(
-            context.home, git.find_repository(source.path), source, target, confirmed, consent=consent
-        )
-    ):
-        raise RefusedError(reason)
+    if confirmed:
+        # The check may have taken minutes, and no agent should end for a worktree that stays.
+        repo = git.find_repository(source.path)
+        reason = find_reason_to_keep_worktree(context.home, repo, source, target, confirmed, consent=consent)
+        if reason:
+            raise RefusedError(reason)
     for row in sorted(confirmed_rows):
         try:
             context.end_row(row)
@@ -132,7 +132,8 @@ def remove_merged_worktree(
     repo = git.find_repository(source.path)
     if source not in repo.linked:
         raise RefusedError(f"{source.branch} has changed since")
-    if reason := find_reason_to_keep_worktree(context.home, repo, source, target, consent=consent):
+    reason = find_reason_to_keep_worktree(context.home, repo, source, target, consent=consent)
+    if reason:
         raise RefusedError(reason)
     remove_worktree.tear_down(context.home.clock, source.path, consent.teardown)
     reason = remove_worktree.remove_worktree_and_branch(repo, source)

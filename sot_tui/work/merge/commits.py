@@ -40,7 +40,7 @@ class CommitsToMerge(NamedTuple):
     stacked_on: str = ""
     """The snapshot of the target's uncommitted files that the branch started from, unless the target has them now."""
     has_borrowed: bool = False
-    """This and `snapshots` are as in `BranchComparison`."""
+    """`has_borrowed` and `snapshots` are as in `BranchComparison`."""
     snapshots: tuple[tuple[str, str], ...] = ()
 
     @property
@@ -61,37 +61,61 @@ def select_commits_to_merge(
     `is_current` says that `onto` is the present tip of its base. Otherwise it is the tip that the base would have after
     other planned merges, which stand in for the commits `replaced`.
     """
-    reader, tip, target = GitReader(work_tree.top), work_tree.head, work_tree.base
+    reader = GitReader(work_tree.top)
+    tip = work_tree.head
+    target = work_tree.base
 
     def compare(other: str, branch: str = work_tree.branch) -> landed.BranchComparison:
         return landed.compare_commit_with_target_branch(
             reader, other, tip, branch, dropped=work_tree.dropped, replaced=replaced
         )
 
+    # Comparing by the target's name includes its remote copies. A planned tip is compared directly, unless the branch
+    # has commits from a remote copy that this tip lacks.
     remotes = () if is_current else refs.read_branch_refs(reader, target).remotes.values()
     holds_remotes = not is_current and all(refs.is_ancestor(reader, remote, onto) for remote in remotes)
     comparison = compare(onto if holds_remotes else target)
     from_remote = comparison.from_remote
     if not (is_current or holds_remotes) and (not from_remote or refs.is_ancestor(reader, from_remote, onto)):
         comparison = compare(onto)
-    start, needs_pull = onto, False
+    start = onto
+    needs_pull = False
     if comparison.from_remote:
         needs_pull = not refs.is_ancestor(reader, onto, comparison.from_remote)
         start = onto if needs_pull else comparison.from_remote
+    # A squash that only a remote copy holds is not in `start`, so the target must be pulled first.
     earlier = comparison.squashed
     if earlier and comparison.unmerged and refs.read_branch_refs(reader, target).remotes:
         earlier = compare(start).squashed
         needs_pull = needs_pull or earlier != comparison.squashed
-    log = git.read_output(
-        work_tree.top, "rev-list", "--no-walk=unsorted", "--format=>%H %P>%s", "--stdin",
-        stdin_data="\n".join(comparison.unmerged).encode(),
-    ) if comparison.unmerged else ""  # fmt: skip
-    own = tuple(OwnCommit(id_, subject, " " in ids) for id_, ids, subject in re.findall(r"(?m)^>(\w+) (.*?)>(.*)", log))
-    knows_of_revert = comparison.reverted and landed.find_reverted_commits(reader, comparison.fork, comparison.reverted)
+    own = _read_own_commits(work_tree.top, comparison.unmerged)
+    reverted = len(comparison.reverted)
+    if reverted and landed.find_reverted_commits(reader, comparison.fork, comparison.reverted):
+        reverted = 0  # the branch has merged the revert
+    if is_current or holds_remotes:
+        behind = comparison.behind
+    else:
+        behind = int(git.read_output(work_tree.top, "rev-list", "--count", f"{tip}..{onto}"))
     return CommitsToMerge(
-        start, comparison.fork, own, earlier,
-        behind=comparison.behind if is_current or holds_remotes
-        else int(git.read_output(work_tree.top, "rev-list", "--count", f"{tip}..{onto}")),
-        reverted=0 if knows_of_revert else len(comparison.reverted), needs_pull=needs_pull,
-        stacked_on=comparison.stacked_on, has_borrowed=comparison.has_borrowed, snapshots=comparison.snapshots,
-    )  # fmt: skip
+        start,
+        comparison.fork,
+        own,
+        earlier,
+        behind=behind,
+        reverted=reverted,
+        needs_pull=needs_pull,
+        stacked_on=comparison.stacked_on,
+        has_borrowed=comparison.has_borrowed,
+        snapshots=comparison.snapshots,
+    )
+
+
+def _read_own_commits(top: str, ids: Collection[str]) -> tuple[OwnCommit, ...]:
+    if not ids:
+        return ()
+    args = ("rev-list", "--no-walk=unsorted", "--format=>%H %P>%s", "--stdin")
+    log = git.read_output(top, *args, stdin_data="\n".join(ids).encode())
+    return tuple(
+        OwnCommit(commit, subject, is_merge=" " in parents)
+        for commit, parents, subject in re.findall(r"(?m)^>(\w+) (.*?)>(.*)", log)
+    )

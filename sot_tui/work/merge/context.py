@@ -9,12 +9,13 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import project
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.comm.home import CommHome
 
-_TAIL_BYTES, _TAIL_LINES = 8000, 40
+_TAIL_BYTES = 8000
+_TAIL_LINES = 40
 
 
 class MergeStage(Enum):
@@ -30,6 +31,7 @@ class MergeStage(Enum):
     BASE_TESTS = "passed; trying the base's tests"
     HALVING = "failed; finding the task at fault"
     LANDING = "landing"
+    PUSHING = "pushing"
     CLEANUP = "cleaning up"
 
 
@@ -70,7 +72,9 @@ class MergeResult(NamedTuple):
     ran_without_files: bool = False
     """The set-up or check failed, and there are uncommitted files that it did not see."""
     follows: str = ""
-    """It was held only because it builds on this branch, which did not land."""
+    """The branch that the task builds on, if the task stayed only because that branch did not land."""
+    request_branch: str = ""
+    """The branch of the combined pull request that the work was pushed to."""
 
 
 class MergeStoppedError(RefusedError):
@@ -104,6 +108,8 @@ class MergeContext(NamedTuple):
     """Polled ten times a second until the target starts to move."""
     log: Callable[[str, bool], None] | None = None
     """Receives the log line and whether it reports a success. By default it is appended to the event log file."""
+    on_staying: Callable[[Mapping[str, MergeResult]], None] = lambda _: None
+    """Receives the failure of each task that stays, by its folder, before the others of its landing move on."""
     time_limit: float = 0.0
     """Seconds for one run of the set-up or the check. By default, the setting `check_secs`."""
 

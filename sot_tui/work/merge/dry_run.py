@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
 _PLAIN_INDEX = ("-c", "core.sparseCheckout=false", "-c", "core.splitIndex=false")
 _CONFLICT = re.compile(rb"(?ms)^<{7,} \w{40,}[^\n]*\n(.*?)^(?:\|{7,} .*?^)?={7,}\r?\n(.*?)^>{7,} \w{40,}[^\n]*\n")
+"""Captures both sides of a conflict whose <<<<<<< and >>>>>>> markers are labelled with object ids."""
 _BORDER = b"\0\n"
 """A line that stands for the start or the end of a file."""
 
@@ -48,7 +49,11 @@ def compute_trial_merge(folder: str, onto: str, tip: str, earlier: Sequence[str]
     bases = git.read_output(folder, "merge-base", "--all", tip, onto, *earlier).split() if earlier else []
     base = _combine_bases(reader, bases, onto) if bases else ""
     merged = _merge_from_base(folder, base, onto, tip) if base else _merge(folder, onto, tip)
-    if bases[1:] and (settled := [path for path in merged.conflicts if _is_settled(reader, path, bases, onto, tip)]):
+    settled = []
+    if len(bases) > 1:
+        settled = [path for path in merged.conflicts if _is_settled(reader, path, bases, onto, tip)]
+    if settled:
+        # With the target's version in the base, the branch's version of these files wins.
         tree = tree_edits.replace_files_in_tree(reader, base, _list_entries(reader, onto, settled))
         base = commit_tree(folder, tree, base)
         merged = _merge_from_base(folder, base, onto, tip)
@@ -68,7 +73,7 @@ def list_plain_conflicts(folder: str, one: str, other: str) -> tuple[str, ...]:
 
 
 def commit_tree(folder: str, tree: str, *parents: str) -> str:
-    """Return a commit that is only for further trials."""
+    """Create a throwaway commit of `tree`, for use in further trial merges."""
     options = [word for parent in parents for word in ("-p", parent)]
     args = ("commit-tree", "--no-gpg-sign", "-m", "Trial merge", *options, f"{tree}^{{tree}}")
     return git.read_output(folder, *args, extra_env=git.PLACEHOLDER_IDENTITY)
@@ -85,7 +90,8 @@ def _combine_bases(reader: GitReader, bases: Sequence[str], onto: str) -> str:
         merged, target, *sides = (_list_entries(reader, item, conflicts) for item in (tree, onto, base, other))
         files = {}
         for path in conflicts:
-            if _CONFLICT.search(text := _read_file(reader, merged[path])):
+            text = _read_file(reader, merged[path])
+            if _CONFLICT.search(text):
                 text = _take_sides_of_target(text, _read_file(reader, target[path]))
                 blob = reader.read_output_bytes("hash-object", "-w", "--stdin", stdin=text).decode().strip()
                 files[path] = f"{merged[path].rpartition(' ')[0]} {blob}"
@@ -120,10 +126,12 @@ def _read_file(reader: GitReader, entry: str) -> bytes:
 def _list_entries(reader: GitReader, tree: str, paths: Sequence[str]) -> dict[str, str]:
     """Return `MODE TYPE ID` for each path, or "" if the tree lacks it."""
     listing = reader.read_output_text("--literal-pathspecs", "ls-tree", "-z", tree, "--", *paths) if paths else ""
-    return dict.fromkeys(paths, "") | dict(entry.partition("\t")[::-2] for entry in listing.split("\0") if entry)
+    entries = (line.partition("\t") for line in listing.split("\0") if line)
+    return dict.fromkeys(paths, "") | {path: entry for entry, _, path in entries}
 
 
 def _merge_from_base(folder: str, base: str, onto: str, tip: str) -> MergedTree:
+    # Putting both sides directly on `base` makes git use it as their merge base.
     return _merge(folder, commit_tree(folder, onto, base), commit_tree(folder, tip, base))
 
 
@@ -132,7 +140,9 @@ def _merge(folder: str, onto: str, tip: str) -> MergedTree:
     if not result.out:  # these options came with git 2.38
         return _merge_in_temporary_index(folder, onto, tip)
     tree, *conflicts = filter(None, os.fsdecode(result.out).split("\0"))
-    return MergedTree(tree, tuple(conflicts or ["renamed folders"] * (not result.ok)))
+    if not result.ok and not conflicts:  # git names no file for this kind of conflict
+        conflicts = ["renamed folders"]
+    return MergedTree(tree, tuple(conflicts))
 
 
 def _merge_in_temporary_index(folder: str, onto: str, tip: str) -> MergedTree:
@@ -141,7 +151,8 @@ def _merge_in_temporary_index(folder: str, onto: str, tip: str) -> MergedTree:
 
     bases = git.read_output(folder, "merge-base", "--all", onto, tip).split()
     with TemporaryDirectory(prefix="sot-merge-") as scratch:
-        os.mkdir(empty := f"{scratch}/tree")
+        empty = f"{scratch}/tree"
+        os.mkdir(empty)
         env = {"GIT_DIR": git.find_git_folder(folder), "GIT_INDEX_FILE": f"{scratch}/index", "GIT_WORK_TREE": empty}
         git.read_output(empty, *_PLAIN_INDEX, "read-tree", onto, extra_env=env)
         result = git.run(empty, *_PLAIN_INDEX, "merge-recursive", *bases, "--", onto, tip, extra_env=env)
@@ -152,4 +163,6 @@ def _merge_in_temporary_index(folder: str, onto: str, tip: str) -> MergedTree:
         update = ("update-index", "--add", "--remove", "--replace", "-z", "--stdin")
         git.read_output(empty, *_PLAIN_INDEX, *update, stdin_data=git.join_with_nul(conflicts), extra_env=env)
         tree = git.read_output(empty, *_PLAIN_INDEX, "write-tree", extra_env=env)
-        return MergedTree(tree, conflicts or ("renamed folders",) * (not result.ok))
+        if not result.ok and not conflicts:
+            conflicts = ("renamed folders",)
+        return MergedTree(tree, conflicts)

@@ -48,8 +48,9 @@ def find_interrupted_fast_forward(top: str, git_folder: str) -> tuple[str, str] 
         if old == git.read_output(top, "rev-parse", "HEAD") and git.run(top, "cat-file", "-e", new).ok:
             # It is not unfinished if git completed it after we were killed and the user then reset the branch.
             reflog = git.read_output_or_empty(top, "rev-list", "--walk-reflogs", "HEAD", "--").split()
-            added = len(reflog) - int(reflog_length[0] if reflog_length else 0)
-            return None if new in (reflog[:added] if added >= 0 else reflog) else (old, new)
+            added = len(reflog) - (int(reflog_length[0]) if reflog_length else 0)
+            recent = reflog[:added] if added >= 0 else reflog
+            return None if new in recent else (old, new)
     return None
 
 
@@ -81,16 +82,19 @@ def _move_branch(
     args: Sequence[str],
     action: str,
 ) -> None:
+    """Run the git command `args`, which moves the branch between `commits` (old, new), under the journal.
+
+    If git fails, the files that it wrote are reverted. If that fails too, the journal is left filled in, so that the
+    next attempt repairs the folder. `action` is the text for the reflog.
+    """
     old, new = commits
     git_folder = git.read_output(top, "rev-parse", "--absolute-git-dir")
     with _lock_journal(git_folder) as journal:
         if not _has_disk_space(top, git_folder, changes):
             raise RefusedError(f"There is not enough free disk space in {top}")
         reflog_length = git.read_output_or_empty(top, "rev-list", "--count", "--walk-reflogs", "HEAD", "--") or 0
-        if git.read_output(top, "rev-parse", "HEAD", "--symbolic-full-name", "HEAD").split() != [
-            old,
-            git.to_full_ref_name(branch),
-        ]:
+        head = git.read_output(top, "rev-parse", "HEAD", "--symbolic-full-name", "HEAD")
+        if head.split() != [old, git.to_full_ref_name(branch)]:
             raise RefusedError(f"{branch} has just changed. Try again")
         os.ftruncate(journal, 0)
         os.pwrite(journal, f"{old} {new} {reflog_length}\n".encode(), 0)
@@ -112,14 +116,15 @@ def _move_branch(
 def _has_branch_reached_new_commit(top: str, old: str, new: str) -> bool:
     """Return whether git moved the branch although it reported a failure, as it does if a hook fails afterwards."""
     head = git.read_output_or_empty(top, "rev-parse", "HEAD")
-    return head != old and git.run(top, "merge-base", "--is-ancestor", new, head).ok
+    return head != old and git.is_known_ancestor(top, new, head)
 
 
 def undo_interrupted_fast_forward(top: str) -> None:
     """Revert the files that an interrupted fast-forward has written. Raises RefusedError or OSError on failure."""
     git_folder = git.read_output(top, "rev-parse", "--absolute-git-dir")
     with _lock_journal(git_folder) as journal:
-        if commits := find_interrupted_fast_forward(top, git_folder):
+        commits = find_interrupted_fast_forward(top, git_folder)
+        if commits:
             _revert_written_files(top, *commits)
         os.ftruncate(journal, 0)
 
@@ -146,14 +151,20 @@ def _list_added_or_modified_files(changes: Sequence[inspection.ChangedPath]) -> 
 def _has_disk_space(top: str, git_folder: str, changes: Sequence[inspection.ChangedPath]) -> bool:
     blobs = "".join(f"{change.id}\n" for change in _list_added_or_modified_files(changes))
     sizes = git.read_output(top, "cat-file", "--batch-check=%(objectsize)", stdin_data=blobs.encode()).split("\n")
-    disk, needed = os.statvfs(top), _SPARE_BYTES
+    disk = os.statvfs(top)
+    needed = _SPARE_BYTES
     with suppress(FileNotFoundError):
         needed += os.path.getsize(f"{git_folder}/index")
     needed += sum(int(size) + 8 * _SECTOR for size in sizes if size.isdigit())
+    # A file system that reports no size cannot be judged.
     return not disk.f_blocks or disk.f_bavail * disk.f_frsize >= needed
 
 
 def _revert_written_files(top: str, old: str, new: str) -> None:
+    """Put the index and the files back to `old`, after git has written some of `new`.
+
+    Only files with the merge's own content are deleted and checked out again, so a later edit is never lost.
+    """
     changes = inspection.list_changed_paths(top, old, new)
     if not git.run(top, "diff-index", "--cached", "--quiet", old, "--").ok:
         git.read_output(top, "read-tree", "-m", "-i", new, old)
@@ -163,7 +174,8 @@ def _revert_written_files(top: str, old: str, new: str) -> None:
             with suppress(OSError):
                 os.removedirs(os.path.dirname(f"{top}/{change.name}"))
     names = {change.name for change in changes}
-    if missing := [name for name in git.read_nul_separated_output(top, "ls-files", "-z", "--deleted") if name in names]:
+    missing = [name for name in git.read_nul_separated_output(top, "ls-files", "-z", "--deleted") if name in names]
+    if missing:
         git.read_output(top, "checkout-index", "-z", "--stdin", stdin_data=git.join_with_nul(missing))
 
 
@@ -181,4 +193,5 @@ def _has_content_written_by_merge(top: str, name: str, blob: str) -> bool:
         expected = git.run(top, "cat-file", "blob", blob)
     with open(path, "rb") as file:
         actual = file.read(len(expected.out) + 1)
-    return expected.ok and (actual == expected.out or (expected.out.startswith(actual) and not len(actual) % _SECTOR))
+    is_truncated = expected.out.startswith(actual) and len(actual) % _SECTOR == 0
+    return expected.ok and (actual == expected.out or is_truncated)

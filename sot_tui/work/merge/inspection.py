@@ -8,7 +8,8 @@ import re
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.work import git
 
-ABSENT_MODE, SUBMODULE_MODE = "000000", "160000"
+ABSENT_MODE = "000000"
+SUBMODULE_MODE = "160000"
 _MARKER_SIZE = 7
 _ANY_MARKER = "^(<{7,}|>{7,})([[:space:]]|$)"
 """`=======` is left out, because it also underlines headings."""
@@ -43,7 +44,7 @@ def list_changed_paths(folder: str, old: str, new: str, *options: str) -> list[C
     for header in fields:
         *modes_and_ids, status = header.removeprefix(":").split()
         if status.startswith("R"):
-            next(fields)
+            next(fields)  # the old name
         changes.append(ChangedPath(next(fields), *modes_and_ids))
     return changes
 
@@ -65,6 +66,7 @@ def find_merge_result_defects(source: str, checkout: str, onto: str, result: str
 
 def _find_conflict_markers(folder: str, onto: str, result: str) -> tuple[str, ...]:
     def has_new_markers(change: ChangedPath) -> bool:
+        """Return whether a text file gains markers of the length that its `conflict-marker-size` attribute sets."""
         size = git.read_nul_separated_output(folder, "check-attr", "-z", "conflict-marker-size", "--", change.name)[-1]
         length = int(size) if size.isdigit() and len(size) < 5 else _MARKER_SIZE
         marker = re.compile(rf"(?m)^(?:<{{{length}}}|>{{{length}}})(?=\s|$)")
@@ -99,7 +101,8 @@ def _is_submodule_commit_reachable(source: str, checkout: str, result: str, chan
     if name is None:  # a nested repository was added by mistake, and nobody can clone it
         return False
     for folder, refs in ((checkout, "--all"), (source, "--remotes")):
-        if clone := find_submodule_clone(folder, change.name, name):
+        clone = find_submodule_clone(folder, change.name, name)
+        if clone:
             places = (f"--git-dir={clone}", f"--work-tree={clone}")  # its own work tree may be gone
             outside = git.run(folder, *places, "rev-list", "-n1", change.id, "--not", refs, "--")
             if outside.ok and not outside.out:

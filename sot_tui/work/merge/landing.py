@@ -1,8 +1,8 @@
 """Lands tasks together: builds each merge on the one before, checks the result once, and moves the target once.
 
 `sot-tui merge` and the merge queue both call `land_tasks`, and differ only in where the plans come from. If the check
-fails, halving finds the first task at fault, and the others are built and checked again without it. The target moves to
-exactly a commit that was checked, and only if it has not moved since that commit was built.
+fails, `blame.py` finds the first task at fault, and the others are built and checked again without it. The target moves
+to exactly a commit that was checked, and only if it has not moved since that commit was built.
 """
 
 from __future__ import annotations
@@ -11,8 +11,8 @@ from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
 from sot_tui.work.branches import landed, stacked
-from sot_tui.work.checks.output import pick_failure_line
-from sot_tui.work.merge import locking, moving, passed_trees, plan as plans, steps, uncommitted, wording
+from sot_tui.work.merge import locking, moving, plan as plans, steps, uncommitted, wording
+from sot_tui.work.merge.blame import LandingChecks
 from sot_tui.work.merge.build import BuiltMergeCommit
 from sot_tui.work.merge.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
 from sot_tui.work.merge.moving import BuiltTask
@@ -29,6 +29,8 @@ _STOPS_ALL = frozenset({MergeFailureReason.CANCELLED, MergeFailureReason.PROJECT
 
 
 class MergeTask(NamedTuple):
+    """One branch to land: the plan that the user was shown, and the options that they chose."""
+
     plan: MergePlan
     options: MergeOptions
     commit_count: int
@@ -53,9 +55,17 @@ def rehearse_tasks(
     return _run_for_each_target(tasks, lambda group: _Landing(context, group).rehearse(run_commands=run_commands))
 
 
+def deliver_tasks(
+    context: MergeContext, tasks: Sequence[MergeTask], deliver: Callable[[list[BuiltTask]], MergeResult]
+) -> list[MergeResult]:
+    """Build and check as `land_tasks` does, and pass those that succeed to `deliver` in place of moving the target."""
+    return _run_for_each_target(tasks, lambda group: _Landing(context, group).deliver(deliver))
+
+
 def _run_for_each_target(
     tasks: Sequence[MergeTask], run: Callable[[list[MergeTask]], list[MergeResult]]
 ) -> list[MergeResult]:
+    """Call `run` once for each repository and target, and return the results in the order of `tasks`."""
     groups: dict[tuple[bool, str, str], list[int]] = {}
     for position, (plan, _, _) in enumerate(tasks):
         groups.setdefault((plan.is_in_place, plan.common, plan.target), []).append(position)
@@ -65,19 +75,6 @@ def _run_for_each_target(
     return [results[position] for position in range(len(tasks))]
 
 
-def find_first_failure(good: int, count: int, passes: Callable[[int], bool]) -> int | None:
-    """Return the index of a task that fails on top of those before it, or None if all `count` pass together.
-
-    The first `good` tasks are known to pass. `passes(n)` checks the first n.
-    """
-    if good == count or passes(count):
-        return None
-    while count - good > 1:
-        middle = (good + count) // 2
-        good, count = (middle, count) if passes(middle) else (good, middle)
-    return good
-
-
 def describe_failure(error: Exception) -> MergeResult:
     if isinstance(error, MergeStoppedError):
         return error.result
@@ -85,35 +82,45 @@ def describe_failure(error: Exception) -> MergeResult:
 
 
 class _Landing:
-    """The tasks of one repository that have the same target."""
+    """One landing of the tasks of a repository that have the same target. An instance is used once.
+
+    A task is identified by its position in `tasks`. The "chain" is the list of tasks that have been built so far, each
+    on top of the one before. A task that drops out "stays", and its result is kept in `_failures`.
+    """
 
     def __init__(self, context: MergeContext, tasks: list[MergeTask]) -> None:
-        self._context, self._tasks, self._first = context, tasks, tasks[0].plan
+        self._context = context
+        self._tasks = tasks
+        self._first = tasks[0].plan
         self._heads = [task.plan for task in tasks]
         """For each task, a plan with the commit that its branch should be at."""
         self._failures: dict[int, MergeResult] = {}
-        self._check_errors: dict[str, MergeStoppedError | None] = {}
-        """The outcome of each tree's check."""
-        self._first_failure = ""
-        """What failed in a check that passed at its second run."""
-        self._is_rehearsal, self._runs_commands = False, True
-        self._is_halving = self._has_run_check = self._has_tried_base = False
+        self._is_rehearsal = False
+        self._runs_commands = True
         self._bench = Workbench(context._replace(on_stage=self._report_stage), list(self._heads))
+        self._checks = LandingChecks(context, self._bench, is_alone=len(tasks) == 1)
 
     def land(self, builds: int) -> list[MergeResult]:
-        context, first, results = self._context, self._first, {}
+        """Build and check the tasks, move the target, clean up, and return a result for each task."""
+        context = self._context
+        first = self._first
+        results = {}
         try:
             with locking.lock_repository(context, first.common, first.target_folder):
                 old, chain = self._build_until_current(builds)
                 if chain:
+                    self._report_staying_tasks()
                     moving.move_target(context, chain, old)
                 results = {task.position: self._announce(task, old, chain[-1].built.commit) for task in chain}
-                if self._failures:  # all tasks share the stage, and those that stay are not cleaned up
-                    context = context._replace(on_stage=lambda _: None)
-                for position, plan, options, *_ in () if first.is_in_place else chain:
+                to_clean_up = [] if first.is_in_place else chain
+                for position, plan, options, *_ in to_clean_up:
                     removal = steps.clean_up_after_merge(context, plan, options, chain[-1].built.commit)
                     message = ". ".join(filter(None, (results[position].message, removal)))
                     results[position] = results[position]._replace(message=message)
+                unpushed = self._describe_unpushed_commits(old, chain[-1].built.commit) if chain else ""
+                if unpushed:
+                    last = results[chain[-1].position]
+                    results[chain[-1].position] = last._replace(message=f"{last.message}. {unpushed}")
         except (SotError, OSError) as error:
             self._fail_the_rest(error)
         for position, failure in self._failures.items():
@@ -122,44 +129,80 @@ class _Landing:
         return [results.get(position) or self._failures[position] for position in range(len(self._tasks))]
 
     def rehearse(self, *, run_commands: bool) -> list[MergeResult]:
-        self._is_rehearsal, self._runs_commands, success = True, run_commands, MergeResult(ok=True, message="")
+        self._is_rehearsal = True
+        self._runs_commands = run_commands
+        success = MergeResult(ok=True, message="")
         try:
             with locking.lock_repository(self._context, self._first.common, self._first.target_folder):
                 old, chain = self._build_until_current(1)
-                if chain:
+                if chain and not self._first.for_request:
                     moving.inspect_target(self._context, chain, old)
                     success = success._replace(commit=chain[-1].built.commit)
         except (SotError, OSError) as error:
             self._fail_the_rest(error)
         return [self._failures.get(position, success) for position in range(len(self._tasks))]
 
+    def deliver(self, deliver: Callable[[list[BuiltTask]], MergeResult]) -> list[MergeResult]:
+        results = {}
+        try:
+            with locking.lock_repository(self._context, self._first.common):
+                _, chain = self._build_until_current(builds=2)
+                if chain:
+                    self._report_staying_tasks()
+                    results = dict.fromkeys((task.position for task in chain), deliver(chain))
+        except (SotError, OSError) as error:
+            self._fail_the_rest(error)
+        return [results.get(position) or self._failures[position] for position in range(len(self._tasks))]
+
+    def _report_staying_tasks(self) -> None:
+        staying = {self._heads[position].source.path: failure for position, failure in self._failures.items()}
+        self._context.on_staying(staying)
+
     def _fail_the_rest(self, error: Exception) -> None:
+        """Give the error to every task that has no failure of its own yet."""
         self._failures = dict.fromkeys(range(len(self._tasks)), describe_failure(error)) | self._failures
 
     def _report_stage(self, stage: MergeStage) -> None:
-        self._context.on_stage(MergeStage.HALVING if self._is_halving and stage is not MergeStage.BASE else stage)
+        is_halving = self._checks.is_halving and stage is not MergeStage.BASE
+        self._context.on_stage(MergeStage.HALVING if is_halving else stage)
 
     def _announce(self, task: BuiltTask, old: str, new: str) -> MergeResult:
-        _, plan, options, built, *_ = task
+        """Log that a task has landed, and return its result. The target has moved from `old` to `new`."""
+        plan = task.plan
+        options = task.options
         summary = wording.format_merge_title(plan, options, done=True)
         if not task.changes_target:
             has_them = f"{plan.target} already has the changes of {plan.source.branch}"
-            commit = new * (task.has_own_work and new != old)
+            commit = new if (task.has_own_work or task.is_cleared) and new != old else ""
             return MergeResult(ok=True, message=has_them if task.has_own_work else summary, commit=commit)
-        summary += ", with recorded conflict resolutions" * built.used_rerere
-        summary += ", already checked" * bool(options.check and plan.settings.check and not self._has_run_check)
+        if task.built.used_rerere:
+            summary += ", with recorded conflict resolutions"
+        if options.check and plan.settings.check and not self._checks.has_run:
+            summary += ", already checked"
         skipped = "".join(f", skipping {step}" for step in wording.list_checks_disabled_by_options(plan, options))
         log_merge_event(
             self._context, plan.repo.project_path, f"{summary} ({old[:12]}..{new[:12]}){skipped}", good=True
         )
-        if self._first_failure:
-            summary += f". The check passed only at its second run. First: {self._first_failure}"
+        if self._checks.first_failure:
+            summary += f". The check passed only at its second run. First: {self._checks.first_failure}"
         return MergeResult(ok=True, message=summary, commit=new, previous_commit=old)
+
+    def _describe_unpushed_commits(self, old: str, new: str) -> str:
+        """Say that the target, which has moved from `old` to `new`, is ahead of its upstream. "" if it has none."""
+        first = self._first
+        if new == old or not first.upstream.commit:
+            return ""
+        ahead = git.read_output_or_empty(first.repo.main.path, "rev-list", "--count", f"{first.upstream.commit}..{new}")
+        return wording.describe_unpushed_commits(first, int(ahead)) if ahead not in {"", "0"} else ""
 
     # -- building ------------------------------------------------------------------------------------------------------
 
     def _build_until_current(self, builds: int) -> tuple[str, list[BuiltTask]]:
-        """Return the target's commit, and the tasks that pass together on it."""
+        """Return the target's commit, and the tasks that pass together on it.
+
+        No lock stops the user or an agent from committing during a check. If the target has moved, the work is built
+        again, up to `builds` times in all. If a task's branch has moved, the others are built again without it.
+        """
         first = self._first
         while True:
             old = plans.read_branch_tip(first.checkout, first.target)
@@ -167,21 +210,29 @@ class _Landing:
                 chain = self._build_and_check(self._choose_start(old))
             is_intact = all([self._is_unchanged(task.position) for task in chain])  # noqa: C419  (notes each failure)
             if plans.read_branch_tip(first.checkout, first.target) != old:
-                if (builds := builds - 1) < 1:
+                builds -= 1
+                if builds < 1:
                     message = f"{first.target} has moved meanwhile, so the result is out of date. Merge again"
                     raise MergeStoppedError(MergeFailureReason.TARGET_MOVED, message)
             elif is_intact:
                 return old, chain
 
     def _choose_start(self, old: str) -> str:
-        """Return the target's commit, or the newest one of its remote copy that a task is built on."""
-        starts = {plan.commits.start for plan in self._heads if plan.onto == old} - {old}
+        """Return the target's commit or its upstream's, or a newer one of a remote copy that a task is built on."""
+        first = self._first
+        if first.for_request:  # a commit that the target has gained since the plan must not be published
+            return first.onto
+        upstream = first.upstream.commit
+        is_behind = first.upstream.is_newer and git.is_known_ancestor(first.checkout, old, upstream)
+        onto = upstream if is_behind else old
+        starts = {plan.commits.start for plan in self._heads if plan.onto == onto} - {onto}
         if not starts or len(self._tasks) == 1:
-            return old
-        newest = git.read_output(self._first.checkout, "merge-base", "--independent", *starts).split()
-        return old if newest[1:] else newest[0]
+            return onto
+        newest = git.read_output(first.checkout, "merge-base", "--independent", *starts).split()
+        return onto if len(newest) > 1 else newest[0]
 
     def _is_unchanged(self, position: int) -> bool:
+        """Return whether a task's branch is still as planned. If it is not, record the task's failure."""
         try:
             steps.raise_if_source_changed(self._heads[position])
         except MergeStoppedError as stopped:
@@ -190,24 +241,28 @@ class _Landing:
         return True
 
     def _build_and_check(self, start: str) -> list[BuiltTask]:
-        chain, next_position = list[BuiltTask](), 0
+        """Return the chain of tasks that pass together on the commit `start`, dropping one culprit in each round."""
+        chain = list[BuiltTask]()
+        next_position = 0
         while True:
+            # The tasks that are left from the last round come before its culprit, so they are known to pass.
             good = len(chain)
             for position in range(next_position, len(self._tasks)):
                 chain.extend(self._try_building(position, chain, start))
-            culprit = find_first_failure(good, len(chain), lambda count: self._passes(chain[:count]))
-            while culprit is not None and self._passes(chain[: culprit + 1], before_blaming=True):
-                culprit = find_first_failure(culprit + 1, len(chain), lambda count: self._passes(chain[:count]))
-            self._is_halving = False
-            if culprit is None:
+            blamed = self._checks.find_culprit(chain, good)
+            if blamed is None:
                 return chain
-            failure = describe_failure(self._check_errors[chain[culprit].built.tree] or SotError(""))
-            if any(task.changes_target for task in chain[:culprit]):
-                failure = failure._replace(message=f"{failure.message}. The tasks before it pass without it")
-            self._failures[chain[culprit].position], next_position = failure, chain[culprit].position + 1
+            culprit, failure = blamed
+            self._failures[chain[culprit].position] = failure
+            # The later tasks were built on the culprit, so they are built again without it.
+            next_position = chain[culprit].position + 1
             del chain[culprit:]
 
     def _try_building(self, position: int, chain: list[BuiltTask], start: str) -> list[BuiltTask]:
+        """Build a task on top of the chain. Return a list with that task, or record its failure and return [].
+
+        A failure that would hit every task, such as a cancellation, is raised instead.
+        """
         self._failures.pop(position, None)  # it may have conflicted with a task that has failed since
         own_base = self._tasks[position].plan.own_base
         if any(self._heads[other].source.branch == own_base for other in self._failures if other < position):
@@ -219,13 +274,16 @@ class _Landing:
             try:
                 return [self._build(position, chain, chain[-1].built.commit if chain else start)]
             except (SotError, OSError) as error:
-                if (failure := describe_failure(error)).failure in _STOPS_ALL:
+                failure = describe_failure(error)
+                if failure.failure in _STOPS_ALL:
                     raise
                 self._failures[position] = failure
         return []
 
     def _build(self, position: int, chain: list[BuiltTask], onto: str) -> BuiltTask:
-        context, (shown, options, commit_count) = self._context, self._tasks[position]
+        """Plan a task again for the commit `onto`, commit its files if asked to, and build its merge."""
+        context = self._context
+        shown, options, commit_count = self._tasks[position]
         replaced = {commit for task in chain for commit in task.replaced}
         plan = steps.update_plan(context, shown, onto, replaced, repair=not self._is_rehearsal)
         if len(plan.commit_subjects) > commit_count:
@@ -238,57 +296,29 @@ class _Landing:
             plan = self._commit_files(position, plan, replaced)
             steps.raise_if_merge_is_blocked(plan, options)
         if not self._runs_commands:
-            options, result = options._replace(check=False), plan.result._replace(lock_files=())
+            options = options._replace(check=False)
+            result = plan.result._replace(lock_files=())
             plan = plan._replace(hooks=(), result=result) if plan.settings.setup else plan
         built = BuiltMergeCommit(plan.onto, "", ())
         if plan.commit_subjects or plan.is_in_place:
-            built = self._bench.build(plan, options, self._get_base_to_try(chain, plan))
+            built = self._bench.build(plan, options, self._checks.get_base_to_try(chain, plan))
+        # A squash or rebase lands copies. The originals are recorded, so that a follower does not land them again.
         copied = plan.commits.own[-landed.MAX_COMPARED_COMMITS :]
         is_copy = plan.choose_method(options) == plans.SQUASH or plan.replays_commits(options)
         snapshots = stacked.list_superseded_snapshots(plan.source.path, plan.source.branch, plan.files_left_out)
         stands_for = (*snapshots, *(commit.id for commit in copied if is_copy and built.commit != plan.source.head))
-        return BuiltTask(position, plan, options, built, stands_for, self._tasks[position].commit_count > 0)
+        has_own_work = self._tasks[position].commit_count > 0
+        is_cleared = not has_own_work and built.commit == plan.onto and steps.clears_unchanged_task(plan, options)
+        return BuiltTask(position, plan, options, built, stands_for, has_own_work, is_cleared)
 
     def _commit_files(self, position: int, plan: MergePlan, replaced: set[str]) -> MergePlan:
+        """Commit a task's uncommitted files, and return its new plan. A rehearsal's commit is on no branch."""
         _, options, commit_count = self._tasks[position]
         if self._is_rehearsal:
             tip = uncommitted.create_preview_commit(plan.source, plan.uncommitted_files, options.commit_message)
             return steps.replan_with_commit(self._context, plan, tip, replaced)
         tip = steps.commit_uncommitted_files(self._context, plan, options)
-        self._heads[position] = plan = steps.replan_with_commit(self._context, plan, tip, replaced)
+        plan = steps.replan_with_commit(self._context, plan, tip, replaced)
+        self._heads[position] = plan
         self._tasks[position] = MergeTask(plan, options, commit_count + 1)
         return plan
-
-    # -- checking ------------------------------------------------------------------------------------------------------
-
-    def _get_base_to_try(self, earlier: list[BuiltTask], plan: MergePlan) -> tuple[str, str] | None:
-        """The target alone is tried only before the first task is blamed, since others are blamed after a pass."""
-        is_first = not self._has_tried_base and not any(task.changes_target for task in earlier)
-        return (plan.target, plan.commits.start) if is_first else None
-
-    def _passes(self, chain: list[BuiltTask], *, before_blaming: bool = False) -> bool:
-        """Check the tasks together. Among several, only the failure that blames one gets a second run."""
-        if not (changing := [task for task in chain if task.changes_target]):
-            return True
-        _, plan, options, (commit, tree, *_), *_ = changing[-1]
-        if not (options.check and plan.settings.check) or passed_trees.has_passed(plan, tree):
-            return True
-        is_alone = len(self._tasks) == 1
-        if tree not in self._check_errors or (before_blaming and not is_alone):
-            base = self._get_base_to_try(changing[:-1], plan) if is_alone or before_blaming else None
-            if not is_alone:
-                tasks = f"{len(changing)} task{'s together' if changing[1:] else ''}"
-                self._context.on_output(f"\nChecking {tasks}{' once more' * before_blaming}\n".encode())
-            try:
-                self._has_run_check = True
-                failure = self._bench.check(plan, commit, tree, base, once=not is_alone).first_failure
-                if earlier := self._check_errors.get(tree):
-                    failure = pick_failure_line(earlier.result.output) or earlier.message
-                self._first_failure, self._check_errors[tree] = failure or self._first_failure, None
-            except MergeStoppedError as stopped:
-                reason = stopped.result.failure
-                if reason is MergeFailureReason.CANCELLED or (base and reason is MergeFailureReason.PROJECT):
-                    raise
-                self._check_errors[tree], self._is_halving = stopped, True
-                self._has_tried_base |= bool(base)
-        return self._check_errors[tree] is None

@@ -44,6 +44,7 @@ def lock_repository(
             _wait_until_ready_or_cancelled(context, lambda: not is_merge_waiting(common) and Disk().try_lock(lock))
         elif not Disk().try_lock(lock):
             with open(f"{get_merge_state_folder(common)}/{_WAITING_FILE}", "a+b") as waiting:
+                # This lock is what `is_merge_waiting` sees. It is shared, since several merges may wait.
                 fcntl.flock(waiting, fcntl.LOCK_SH)
                 _wait_until_ready_or_cancelled(context, lambda: Disk().try_lock(lock))
         if target_folder:

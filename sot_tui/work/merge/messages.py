@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import textwrap
 
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -12,9 +13,15 @@ from sot_tui.work import git, worktrees
 from sot_tui.work.branches.landed import SQUASH_TRAILER
 
 if TYPE_CHECKING:
+    from sot_tui.work.merge.commits import OwnCommit
     from sot_tui.work.merge.plan import MergeOptions, MergePlan
 
 _BODY_COLUMNS = 72
+_CONVENTIONAL_TYPE = re.compile(r"(?P<type>\w+)(?:\([^)]*\))?(?P<breaks>!)?: ")
+"""The prefix of a Conventional Commits subject, as in `feat(api)!: drop v1`."""
+_TYPE_RANKS = {"feat": 3, "fix": 2, "perf": 2, **dict.fromkeys(("test", "docs", "style", "chore", "ci", "build"), 0)}
+_SIDE_WORK = re.compile(r"(?i)\b(?:tests?|changelog|wip)\b")
+"""A word that marks a commit as secondary, as in `Add tests` or `WIP`."""
 
 
 def suggest_commit_subject(plan: MergePlan, subject: str) -> str:
@@ -51,26 +58,50 @@ def _simplify(text: str) -> str:
     return " ".join(text.split()).rstrip(".!?").lower()
 
 
-def _choose_subject(plan: MergePlan, options: MergeOptions) -> str:
-    """Return the subject of a task's entry in the target's history: that of its only commit, or else its own."""
+def _list_authored_commits(plan: MergePlan) -> list[OwnCommit]:
     snapshots = dict(plan.commits.snapshots)
-    subjects = [commit.subject for commit in plan.commits.own if not commit.is_merge and commit.id not in snapshots]
+    return [commit for commit in plan.commits.own if not commit.is_merge and commit.id not in snapshots]
+
+
+def _rank_subject(subject: str) -> int:
+    """Return how well a commit's subject can stand for its whole branch. Release tools read the subject's type."""
+    typed = _CONVENTIONAL_TYPE.match(subject)
+    if typed and typed["breaks"]:
+        return max(_TYPE_RANKS.values()) + 1
+    if typed and typed["type"].lower() in _TYPE_RANKS:
+        return _TYPE_RANKS[typed["type"].lower()]
+    return 0 if _SIDE_WORK.search(subject) else 1
+
+
+def _choose_subject(plan: MergePlan, options: MergeOptions) -> str:
+    """Return the subject of a task's entry in the target's history: its title, or that of its main commit."""
+    commits = _list_authored_commits(plan)
+    if len(commits) == 1:
+        return commits[0].subject
     # The agent's subjects have passed the project's commit-msg hook, and the task's words may not.
-    is_usable = options.subject and not (subjects and "commit-msg" in plan.hooks_to_run(options))
-    if len(subjects) != 1 and is_usable and not _is_recent_subject(plan, options.subject, plan.commits.start):
+    is_usable = options.subject and not (commits and "commit-msg" in plan.hooks_to_run(options))
+    if is_usable and not _is_recent_subject(plan, options.subject, plan.commits.start):
         return options.subject
-    return subjects[0] if subjects else f"Merge branch '{plan.source.branch}'"
+    if commits:
+        return max((commit.subject for commit in commits), key=_rank_subject)
+    return f"Merge branch '{plan.source.branch}'"
 
 
 def default_merge_message(plan: MergePlan, options: MergeOptions) -> str:
-    subject, merge = _choose_subject(plan, options), f"Merge branch '{plan.source.branch}'"
-    if "commit-msg" in plan.hooks_to_run(options) and subject != merge:  # such hooks know a merge by git's words
+    """Return a merge commit's message: the task's subject and text, and git's usual `Merge branch` line."""
+    merge = f"Merge branch '{plan.source.branch}'"
+    subject = _choose_subject(plan, options)
+    # The only commit of a task stands right below its merge in the log, so its subject is not said again.
+    if subject == merge or len(_list_authored_commits(plan)) == 1:
+        is_said = _simplify(options.task) == _simplify(subject)
+        return merge if is_said else add_task(merge, options.task)
+    if "commit-msg" in plan.hooks_to_run(options):  # such hooks know a merge by git's words
         return add_task(f"{merge}: {subject}", options.task)
-    return add_task(subject, options.task) + f"\n\n{merge}" * (subject != merge)
+    return f"{add_task(subject, options.task)}\n\n{merge}"
 
 
 def default_squash_message(plan: MergePlan, options: MergeOptions) -> str:
-    """Join the messages of the branch's commits, oldest first, with all their trailers in one block at the end."""
+    """Join the messages of the branch's commits, the main one first, with all trailers in one block at the end."""
     own = (commit.id for commit in plan.commits.own if commit.id not in dict(plan.commits.snapshots))
     log = ("log", "-z", "--no-show-signature", "--no-merges", "--no-walk=unsorted", "--format=%B%x00%(trailers)")
     commits = "\n".join(own).encode()
@@ -78,17 +109,26 @@ def default_squash_message(plan: MergePlan, options: MergeOptions) -> str:
     bodies: list[str] = []
     trailers: dict[str, None] = {}
     for message, block in zip(fields[::2], fields[1::2], strict=False):
-        before, found, after = message.rpartition(block) if block else (message, "", "")
-        bodies.append((before + after if found or not block else message).strip())
+        bodies.append(_remove_last(message, block).strip())
         for trailer in _split_trailers(block):
             trailers[trailer] = None
     subject = _choose_subject(plan, options)
-    if not (bodies and " ".join(bodies[0].split()).startswith(subject)):
-        bodies.insert(0, subject)
+    # The commit that gives the subject leads with its whole message.
+    leading = next((body for body in bodies if " ".join(body.partition("\n\n")[0].split()) == subject), subject)
+    if leading in bodies:
+        bodies.remove(leading)
+    bodies.insert(0, leading)
     text = add_task("\n\n* ".join(filter(None, bodies)) or plan.source.branch, options.task)
     return "\n\n".join(
         filter(None, (text, "\n".join(line for line in trailers if not line.startswith(SQUASH_TRAILER))))
     )
+
+
+def _remove_last(text: str, part: str) -> str:
+    if not part:
+        return text
+    before, _, after = text.rpartition(part)
+    return before + after
 
 
 def add_squash_trailer(plan: MergePlan, message: str) -> str:
@@ -100,6 +140,7 @@ def add_squash_trailer(plan: MergePlan, message: str) -> str:
 
 
 def _split_trailers(block: str) -> list[str]:
+    """Split a block into its trailers. An indented line continues the trailer above it."""
     trailers: list[str] = []
     for line in filter(None, block.split("\n")):
         if line[0] in " \t" and trailers:

@@ -46,7 +46,9 @@ class BuiltTask(NamedTuple):
     replaced: tuple[str, ...]
     """The commits that the built one stands in for, although they are not in its history."""
     has_own_work: bool
-    """It had work to merge, even if an earlier task has made the same changes. An undo must restore it."""
+    """The task had work to merge, even if an earlier one has made the same changes. An undo must restore it."""
+    is_cleared: bool = False
+    """The task changed nothing, and the landing only removes it. An undo restores it too, with its answer."""
 
     @property
     def changes_target(self) -> bool:
@@ -57,9 +59,11 @@ def inspect_target(
     context: MergeContext, chain: Sequence[BuiltTask], old: str
 ) -> tuple[str, Sequence[inspection.ChangedPath]]:
     """Return the target's folder, if any, and what changes in it. Raises MergeStoppedError if it cannot move now."""
-    plan, built = chain[-1].plan, chain[-1].built
+    plan = chain[-1].plan
+    built = chain[-1].built
     changes = built.changes if plan.onto == old else inspection.list_changed_paths(plan.source.path, old, built.commit)
-    repo, occupants = plans.find_repository(plan.source.path), context.list_occupants()
+    repo = plans.find_repository(plan.source.path)
+    occupants = context.list_occupants()
     state = targets.inspect_target_checkout(repo, plan.target, () if plan.is_in_place else changes, occupants)
     if state.blocker:
         raise MergeStoppedError(MergeFailureReason.BLOCKED, state.blocker)
@@ -68,13 +72,20 @@ def inspect_target(
 
 def move_target(context: MergeContext, chain: Sequence[BuiltTask], old: str) -> None:
     """Move the target from the commit `old` to the chain's last. Raises SotError or OSError if it stays."""
-    plan, built = chain[-1].plan, chain[-1].built
-    top, new, moved = plan.source.path, built.commit, [task for task in chain if task.changes_target]
+    plan = chain[-1].plan
+    built = chain[-1].built
+    top = plan.source.path
+    new = built.commit
+    moved = [task for task in chain if task.changes_target]
     folder, changes = inspect_target(context, chain, old) if moved else ("", ())
     context.begin_stage(MergeStage.LANDING)
+    # The records are written first, so that a retry after a crash can tell whether the target moved.
     if moved and not plan.is_in_place:
-        repo, landing = git.find_repository(top), [task for task in chain if task.changes_target or task.has_own_work]
-        merges = [_build_record(context, repo, task, old, new) for task in landing]
+        repo = git.find_repository(top)
+        idle = [task for task in chain if not task.changes_target and (task.has_own_work or task.is_cleared)]
+        landing = [*idle, *moved]  # an undo goes by the last record, which must be the one that made `new`
+        start = moved[0].plan.commits.start
+        merges = [_build_record(context, repo, task, old, new)._replace(start=start) for task in landing]
         records.add_merge_records(context.home, plan.common, merges)
     stacked.record_landings(top, {commit: task.built.commit for task in chain for commit in task.replaced})
     if not moved:
@@ -93,17 +104,30 @@ def move_target(context: MergeContext, chain: Sequence[BuiltTask], old: str) -> 
 def _build_record(
     context: MergeContext, repo: git.Repository, task: BuiltTask, old: str, new: str
 ) -> records.MergeRecord:
-    source, options, origin, earlier_refs = task.plan.source, task.options, "", ""
+    source = task.plan.source
+    options = task.options
+    origin = ""
+    earlier_refs = ""
     with suppress(OSError), open(f"{task.plan.work_tree.git_folder}/{worktrees.ORIGIN_FILE}", "rb") as file:
         origin = os.fsdecode(file.read())
-    if new == source.head:
+    if new == source.head:  # a fast-forward, whose commit other refs may have had before
         earlier_refs = " ".join(records.list_refs_containing_commit(source.path, new))
     followers = base_branch.list_followers(repo, source.branch)
     return records.MergeRecord(
-        options.merge_id or os.urandom(8).hex(), format_timestamp(context.home.clock.now()), context.requester,
-        options.method, source.branch, source.head, source.path, task.plan.target, old, new, origin, earlier_refs,
-        tuple((git_folder, worktrees.format_worktree_origin(item)) for _, git_folder, item in followers),
-    )  # fmt: skip
+        id=options.merge_id or os.urandom(8).hex(),
+        at=format_timestamp(context.home.clock.now()),
+        requester=context.requester,
+        method=records.CLEAN_UP if task.is_cleared else options.method,
+        branch=source.branch,
+        tip=source.head,
+        folder=source.path,
+        target=task.plan.target,
+        old=old,
+        new=new,
+        origin=origin,
+        earlier_refs=earlier_refs,
+        followers=tuple((git_folder, worktrees.format_worktree_origin(item)) for _, git_folder, item in followers),
+    )
 
 
 def _run_post_commit_hook(context: MergeContext, plan: MergePlan, folder: str) -> None:
@@ -111,8 +135,7 @@ def _run_post_commit_hook(context: MergeContext, plan: MergePlan, folder: str) -
     for hook in plan.hooks:
         if hook.name == "post-commit":
             with suppress(SotError, OSError):
-                argv = ("/bin/sh", "-c", '"$0"', hook.path)
-                project.run_program(argv, folder, project.environ_without_git_repo_variables(), context.on_output)
+                project.run_program(hook.argv, folder, project.environ_without_git_repo_variables(), context.on_output)
 
 
 def predict_commit(plan: MergePlan) -> MergePlan:
@@ -120,7 +143,8 @@ def predict_commit(plan: MergePlan) -> MergePlan:
     top = plan.source.path
     tree = uncommitted.write_tree(top, plan.uncommitted_files)
     _raise_if_files_changed(plan)
-    if any(defects := inspection.find_merge_result_defects(top, top, plan.onto, tree)):
+    defects = inspection.find_merge_result_defects(top, top, plan.onto, tree)
+    if any(defects):
         raise MergeStoppedError(MergeFailureReason.UNFIT, wording.describe_merge_result_defects(plan, defects))
     changes = tuple(inspection.list_changed_paths(top, plan.onto, tree))
     return plan._replace(result=dry_run.TrialMergeResult(tree), changes=changes)
@@ -137,11 +161,12 @@ def land_commit(plan: MergePlan, built: BuiltMergeCommit) -> None:
     git.read_output(top, "update-ref", "-m", f"commit: {subject}", f"refs/heads/{plan.target}", built.commit, plan.onto)
     # As after `git commit`, the files show what a formatting hook did to them.
     left_out = set(edited) - set(plan.uncommitted_files)
-    if reformatted := [
+    reformatted = [
         change.name
         for change in inspection.list_changed_paths(top, on_disk, built.commit)
         if inspection.ABSENT_MODE not in {change.mode, change.old_mode} and change.name not in left_out
-    ]:
+    ]
+    if reformatted:
         git.read_output(top, "checkout-index", "--force", "-z", "--stdin", stdin_data=git.join_with_nul(reformatted))
 
 

@@ -15,7 +15,7 @@ from sot_tui.work.merge.context import MergeFailureReason
 from sot_tui.work.merge.plan import MERGE, MergeOptions
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Collection, Mapping, Sequence
 
     from sot_tui.work.merge.plan import MergePlan
 
@@ -28,11 +28,15 @@ def order_plans(plans: Sequence[MergePlan]) -> dict[int, MergePlan]:
     def add_after_base(position: int, followers: frozenset[int]) -> MergePlan:
         if position not in ordered:
             plan = plans[position]
-            if (owner := owners.get((plan.common, plan.own_base))) is not None and owner not in {position, *followers}:
+            owner = owners.get((plan.common, plan.own_base))
+            if owner is not None and owner not in {position, *followers}:  # the bases may form a cycle
                 base = add_after_base(owner, followers | {position})
                 if plan.target == plan.own_base:
                     plan = plan._replace(
-                        target=base.target, target_folder=base.target_folder, target_blocker=base.target_blocker
+                        target=base.target,
+                        target_folder=base.target_folder,
+                        target_blocker=base.target_blocker,
+                        upstream=base.upstream,
                     )
             ordered[position] = plan
         return ordered[position]
@@ -42,13 +46,33 @@ def order_plans(plans: Sequence[MergePlan]) -> dict[int, MergePlan]:
     return ordered
 
 
-def is_left_behind(plan: MergePlan, ordered: Sequence[MergePlan]) -> bool:
-    """Return whether a task follows one that is not among `ordered`, so that it would only be merged into that one."""
-    is_task = plan.target.startswith(worktrees.BRANCH_PREFIX)
-    return is_task and any(other.common == plan.common and other.target != plan.target for other in ordered)
+def is_left_behind(plan: MergePlan, ordered: Sequence[MergePlan], task_folders: Collection[str] | None = ()) -> bool:
+    """Return whether a task follows one that is not among `ordered`, so that it would only be merged into that one.
+
+    `task_folders` are those of all tasks, or None if they are unknown, so that any worktree may be a task's. Leave them
+    out if the user has asked for this very merge, by naming the one worktree or the target.
+    """
+    if not plan.target.startswith(worktrees.BRANCH_PREFIX):
+        return False
+    if any(other.common == plan.common and other.target != plan.target for other in ordered):
+        return True
+    # With only followers in the landing, no other plan shows that their target is not the project's base.
+    has_work = bool(plan.commit_subjects or plan.uncommitted_files) and not plan.is_in_place
+    if task_folders is None:
+        return has_work
+    return has_work and any(is_target_in(plan, folder) for folder in task_folders)
 
 
-def describe_missing_base(plan: MergePlan) -> str:
+def is_target_in(plan: MergePlan, folder: str) -> bool:
+    """Return whether a plan's target is the branch of a worktree at `folder`."""
+    is_worktree = plan.target.startswith(worktrees.BRANCH_PREFIX) and bool(plan.target_folder and folder)
+    return is_worktree and os.path.realpath(folder) == os.path.realpath(plan.target_folder)
+
+
+def describe_missing_base(plan: MergePlan, task_folders: Collection[str] | None) -> str:
+    """Say why a task is left behind. `task_folders` are those that `is_left_behind` was given."""
+    if task_folders is None:
+        return f"It would be merged into {plan.target}, which may be a task's branch: tasks.json cannot be read"
     return f"It follows {plan.target}, which is not in this landing"
 
 
@@ -62,30 +86,41 @@ def forecast_landing(ordered: Mapping[str, MergePlan], *, commits_first: bool) -
             forecasts[key] = trial.add(key, plan, commits_first=commits_first and bool(plan.uncommitted_files))
         except (SotError, OSError) as error:
             forecasts[key] = LandingForecast(untried=describe_error(error))
+        forecasts[key] = forecasts[key]._replace(upstream=wording.describe_upstream(plan))
         if forecasts[key].stays:
             trial.staying[plan.source.branch] = key
     return forecasts
 
 
 class _Trial:
-    """The merges into one target."""
+    """Tries the merges into one target in memory, each on top of the one before.
+
+    It keeps the commit reached so far, the snapshots that those merges replace, each merged task's head, and which
+    tasks have changed each file, so that a conflict can be traced to them.
+    """
 
     def __init__(self) -> None:
         self.staying: dict[str, str] = {}
         """The key of each branch that will not land."""
-        self._tip, self._snapshots = "", list[str]()
+        self._tip = ""
+        self._snapshots = list[str]()
         self._changed_by: dict[str, list[str]] = {}
         self._heads: dict[str, str] = {}
 
     def add(self, key: str, plan: MergePlan, *, commits_first: bool) -> LandingForecast:
-        top, head = plan.source.path, plan.source.head
+        """Try to merge a task, and return its forecast. Only a task that merges cleanly moves the trial on."""
+        top = plan.source.path
+        head = plan.source.head
         if plan.own_base in self.staying:
             return LandingForecast(follows=self.staying[plan.own_base])
         if not (plan.commit_subjects or plan.commits.reverted or commits_first):
             return LandingForecast(has_changes=False)
         is_borrowing = any(item in self._snapshots for item in (plan.commits.stacked_on, *dict(plan.commits.snapshots)))
+        # The uncommitted work that it is built on is no obstacle if an earlier task of this landing commits it.
         judged = plan._replace(target_blocker="") if is_borrowing else plan
-        blocker = wording.find_merge_blocker(judged, MergeOptions(MERGE, commit_message="Trial" * commits_first))
+        options = MergeOptions(MERGE, commit_message="Trial" if commits_first else "")
+        blocker = wording.find_merge_blocker(judged, options)
+        # A conflict with the target alone is not final: the trial merge below decides, on top of the earlier tasks.
         if blocker and (blocker.failure is not MergeFailureReason.CONFLICT or plan.commits.reverted):
             return LandingForecast(problem=blocker.message)
         if commits_first:
@@ -115,12 +150,15 @@ class _Trial:
         """Return the target and earlier tasks that each conflict with `head`, or else all that changed those files."""
         suspects = dict.fromkeys(key for path in conflicts for key in self._changed_by.get(path, ()))
         if not suspects:
-            return (plan.target,)
+            return (wording.name_start(plan),)
         earlier = (*plan.commits.earlier_tips, *plan.work_tree.dropped)
         alone = dry_run.compute_trial_merge(plan.checkout, plan.commits.start, head, earlier)
         files = set(conflicts) - set(alone.conflicts)
-        opponents = [plan.target] * (files != set(conflicts))
-        for key in suspects if files else ():
-            if files.intersection(dry_run.list_plain_conflicts(plan.checkout, self._heads[key], head)):
-                opponents.append(key)
+        opponents = [wording.name_start(plan)] if files != set(conflicts) else []
+        if files:
+            opponents += [
+                key
+                for key in suspects
+                if files.intersection(dry_run.list_plain_conflicts(plan.checkout, self._heads[key], head))
+            ]
         return tuple(opponents or suspects)

@@ -40,7 +40,8 @@ def has_passed(plan: MergePlan, tree: str) -> bool:
 
 
 def record_pass(plan: MergePlan, tree: str) -> None:
-    folder = os.path.dirname(path := _get_path(plan, tree))
+    path = _get_path(plan, tree)
+    folder = os.path.dirname(path)
     with suppress(OSError):  # the merge then runs the check
         paths.make_folder(Disk(), folder)
         open(path, "wb").close()
@@ -52,7 +53,8 @@ def record_pass(plan: MergePlan, tree: str) -> None:
 def record_duration(plan: MergePlan, secs: float) -> None:
     """Remember how long the project's set-up and check took to pass, for the next merge's plan."""
     with suppress(OSError):
-        paths.make_folder(Disk(), os.path.dirname(path := _get_path(plan, _DURATION)))
+        path = _get_path(plan, _DURATION)
+        paths.make_folder(Disk(), os.path.dirname(path))
         with open(path, "w", encoding="ascii") as file:
             file.write(str(round(secs)))
 

@@ -1,6 +1,6 @@
 """Works out what a merge would do: the commits, the conflicts, what blocks it, and what is removed afterwards.
 
-Planning changes no file, index or ref, and runs no hook. The plan is brought up to date just before the merge.
+Planning changes no file, index or branch, and runs no hook. The plan is brought up to date just before the merge.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from sot_tui.work.branches import stacked
 from sot_tui.work.earlier_changes import EarlierChanges, find_earlier_changes
 from sot_tui.work.merge import cleanup, dry_run, fast_forward, hooks, inspection, target as targets, uncommitted
 from sot_tui.work.merge.commits import CommitsToMerge, select_commits_to_merge
+from sot_tui.work.merge.upstream import NO_UPSTREAM, Upstream, UpstreamFetcher
 from sot_tui.work.pulls.tracking import PullRequestTracker
 from sot_tui.work.remove_worktree import NO_CONSENT, RemovalConsent
 
@@ -26,14 +27,19 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.comm.home import CommHome
+    from sot_tui.github.values import CombinedRequest
     from sot_tui.work.git import Repository
     from sot_tui.work.worktrees import Worktree
 
-MERGE, SQUASH, REBASE, PULL_REQUEST = "merge", "squash", "rebase", "pr"
+MERGE = "merge"
+SQUASH = "squash"
+REBASE = "rebase"
+PULL_REQUEST = "pr"
 METHODS = (MERGE, SQUASH, REBASE, PULL_REQUEST)
 PLANNING_THREADS = 4
 _MAX_TARGETS = 200
 _FALSE_WORDS = frozenset({"false", "no", "off", "0"})
+"""The values that git reads as false in a boolean setting."""
 
 
 class MergeOptions(NamedTuple):
@@ -51,12 +57,16 @@ class MergeOptions(NamedTuple):
     merge_id: str = ""
     """The caller's own id, by which `records.find_record_of_completed_merge` finds this merge after a crash."""
     subject: str = ""
-    """This and `task` say what the agent was asked, for the default messages."""
+    """What the agent was asked, in one line. `task` has it in full. Both are for the default messages."""
     task: str = ""
+    answer: str = ""
+    """The agent's last answer, for the description of a combined pull request."""
+    agent_folder: str = ""
+    """The agent's work folder. The agent list looks up the combined pull request by this folder."""
 
 
 class MergePlan(NamedTuple):
-    """Everything that is known about a merge before it runs. All of its strings are untrusted."""
+    """Everything that is known about a merge before it runs. Every string in it is untrusted."""
 
     repo: Repository
     common: str
@@ -64,7 +74,7 @@ class MergePlan(NamedTuple):
     source: Worktree
     target: str
     onto: str
-    """The target branch's commit."""
+    """The target branch's commit, or that of its upstream if it is only behind that."""
     checkout: str
     """The user's checkout, whose git settings, hooks and ignored files the merge uses."""
     config: Mapping[str, str]
@@ -76,11 +86,13 @@ class MergePlan(NamedTuple):
     """What the merge changes in the target. Empty if it conflicts."""
     defects: inspection.MergeResultDefects
     shortstat: str
+    """The size of the change, as `git diff --shortstat` prints it."""
     target_folder: str
     """The folder in which the target branch is checked out, or ""."""
     target_blocker: str
     """Why the target cannot be merged into now and what to do about it, or ""."""
     interrupted: bool
+    """Whether git was killed while it updated `target_folder`, so that its files must be restored first."""
     work_tree: checkout.Checkout
     own_base: str = ""
     """The branch's base, even if `target` is another."""
@@ -102,6 +114,11 @@ class MergePlan(NamedTuple):
     unchosen_files: tuple[str, ...] = ()
     """In the main checkout, the uncommitted files that are not in `uncommitted_files`, and are never committed."""
     earlier: EarlierChanges = EarlierChanges()
+    upstream: Upstream = NO_UPSTREAM
+    for_request: bool = False
+    """The result is pushed for a pull request. The target does not move, so its checkout is no obstacle."""
+    combined_request: CombinedRequest | None = None
+    """The request that already holds work of this branch."""
 
     @property
     def is_in_place(self) -> bool:
@@ -129,15 +146,18 @@ class MergePlan(NamedTuple):
 
     @property
     def conflicts_with_dropped_work(self) -> bool:
-        """Whether it conflicts although it has all of the target's commits, so that merging those would not help."""
+        """Whether the branch conflicts although it has all the target's commits, so merging those would not help."""
         return bool(self.result.conflicts and self.commits.earlier_tips) and not self.commits.behind
 
     @property
     def default_method(self) -> str:
         """The default merge method, used unless the user chooses another."""
-        if self.is_in_place:
+        has_work = bool(self.commit_subjects or self.uncommitted_files)
+        if self.is_in_place or not has_work:
             return MERGE
-        return (self.settings.method if self.commit_subjects or self.uncommitted_files else "") or MERGE
+        if self.combined_request:
+            return PULL_REQUEST
+        return self.settings.method or MERGE
 
     @property
     def configured_git_merge_options(self) -> str:
@@ -147,12 +167,16 @@ class MergePlan(NamedTuple):
     @property
     def is_fast_forward_only(self) -> bool:
         """Whether git's settings are known to forbid a merge commit."""
-        words = [word for word in self.configured_git_merge_options.split() if "-ff" in word]
-        return words[-1] == "--ff-only" if words else self.config.get("merge.ff") == "only"
+        # The last of `--ff`, `--no-ff` and `--ff-only` wins, and any of them overrides `merge.ff`.
+        flags = [word for word in self.configured_git_merge_options.split() if "-ff" in word]
+        if flags:
+            return flags[-1] == "--ff-only"
+        return self.config.get("merge.ff") == "only"
 
     @property
     def uses_rerere(self) -> bool:
         """Whether git reuses recorded conflict resolutions."""
+        # If it is not set, git enables rerere whenever its cache folder exists.
         is_set = "rerere.enabled" in self.config
         return self.is_enabled("rerere.enabled") if is_set else os.path.isdir(f"{self.common}/rr-cache")
 
@@ -168,6 +192,7 @@ class MergePlan(NamedTuple):
         return self.keep_reason_if_committed if self.will_commit_uncommitted_files(options) else self.keep_reason
 
     def choose_method(self, options: MergeOptions) -> str:
+        """Return the method that is really used, which is a squash if the branch's commits allow no other."""
         return SQUASH if self.commits.must_be_squashed else options.method
 
     def replays_commits(self, options: MergeOptions) -> bool:
@@ -182,14 +207,34 @@ class MergePlan(NamedTuple):
         """
         if self.is_in_place:
             return False
-        if (method := self.choose_method(options)) != MERGE:
+        method = self.choose_method(options)
+        if method != MERGE:
             return method == SQUASH
-        has_diverged = (self.commits_behind_target or self.commits.earlier_tips) and not self.replays_commits(options)
-        is_several = len(self.commits.own) + self.will_commit_uncommitted_files(options) > 1 or self.commits.has_merges
-        never_forwards = self.config.get("merge.ff", "").lower() in _FALSE_WORDS
-        by_option = any(word in self.configured_git_merge_options for word in ("--no-ff", "--squash", "ours"))
-        is_wanted = options.message or never_forwards or by_option or (is_several and not self.is_fast_forward_only)
-        return bool(has_diverged or is_wanted)
+        has_diverged = bool(self.commits_behind_target or self.commits.earlier_tips)
+        if has_diverged and not self.replays_commits(options):
+            return True
+        # A fast-forward is possible, but it could not carry the user's message.
+        if options.message or self._is_fast_forward_disabled:
+            return True
+        commit_count = len(self.commits.own)
+        if self.will_commit_uncommitted_files(options):
+            commit_count += 1
+        has_several_commits = commit_count > 1 or self.commits.has_merges
+        return has_several_commits and not self.is_fast_forward_only
+
+    @property
+    def _is_fast_forward_disabled(self) -> bool:
+        """Whether git's settings ask for a new commit even where a fast-forward is possible."""
+        if self.config.get("merge.ff", "").lower() in _FALSE_WORDS:
+            return True
+        # "ours" is the merge strategy, as in `-s ours`.
+        return any(word in self.configured_git_merge_options for word in ("--no-ff", "--squash", "ours"))
+
+    @property
+    def _may_git_stop_before_commit(self) -> bool:
+        """Whether `git merge` may not commit by itself, because of conflicts or because it is told not to."""
+        may_conflict = not self.result.tree or self.result.differs_from_git
+        return may_conflict or "--no-commit" in self.configured_git_merge_options
 
     def hooks_to_run(self, options: MergeOptions) -> list[str]:
         """Return the names of the installed git hooks that will run before the merge result is committed."""
@@ -199,17 +244,19 @@ class MergePlan(NamedTuple):
             names += hooks.REBASE_HOOKS
         if method == MERGE and self.will_create_merge_or_squash_commit(options):
             names += hooks.MERGE_HOOKS
-        is_left_to_commit = bool(names) and (
-            not self.result.tree or self.result.differs_from_git or "--no-commit" in self.configured_git_merge_options
-        )
-        if method == SQUASH or self.will_commit_uncommitted_files(options) or (method == MERGE and is_left_to_commit):
+        # If git's merge does not commit by itself, we run `git commit` after it, which has hooks of its own.
+        is_more_than_fast_forward = method == MERGE and bool(names)
+        commits_after_merge = is_more_than_fast_forward and self._may_git_stop_before_commit
+        if method == SQUASH or commits_after_merge or self.will_commit_uncommitted_files(options):
             names += hooks.COMMIT_HOOKS
-        names = list(dict.fromkeys(names))
+        if not options.hooks:
+            # `--no-verify` skips all of these but prepare-commit-msg.
+            names = [name for name in names if name == "prepare-commit-msg"]
         installed = {hook.name for hook in self.hooks}
-        return [name for name in names if name in installed and (options.hooks or name == "prepare-commit-msg")]
+        return [name for name in dict.fromkeys(names) if name in installed]
 
 
-def plan_merge(
+def plan_merge(  # noqa: PLR0913  (all but the first four are optional keywords)
     home: CommHome,
     folder: str,
     all_occupants: Sequence[AgentOrShellInFolder],
@@ -218,32 +265,30 @@ def plan_merge(
     clean: bool = True,
     consent: RemovalConsent = NO_CONSENT,
     chosen: Sequence[str] | None = None,
+    fetcher: UpstreamFetcher | None = None,
+    for_request: bool = False,
 ) -> MergePlan:
     """Plan the merge of the branch that is checked out in `folder`. Raises SotError if there is nothing to merge.
 
     `clean=False` skips the slow check of whether the worktree could be removed afterwards. In the main checkout,
     `chosen` names the uncommitted files that may be committed; by default those that changed since its agent started.
+    Without a `fetcher`, the target is taken as it is, even if its upstream is newer.
     """
     try:
         work_tree, own_base = _find_source_checkout(folder, into)
-        plan = plan_merge_of_committed_work(work_tree, all_occupants)._replace(own_base=own_base)
-        status = PullRequestTracker(home).find_cached_pull_request(work_tree)
-        if status.pull and status.pull.is_open:
-            plan = plan._replace(
-                open_pull_request=describe_pull_request_status(status, home.clock.now(), detailed=True)
-            )
+        if for_request and work_tree.base == work_tree.branch:
+            raise RefusedError(f"It works on {work_tree.branch} itself, so it has no branch for a pull request")
+        plan = _plan_with_upstream(work_tree, all_occupants, fetcher, for_request=for_request)
+        plan = plan._replace(own_base=own_base, consent=consent)
+        plan = _add_pull_requests(home, plan, work_tree, for_request=for_request)
         present = targets.list_agents_and_shells_in_checkout(plan.source.path, all_occupants)
-        interrupted = worktree_state.find_interrupted_operation(plan.repo, plan.source.path)
-        if interrupted == worktree_journal.CREATION:
-            raise RefusedError(f"The creation of {plan.source.path} was interrupted. Run sot-tui worktree-clean")
-        files = uncommitted.UncommittedFiles() if interrupted else uncommitted.read_uncommitted_files(plan.source.path)
+        files = _read_uncommitted_work(plan)
         plan = plan._replace(
             uncommitted_files=files.names,
             uncommitted_fingerprint=files.fingerprint,
             uncommitted_verb=files.verb,
             working_agent=next((occupant.name for occupant in present if occupant.in_turn), ""),
             rows=tuple(occupant for occupant in present if occupant.row),
-            consent=consent,
         )
         if plan.is_main_checkout:
             plan = _choose_files(plan, present, chosen)
@@ -252,20 +297,78 @@ def plan_merge(
         predict = partial(
             cleanup.predict_reason_to_keep_worktree, home, plan.repo, plan.source, plan.target, present, consent=consent
         )
-        reason = predict(committed=False)
-        return plan._replace(
-            keep_reason=reason, keep_reason_if_committed=predict(committed=True) if files.names else reason
-        )
+        keep_reason = predict(committed=False)
+        keep_reason_if_committed = predict(committed=True) if files.names else keep_reason
+        return plan._replace(keep_reason=keep_reason, keep_reason_if_committed=keep_reason_if_committed)
     except OSError as error:
         raise RefusedError(describe_error(error)) from error
 
 
+def _plan_with_upstream(
+    work_tree: checkout.Checkout,
+    all_occupants: Sequence[AgentOrShellInFolder],
+    fetcher: UpstreamFetcher | None,
+    *,
+    for_request: bool,
+) -> MergePlan:
+    """Fetch the target's upstream, and plan the merge of the committed work onto the newer of the two."""
+    upstream = NO_UPSTREAM
+    if fetcher and work_tree.base != work_tree.branch:
+        upstream = fetcher.fetch(work_tree.top, work_tree.base, for_request=for_request)
+    onto = upstream.commit if upstream.is_newer else ""
+    plan = plan_merge_of_committed_work(work_tree, all_occupants, onto, for_request=for_request)
+    plan = plan._replace(upstream=upstream)
+    # A local landing also brings the upstream's commits into the target's checkout, whose edits may be in their way.
+    pulls_upstream = bool(onto) and not for_request
+    has_obstacle = bool(plan.target_blocker) or plan.interrupted
+    if pulls_upstream and not has_obstacle:
+        plan = plan._replace(target_blocker=_find_obstacle_to_pulling(plan, all_occupants))
+    return plan
+
+
+def _add_pull_requests(
+    home: CommHome, plan: MergePlan, work_tree: checkout.Checkout, *, for_request: bool
+) -> MergePlan:
+    """Return the plan with the branch's combined or own pull request, as last fetched."""
+    tracker = PullRequestTracker(home)
+    combined = tracker.cache.read().find_combined_request(work_tree.top)
+    plan = plan._replace(combined_request=combined)
+    if combined and not for_request:
+        plan = plan._replace(open_pull_request=f"The pull request from {combined.branch}")
+    status = tracker.find_cached_pull_request(work_tree)
+    if status.pull and status.pull.is_open:
+        description = describe_pull_request_status(status, home.clock.now(), detailed=True)
+        plan = plan._replace(open_pull_request=description)
+    return plan
+
+
+def _read_uncommitted_work(plan: MergePlan) -> uncommitted.UncommittedFiles:
+    """Return the uncommitted files of the branch's worktree. Raises RefusedError if it was only half created."""
+    operation = worktree_state.find_interrupted_operation(plan.repo, plan.source.path)
+    if operation == worktree_journal.CREATION:
+        raise RefusedError(f"The creation of {plan.source.path} was interrupted. Run sot-tui worktree-clean")
+    if operation:
+        # The files that a half-finished removal has deleted would otherwise look like the agent's work.
+        return uncommitted.UncommittedFiles()
+    return uncommitted.read_uncommitted_files(plan.source.path)
+
+
+def _find_obstacle_to_pulling(plan: MergePlan, all_occupants: Sequence[AgentOrShellInFolder]) -> str:
+    """Return why the target's checkout cannot take the commits of its upstream, or ""."""
+    current = read_branch_tip(plan.checkout, plan.target)
+    pulled = inspection.list_changed_paths(plan.checkout, current, plan.upstream.commit)
+    return targets.inspect_target_checkout(plan.repo, plan.target, pulled, all_occupants).blocker
+
+
 def _choose_files(plan: MergePlan, present: Sequence[AgentOrShellInFolder], chosen: Sequence[str] | None) -> MergePlan:
-    top, names = plan.source.path, plan.uncommitted_files
-    ages = [processes.read_process_age_secs(occupant.pid) for occupant in present if occupant.pid and plan.is_in_place]
-    has_record = any(occupant.row for occupant in present)
-    starts = [time.time() - age for age in ages if isinstance(age, float) and not has_record]
-    earlier = find_earlier_changes(top, names, min(starts, default=0.0))
+    """Split the main checkout's uncommitted files into those to commit and those to leave alone.
+
+    Without `chosen`, the files that have not changed since before the agent started are left alone.
+    """
+    top = plan.source.path
+    names = plan.uncommitted_files
+    started_at = _find_start_of_unrecorded_agents(present) if plan.is_in_place else 0.0
+    earlier = find_earlier_changes(top, names, started_at)
     wanted = set(names) - set(earlier.untouched) if chosen is None else set(chosen)
     files = tuple(name for name in names if name in wanted)
     return plan._replace(
@@ -276,39 +379,59 @@ def _choose_files(plan: MergePlan, present: Sequence[AgentOrShellInFolder], chos
     )
 
 
+def _find_start_of_unrecorded_agents(present: Sequence[AgentOrShellInFolder]) -> float:
+    """Return when the oldest of these agents started, or 0.0 if that is unknown or not needed.
+
+    For an agent that sot-tui started, the files that were already uncommitted are on record. For an agent in another
+    terminal, they can only be told by comparing each file's time with the start of its process.
+    """
+    ages = [processes.read_process_age_secs(occupant.pid) for occupant in present if occupant.pid]
+    has_record = any(occupant.row for occupant in present)
+    if has_record:
+        return 0.0
+    return min((time.time() - age for age in ages if isinstance(age, float)), default=0.0)
+
+
 def list_target_branches(plan: MergePlan) -> list[str]:
     """List the local branches that could be the merge target.
 
     The planned target comes first, and `wt/` branches come last. Otherwise the most recently changed come first.
     """
+    # `lstrip=2` removes `refs/heads/` from each name.
     options = ("--sort=-committerdate", f"--count={_MAX_TARGETS}", "--format=%(refname:lstrip=2)")
     names = git.read_output(plan.source.path, "for-each-ref", *options, "refs/heads").split("\n")
     others = sorted(names, key=lambda name: name.startswith(worktrees.BRANCH_PREFIX))
+    # The main checkout's own branch is a target too, if there are files to commit to it.
     can_commit = plan.is_main_checkout and bool(plan.uncommitted_files or plan.unchosen_files)
     return [name for name in dict.fromkeys((plan.target, *others)) if name != plan.source.branch or can_commit]
 
 
 def _find_source_checkout(folder: str, into: str) -> tuple[checkout.Checkout, str]:
-    """Return the checkout with the target as its base, and its own base."""
+    """Return the checkout, with its `base` set to the merge's target, and the name of its real base.
+
+    A main checkout without a base is its own target if it has uncommitted files. Raises RefusedError.
+    """
     try:
         work_tree = checkout.find_checkout(folder)
     except SotError as error:
         raise RefusedError(f"Nothing to merge in {folder}: {error.message}") from error
-    if operation := worktrees.detect_git_operation_in_progress(os.listdir(work_tree.git_folder)):
+    operation = worktrees.detect_git_operation_in_progress(os.listdir(work_tree.git_folder))
+    if operation:
         raise RefusedError(f"{operation.capitalize()} is under way in {work_tree.top}. Finish or abort it first")
     if not work_tree.head or not work_tree.branch:
-        raise RefusedError(
-            f"Nothing to merge in {work_tree.top}: {'its head is detached' if work_tree.head else 'no commits'}"
-        )
-    if (into or work_tree.base) in {"", work_tree.branch}:
+        reason = "its head is detached" if work_tree.head else "no commits"
+        raise RefusedError(f"Nothing to merge in {work_tree.top}: {reason}")
+    target = into or work_tree.base
+    if not target or target == work_tree.branch:
         is_main = work_tree.git_folder == work_tree.common
         if is_main and uncommitted.read_uncommitted_files(work_tree.top).names:
             return work_tree._replace(base=work_tree.branch), work_tree.base
+        nothing_to_commit = ", and nothing to commit" if is_main else ""
         raise RefusedError(
-            f"{work_tree.branch} has no base to merge into{', and nothing to commit' * is_main}. "
+            f"{work_tree.branch} has no base to merge into{nothing_to_commit}. "
             "Name another branch with sot-tui merge --into"
         )
-    return work_tree._replace(base=into or work_tree.base), work_tree.base
+    return work_tree._replace(base=target), work_tree.base
 
 
 def plan_merge_of_committed_work(
@@ -316,75 +439,146 @@ def plan_merge_of_committed_work(
     all_occupants: Sequence[AgentOrShellInFolder],
     onto: str = "",
     replaced: Collection[str] = (),
+    *,
+    for_request: bool = False,
 ) -> MergePlan:
     """Plan the merge of a checkout's head into its base, without looking at the checkout's files.
 
     If `onto` is given, plan as if the base branch were at that commit, which stands in for the commits `replaced`.
     """
-    top, tip, target = work_tree.top, work_tree.head, work_tree.base
-    if not (current := read_branch_tip(top, target)):
+    top = work_tree.top
+    tip = work_tree.head
+    target = work_tree.base
+    target_tip = read_branch_tip(top, target)
+    if not target_tip:
         raise RefusedError(f"There is no branch {target}")
-    onto = onto or current
-    commits = select_commits_to_merge(work_tree, onto, is_current=onto == current, replaced=replaced)
+    onto = onto or target_tip
+    commits = select_commits_to_merge(work_tree, onto, is_current=onto == target_tip, replaced=replaced)
     if not commits.fork:
         hint = " in this shallow clone. Run git fetch --unshallow" if "shallow" in work_tree.notes else ""
         raise RefusedError(f"{work_tree.branch} and {target} have no commit in common{hint}")
+
     repo = find_repository(top)
     listed = next((tree for tree in repo.linked if os.path.realpath(tree.path) == top), worktrees.Worktree(top))
     source = listed._replace(branch=work_tree.branch, head=tip)
-    user_checkout = next(
-        tree.path
-        for tree in (*targets.find_checkouts_of_branch(repo, target), repo.main, source)
-        if not tree.bare and os.path.isdir(tree.path)
+    user_checkout = _find_user_checkout(repo, target, source)
+    config_entries = project.read_git_config(user_checkout)
+    settings = _read_project_settings(repo, user_checkout, config_entries)
+
+    # The branch may have started from a snapshot of the target's uncommitted files.
+    snapshot = commits.stacked_on
+    waits_for_target = bool(snapshot) and _is_snapshot_uncommitted(repo, target, onto, snapshot)
+    if waits_for_target:
+        # Plan as if the target had committed the snapshot. The merge itself is blocked below.
+        onto = snapshot
+        commits = commits._replace(start=snapshot, behind=0, earlier_tips=())
+    elif snapshot:
+        # The target has committed another version of those files, so the snapshot counts as merged.
+        commits = commits._replace(earlier_tips=(*commits.earlier_tips, snapshot))
+
+    result = dry_run.TrialMergeResult(onto)
+    changes = []
+    shortstat = ""
+    if commits.own:
+        result = dry_run.compute_trial_merge(user_checkout, commits.start, tip, commits.earlier_tips)
+        if result.tree:
+            changes = inspection.list_changed_paths(top, onto, result.tree)
+            shortstat = _read_shortstat(top, commits.start, result.tree)
+        else:  # a merge that conflicts has no result, so measure the branch's own changes
+            shortstat = _read_shortstat(top, commits.fork, tip)
+
+    target_checkout = targets.TargetCheckout()
+    if not for_request:
+        target_checkout = targets.inspect_target_checkout(repo, target, changes, all_occupants)
+        target_checkout = _ignore_obstacle_from_other_merge(target_checkout, target, target_tip)
+    awaited_branch = target if waits_for_target else _find_owner_of_uncommitted_snapshot(repo, commits)
+    if awaited_branch:
+        blocker = f"{work_tree.branch} is built on uncommitted work in {awaited_branch}. Merge or commit that first"
+        target_checkout = target_checkout._replace(blocker=blocker)
+
+    config = dict(config_entries)
+    defects = inspection.MergeResultDefects()
+    if changes:
+        defects = inspection.find_merge_result_defects(top, user_checkout, commits.start, result.tree)
+    return MergePlan(
+        repo=repo,
+        common=work_tree.common,
+        source=source,
+        target=target,
+        onto=onto,
+        checkout=user_checkout,
+        config=config,
+        settings=settings,
+        hooks=hooks.find_hooks(user_checkout, work_tree.common, config, onto, changes),
+        commits=commits,
+        result=result,
+        changes=tuple(changes),
+        defects=defects,
+        shortstat=shortstat,
+        target_folder=target_checkout.folder,
+        target_blocker=target_checkout.blocker,
+        interrupted=target_checkout.interrupted,
+        work_tree=work_tree,
+        for_request=for_request,
     )
-    entries = project.read_git_config(user_checkout)
-    settings = project.parse_project_settings(entries) if user_checkout == repo.main.path else None
-    settings = settings or project.read_project_settings(repo.main.path)
+
+
+def _find_user_checkout(repo: Repository, target: str, source: Worktree) -> str:
+    """Return the first folder that exists of: the target's checkout, the main checkout, the branch's own worktree."""
+    candidates = (*targets.find_checkouts_of_branch(repo, target), repo.main, source)
+    return next(tree.path for tree in candidates if not tree.bare and os.path.isdir(tree.path))
+
+
+def _read_project_settings(
+    repo: Repository, user_checkout: str, config_entries: list[tuple[str, str]]
+) -> project.ProjectSettings:
+    """Return the main checkout's settings. `config_entries` are those of `user_checkout`. Raises RefusedError."""
+    if user_checkout == repo.main.path:
+        settings = project.parse_project_settings(config_entries)
+    else:
+        settings = project.read_project_settings(repo.main.path)
     if settings.method not in {"", *METHODS}:
         raise RefusedError(f"The git setting sot-tui.method must be merge, squash, rebase or pr, not {settings.method}")
-    waits_for_target = bool(commits.stacked_on) and _is_snapshot_uncommitted(repo, target, onto, commits.stacked_on)
-    if waits_for_target:  # plan as if the target had committed it
-        onto, commits = commits.stacked_on, commits._replace(start=commits.stacked_on, behind=0, earlier_tips=())
-    elif commits.stacked_on:  # the target has committed another version of those files
-        commits = commits._replace(earlier_tips=(*commits.earlier_tips, commits.stacked_on))
-    start, result, changes = commits.start, dry_run.TrialMergeResult(onto), []
-    if commits.own:
-        result = dry_run.compute_trial_merge(user_checkout, start, tip, commits.earlier_tips)
-        changes = inspection.list_changed_paths(top, onto, result.tree) if result.tree else []
-    compared = (start, result.tree) if result.tree else (commits.fork, tip)
-    size = git.read_output(top, "diff-tree", "-r", "-M", "--shortstat", *compared) if commits.own else ""
-    state = targets.inspect_target_checkout(repo, target, changes, all_occupants)
-    if (
-        (state.blocker or state.interrupted)
-        and state.folder
-        and _has_target_branch_started_moving(state.folder, target, current)
-    ):
-        state = targets.TargetCheckout(state.folder)  # it is inspected again once that merge has finished
-    owners = (owner for snapshot, owner in commits.snapshots if _has_files_uncommitted(repo, owner, snapshot))
-    if owner := target if waits_for_target else next(owners, ""):
-        blocker = f"{work_tree.branch} is built on uncommitted work in {owner}. Merge or commit that first"
-        state = state._replace(blocker=blocker)
-    config = dict(entries)
-    defects = (
-        inspection.find_merge_result_defects(top, user_checkout, start, result.tree)
-        if changes
-        else inspection.MergeResultDefects()
-    )
-    return MergePlan(
-        repo, work_tree.common, source, target, onto, user_checkout, config, settings,
-        hooks=hooks.find_hooks(user_checkout, work_tree.common, config, onto, changes),
-        commits=commits, result=result, changes=tuple(changes),
-        defects=defects, shortstat=size,
-        target_folder=state.folder, target_blocker=state.blocker, interrupted=state.interrupted, work_tree=work_tree,
-    )  # fmt: skip
+    return settings
+
+
+def _read_shortstat(folder: str, old: str, new: str) -> str:
+    """Return a diff's size, such as `3 files changed, 61 insertions(+)`. With `-M`, a renamed file counts once."""
+    return git.read_output(folder, "diff-tree", "-r", "-M", "--shortstat", old, new)
+
+
+def _ignore_obstacle_from_other_merge(
+    target_checkout: targets.TargetCheckout, target: str, target_tip: str
+) -> targets.TargetCheckout:
+    """Return the target's checkout without its obstacle, if another merge has begun to move the target.
+
+    While that merge updates the folder, its files look like local edits. The folder is inspected again once it has
+    finished. `target_tip` is where the target was when planning began.
+    """
+    folder = target_checkout.folder
+    has_obstacle = bool(target_checkout.blocker) or target_checkout.interrupted
+    if not has_obstacle or not folder:
+        return target_checkout
+    is_moving = fast_forward.is_fast_forward_in_progress(folder) or read_branch_tip(folder, target) != target_tip
+    return targets.TargetCheckout(folder) if is_moving else target_checkout
+
+
+def _find_owner_of_uncommitted_snapshot(repo: Repository, commits: CommitsToMerge) -> str:
+    """Return a branch that has not yet committed files on which these commits are built, or ""."""
+    for snapshot, owner in commits.snapshots:
+        if _has_files_uncommitted(repo, owner, snapshot):
+            return owner
+    return ""
 
 
 def _is_snapshot_uncommitted(repo: Repository, branch: str, tip: str, snapshot: str) -> bool:
-    has_no_new_commit = git.run(repo.main.path, "merge-base", "--is-ancestor", tip, snapshot).ok
+    """Return whether the files that `snapshot` recorded of a branch are still waiting to be committed there."""
+    has_no_new_commit = git.is_known_ancestor(repo.main.path, tip, snapshot)
     return has_no_new_commit or _has_files_uncommitted(repo, branch, snapshot)
 
 
 def _has_files_uncommitted(repo: Repository, branch: str, snapshot: str) -> bool:
+    """Return whether a checkout of `branch` has uncommitted changes to any file that `snapshot` changes."""
     folders = [tree.path for tree in targets.find_checkouts_of_branch(repo, branch) if not tree.missing]
     return any(
         stacked.holds_any_file(folder, snapshot, uncommitted.read_uncommitted_files(folder).names) for folder in folders
@@ -394,10 +588,6 @@ def _has_files_uncommitted(repo: Repository, branch: str, snapshot: str) -> bool
 def read_branch_tip(folder: str, branch: str) -> str:
     """Return the commit of a local branch, or "" if there is no such branch."""
     return git.read_output_or_empty(folder, "show-ref", "--verify", "--hash", f"refs/heads/{branch}")
-
-
-def _has_target_branch_started_moving(folder: str, target: str, onto: str) -> bool:
-    return fast_forward.is_fast_forward_in_progress(folder) or read_branch_tip(folder, target) != onto
 
 
 def find_repository(folder: str) -> Repository:

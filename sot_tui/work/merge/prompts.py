@@ -1,4 +1,7 @@
-"""The prompts that ask an agent to fix what stopped its merge. No I/O."""
+"""The prompts that ask an agent to fix what stopped its merge. No I/O.
+
+`screens/results/exchanges.py` tells these prompts from the user's own by their first words.
+"""
 
 from __future__ import annotations
 
@@ -30,6 +33,9 @@ def build_resolve_conflicts_prompt(plan: MergePlan, files: Sequence[str], method
             f"Your branch {plan.source.branch} builds on work that has changed or was dropped since{listing}{request}"
         )
     request = _build_catch_up_request(plan.target, method, has_uncommitted=bool(plan.uncommitted_files))
+    if plan.upstream.is_newer:  # the target catches up only if another task lands
+        command = shlex.join(("git", REBASE if method == REBASE else "merge", plan.upstream.name))
+        request += f" {plan.target} may be behind {plan.upstream.name}, so do the same with `{command}`."
     if any(map(is_changelog, (*files, *plan.result.changelogs))):
         request += _CHANGELOG_REQUEST
     return f"Your branch {plan.source.branch} conflicts with {plan.target}{listing}{request}"
@@ -37,17 +43,22 @@ def build_resolve_conflicts_prompt(plan: MergePlan, files: Sequence[str], method
 
 def build_follow_prompt(branch: str, method: str, problem: str, *, has_changelog: bool) -> str:
     """Return the prompt that puts a task on top of the one that lands before it. `problem` asks for a further fix."""
-    request = _build_catch_up_request(branch, method, has_uncommitted=True) + _CHANGELOG_REQUEST * has_changelog
+    request = _build_catch_up_request(branch, method, has_uncommitted=True)
+    if has_changelog:
+        request += _CHANGELOG_REQUEST
+    if problem:
+        request += f"\n\nThen there is this: {problem}"
     reason = (
         f"Your branch is to land after {branch}, which has the newer commits of the target and changes the same files."
     )
-    return f"{reason}\n\n{request}" + f"\n\nThen there is this: {problem}" * bool(problem)
+    return f"{reason}\n\n{request}"
 
 
 def _build_catch_up_request(branch: str, method: str, *, has_uncommitted: bool) -> str:
     command, finish = ("rebase", "finish the rebase") if method == REBASE else ("merge", "commit")
+    first = "commit your work, " if has_uncommitted else ""
     return (
-        f"Please {'commit your work, ' * has_uncommitted}run `git {command} {shlex.quote(branch)}` in your folder, "
+        f"Please {first}run `git {command} {shlex.quote(branch)}` in your folder, "
         f"resolve the conflicts so that both changes keep working, and {finish}. Do not change {branch} itself."
     )
 
@@ -86,7 +97,8 @@ def build_failed_command_prompt(plan: MergePlan, command: str, output: Sequence[
 
     `command` is the text by which the prompt refers to that command.
     """
-    branch, target = plan.source.branch, plan.target
+    branch = plan.source.branch
+    target = plan.target
     if plan.is_in_place:
         request = f"{command} fails on a clean checkout of {branch} with your changes. Please fix that."
     elif target == branch or not plan.commits_behind_target:

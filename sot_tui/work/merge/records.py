@@ -25,6 +25,8 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
 
 MAX_RECORDS = 100
+CLEAN_UP = "clean-up"
+"""The `method` of a task that had nothing to merge. It is recorded only so that an undo restores its worktree."""
 
 
 class MergeRecord(NamedTuple):
@@ -46,6 +48,8 @@ class MergeRecord(NamedTuple):
     """The refs that contained `new` before the merge, separated by spaces. Only a fast-forward has any."""
     followers: tuple[tuple[str, str], ...] = ()
     """The git folder and origin file of each worktree that built on it. Its removal gives them another base."""
+    start: str = ""
+    """The commit on which the landing was built. It is newer than `old` if the target was behind its upstream."""
 
 
 _PARSE = stored_as(tuple[MergeRecord, ...], "merges")
@@ -68,7 +72,7 @@ def add_merge_records(home: CommHome, common: str, landing: Sequence[MergeRecord
 
 def is_merge_in_target_branch(folder: str, record: MergeRecord) -> bool:
     """Return whether the target branch contains the merge's result now."""
-    return git.run(folder, "merge-base", "--is-ancestor", record.new, git.to_full_ref_name(record.target)).ok
+    return git.is_known_ancestor(folder, record.new, git.to_full_ref_name(record.target))
 
 
 def list_refs_containing_commit(folder: str, commit: str) -> list[str]:
@@ -88,7 +92,8 @@ def find_record_of_completed_merge(home: CommHome, folder: str, merge_id: str) -
     repo = git.find_repository(folder)
     for tree in (repo.main, *repo.linked):
         if any(record.target == tree.branch for record in attempts) and not tree.bare and not tree.missing:
-            locking.wait_for_running_fast_forward(MergeContext(home, tuple, lambda _: None, lambda _: None), tree.path)
+            context = MergeContext(home, list_occupants=tuple, end_row=lambda _: None, on_output=lambda _: None)
+            locking.wait_for_running_fast_forward(context, tree.path)
     return next((record for record in reversed(attempts) if is_merge_in_target_branch(folder, record)), None)
 
 

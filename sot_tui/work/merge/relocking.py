@@ -26,19 +26,23 @@ _FORMATS = (
 )
 """For TOML and for Yarn 2: what marks the format, what precedes each package, and the lines that identify one."""
 _PIN = re.compile(r"\d\.\d|sha\d+[-:]|checksum")
+"""A line of a lock file that has a version or a hash, such as `version = "1.2.0"` or `sha256:9f86`."""
 
 
 def regenerate_lock_files(context: MergeContext, scratch: ScratchWorktree, method: str) -> MergePlan:
     """Return the scratch worktree's plan, with the new lock files in its result. Raises MergeStoppedError."""
-    plan, files = scratch.plan, {}
+    plan = scratch.plan
+    files = {}
     reader = GitReader(plan.source.path, git.WRITE_TIMEOUT_S)
     scratch.run_git_without_hooks("read-tree", "--reset", "-u", plan.result.tree)
     scratch.add_ignored_files_and_submodules()  # such as an .npmrc
     for lock in plan.result.lock_files:
         base, ours, theirs = mechanical.read_blobs(reader, lock.versions)
-        folder = os.path.dirname(path := f"{scratch.path}/{lock.path}")
+        path = f"{scratch.path}/{lock.path}"
+        folder = os.path.dirname(path)
         argv, environ = prepare_command(lock.command, scratch.command_environ, folder)
-        code, output = 0, list[str]()
+        code = 0
+        output = list[str]()
         for draft in _list_drafts(base, ours, theirs):
             with open(path, "wb") as file:
                 file.write(os.fsencode(draft))
@@ -64,7 +68,8 @@ def _list_drafts(base: str, ours: str, theirs: str) -> Iterator[str]:
     """Yield texts with the versions of both sides, for the tool to start from. From one side alone it would upgrade."""
     from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
 
-    if by_package := merge_package_tables(base, ours, theirs):
+    by_package = merge_package_tables(base, ours, theirs)
+    if by_package:
         yield by_package
         return
     with TemporaryDirectory(prefix="sot-lock-") as folder:
@@ -84,7 +89,9 @@ def merge_package_tables(base: str, ours: str, theirs: str) -> str:
     layout = next((layout for mark, *layout in _FORMATS if mark in ours + theirs), None)
     if layout is None:
         return ""
-    (_, old, _), (head, merged, tail), (_, branch, _) = (_split_tables(text, *layout) for text in (base, ours, theirs))
+    _, old, _ = _split_tables(base, *layout)
+    head, merged, tail = _split_tables(ours, *layout)
+    _, branch, _ = _split_tables(theirs, *layout)
     for key in [*old, *branch]:
         if merged.get(key) == old.get(key):
             merged[key] = branch.get(key, "")
@@ -100,7 +107,9 @@ def _split_tables(text: str, separator: str, identity: str) -> tuple[str, dict[t
 def keeps_both_sides(base: str, ours: str, theirs: str, result: str) -> bool:
     """Return whether a regenerated lock file has every version that a side chose, and none that neither has."""
     old, target, branch, new = map(_list_pins, (base, ours, theirs, result))
-    return (target | branch) - old <= new <= target | branch and not re.search(r"(?m)^(?:<{7}|>{7})", result)
+    known = target | branch
+    chosen = known - old
+    return chosen <= new <= known and not re.search(r"(?m)^(?:<{7}|>{7})", result)
 
 
 def _list_pins(text: str) -> set[str]:

@@ -67,10 +67,11 @@ class ScratchWorktree:
     """A reusable checkout for one repository's merges. It holds no user data, so anything in it may be deleted."""
 
     def __init__(self, context: MergeContext, plan: MergePlan, others: Sequence[MergePlan] = ()) -> None:
-        """`others` are the plans that land with it."""
+        """Work out the paths, without creating anything. `others` are the plans that land together with `plan`."""
         import hashlib  # noqa: PLC0415  (slow to import)
 
-        self._context, self.plan = context, plan
+        self._context = context
+        self.plan = plan
         self._git_folder = f"{locking.get_merge_state_folder(plan.common)}/scratch.git"
         self.hooks_folder = f"{self._git_folder}/merge-hooks"
         # Outside the project, or tools would find the main checkout's node_modules and settings in a parent folder.
@@ -81,7 +82,7 @@ class ScratchWorktree:
         self._environ = _remove_agent_variables(project.environ_without_git_repo_variables())
         self._sparse_patterns = build_patterns(plan, others)
         self.is_new = not os.path.isdir(self.path)
-        """Whether nothing is left in it from earlier merges."""
+        """Whether the scratch worktree has nothing left from earlier merges."""
 
     @cached_property
     def command_environ(self) -> dict[str, str]:
@@ -102,13 +103,16 @@ class ScratchWorktree:
             self.restore_files(is_outdated=(previous, patterns) != (self.plan.commits.start, self._sparse_patterns))
         except (RefusedError, OSError):
             self._context.raise_if_cancelled()
+            # It holds no user data, so any damage is repaired by starting again.
             self.recreate()
         for name in set(os.listdir(f"{self._git_folder}/objects")) - {"info"}:  # of results that did not land
             _delete_path(f"{self._git_folder}/objects/{name}")
 
     def continue_with(self, plan: MergePlan) -> None:
         """Check out the commit that another plan builds on. Untracked files, such as the set-up's, stay."""
-        self.plan, branch = plan, plan.source.branch
+        self.plan = plan
+        branch = plan.source.branch
+        # A tag of the same name would be merged in place of the branch.
         updates = f"delete refs/tags/{branch}\nupdate refs/heads/{branch} {plan.source.head}\n"
         if branch != plan.target:
             self.read_git_output("update-ref", "--stdin", stdin_data=os.fsencode(updates))
@@ -178,21 +182,24 @@ class ScratchWorktree:
 
     def write_message_file(self, message: str) -> str:
         """Store a commit message outside the work tree, and return the file's path."""
-        _write_file(path := f"{self._git_folder}/sot-tui-message", f"{message}\n")
+        path = f"{self._git_folder}/sot-tui-message"
+        _write_file(path, f"{message}\n")
         return path
 
     def add_ignored_files_and_submodules(self) -> None:
         """Add what the project's commands need besides tracked files: ignored files, submodules and LFS content."""
         if "filter.lfs.clean" in self.plan.config and os.path.isdir(f"{self.plan.common}/lfs/objects"):
             self.run_git_without_hooks("lfs", "checkout")  # only what the user has downloaded
-        if errors := ignored_files.copy_project_files(self.plan.checkout, self.path):
+        errors = ignored_files.copy_project_files(self.plan.checkout, self.path)
+        if errors:
             raise RefusedError(f"The scratch worktree could not be prepared: {errors[0]}")
         self.check_out_submodules()
 
     def delete_copied_files(self) -> None:
         """Delete the copies of the user's ignored files, which may hold secrets."""
         for name in disposable.read_record(self._git_folder):
-            folder = os.path.dirname(path := f"{self.path}/{name}")
+            path = f"{self.path}/{name}"
+            folder = os.path.dirname(path)
             if os.path.realpath(folder) == folder:  # a command may have put a link in its place
                 with suppress(OSError):
                     os.unlink(path)
@@ -204,10 +211,12 @@ class ScratchWorktree:
         tree = self.read_git_output("write-tree")
         for path, name in inspection.read_submodule_names(self.path, tree).items():
             commit = self._list_submodule_commits().get(path)
-            for checkout in (self.plan.checkout, self.plan.source.path) if commit else ():
+            if not commit:
+                continue
+            for checkout in (self.plan.checkout, self.plan.source.path):
                 clone = inspection.find_submodule_clone(checkout, path, name)
                 places = (f"--git-dir={clone}", f"--work-tree={clone}")
-                if clone and git.run(checkout, *places, "cat-file", "-e", str(commit)).ok:
+                if clone and git.run(checkout, *places, "cat-file", "-e", commit).ok:
                     _delete_path(f"{self.path}/{path}")
                     _delete_path(f"{self._git_folder}/modules/{name}")
                     settings = ("protocol.file.allow=always", f"submodule.{name}.url={clone}")
@@ -240,13 +249,15 @@ class ScratchWorktree:
 
     def _empty_submodule_folders(self) -> None:
         for path in self._list_submodule_commits():
-            if os.path.realpath(folder := f"{self.path}/{path}") == folder and os.path.isdir(folder):
+            folder = f"{self.path}/{path}"
+            if os.path.realpath(folder) == folder and os.path.isdir(folder):
                 _delete_path(folder)
                 os.mkdir(folder)
 
     def _recreate_git_folder(self) -> None:
         """Write the scratch git folder anew, which also ends any merge or rebase that was left unfinished in it."""
-        plan, folder = self.plan, self._git_folder
+        plan = self.plan
+        folder = self._git_folder
         if os.path.realpath(self.path) != self.path:
             raise RefusedError(f"{self.path} is a symbolic link")
         if not os.path.isdir(self.path):
@@ -276,7 +287,8 @@ class ScratchWorktree:
         _delete_path(f"{self.path}/.git")
         _write_file(f"{self.path}/.git", f"gitdir: {folder}\n")
         self._write_config([])
-        if missing := self._list_missing_config_files():
+        missing = self._list_missing_config_files()
+        if missing:
             self._write_config(missing)
 
     def _format_packed_refs(self) -> str:
@@ -289,7 +301,9 @@ class ScratchWorktree:
         return "".join(f"{commit} {name}\n" for name, commit in refs.items())
 
     def _write_config(self, extra_files: list[str]) -> None:
+        """Write the scratch repository's config: the user's files and `extra_files`, followed by our overrides."""
         plan = self.plan
+        # As in git, a worktree's own settings come last, and so override the repository's.
         late = [path for path in extra_files if path.endswith("/config.worktree")]
         files = (*(path for path in extra_files if path not in late), f"{plan.common}/config", *late)
         extensions = "".join(
@@ -298,16 +312,17 @@ class ScratchWorktree:
             if (value := plan.config.get(f"extensions.{key}"))
         )
         includes = "\n".join(f"path = {_quote_config_value(path)}" for path in files)
-        _write_file(
-            f"{self._git_folder}/config",
-            _CONFIG.format(
-                version=int(bool(extensions)),
-                extensions=extensions,
-                includes=includes,
-                is_sparse=bool(self._sparse_patterns),
-                tree=_quote_config_value(self.path),
-            ),
+        text = _CONFIG.format(
+            version=1 if extensions else 0,
+            extensions=extensions,
+            includes=includes,
+            is_sparse=bool(self._sparse_patterns),
+            tree=_quote_config_value(self.path),
         )
+        # `core.hooksPath` does not govern these hooks. The wrappers run those that may run here.
+        for name in hooks.list_configured_hook_names(plan.config):
+            text += f"[hook {_quote_config_value(name)}]\nenabled = false\n"
+        _write_file(f"{self._git_folder}/config", text)
 
     def _list_missing_config_files(self) -> list[str]:
         """List the git config files that apply in the user's checkout but not in the scratch worktree.
@@ -344,7 +359,8 @@ def _delete_orphaned_scratch_worktrees(root: str) -> None:
     """Delete the scratch worktrees of repositories that have been deleted or moved."""
     with suppress(OSError):
         for name in os.listdir(root):
-            if os.path.islink(link := f"{root}/{name}/{_OWNER_FILE}") and not os.path.exists(link):
+            link = f"{root}/{name}/{_OWNER_FILE}"
+            if os.path.islink(link) and not os.path.exists(link):
                 _delete_path(f"{root}/{name}")
 
 
@@ -373,16 +389,19 @@ def read_patterns(git_folder: str) -> str:
 
 
 def build_patterns(plan: MergePlan, others: Sequence[MergePlan]) -> str:
-    """Return the user's patterns, with the folders that the agents added and every file that they changed.
+    """Return the sparse-checkout patterns: the user's, plus the agents' folders and every file that they changed.
 
-    Returns "" for all files: if the user's checkout has them, or an agent's does and none needs to be fetched.
+    Returns "" for a full checkout. That is used if the user's checkout is full, or if an agent's is and the clone has
+    every file.
     """
-    if not plan.is_enabled("core.sparsecheckout") or not (own := read_patterns(git.find_git_folder(plan.checkout))):
+    own = read_patterns(git.find_git_folder(plan.checkout)) if plan.is_enabled("core.sparsecheckout") else ""
+    if not own:
         return ""
     is_partial = any(key.endswith((".promisor", ".partialclone")) for key in plan.config)
     added: set[str] = set()
     for item in (plan, *others):
-        if not (lines := read_patterns(item.work_tree.git_folder).splitlines()) and not is_partial:
+        lines = read_patterns(item.work_tree.git_folder).splitlines()
+        if not lines and not is_partial:
             return ""
         added |= {line for line in lines if line.startswith("/") and line != "/*" and f"!{line}*/" not in lines}
         names = (*(change.name for change in item.changes), *item.uncommitted_files)

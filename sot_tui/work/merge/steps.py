@@ -42,7 +42,8 @@ def clean_up_landed_merge(context: MergeContext, shown: MergePlan, options: Merg
 
 
 def raise_if_merge_is_blocked(plan: MergePlan, options: MergeOptions) -> None:
-    if obstacle := wording.find_merge_blocker(plan, options):
+    obstacle = wording.find_merge_blocker(plan, options)
+    if obstacle:
         raise MergeStoppedError(obstacle.failure or MergeFailureReason.BLOCKED, obstacle.message, obstacle.fix_prompt)
 
 
@@ -71,11 +72,14 @@ def update_plan(
 
 
 def _replan(context: MergeContext, shown: MergePlan, tip: str, onto: str, replaced: Collection[str]) -> MergePlan:
+    """Plan the merge of `tip` onto `onto` afresh, keeping all that the user chose or confirmed in `shown`."""
     occupants = context.list_occupants()
     present = targets.list_agents_and_shells_in_checkout(shown.source.path, occupants)
     work_tree = shown.work_tree._replace(head=tip, base=shown.target)
-    return plans.plan_merge_of_committed_work(work_tree, occupants, onto, replaced)._replace(
+    plan = plans.plan_merge_of_committed_work(work_tree, occupants, onto, replaced, for_request=shown.for_request)
+    return plan._replace(
         own_base=shown.own_base,
+        upstream=shown.upstream,
         uncommitted_files=shown.uncommitted_files,
         uncommitted_fingerprint=shown.uncommitted_fingerprint,
         working_agent=next((occupant.name for occupant in present if occupant.in_turn), ""),
@@ -112,7 +116,11 @@ def raise_if_source_changed(plan: MergePlan) -> None:
 
 
 def commit_uncommitted_files(context: MergeContext, plan: MergePlan, options: MergeOptions) -> str:
-    """Commit the files that the user was shown on the agent's branch, and return the commit."""
+    """Commit the files that the user was shown on the agent's branch, and return the commit.
+
+    Raises MergeStoppedError if the files have changed since, an agent is working there, a git operation is under way,
+    or git refuses the commit.
+    """
     source = plan.source
     context.begin_stage(MergeStage.COMMITTING)
     names = plan.uncommitted_files if plan.is_main_checkout else uncommitted.read_uncommitted_files(source.path).names
@@ -125,19 +133,31 @@ def commit_uncommitted_files(context: MergeContext, plan: MergePlan, options: Me
         or worktrees.detect_git_operation_in_progress(os.listdir(git.find_git_folder(source.path)))
     ):
         raise build_branch_changed_error(plan.source.branch)
-    if failed := uncommitted.commit_files(
-        context, source, names, options.commit_message, plan.hooks, verify=options.hooks
-    ):
+    failed = uncommitted.commit_files(context, source, names, options.commit_message, plan.hooks, verify=options.hooks)
+    if failed:
         raise build.build_commit_refused_error(plan, source.path, failed.outcome, failed.hook)
     return git.read_output(source.path, "rev-parse", "HEAD")
+
+
+def clears_unchanged_task(plan: MergePlan, options: MergeOptions) -> bool:
+    """Return whether a task with nothing to merge is removed, other than one that was squashed or rebased earlier.
+
+    That one's work stays in the target whatever becomes of this landing, so an undo must not touch its saved commits.
+    """
+    source = plan.source
+    if not wording.will_remove_worktree(plan, options):
+        return False
+    saved = f"{remove_worktree.SQUASHED_REFS}/{source.branch}/{source.head}"
+    return not git.run(source.path, "show-ref", "--verify", "--quiet", saved).ok
 
 
 def clean_up_after_merge(context: MergeContext, plan: MergePlan, options: MergeOptions, commit: str) -> str:
     """Return what became of the worktree, or "" if it was to be kept. `commit` is where the target is now."""
     source = plan.source
     try:
-        is_in_history = ("merge-base", "--is-ancestor", source.head, commit)
-        if (plan.commit_subjects or plan.commits.earlier_tips) and not git.run(source.path, *is_in_history).ok:
+        has_commits = bool(plan.commit_subjects or plan.commits.earlier_tips)
+        # After a squash or a rebase, only the branch has its original commits.
+        if has_commits and not git.is_known_ancestor(source.path, source.head, commit):
             remove_worktree.save_commit_as_backup_ref(
                 source.path, remove_worktree.SQUASHED_REFS, source.branch, source.head
             )

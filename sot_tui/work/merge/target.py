@@ -28,7 +28,7 @@ class TargetCheckout(NamedTuple):
     folder: str = ""
     """Empty if the branch is not checked out."""
     blocker: str = ""
-    """Why it cannot be moved and what to do about it, or ""."""
+    """Why the branch cannot be moved and what to do about it, or ""."""
     interrupted: bool = False
     """Whether git was killed while it updated the folder, so that its files must be restored first."""
 
@@ -72,31 +72,39 @@ def inspect_target_checkout(
         return TargetCheckout("", f"{prefix} and in {trees[1].path}. Switch one of them to another branch")
     if trees[0].missing or not os.path.isdir(top):
         return TargetCheckout("", f"{prefix}, which is gone. Bring it back, or run git worktree prune")
-    present, git_folder = list_agents_and_shells_in_checkout(top, all_occupants), git.find_git_folder(top)
-    if working := [item.name for item in present if item.in_turn]:
+    present = list_agents_and_shells_in_checkout(top, all_occupants)
+    git_folder = git.find_git_folder(top)
+    working = [item.name for item in present if item.in_turn]
+    if working:
         return TargetCheckout(top, f"{prefix}, where {working[0]} is working. Try again when its turn has ended")
-    prefix += f" (used by {present[0].name})" if present else ""
-    if operation := worktrees.detect_git_operation_in_progress(os.listdir(git_folder)):
+    if present:
+        prefix += f" (used by {present[0].name})"
+    operation = worktrees.detect_git_operation_in_progress(os.listdir(git_folder))
+    if operation:
         return TargetCheckout(top, f"{prefix}, where {operation} is under way. Finish or abort it first")
     interrupted = bool(fast_forward.find_interrupted_fast_forward(top, git_folder))
     if os.path.lexists(f"{git_folder}/index.lock"):
         obstacle = f"which git has locked. If no git is running there, delete {git_folder}/index.lock"
     else:
+        # The files that an interrupted merge has written would look like the user's edits.
         obstacle = "" if interrupted else _describe_files_in_the_way(top, changes)
-    return TargetCheckout(top, obstacle and f"{prefix}, {obstacle}", interrupted)
+    return TargetCheckout(top, f"{prefix}, {obstacle}" if obstacle else "", interrupted)
 
 
 def _describe_files_in_the_way(top: str, changes: Sequence[ChangedPath]) -> str:
-    if edited := _list_edited_files(top, {change.name for change in changes}):
+    """Return a clause about the local edits or untracked files that the merge would overwrite, or ""."""
+    edited = _list_edited_files(top, {change.name for change in changes})
+    if edited:
         return (
             f"which has uncommitted changes to {worktrees.join_names_with_limit(edited, 3)}. Commit or stash them first"
         )
     occupied = _list_paths_blocking_new_files(top, changes)
     for start in range(0, len(occupied), _MAX_PATHSPECS):
         paths = occupied[start : start + _MAX_PATHSPECS]
-        if untracked := git.read_nul_separated_output(
+        untracked = git.read_nul_separated_output(
             top, "--literal-pathspecs", "ls-files", "--others", "-z", "--", *paths
-        ):
+        )
+        if untracked:
             return f"where git would overwrite {untracked[0]}. Move it away first"
     return ""
 

@@ -26,7 +26,7 @@ class UncommittedFiles(NamedTuple):
 
     names: tuple[str, ...] = ()
     fingerprint: str = ""
-    """Differs once any of them has been edited."""
+    """A hash that changes once any of the files has been edited."""
     partly_staged: bool = False
     """Whether the index holds a version of some file that is neither in the last commit nor on disk."""
     verb: str = "Update"
@@ -93,12 +93,15 @@ def commit_files(
         wrappers = f"{os.path.dirname(index)}/hooks"
         hooks.write_hook_wrappers(wrappers, installed_hooks, announce=True)
         argv = ["git", "-c", f"core.hooksPath={wrappers}", "commit", "--quiet", f"--message={message}"]
+        if not verify:
+            argv.append("--no-verify")
         copy = find_working_copy(tree.path) if installed_hooks else None
         environ = copy.build_environment(os.environ) if copy else project.environ_without_git_repo_variables()
         environ["GIT_INDEX_FILE"] = index
         try:
-            outcome = run_cancellable_command(context, [*argv, *["--no-verify"] * (not verify)], tree.path, environ)
+            outcome = run_cancellable_command(context, argv, tree.path, environ)
         finally:
+            # The commit used a temporary index, so the real one must catch up, even after a cancellation.
             if git.read_output(tree.path, "rev-parse", "HEAD") != tree.head:
                 listing = ("diff-tree", "-r", "-z", "--name-only", tree.head, "HEAD", "--")
                 reset_index(tree.path, "HEAD", {*names, *git.read_nul_separated_output(tree.path, *listing)})
@@ -108,7 +111,8 @@ def commit_files(
 def create_preview_commit(tree: Worktree, names: Sequence[str], message: str, *, may_sign: bool = True) -> str:
     """Create a commit of the files `names` and return its id. The branch does not move, and no hook runs."""
     files = write_tree(tree.path, names)
-    sign = ["-S"] * (may_sign and git.read_output_or_empty(tree.path, "config", "--bool", "commit.gpgSign") == "true")
+    must_sign = may_sign and git.read_output_or_empty(tree.path, "config", "--bool", "commit.gpgSign") == "true"
+    sign = ["-S"] if must_sign else []
     return git.read_output(
         tree.path, "commit-tree", *sign, "-p", tree.head, files, stdin_data=os.fsencode(f"{message}\n")
     )
@@ -131,13 +135,16 @@ def reset_index(top: str, commit: str, names: Collection[str], index: str = "") 
 
 @contextmanager
 def _stage_in_temporary_index(top: str, names: Sequence[str]) -> Iterator[str]:
+    """Yield the path of a copy of the index in which exactly the files `names` are staged, as they are on disk."""
     import shutil  # noqa: PLC0415  (slow to import)
     from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
 
     git_folder = git.read_output(top, "rev-parse", "--absolute-git-dir")
     with TemporaryDirectory(prefix="sot-tui-commit-", dir=git_folder) as folder:
-        shutil.copy2(f"{git_folder}/index", index := f"{folder}/index")
-        env, chosen = {"GIT_INDEX_FILE": index}, {name.rstrip("/") for name in names}
+        index = f"{folder}/index"
+        shutil.copy2(f"{git_folder}/index", index)
+        env = {"GIT_INDEX_FILE": index}
+        chosen = {name.rstrip("/") for name in names}
         staged = git.read_nul_separated_output(top, "diff-index", "--cached", "--name-only", "-z", "HEAD", "--")
         reset_index(top, "HEAD", set(staged) - chosen, index)
         # Not every chosen file: one that was removed with `git rm --cached` and is now ignored must stay out.

@@ -14,10 +14,12 @@ from sot_tui.base.git.landing import RESUME_HINT
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, ignored_files, project, remove_worktree, worktree_hooks, worktrees
 from sot_tui.work.branches import base_branch
+from sot_tui.work.branches.refs import is_ancestor
 from sot_tui.work.merge import fast_forward, inspection, locking, plan as plans, records, target as targets
 from sot_tui.work.merge.context import MergeFailureReason, MergeResult
 from sot_tui.work.merge.records import log_merge_event
 from sot_tui.work.merge.wording import describe_updated_folder
+from sot_tui.work.timed_process import GitReader
 from sot_tui.work.working_copy import setup_command
 
 if TYPE_CHECKING:
@@ -33,13 +35,13 @@ UNDONE_REFS = "refs/sot-tui/undone"
 
 
 class UndoPlan(NamedTuple):
-    """The last landing, and whether it can be undone. All of its strings are untrusted."""
+    """The last landing, and whether it can be undone. Every string in it is untrusted."""
 
     repo: Repository
     common: str
     landing: tuple[records.MergeRecord, ...]
     blocker: str
-    """Why it cannot be undone, or ""."""
+    """Why the landing cannot be undone, or ""."""
     target_folder: str
     interrupted: bool
     removed: tuple[records.MergeRecord, ...]
@@ -51,7 +53,8 @@ class UndoPlan(NamedTuple):
 
     @property
     def subject(self) -> str:
-        return f"{len(self.landing)} tasks" if self.landing[1:] else self.record.branch
+        count = sum(record.method != records.CLEAN_UP for record in self.landing)
+        return f"{count} tasks" if count > 1 else self.record.branch
 
 
 def plan_undo(home: CommHome, folder: str, all_occupants: Sequence[AgentOrShellInFolder]) -> UndoPlan:
@@ -61,7 +64,8 @@ def plan_undo(home: CommHome, folder: str, all_occupants: Sequence[AgentOrShellI
     """
     try:
         repo = plans.find_repository(folder)
-        top, common = repo.main.path, git.find_common_git_folder(folder)
+        top = repo.main.path
+        common = git.find_common_git_folder(folder)
         merges = records.read_merge_records(home, common)
         record = next((item for item in reversed(merges) if records.is_merge_in_target_branch(top, item)), None)
         if record is None:
@@ -82,19 +86,30 @@ def _lacks_worktree(record: records.MergeRecord) -> bool:
 
 
 def _find_reason_merge_cannot_be_undone(plan: UndoPlan) -> str:
-    repo, record, top, advice = plan.repo, plan.record, plan.repo.main.path, "Use git revert instead"
+    """Return why the target must not move back, with the command to revert the landing instead, or "".
+
+    Moving it back is safe only while nothing else has the landing: no remote, newer commit, other ref or detached
+    worktree. Refs that had its commit even before the merge do not count.
+    """
+    repo = plan.repo
+    record = plan.record
+    top = plan.repo.main.path
+    # `-m 1` suits plain commits too. The landing's own commits are those on the target's first-parent line.
+    commits = f"{(record.start or record.old)[:12]}..{record.new[:12]}"
+    advice = f"To take it back with new commits, run on {record.target}: git revert -m 1 --first-parent {commits}"
     unaffected = {git.to_full_ref_name(record.target), *record.earlier_refs.split()}
     refs = [ref for ref in records.list_refs_containing_commit(top, record.new) if ref not in unaffected]
     if record.new == record.tip:  # the agent's own branch may have been pushed since
         refs = [ref for ref in refs if ref.split("/", 3)[3:] != [record.branch] or not ref.startswith("refs/remotes/")]
-    if pushed := [ref for ref in refs if ref.startswith("refs/remotes/") and not ref.endswith("/HEAD")]:
+    pushed = [ref for ref in refs if ref.startswith("refs/remotes/") and not ref.endswith("/HEAD")]
+    if pushed:
         return f"The merge of {plan.subject} has been pushed to {pushed[0].removeprefix('refs/remotes/')}. {advice}"
     if plans.read_branch_tip(top, record.target) != record.new:
         return f"{record.target} has newer commits on top of the merge of {plan.subject}. {advice}"
     built_on_it = [ref.split("/", 2)[2] for ref in refs] + [
         tree.path
         for tree in (repo.main, *repo.linked)
-        if tree.head and not tree.branch and git.run(top, "merge-base", "--is-ancestor", record.new, tree.head).ok
+        if tree.head and not tree.branch and is_ancestor(GitReader(top), record.new, tree.head)
     ]
     return f"{built_on_it[0]} is built on the merge of {plan.subject}. {advice}" if built_on_it else ""
 
@@ -105,11 +120,13 @@ def format_undo_title(plan: UndoPlan) -> str:
 
 def describe_undo(plan: UndoPlan) -> list[tuple[str, str]]:
     """Describe for the user everything that undoing a merge will do, as (label, text) pairs."""
-    record, folders = plan.record, [item.folder for item in plan.removed if _lacks_worktree(item)]
-    restored = f"Branch {record.branch}" + f" and {record.folder}" * bool(folders)
-    if plan.landing[1:]:
+    record = plan.record
+    folders = [item.folder for item in plan.removed if _lacks_worktree(item)]
+    if len(plan.landing) > 1:
         names = worktrees.join_names_with_limit([item.branch for item in plan.removed])
-        restored = names + ", with their worktrees" * bool(folders)
+        restored = f"{names}, with their worktrees" if folders else names
+    else:
+        restored = f"Branch {record.branch} and {record.folder}" if folders else f"Branch {record.branch}"
     merged_at = format_time(parse_timestamp(record.at) or 0) or record.at
     requester = "you" if record.requester.startswith("the user") else record.requester
     details = [
@@ -125,14 +142,16 @@ def describe_undo(plan: UndoPlan) -> list[tuple[str, str]]:
 
 def execute_undo(context: MergeContext, shown: UndoPlan) -> MergeResult:
     """Undo the merge that the user was shown, if it is still the last one. Failures are returned, not raised."""
-    record, top = shown.record, shown.repo.main.path
+    record = shown.record
+    top = shown.repo.main.path
     try:
         with locking.lock_repository(context, shown.common, shown.target_folder):
             plan = plan_undo(context.home, top, context.list_occupants())
             if plan.interrupted and not plan.blocker:
                 fast_forward.undo_interrupted_fast_forward(plan.target_folder)
                 plan = plan_undo(context.home, top, context.list_occupants())
-            if blocker := "The last merge is another one now. Look again" if plan.record != record else plan.blocker:
+            blocker = "The last merge is another one now. Look again" if plan.record != record else plan.blocker
+            if blocker:
                 result = MergeResult(ok=False, message=blocker, failure=MergeFailureReason.BLOCKED)
             else:
                 result = _restore_state_before_merge(plan)
@@ -144,9 +163,16 @@ def execute_undo(context: MergeContext, shown: UndoPlan) -> MergeResult:
 
 
 def _restore_state_before_merge(plan: UndoPlan) -> MergeResult:
-    record, top = plan.record, plan.repo.main.path
+    """Save the undone commit, recreate the removed branches, move the target back, and restore the worktrees.
+
+    The branches come back before the target moves, so the work is always on some branch. A worktree that cannot be
+    restored is only noted in the message, because the undo itself has then succeeded.
+    """
+    record = plan.record
+    top = plan.repo.main.path
     remove_worktree.save_commit_as_backup_ref(top, UNDONE_REFS, record.target, record.new)
     for item in plan.removed:
+        # The empty old value makes git refuse if the branch exists by now.
         git.read_output(top, "update-ref", "-m", "undo merge", git.to_full_ref_name(item.branch), item.tip, "")
     if plan.target_folder:
         fast_forward.rewind_branch(plan.target_folder, record.target, record.new, record.old)
@@ -155,10 +181,11 @@ def _restore_state_before_merge(plan: UndoPlan) -> MergeResult:
             top, "update-ref", "-m", "undo merge", git.to_full_ref_name(record.target), record.old, record.new
         )
     message = f"Undid the {record.method} of {plan.subject}: {record.target} is at {record.old[:12]} again"
-    folders, notes = [item for item in plan.removed if _lacks_worktree(item)], dict[str, None]()
+    folders = [item for item in plan.removed if _lacks_worktree(item)]
+    notes = dict[str, None]()
     for item in plan.landing:
         try:
-            if git.run(top, "merge-base", "--is-ancestor", item.tip, git.to_full_ref_name(item.branch)).ok:
+            if git.is_known_ancestor(top, item.tip, git.to_full_ref_name(item.branch)):
                 # The branch has these commits, and this ref would say that they are merged.
                 git.read_output(top, "update-ref", "-d", f"{remove_worktree.SQUASHED_REFS}/{item.branch}/{item.tip}")
             else:
@@ -171,26 +198,30 @@ def _restore_state_before_merge(plan: UndoPlan) -> MergeResult:
             notes[f"Its work is on {item.branch}, but restoring the rest failed: {describe_error(error)}"] = None
             folders = [other for other in folders if other != item]
     if folders:
-        owner = f"Branch {folders[0].branch}" if plan.landing[1:] else "Its branch"
-        restored = f"{len(folders)} worktrees" if folders[1:] else f"{owner} and {folders[0].folder}"
+        owner = f"Branch {folders[0].branch}" if len(plan.landing) > 1 else "Its branch"
+        restored = f"{len(folders)} worktrees" if len(folders) > 1 else f"{owner} and {folders[0].folder}"
         notes[f"{restored} are back. {RESUME_HINT}"] = None
     elif plan.removed:
-        notes["Their branches are back" if plan.landing[1:] else "Its branch is back"] = None
+        notes["Their branches are back" if len(plan.landing) > 1 else "Its branch is back"] = None
     message = ". ".join((message, *notes))
     return MergeResult(ok=True, message=message, commit=record.old, previous_commit=record.new)
 
 
 def _restore_followers(record: records.MergeRecord) -> None:
+    """Give the worktrees that were stacked on a merged branch that branch as their base again."""
     for git_folder, text in record.followers:
-        before, now = worktrees.parse_worktree_origin(text), base_branch.read_worktree_origin(git_folder)
+        before = worktrees.parse_worktree_origin(text)
+        now = base_branch.read_worktree_origin(git_folder)
         if before and now and now.start == before.start:  # otherwise it is gone, or its name was used again
             origin = before._replace(builds_on=now.builds_on or before.builds_on, dropped=now.dropped)
             base_branch.write_worktree_origin(git_folder, origin)
 
 
 def _recreate_worktree(top: str, record: records.MergeRecord) -> None:
+    """Check out a restored branch in its old folder, with its origin and copied files. Its set-up is left pending."""
     args = ("worktree", "add", "--quiet", "--", record.folder, record.branch)
-    if not (result := git.run(top, *args, timeout=git.WRITE_TIMEOUT_S, detached=True)).ok:
+    result = git.run(top, *args, timeout=git.WRITE_TIMEOUT_S, detached=True)
+    if not result.ok:
         raise RefusedError(result.error)
     git_folder = git.read_output(record.folder, "rev-parse", "--absolute-git-dir")
     files = {worktrees.ORIGIN_FILE: record.origin}
@@ -199,7 +230,7 @@ def _recreate_worktree(top: str, record: records.MergeRecord) -> None:
     for name, text in files.items():
         with open(f"{git_folder}/{name}", "wb") as file:
             file.write(os.fsencode(text))
-    if errors := ignored_files.copy_project_files(
-        top, record.folder
-    ) + worktree_hooks.copy_ignored_git_hooks_to_worktree(top, record.folder):
+    errors = ignored_files.copy_project_files(top, record.folder)
+    errors += worktree_hooks.copy_ignored_git_hooks_to_worktree(top, record.folder)
+    if errors:
         raise RefusedError(errors[0])

@@ -5,7 +5,9 @@ from __future__ import annotations
 import re
 from enum import Enum, auto
 
+from sot_tui.base.git.landing import NO_COMMITS, NOT_PUSHED
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.plurals import pluralize
 from sot_tui.work.merge import prompts
 from sot_tui.work.merge.context import MergeFailureReason, MergeResult
 from sot_tui.work.merge.plan import MERGE, PULL_REQUEST, REBASE, SQUASH, MergeOptions
@@ -27,13 +29,17 @@ class FactRole(Enum):
 
     NOTABLE = auto()
     ROUTINE = auto()
-    """It is true of nearly every merge, or the dialog's first sentences say it."""
+    """The line is true of nearly every merge, or the dialog's first sentences say it."""
     COMMAND = auto()
+    SUMMARIZED = auto()
+    """The line is notable, and the summary of several tasks says it once for all."""
     CONFLICTS = auto()
     NO_CONFLICTS = auto()
 
 
 class PlanFact(NamedTuple):
+    """One labelled line of a plan. A fact without a text is dropped, so builders can add one unconditionally."""
+
     label: str
     text: str
     role: FactRole = FactRole.NOTABLE
@@ -47,15 +53,50 @@ def has_work_to_merge(plan: MergePlan, options: MergeOptions) -> bool:
 def format_merge_title(plan: MergePlan, options: MergeOptions, *, done: bool = False) -> str:
     """Return a plan's heading, such as `Merge wt/fix into main`, or with `done` the same in the past tense."""
     if plan.is_in_place:
-        return f"{'Committed' if done else 'Commit'} {_pluralize(len(plan.uncommitted_files), 'file')} to {plan.target}"
+        return f"{'Committed' if done else 'Commit'} {pluralize(len(plan.uncommitted_files), 'file')} to {plan.target}"
     if not has_work_to_merge(plan, options):
-        return f"{plan.source.branch} has no commits to merge into {plan.target}"
+        return f"{plan.source.branch} {NO_COMMITS} into {plan.target}"
+    if plan.for_request:
+        return f"Send {plan.source.branch} in a pull request into {plan.target}"
     present, past, preposition = _VERBS.get(options.method, _MERGE_VERB)
     return f"{past if done else present} {plan.source.branch} {preposition} {plan.target}"
 
 
+def name_start(plan: MergePlan) -> str:
+    """Name what the merge is built on: the target, or its upstream."""
+    upstream = plan.upstream
+    return upstream.name if upstream.is_newer and plan.onto == upstream.commit else plan.target
+
+
+def describe_upstream(plan: MergePlan) -> str:
+    """Say that the target's upstream is newer, has diverged or could not be fetched. Otherwise return ""."""
+    upstream = plan.upstream
+    sentences = []
+    if upstream.fetch_error:
+        sentences.append(f"{upstream.name} could not be fetched, so it may have newer commits: {upstream.fetch_error}")
+    if upstream.has_diverged:
+        sentences.append(
+            f"{plan.target} and {upstream.name} have diverged ({upstream.ahead:,} ahead, {upstream.behind:,} behind). "
+            "Pull first, or the result cannot be pushed"
+        )
+    elif upstream.is_newer:
+        effect = "" if plan.for_request else f", which {plan.target} gains too"
+        sentences.append(f"Starts from {upstream.name}, with {pluralize(upstream.behind, 'newer commit')}{effect}")
+    return ". ".join(sentences)
+
+
+def describe_unpushed_commits(plan: MergePlan, ahead: int) -> str:
+    upstream = plan.upstream
+    text = f"{NOT_PUSHED} {plan.target} is {pluralize(ahead, 'commit')} ahead of {upstream.name}"
+    return f"{text}, and must pull first" if upstream.has_diverged else text
+
+
 def find_merge_blocker(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
-    """Return a failed result if the plan already shows that the merge cannot succeed, or None if it can start."""
+    """Return a failed result if the plan already shows that the merge cannot succeed, or None if it can start.
+
+    The result has a `fix_prompt` if the agent can remove the obstacle. A plan "in place" only commits files in the main
+    checkout, so it has no branch that could conflict.
+    """
 
     def build_failed_merge_result(failure: MergeFailureReason, message: str, prompt: str = "") -> MergeResult:
         return MergeResult(ok=False, message=message, fix_prompt=prompt, failure=failure)
@@ -70,16 +111,16 @@ def find_merge_blocker(plan: MergePlan, options: MergeOptions) -> MergeResult | 
             MergeFailureReason.BLOCKED, f"{plan.working_agent} has not finished its turn. Commit when it has"
         )
     if plan.is_in_place:
-        problem = (
-            "The files are not committed"
-            if plan.uncommitted_files
-            else "No file is chosen. Those from before the agent started are left out"
-        )
-        problem = plan.target_blocker if commits_first else problem
+        if commits_first:
+            problem = plan.target_blocker
+        elif plan.uncommitted_files:
+            problem = "The files are not committed"
+        else:
+            problem = "No file is chosen. Those from before the agent started are left out"
         return build_failed_merge_result(MergeFailureReason.BLOCKED, problem) if problem else None
     if plan.commits.reverted:
         message = (
-            f"{plan.target} has reverted {_pluralize(plan.commits.reverted, 'commit')} of {plan.source.branch}, which "
+            f"{plan.target} has reverted {pluralize(plan.commits.reverted, 'commit')} of {plan.source.branch}, which "
             f"git would not merge again. Merge {plan.target} into the branch and revert the revert there"
         )
         return build_failed_merge_result(
@@ -107,6 +148,7 @@ def find_merge_blocker(plan: MergePlan, options: MergeOptions) -> MergeResult | 
 
 
 def _find_blocker_in_target_branch(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
+    """Return a failed result if the target's state or settings forbid the merge. The last reason found is given."""
     message = plan.target_blocker
     if plan.commits.needs_pull and options.method != MERGE:
         message = (
@@ -128,12 +170,14 @@ def _might_git_resolve_conflicts(plan: MergePlan, options: MergeOptions) -> bool
 
 def describe_merge_blocker(plan: MergePlan, options: MergeOptions) -> str:
     """Return why the merge cannot go ahead with these options and what to do about it, or "" if it can."""
-    return obstacle.message if (obstacle := find_merge_blocker(plan, options)) else ""
+    obstacle = find_merge_blocker(plan, options)
+    return obstacle.message if obstacle else ""
 
 
 def build_unblock_merge_prompt(plan: MergePlan, options: MergeOptions) -> str:
     """Return a prompt that asks the agent to resolve conflicts or commit its work, or "" if neither would help."""
-    if (obstacle := find_merge_blocker(plan, options)) and obstacle.fix_prompt:
+    obstacle = find_merge_blocker(plan, options)
+    if obstacle and obstacle.fix_prompt:
         return obstacle.fix_prompt
     if not plan.result.tree:
         return prompts.build_resolve_conflicts_prompt(plan, plan.result.conflicts, options.method)
@@ -143,7 +187,9 @@ def build_unblock_merge_prompt(plan: MergePlan, options: MergeOptions) -> str:
 
 
 def describe_conflict(plan: MergePlan, files: Sequence[str]) -> str:
-    cause = "builds on work that was dropped" if plan.conflicts_with_dropped_work else f"conflicts with {plan.target}"
+    cause = f"conflicts with {name_start(plan)}"
+    if plan.conflicts_with_dropped_work:
+        cause = "builds on work that was dropped"
     return f"{plan.source.branch} {cause}" + (f" in {join_names_with_limit(files, 3)}" if files else "")
 
 
@@ -169,7 +215,8 @@ def list_merge_plan_details(plan: MergePlan, options: MergeOptions) -> list[tupl
 
 def list_plan_facts(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
     """Return everything that the merge will do, and what it skips."""
-    source, details = plan.source, _list_commands(plan, options)
+    source = plan.source
+    details = _list_commands(plan, options)
     if plan.is_in_place:
         details += [
             PlanFact("Commits", join_names_with_limit(plan.uncommitted_files)),
@@ -181,7 +228,7 @@ def list_plan_facts(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
     if has_work_to_merge(plan, options):
         details += [*_list_merge_summary_fields(plan, options), *_describe_file_choice(plan)]
     if plan.uncommitted_files and not plan.will_commit_uncommitted_files(options):
-        count = _pluralize(len(plan.uncommitted_files), "file")
+        count = pluralize(len(plan.uncommitted_files), "file")
         details.append(
             PlanFact("Left out", f"{count} not committed: {join_names_with_limit(plan.uncommitted_files, 3)}")
         )
@@ -189,7 +236,9 @@ def list_plan_facts(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
     if will_remove_worktree(plan, options):
         details += [
             PlanFact("Ends", ", ".join(occupant.name for occupant in plan.rows), FactRole.ROUTINE),
-            PlanFact("Removes", branch_and_folder, FactRole.ROUTINE),
+            PlanFact(
+                "Removes", branch_and_folder + (", once it is merged" if plan.for_request else ""), FactRole.ROUTINE
+            ),
         ]
         if plan.consent.ignored:
             details.append(
@@ -215,9 +264,12 @@ def _list_commands(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
             [PlanFact("Teardown", settings.teardown, FactRole.COMMAND)] if will_remove_worktree(plan, options) else []
         )
     check = settings.check if options.check else ""
-    sets_up = check or plan.hooks_to_run(options)
+    sets_up = bool(check or plan.hooks_to_run(options))
     return [
-        *(PlanFact("Lock file", describe_relocking(*lock[:2]), FactRole.COMMAND) for lock in plan.result.lock_files),
+        *(
+            PlanFact("Lock file", describe_relocking(lock.path, lock.command), FactRole.COMMAND)
+            for lock in plan.result.lock_files
+        ),
         PlanFact("Set-up", settings.setup if sets_up else "", FactRole.COMMAND),
         PlanFact("Check", check if settings.check else "Not set, so this work is not tested", FactRole.COMMAND),
         PlanFact(
@@ -231,9 +283,10 @@ def describe_relocking(path: str, command: str) -> str:
 
 
 def _describe_file_choice(plan: MergePlan) -> list[PlanFact]:
+    """Say which files also hold edits from before the agent started, and which files are not chosen for the commit."""
     mixed = join_names_with_limit(sorted(set(plan.earlier.edited_since).intersection(plan.uncommitted_files)), 3)
     return [
-        PlanFact("Includes", mixed and f"Edits from before the agent started, in {mixed}"),
+        PlanFact("Includes", f"Edits from before the agent started, in {mixed}" if mixed else ""),
         PlanFact("Left out", join_names_with_limit(plan.unchosen_files, 3)),
     ]
 
@@ -243,20 +296,23 @@ def describe_added_commits(plan: MergePlan, options: MergeOptions) -> tuple[str,
     if not plan.commit_subjects:
         return None
     counts = {word: int(count) for count, word in re.findall(r"(\d+) (file|ins|del)", plan.shortstat)}
-    size = f"{_pluralize(counts.get('file', 0), 'file')}, +{counts.get('ins', 0)} -{counts.get('del', 0)}"
-    size += ", plus the uncommitted files" * plan.will_commit_uncommitted_files(options)
-    return _pluralize(len(plan.commit_subjects), "commit"), size
+    size = f"{pluralize(counts.get('file', 0), 'file')}, +{counts.get('ins', 0)} -{counts.get('del', 0)}"
+    if plan.will_commit_uncommitted_files(options):
+        size += ", plus the uncommitted files"
+    return pluralize(len(plan.commit_subjects), "commit"), size
 
 
 def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
+    """List the facts of a merge that has work to merge, in the order in which they are shown. Many have no text."""
     hooks = plan.hooks_to_run(options)
     conflicts = "None" if plan.result.tree else join_names_with_limit(plan.result.conflicts)
     if not plan.result.tree and _might_git_resolve_conflicts(plan, options):
         conflicts += ", unless git resolves them"
-    if plan.will_commit_uncommitted_files(options):
-        conflicts += ", not counting the uncommitted files" * bool(plan.result.tree)
-    uncommitted = _pluralize(len(plan.uncommitted_files), "uncommitted file")
+    if plan.result.tree and plan.will_commit_uncommitted_files(options):
+        conflicts += ", not counting the uncommitted files"
+    uncommitted = pluralize(len(plan.uncommitted_files), "uncommitted file")
     files = f"Commits {uncommitted}: {join_names_with_limit(plan.uncommitted_files)}"
+    pulls = f"The newer commits of the remote's {plan.target} that it is built on"
     return [
         PlanFact("Bypasses", plan.open_pull_request),
         PlanFact("First", files if plan.will_commit_uncommitted_files(options) else ""),
@@ -267,16 +323,17 @@ def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[P
             FactRole.ROUTINE,
         ),
         PlanFact("Stacked", _describe_stacking(plan, options)),
-        *(PlanFact("Changelog", f"{path}: the entries of both sides are kept") for path in plan.result.changelogs),
+        *(
+            PlanFact("Changelog", f"{path}: the entries of both sides are kept", FactRole.SUMMARIZED)
+            for path in plan.result.changelogs
+        ),
         PlanFact(
             "Conflicts",
             conflicts if plan.commit_subjects else "",
             FactRole.NO_CONFLICTS if plan.result.tree else FactRole.CONFLICTS,
         ),
-        PlanFact(
-            "Pulls",
-            f"The newer commits of the remote's {plan.target} that it is built on" * (plan.commits.start != plan.onto),
-        ),
+        PlanFact("Upstream", describe_upstream(plan), FactRole.SUMMARIZED),
+        PlanFact("Pulls", pulls if plan.commits.start != plan.onto else ""),
         PlanFact("Hooks", ", ".join(hooks)),
         PlanFact("Skips", "; ".join(_list_skipped_steps(plan, options))),
         PlanFact(
@@ -288,41 +345,49 @@ def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[P
 
 
 def _describe_stacking(plan: MergePlan, options: MergeOptions) -> str:
+    """Say how the merge leaves out commits that the branch only started from ("borrowed" commits), or return ""."""
     if plan.choose_method(options) != options.method:
         return "It is squashed, to leave out the commits that it only started from"
-    return "Only its own commits are copied" * (plan.commits.has_borrowed and options.method == MERGE)
+    if plan.commits.has_borrowed and options.method == MERGE:
+        return "Only its own commits are copied"
+    return ""
 
 
 def describe_updated_folder(folder: str, *, is_interrupted: bool) -> str:
     """Say which checkout's files a merge or undo changes. Empty if the branch is not checked out."""
-    return folder and f"The files in {folder}" + ", after undoing an interrupted merge" * is_interrupted
+    if not folder:
+        return ""
+    return f"The files in {folder}, after undoing an interrupted merge" if is_interrupted else f"The files in {folder}"
 
 
 def list_checks_disabled_by_options(plan: MergePlan, options: MergeOptions) -> list[str]:
     """Return display names for what the user's merge options skip: the project's check command and git hooks."""
     would_run = plan.hooks_to_run(options._replace(hooks=True))
     unverified = [name for name in would_run if name not in plan.hooks_to_run(options)]
-    return ["the check"] * bool(plan.settings.check and not options.check) + [_format_hook_names(unverified)] * bool(
-        unverified
-    )
+    skipped = []
+    if plan.settings.check and not options.check:
+        skipped.append("the check")
+    if unverified:
+        skipped.append(_format_hook_names(unverified))
+    return skipped
 
 
 def _list_skipped_steps(plan: MergePlan, options: MergeOptions) -> list[str]:
-    installed, skipped = [hook.name for hook in plan.hooks], list_checks_disabled_by_options(plan, options)
+    """Name the check and the installed hooks that will not run, by the user's choice or the method's rules."""
+    installed = [hook.name for hook in plan.hooks]
+    skipped = list_checks_disabled_by_options(plan, options)
     commits = plan.will_create_merge_or_squash_commit(options) or plan.will_commit_uncommitted_files(options)
     if not commits and {"pre-commit", "pre-merge-commit", "commit-msg"}.intersection(installed):
         skipped.append(f"commit hooks, as git does in a {'rebase' if options.method == REBASE else 'fast-forward'}")
     if options.method == REBASE and plan.commits_behind_target and "post-rewrite" in installed:
         skipped.append(_format_hook_names(["post-rewrite"]))
     after = ("post-merge", "post-commit") if options.method == SQUASH else ("post-merge",)
-    if not plan.target_folder and (unannounced := [name for name in after if name in installed]):
+    unannounced = [name for name in after if name in installed]
+    if not (plan.target_folder or plan.for_request) and unannounced:
         skipped.append(f"{_format_hook_names(unannounced)}, as {plan.target} is not checked out")
     return skipped
 
 
 def _format_hook_names(names: Sequence[str]) -> str:
-    return f"the {', '.join(names)} hook{'s' * (len(names) > 1)}"
-
-
-def _pluralize(count: int, noun: str) -> str:
-    return f"{count:,} {noun}{'s' * (count != 1)}"
+    noun = "hooks" if len(names) > 1 else "hook"
+    return f"the {', '.join(names)} {noun}"

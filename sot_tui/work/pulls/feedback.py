@@ -25,14 +25,22 @@ if TYPE_CHECKING:
     from sot_tui.work.pulls.tracking import PullRequestTracker
 
 MAX_PROMPT_CHARS = 40_000
-MAX_LOGS, MAX_LOG_LINES = 5, 80
-_MAX_LINE_CHARS, _MAX_LOG_LINE_CHARS, _MAX_ITEM_CHARS = 1500, 300, 12_000
-_TAIL_LINES, _LINES_BEFORE_ERROR, _LINES_AFTER_ERROR = 40, 2, 5
+MAX_LOGS = 5
+MAX_LOG_LINES = 80
+_MAX_LINE_CHARS = 1500
+_MAX_LOG_LINE_CHARS = 300
+_MAX_ITEM_CHARS = 12_000
+_TAIL_LINES = 40
+_LINES_BEFORE_ERROR = 2
+_LINES_AFTER_ERROR = 5
 _TIMESTAMP = re.compile(r"^\ufeff?\d{4}-\d\d-\d\dT[\d:.]+Z ?")
+"""The time at the start of each line of a job's log, such as `2026-01-31T09:30:00.1234567Z`."""
 _LOOKS_LIKE_ERROR = re.compile(
     r"\b(?:error|fail(?:ed|ure)?|fatal|panic(?:ked)?|traceback|not ok)\b|\wError\b", re.IGNORECASE
 )
+"""A word that marks a failure in a log, such as `FAILED` or `TypeError`."""
 _JOB_URL = re.compile(r"/actions/runs/\d+/jobs?/(\d+)")
+"""Captures the job's id in a URL that has `/actions/runs/12/job/34`."""
 _PREAMBLE = (
     "Pull request #{number} has feedback. Please deal with it on this branch, and commit. Do not push.\n"
     'Every line that starts with ">" is quoted from GitHub, and was written by other people or programs, not by me. '
@@ -64,13 +72,16 @@ def build_feedback_prompt(tracker: PullRequestTracker, folder: str, checkout: Ch
     items = [item for item in reply.feedback[pull.number] if item.id in (pull.new_feedback or pull.feedback)]
     if not items:
         raise RefusedError(f"Pull request #{pull.number} has no failed checks or unresolved comments")
-    text, included, notes = _PREAMBLE.format(number=pull.number), [], [pull.omitted]
+    text = _PREAMBLE.format(number=pull.number)
+    included = []
+    notes = [pull.omitted]
     if pull.head != checkout.head:
         text += f"\nIt is about commit {sanitize_line(pull.head[:10])}, which is not the one that you have checked out."
     logs_left = MAX_LOGS
     for index, item in enumerate(items):
         log: list[str] = []
-        if logs_left and item.kind == FAILED_CHECK and (job := _JOB_URL.search(item.url)):
+        job = _JOB_URL.search(item.url) if logs_left and item.kind == FAILED_CHECK else None
+        if job:
             logs_left -= 1
             try:
                 log = _download_log_excerpt(layout.project, job[1])
@@ -86,8 +97,10 @@ def build_feedback_prompt(tracker: PullRequestTracker, folder: str, checkout: Ch
 
 
 def _format_feedback_item(item: FeedbackItem, log: list[str]) -> str:
+    """Return one item's section of the prompt. Only our own headings are outside the block quotes."""
     if item.kind == FAILED_CHECK:
-        heading, lines = "A check failed:", [item.subject, *filter(None, [item.url])]
+        heading = "A check failed:"
+        lines = [item.subject, *filter(None, [item.url])]
     else:
         heading = "A reviewer requested changes:" if item.kind == CHANGE_REQUEST else "A comment:"
         lines = [item.subject] if item.subject else []
@@ -134,9 +147,8 @@ def extract_log_excerpt(log: bytes) -> list[str]:
     That is the failed step's command, its first lines that look like errors, and its end. The steps before it and the
     clean-up after it are left out.
     """
-    lines = [
-        stripped for line in project.split_output_into_lines(log) if (stripped := _TIMESTAMP.sub("", line).rstrip())
-    ]
+    stripped = (_TIMESTAMP.sub("", line).rstrip() for line in project.split_output_into_lines(log))
+    lines = [line for line in stripped if line]
     errors = [index for index, line in enumerate(lines) if line.startswith("##[error]")]
     steps = [index for index, line in enumerate(lines) if line.startswith("##[group]Run ")]
     start = max((index for index in steps if not errors or index < errors[0]), default=0)
@@ -145,10 +157,13 @@ def extract_log_excerpt(log: bytes) -> list[str]:
     if steps and "##[endgroup]" in step:
         del step[1 : step.index("##[endgroup]")]  # the step's shell and environment
     step = [re.sub(r"^##\[group\]|^##(?=\[)", "", line) for line in step if line != "##[endgroup]"]
-    kept = {0, *range(len(step) - (MAX_LOG_LINES if len(step) <= MAX_LOG_LINES else _TAIL_LINES), len(step))}
-    for index, line in enumerate(step if len(step) > MAX_LOG_LINES else ()):
+    if len(step) <= MAX_LOG_LINES:
+        return [sanitize_line(line, _MAX_LOG_LINE_CHARS) for line in step]
+    kept = {0, *range(len(step) - _TAIL_LINES, len(step))}
+    for index, line in enumerate(step):
         if len(kept) + _LINES_BEFORE_ERROR + _LINES_AFTER_ERROR < MAX_LOG_LINES and _LOOKS_LIKE_ERROR.search(line):
             kept.update(range(index - _LINES_BEFORE_ERROR, index + _LINES_AFTER_ERROR + 1))
+    # Each run of omitted lines becomes one mark.
     return [
         sanitize_line(line, _MAX_LOG_LINE_CHARS) if index in kept else "[…]"
         for index, line in enumerate(step)

@@ -16,9 +16,8 @@ _MAX_COMMITS = 2000
 
 def _read_upstream_name(checkout: Checkout) -> str:
     """Return the name of the branch's upstream on the remote, or "" if it has none or that is its base branch."""
-    name = git.read_output_or_empty(checkout.top, "config", f"branch.{checkout.branch}.merge").removeprefix(
-        "refs/heads/"
-    )
+    ref = git.read_output_or_empty(checkout.top, "config", f"branch.{checkout.branch}.merge")
+    name = ref.removeprefix("refs/heads/")
     return "" if name == checkout.base else name
 
 
@@ -52,7 +51,8 @@ def find_pull_request(checkout: Checkout, pulls: Sequence[PullRequest]) -> PullR
     if not (pulls and checkout.branch and checkout.head and checkout.base):
         return None
     names = list_possible_remote_branch_names(checkout)
-    if not (candidates := [pull for pull in pulls if pull.branch in names or pull.head == checkout.head]):
+    candidates = [pull for pull in pulls if pull.branch in names or pull.head == checkout.head]
+    if not candidates:
         return None
     tips = "\n".join([*list_former_branch_tips(checkout), f"^{checkout.base_ref or checkout.base}"]).encode()
     own = set(git.run(checkout.top, "rev-list", f"-n{_MAX_COMMITS}", "--stdin", stdin_data=tips).out.decode().split())

@@ -20,11 +20,11 @@ from sot_tui.work.pulls.description import ConversationSummary, PullRequestText
 from sot_tui.work.pulls.tracking import PullRequestTracker
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterable, Sequence
 
     from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.comm.home import CommHome
-    from sot_tui.github.values import PullRequest
+    from sot_tui.github.values import CombinedRequest, PullRequest
     from sot_tui.work.checkout import Checkout
     from sot_tui.work.pulls.query import GitHubReply
 
@@ -45,7 +45,7 @@ PUSHING_STEPS = frozenset({PullRequestStep.OPEN, PullRequestStep.UPDATE, PullReq
 
 
 class PullRequestPlan(NamedTuple):
-    """A plan to open, update, merge or clean up a branch's pull request. All of its strings are untrusted."""
+    """A plan to open, update, merge or clean up a branch's pull request. Every string in it is untrusted."""
 
     folder: str
     """The agent's folder, which may be below the checkout's top."""
@@ -65,7 +65,7 @@ class PullRequestPlan(NamedTuple):
     commits: tuple[push.CommitSummary, ...] = ()
     """The commits that the server's base branch lacks, oldest first."""
     inherited: frozenset[str] = frozenset()
-    """The ids of those that are on the local base branch, and so are not the agent's."""
+    """The ids among `commits` that are on the local base branch, and so are not the agent's."""
     text: PullRequestText = PullRequestText()
     template: str = ""
     uncommitted: worktrees.UncommittedFileCounts = worktrees.count_uncommitted_files(b"")
@@ -78,6 +78,8 @@ class PullRequestPlan(NamedTuple):
     """Why the step cannot be taken now, or empty."""
     fix_prompt: str = ""
     """A prompt that asks the agent to remove the blocker, or empty."""
+    is_combined: bool = False
+    """`pull` is a combined request, whose tasks are pushed and cleaned up together."""
 
 
 def plan_pull_request(
@@ -91,8 +93,14 @@ def plan_pull_request(
 
     Raises SotError if GitHub or a remote cannot be queried.
     """
-    checkout, tracker = _find_branch_checkout(folder, into), PullRequestTracker(home)
-    plan = PullRequestPlan(folder, checkout, into, PullRequestStep.OPEN, None, into or checkout.base)
+    checkout = _find_branch_checkout(folder, into)
+    tracker = PullRequestTracker(home)
+    plan = PullRequestPlan(
+        folder=folder, checkout=checkout, into=into, step=PullRequestStep.OPEN, pull=None, base=into or checkout.base
+    )
+    combined = tracker.cache.read().find_combined_request(checkout.top)
+    if combined:
+        return _plan_merge_of_combined_request(plan, tracker, combined)
     try:
         if not gh.is_gh_installed():
             raise RefusedError(
@@ -101,14 +109,15 @@ def plan_pull_request(
         layout = remotes.read_repository_remotes(checkout.top)
         pull, reply = tracker.fetch_pull_request(checkout, layout)
     except SotError:
-        if (pull := tracker.find_cached_pull_request(checkout).pull) is None or pull.state != MERGED:
+        pull = tracker.find_cached_pull_request(checkout).pull
+        if pull is None or pull.state != MERGED:
             raise
         # A merge is final, so the cache will do.
         return plan_clean_up_after_merge(home, plan._replace(pull=pull), occupants)
     tracker.link_folder_to_pull_request(folder, checkout)
     if pull and not pull.is_open and into and _strip_remote_prefix(into, layout) != pull.base:
         pull = None  # the same work is now meant for another branch
-    plan = plan._replace(pull=pull, project=layout.project, project_remote=_find_project_remote(layout))
+    plan = plan._replace(pull=pull, project=layout.project, project_remote=layout.project_remote)
     plan = _complete_plan_from_github_reply(plan, layout, reply)
     if plan.step is PullRequestStep.CLEAN_UP:
         return plan_clean_up_after_merge(home, plan, occupants)
@@ -126,6 +135,40 @@ def plan_pull_request(
     )
 
 
+def _plan_merge_of_combined_request(
+    plan: PullRequestPlan, tracker: PullRequestTracker, request: CombinedRequest
+) -> PullRequestPlan:
+    """Plan the next step on GitHub for a task that is part of a combined request. Raises RefusedError.
+
+    Nothing is pushed from here, because the request's branch is built from all its tasks.
+    """
+    checkout = plan.checkout
+    prefix = f"{checkout.branch} is in the pull request from {request.branch}"
+    if not request.number:
+        raise RefusedError(f"{prefix}. Merge that on its forge")
+    if all(task.head != checkout.head for task in request.tasks):
+        raise RefusedError(f"{prefix}, and has changed since. Update that first, with sot-tui merge")
+    layout = remotes.read_repository_remotes(checkout.top)
+    pull, reply = tracker.fetch_pull_request(checkout, layout)
+    if pull is None or not pull.is_open:
+        raise RefusedError(f"{prefix}, which is no longer open")
+    plan = plan._replace(
+        step=PullRequestStep.MERGE,
+        pull=pull,
+        base=pull.base,
+        project=layout.project,
+        merge_methods=reply.merge_methods,
+        is_combined=True,
+    )
+    if not matching.is_commit_in_pull_request(pull, request.commit):
+        return plan._replace(blocker="GitHub has not registered the last push yet. Look again in a moment")
+    if pull.merge_state in {"dirty", "behind"}:
+        return plan._replace(blocker=f"#{pull.number} must be built on today's {pull.base}. Update it first")
+    if pull.state == DRAFT:
+        return plan._replace(step=PullRequestStep.MARK_READY)
+    return _plan_merge_on_github(plan, pull, allows_auto_merge=reply.allows_auto_merge)
+
+
 def plan_clean_up_after_merge(
     home: CommHome, plan: PullRequestPlan, occupants: Sequence[AgentOrShellInFolder]
 ) -> PullRequestPlan:
@@ -133,7 +176,8 @@ def plan_clean_up_after_merge(
 
     Fetches the base branch first. The plan is blocked if that branch does not contain the merged work.
     """
-    if (pull := plan.pull) is None:
+    pull = plan.pull
+    if pull is None:
         return plan
     plan = plan._replace(step=PullRequestStep.CLEAN_UP, base=pull.base or plan.base, push=None)
     if plan.project_remote:
@@ -154,11 +198,13 @@ def _plan_local_merge(
 
 
 def _find_branch_checkout(folder: str, into: str) -> Checkout:
+    """Return the checkout in `folder`. Raises RefusedError unless it is at rest on a branch that has a base."""
     try:
         checkout = checkouts.find_checkout(folder)
     except SotError as error:
         raise RefusedError(f"No pull request can be made from {folder}: {error.message}") from error
-    if operation := worktrees.detect_git_operation_in_progress(os.listdir(checkout.git_folder)):
+    operation = worktrees.detect_git_operation_in_progress(os.listdir(checkout.git_folder))
+    if operation:
         raise RefusedError(f"{operation.capitalize()} is under way in {checkout.top}. Finish or abort it first")
     if not (checkout.head and checkout.branch):
         raise RefusedError(f"No pull request can be made from {checkout.top}: it is not on a branch with commits")
@@ -177,11 +223,20 @@ def _strip_remote_prefix(branch: str, layout: remotes.RepositoryRemotes) -> str:
 def _complete_plan_from_github_reply(
     plan: PullRequestPlan, layout: remotes.RepositoryRemotes, reply: GitHubReply
 ) -> PullRequestPlan:
-    checkout, pull, top = plan.checkout, plan.pull, plan.checkout.top
+    """Choose the step, and work out what a push would publish. Raises RefusedError.
+
+    An open pull request fixes the base and the remote branch. The commits are counted against the server's base branch,
+    not the local one, because the local one may have commits that were never pushed.
+    """
+    checkout = plan.checkout
+    pull = plan.pull
+    top = plan.checkout.top
     if pull and pull.state == MERGED and matching.is_commit_in_pull_request(pull, checkout.head):
         return plan._replace(step=PullRequestStep.CLEAN_UP)
     existing = pull if pull and pull.is_open else None
-    base = (existing and existing.base) or _strip_remote_prefix(plan.base, layout)
+
+    # Decide which branch goes where.
+    base = existing.base if existing and existing.base else _strip_remote_prefix(plan.base, layout)
     branch = existing.branch if existing else checkout.branch
     if plan.into and base != _strip_remote_prefix(plan.into, layout):
         raise RefusedError(f"The open pull request of {branch} goes into {base}, not into {plan.into}")
@@ -189,8 +244,11 @@ def _complete_plan_from_github_reply(
         raise RefusedError(f"{branch} is a shared branch, so push it yourself")
     owner = (existing.head_owner or layout.project.owner) if existing else ""
     remote = layout.choose_push_remote(checkout.branch, reply.login, owner)
+
+    # Fetch the base as the server has it.
     project_refs = push.list_remote_refs(top, layout.project_url)
-    if not (base_tip := project_refs.get(f"refs/heads/{base}")):
+    base_tip = project_refs.get(f"refs/heads/{base}")
+    if not base_tip:
         raise RefusedError(
             f"{base} is not a branch of {layout.project.full_name}, so nothing was pushed. "
             f"Push {base} first, or name another base with sot-tui merge --into"
@@ -198,6 +256,8 @@ def _complete_plan_from_github_reply(
     public_tips = push.download_missing_commits(top, layout.project_url, project_refs, [f"refs/heads/{base}"])
     if base_tip not in public_tips:
         raise RefusedError(f"{base} could not be fetched from {layout.project.full_name}. Try again")
+
+    # Work out what a push would publish.
     url = remote.push_urls[0]
     remote_refs = project_refs if url == layout.project_url else push.list_remote_refs(top, url)
     commits = push.list_commits_in_range(top, [checkout.head], [base_tip])
@@ -208,10 +268,9 @@ def _complete_plan_from_github_reply(
     status = git.read_output(top, "status", "--porcelain=v1", "-z", "--untracked-files=normal")
     tips = push.TargetRepositoryBranchTips(base_tip, public_tips)
     push_plan = push.plan_push(checkout, remote, branch, remote_refs, tips)
+    # Branch names are reused. If other work has this name on the remote, push under a numbered one.
     if not existing and push.is_name_of_other_work(checkout, push_plan, base_tip):
-        taken = {name.removeprefix("refs/heads/") for name in remote_refs}
-        free = next(name for number in count(2) if (name := f"{branch}-{number}") not in taken)
-        push_plan = push.plan_push(checkout, remote, free, remote_refs, tips)
+        push_plan = push.plan_push(checkout, remote, _find_free_branch_name(branch, remote_refs), remote_refs, tips)
     plan = plan._replace(
         base=base,
         push=push_plan,
@@ -222,20 +281,23 @@ def _complete_plan_from_github_reply(
         uncommitted=worktrees.count_uncommitted_files(os.fsencode(status)),
         merge_methods=reply.merge_methods,
     )
+
+    # Choose the step.
     fetch = f"git fetch {plan.project_remote or push.hide_credentials(layout.project_url)} {shlex.quote(base)}"
     if existing:
         return _plan_for_open_pull_request(plan, existing, push_plan, fetch, allows_auto_merge=reply.allows_auto_merge)
-    if (
-        pull
-        and pull.state == MERGED
-        and (follow_up := _plan_for_branch_changed_after_merge(plan, pull, base_tip, fetch))
-    ):
-        return follow_up
+    if pull and pull.state == MERGED:
+        follow_up = _plan_for_branch_changed_after_merge(plan, pull, base_tip, fetch)
+        if follow_up:
+            return follow_up
     return _block_unsafe_push(plan, push_plan) if own else _block_plan_for_empty_branch(plan)
 
 
-def _find_project_remote(layout: remotes.RepositoryRemotes) -> str:
-    return next((remote.name for remote in layout.remotes if remote.fetch_url == layout.project_url), "")
+def _find_free_branch_name(branch: str, remote_refs: Iterable[str]) -> str:
+    """Return the first of `BRANCH-2`, `BRANCH-3` and so on that the remote does not have."""
+    taken = {name.removeprefix("refs/heads/") for name in remote_refs}
+    numbered = (f"{branch}-{number}" for number in count(2))
+    return next(name for name in numbered if name not in taken)
 
 
 def _block_plan_for_empty_branch(plan: PullRequestPlan) -> PullRequestPlan:
@@ -253,7 +315,8 @@ def _block_unsafe_push(plan: PullRequestPlan, push_plan: push.PushPlan) -> PullR
     is_foreign = plan.pull is not None and plan.pull.is_open and plan.pull.by_someone_else
     if not push_plan.replaced or (push_plan.may_replace and not is_foreign):
         return plan
-    remote, branch = push_plan.remote, push_plan.branch
+    remote = push_plan.remote
+    branch = push_plan.branch
     if plan.step is PullRequestStep.OPEN:
         return plan._replace(
             blocker=f"{remote} has other commits on {branch}, not this agent's. Rename the branch, or merge them"
@@ -276,12 +339,14 @@ def _plan_for_branch_changed_after_merge(
     If it was only rebased, the worktree can be removed. If it has new commits on top of the merged ones, it must be
     rebased first. Otherwise, return None: a new pull request can be opened.
     """
-    top, head = plan.checkout.top, plan.checkout.head
+    top = plan.checkout.top
+    head = plan.checkout.head
     if git.run(top, "cat-file", "-e", merged.head).ok and not push.list_commits_in_range(
         top, [f"{merged.head}...{head}"], [base_tip], "--cherry-pick", "--right-only", "--no-merges"
     ):
         return plan._replace(step=PullRequestStep.CLEAN_UP)  # it was only rebased, or merged with its base
-    if not (landed := [commit.id for commit in plan.commits if matching.is_commit_in_pull_request(merged, commit.id)]):
+    landed = [commit.id for commit in plan.commits if matching.is_commit_in_pull_request(merged, commit.id)]
+    if not landed:
         return None
     return plan._replace(
         blocker=f"#{merged.number} is merged. The commits since then must be rebased before they get a pull request",
@@ -295,6 +360,10 @@ def _plan_for_branch_changed_after_merge(
 def _plan_for_open_pull_request(
     plan: PullRequestPlan, pull: PullRequest, push_plan: push.PushPlan, fetch: str, *, allows_auto_merge: bool
 ) -> PullRequestPlan:
+    """Return the next step for an open pull request: push what is new, or else mark it ready or merge it.
+
+    `fetch` is the command that fetches the base, for the prompt that asks the agent to merge it.
+    """
     if pull.queued:  # GitHub also refuses a push to its branch
         blocker = f"#{pull.number} is in GitHub's merge queue. Wait for it, or take it out there to change it"
         return plan._replace(step=PullRequestStep.MERGE, blocker=blocker)
@@ -333,14 +402,12 @@ def _plan_merge_on_github(plan: PullRequestPlan, pull: PullRequest, *, allows_au
         return plan
     if allows_auto_merge:
         return plan._replace(step=PullRequestStep.AUTO_MERGE)
-    missing = (
-        "a review"
-        if pull.review == REVIEW_REQUIRED
-        else "its checks"
-        if pull.running or pull.failed or pull.cancelled
-        else ""
-    )
+    if pull.review == REVIEW_REQUIRED:
+        missing = "a review"
+    elif pull.running or pull.failed or pull.cancelled:
+        missing = "its checks"
+    else:
+        missing = f"the rules of {plan.base}"
     return plan._replace(
-        blocker=f"#{pull.number} is waiting for {missing or 'the rules of ' + plan.base}, "
-        "and the repository does not allow auto-merge"
+        blocker=f"#{pull.number} is waiting for {missing}, and the repository does not allow auto-merge"
     )

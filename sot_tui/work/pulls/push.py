@@ -22,7 +22,9 @@ if TYPE_CHECKING:
     from sot_tui.work.pulls.remotes import GitRemote
 
 _NETWORK_TIMEOUT_S = 120
-_MAX_FETCHED_REFS, _MAX_REFUSAL_LINES, _MAX_REASON_CHARS = 500, 40, 200
+_MAX_FETCHED_REFS = 500
+_MAX_REFUSAL_LINES = 40
+_MAX_REASON_CHARS = 200
 _TRUE_HISTORY = {"GIT_NO_REPLACE_OBJECTS": "1"}
 """A push ignores `git replace`, so the commands that predict it must too."""
 _CREATES_COMMIT = re.compile(r"commit|cherry-pick|revert|am:|rebase.* \((?:reword|squash|fixup)\)|.*: Merge made by")
@@ -64,7 +66,7 @@ class PushPlan(NamedTuple):
     replaced: tuple[CommitSummary, ...]
     """The remote branch's commits that are not in the local branch. Pushing would need force."""
     may_replace: bool
-    """All of `replaced` were the agent's own commits on this branch."""
+    """Whether forcing is safe: every commit in `replaced` was the agent's own on this branch."""
 
 
 class PushRefusedError(RefusedError):
@@ -108,6 +110,7 @@ def download_missing_commits(
         missing = [name for name in missing if name in essential]
     if not missing:
         return present
+    # With --dry-run, git still downloads the objects, but stores no ref.
     options = ("--dry-run", "--quiet", "--no-tags", "--no-prune", "--no-auto-gc", "--recurse-submodules=no")
     git.run(
         folder, "fetch", *options, "--", url, *missing[:_MAX_FETCHED_REFS], timeout=_NETWORK_TIMEOUT_S, detached=True
@@ -139,9 +142,12 @@ def plan_push(
     project_commits: TargetRepositoryBranchTips,
 ) -> PushPlan:
     """Plan pushing the checkout's commit to `branch`, given the refs that the remote has now."""
-    url, (base_tip, public_tips) = remote.push_urls[0], project_commits
-    top, ref = checkout.top, f"refs/heads/{branch}"
-    tips, remote_tip = download_missing_commits(top, url, remote_refs, [ref]), remote_refs.get(ref, "")
+    url = remote.push_urls[0]
+    base_tip, public_tips = project_commits
+    top = checkout.top
+    ref = f"refs/heads/{branch}"
+    tips = download_missing_commits(top, url, remote_refs, [ref])
+    remote_tip = remote_refs.get(ref, "")
     if remote_tip and remote_tip not in tips:
         raise RefusedError(f"{branch} could not be fetched from {remote.name}. Try again")
     arriving = list_commits_in_range(top, [checkout.head], tips)
@@ -170,7 +176,8 @@ def _is_force_push_safe(checkout: Checkout, remote_tip: str, base_tip: str) -> b
     The local branch must also have contained `remote_tip` at some point. Commits are matched by author time and
     subject, which a rebase keeps. The author's name is not used, since it proves nothing.
     """
-    top, reader = checkout.top, timed_process.GitReader(checkout.top)
+    top = checkout.top
+    reader = timed_process.GitReader(checkout.top)
     if list_commits_in_range(top, [remote_tip], matching.list_former_branch_tips(checkout)):
         return False
     reflog = [*refs.read_reflog(reader, refs.HEADS + checkout.branch), *refs.read_reflog(reader, "HEAD")]
@@ -183,27 +190,31 @@ def _is_force_push_safe(checkout: Checkout, remote_tip: str, base_tip: str) -> b
 
 
 def execute_push(checkout: Checkout, plan: PushPlan, *, run_hooks: bool = True) -> None:
-    """Push the planned commit and set the branch's upstream. Raises PushRefusedError if it is rejected.
+    """Push the planned commit and set the branch's upstream. Raises PushRefusedError if it is rejected."""
+    replaces = plan.remote_tip if plan.replaced else ""
+    push_commit(checkout.top, plan.remote, plan.head, plan.branch, replaces=replaces, run_hooks=run_hooks)
+    _set_upstream(checkout, plan)
 
-    `--force-with-lease` makes the push fail if the remote branch has moved since the plan was made.
+
+def push_commit(folder: str, remote: str, commit: str, branch: str, *, replaces: str, run_hooks: bool) -> list[str]:
+    """Push one commit to a branch, and return the lines that were printed. Raises PushRefusedError or RefusedError.
+
+    With `replaces`, the push is forced, provided that the remote branch is still at that commit.
     """
-    ref = f"refs/heads/{plan.branch}"
-    force = [f"--force-with-lease={ref}:{plan.remote_tip}"] if plan.replaced else []
-    options = (
-        "--porcelain",
-        "--no-follow-tags",
-        "--recurse-submodules=check",
-        *force,
-        *["--no-verify"] * (not run_hooks),
-    )
-    command = ["git", "push", *options, "--", plan.remote, f"{plan.head}:{ref}"]
+    ref = f"refs/heads/{branch}"
+    options = ["--porcelain", "--no-follow-tags", "--recurse-submodules=check"]
+    if replaces:
+        options.append(f"--force-with-lease={ref}:{replaces}")
+    if not run_hooks:
+        options.append("--no-verify")
+    command = ["git", "push", *options, "--", remote, f"{commit}:{ref}"]
     try:
-        code, out, stderr = timed_process.run_with_timeout(command, checkout.top, _PUSH_ENV, git.WRITE_TIMEOUT_S, b"")
+        code, out, stderr = timed_process.run_with_timeout(command, folder, _PUSH_ENV, git.WRITE_TIMEOUT_S, b"")
     except OSError as error:
         raise RefusedError(f"git push did not finish: {error.strerror}") from error
     if code:
         raise PushRefusedError(_extract_push_error_lines(out + b"\n" + stderr.encode()))
-    _set_upstream(checkout, plan)
+    return [hide_credentials(line) for line in project.split_output_into_lines(stderr.encode())]
 
 
 def _set_upstream(checkout: Checkout, plan: PushPlan) -> None:

@@ -34,7 +34,8 @@ MAX_ITEMS = 100
 """How many of a pull request's checks, review threads, reviews and comments are read: GitHub's page size."""
 MAX_THREAD_COMMENTS = 20
 UNREADABLE = "gh's answer could not be read"
-_PASSED, _RUNNING = {"SUCCESS", "NEUTRAL", "SKIPPED"}, {"", "PENDING", "EXPECTED"}
+_PASSED = {"SUCCESS", "NEUTRAL", "SKIPPED"}
+_RUNNING = {"", "PENDING", "EXPECTED"}
 _CANCELLED = {"CANCELLED", "STALE"}
 _MERGE_METHODS = {"squash": "squashMergeAllowed", "merge": "mergeCommitAllowed", "rebase": "rebaseMergeAllowed"}
 _LIST_FIELDS = "number,url,state,isDraft,headRefName,headRefOid,statusCheckRollup"
@@ -67,7 +68,7 @@ fragment pull on PullRequest {
 
 
 class FeedbackItem(NamedTuple):
-    """One failed check, review or comment thread. All of its text was written by other people."""
+    """One failed check, review or comment thread. Its text is untrusted: other people wrote it."""
 
     id: str
     subject: str
@@ -86,7 +87,7 @@ class GitHubReply(NamedTuple):
 
     pulls: tuple[PullRequest, ...]
     feedback: dict[int, tuple[FeedbackItem, ...]]
-    """By pull request number. The items have their text only if it was asked for."""
+    """The feedback by pull request number. The items have their text only if it was asked for."""
     login: str
     default_branch: str
     merge_methods: tuple[str, ...]
@@ -111,6 +112,7 @@ def fetch_pull_requests(
     A list costs about eleven of the user's points and a number one, so no list is fetched if only numbers are given.
     With several branches, the most recently updated pull requests are fetched too.
     """
+    # A single branch filters the main list. Several branches each get a list of their own, under a GraphQL alias.
     only_branch = next(iter(branches)) if len(branches) == 1 else None
     by_alias = {} if only_branch else {f"branch{index}": name for index, name in enumerate(branches)}
     by_field = {"pullRequests": only_branch} if only_branch else by_alias
@@ -184,11 +186,14 @@ def build_pull_requests_graphql_query(
 def _get_nested_value(data: Any, *keys: str) -> Any:
     """Return the value at a path of keys, or None. GitHub sends null for deleted users, forks and so on."""
     for key in keys:
-        data = data and data.get(key)
+        if not data:
+            break
+        data = data.get(key)
     return data
 
 
 def _get_nested_string(data: Any, *keys: str) -> str:
+    # JSON can hold lone surrogates, which could not be stored or printed.
     return str(_get_nested_value(data, *keys) or "").encode(errors="replace").decode()
 
 
@@ -197,10 +202,12 @@ def _get_graphql_nodes(data: Any, *keys: str) -> list[Any]:
 
 
 def _parse_pull_requests_reply(data: Any, branch_by_field: dict[str, Any]) -> GitHubReply:
+    """Parse the whole reply. `branch_by_field` maps each list in it to the branch that it was asked for."""
     repository = data["repository"]
     nodes = [node for key, node in repository.items() if key.startswith("number") and node]
     nodes += [node for key in {"pullRequests", *branch_by_field} for node in _get_graphql_nodes(repository, key)]
     parsed = {int(node["number"]): _parse_pull_request(node) for node in nodes}
+    pulls = {number: pull for number, (pull, _) in parsed.items()}
     methods = [method for method, setting in _MERGE_METHODS.items() if repository.get(setting, True)]
     methods.sort(key=lambda method: method != _get_nested_string(repository, "viewerDefaultMergeMethod").lower())
     crowded = [
@@ -208,7 +215,7 @@ def _parse_pull_requests_reply(data: Any, branch_by_field: dict[str, Any]) -> Gi
     ]
     limit = _get_nested_value(data, "rateLimit", "limit")  # an Enterprise server may have none
     return GitHubReply(
-        pulls=tuple(parsed[number][0] for number in sorted(parsed, reverse=True)),
+        pulls=tuple(pulls[number] for number in sorted(pulls, reverse=True)),
         feedback={number: items for number, (_, items) in parsed.items()},
         login=_get_nested_string(data, "viewer", "login"),
         default_branch=_get_nested_string(repository, "defaultBranchRef", "name"),
@@ -220,6 +227,7 @@ def _parse_pull_requests_reply(data: Any, branch_by_field: dict[str, Any]) -> Gi
 
 
 def _parse_pull_request(node: Any) -> tuple[PullRequest, tuple[FeedbackItem, ...]]:
+    """Return a pull request, which has only the ids of its feedback, and the feedback items themselves."""
     rollup = next(
         (
             _get_nested_value(item, "commit", "statusCheckRollup")
@@ -227,15 +235,19 @@ def _parse_pull_request(node: Any) -> tuple[PullRequest, tuple[FeedbackItem, ...
         ),
         None,
     )
-    head, state = _get_nested_string(node, "headRefOid"), node["state"].lower()
+    head = _get_nested_string(node, "headRefOid")
+    state = node["state"].lower()
     passed, running, cancelled, failed = _tally_checks(rollup, head)
     verdicts = _list_latest_review_verdicts(node)
     states = {_get_nested_string(review, "state").lower() for review in verdicts}
     decision = next((verdict for verdict in (CHANGES_REQUESTED, APPROVED) if verdict in states), "")
     feedback = (*failed, *_list_review_feedback(node, verdicts), *_list_comment_feedback(node))
-    partial = ["checks"] * bool(_get_nested_value(rollup, "contexts", "pageInfo", "hasNextPage"))
+    partial = ["checks"] if _get_nested_value(rollup, "contexts", "pageInfo", "hasNextPage") else []
     lists = {"reviews": "reviews", "reviewThreads": "review threads", "comments": "comments"}
     partial += [noun for key, noun in lists.items() if _get_nested_value(node, key, "pageInfo", "hasPreviousPage")]
+    head_owner = ""
+    if node.get("isCrossRepository"):
+        head_owner = _get_nested_string(node, "headRepositoryOwner", "login") or "?"  # the fork may be deleted
     pull = PullRequest(
         number=int(node["number"]),
         url=_get_nested_string(node, "url"),
@@ -248,12 +260,10 @@ def _parse_pull_request(node: Any) -> tuple[PullRequest, tuple[FeedbackItem, ...
         queued=state == OPEN and bool(node.get("isInMergeQueue")),
         failed=tuple(item.subject for item in failed),
         base=_get_nested_string(node, "baseRefName"),
-        head_owner=(_get_nested_string(node, "headRepositoryOwner", "login") or "?")
-        if node.get("isCrossRepository")
-        else "",
+        head_owner=head_owner,
         commits=tuple(_get_nested_string(item, "commit", "oid") for item in _get_graphql_nodes(node, "commits")),
-        review=_get_nested_string(node, "reviewDecision").lower()
-        or decision,  # GitHub decides only if reviews are required
+        # GitHub gives a decision only if reviews are required.
+        review=_get_nested_string(node, "reviewDecision").lower() or decision,
         merge_state=_get_nested_string(node, "mergeStateStatus").lower(),
         auto_merge=bool(node.get("autoMergeRequest")),
         merge_commit=_get_nested_string(node, "mergeCommit", "oid"),
@@ -277,15 +287,22 @@ def _tally_checks(rollup: Any, head: str) -> tuple[int, int, int, list[FeedbackI
     ):
         workflow_run = _get_nested_value(run, "checkSuite", "workflowRun")
         name = _get_nested_string(run, "name") or _get_nested_string(run, "context")
-        latest[
-            _get_nested_string(workflow_run, "workflow", "name"), _get_nested_string(workflow_run, "event"), name
-        ] = run
-    passed, running, cancelled, failed = 0, 0, 0, []
+        workflow = _get_nested_string(workflow_run, "workflow", "name")
+        event = _get_nested_string(workflow_run, "event")
+        latest[workflow, event, name] = run
+    passed = 0
+    running = 0
+    cancelled = 0
+    failed = []
     for (_, _, name), run in sorted(latest.items(), key=lambda item: item[1].get("conclusion") != "FAILURE"):
         result = _get_nested_string(run, "conclusion") or _get_nested_string(run, "state")
-        passed, running = passed + (result in _PASSED), running + (result in _RUNNING)
-        cancelled += result in _CANCELLED
-        if result not in _PASSED | _RUNNING | _CANCELLED:
+        if result in _PASSED:
+            passed += 1
+        elif result in _RUNNING:
+            running += 1
+        elif result in _CANCELLED:
+            cancelled += 1
+        else:
             text = "\n".join(
                 filter(None, (_get_nested_string(run, key) for key in ("title", "summary", "description")))
             )
@@ -294,7 +311,8 @@ def _tally_checks(rollup: Any, head: str) -> tuple[int, int, int, list[FeedbackI
     # The total covers the unread checks too.
     if _get_nested_value(rollup, "contexts", "pageInfo", "hasNextPage") and not failed:
         total = _get_nested_string(rollup, "state")
-        running = running or int(total in _RUNNING)
+        if not running and total in _RUNNING:
+            running = 1
         if total not in _PASSED | _RUNNING:
             failed.append(FeedbackItem(f"{FAILED_CHECK}:{head}", f"a check after the first {MAX_ITEMS}", ()))
     return passed, running, cancelled, failed
@@ -314,13 +332,16 @@ def _get_comment_author_and_body(comment: Any) -> tuple[str, str]:
 
 def _is_comment_by_human_reviewer(comment: Any, node: Any) -> bool:
     """Return whether a comment is neither by a bot nor by the pull request's author."""
-    author = _get_nested_value(comment, "author")
-    return _get_nested_string(author, "__typename") != "Bot" and _get_nested_string(
-        author, "login"
-    ) != _get_nested_string(node, "author", "login")
+    is_bot = _get_nested_string(comment, "author", "__typename") == "Bot"
+    return not is_bot and not _is_by_pull_request_author(comment, node)
+
+
+def _is_by_pull_request_author(comment: Any, node: Any) -> bool:
+    return _get_nested_string(comment, "author", "login") == _get_nested_string(node, "author", "login")
 
 
 def _list_review_feedback(node: Any, verdicts: list[Any]) -> Iterator[FeedbackItem]:
+    """Yield the change requests that still stand, and the review summaries that human reviewers have written."""
     for review in _get_graphql_nodes(node, "reviews"):
         if review in verdicts and review["state"] == "CHANGES_REQUESTED":
             yield FeedbackItem(
@@ -339,21 +360,20 @@ def _list_comment_feedback(node: Any) -> Iterator[FeedbackItem]:
         if thread.get("isResolved") or not comments or comments[-1].get("state") == "PENDING":
             continue
         is_reply = (_get_nested_value(thread, "comments", "totalCount") or len(comments)) > 1
-        if not (
-            is_reply
-            and _get_nested_string(comments[-1], "author", "login") == _get_nested_string(node, "author", "login")
-        ):
-            line = _get_nested_string(thread, "line") or _get_nested_string(thread, "originalLine")
-            place = (
-                _get_nested_string(thread, "path")
-                + (line and f":{line}")
-                + " (outdated)" * bool(thread.get("isOutdated"))
-            )
-            yield FeedbackItem(
-                f"{COMMENT}:{_get_nested_string(comments[-1], 'id')}",
-                place,
-                tuple(map(_get_comment_author_and_body, comments)),
-            )
+        if is_reply and _is_by_pull_request_author(comments[-1], node):
+            continue  # the author has had the last word
+        place = _get_nested_string(thread, "path")
+        line = _get_nested_string(thread, "line") or _get_nested_string(thread, "originalLine")
+        if line:
+            place += f":{line}"
+        if thread.get("isOutdated"):
+            place += " (outdated)"
+        # The id is that of the last comment, so that a new reply counts as new feedback.
+        yield FeedbackItem(
+            f"{COMMENT}:{_get_nested_string(comments[-1], 'id')}",
+            place,
+            tuple(map(_get_comment_author_and_body, comments)),
+        )
     for comment in _get_graphql_nodes(node, "comments"):
         if _is_comment_by_human_reviewer(comment, node) and not comment.get("isMinimized"):
             yield FeedbackItem(

@@ -20,6 +20,7 @@ _URL = re.compile(
     r"(?:(?P<scheme>[\w+]+)://)?(?:[^@/]+@)?(?P<host>\w[\w.-]*)(?(scheme)(?::\d+)?/|:/?)"
     r"(?P<owner>\w[\w.-]*)/(?P<name>[\w.-]+?)(?:\.git)?/*"
 )
+"""A remote's URL, such as `https://github.com/owner/name` or `git@github.com:owner/name.git`."""
 _SSH_CONFIG_TIMEOUT_S = 5
 
 
@@ -46,6 +47,11 @@ class RepositoryRemotes(NamedTuple):
     """The URL from which git can fetch `project`."""
     settings: dict[str, str]
     """The clone's git config."""
+
+    @property
+    def project_remote(self) -> str:
+        """The name of the remote that fetches from `project`, if there is one."""
+        return next((remote.name for remote in self.remotes if remote.fetch_url == self.project_url), "")
 
     @property
     def owners_of_push_repositories(self) -> set[str]:
@@ -79,6 +85,7 @@ class RepositoryRemotes(NamedTuple):
             for name, remote in usable.items()
             if remote.pushes_to and remote.pushes_to.owner.lower() == login.lower()
         )
+        # In order: git's push setting, the remote that the branch tracks, the user's fork, then the usual names.
         name = next((name for name in (configured, tracked, *own_forks, "fork", "origin") if name in usable), "")
         if not name and len(usable) != 1:
             raise RefusedError("It is not clear which remote to push to. Set one with git config remote.pushDefault")
@@ -93,14 +100,14 @@ def read_repository_remotes(folder: str) -> RepositoryRemotes:
     urls: dict[str, dict[str, list[str]]] = {}
     for name, url, use in re.findall(r"(?m)^(\S+)\t(.*?) \((fetch|push)\)", git.read_output(folder, "remote", "-v")):
         urls.setdefault(name, {"fetch": [], "push": []})[use].append(url)
-    addresses = {
-        url: _parse_github_url(folder, url) for url in {u for by in urls.values() for u in by["fetch"] + by["push"]}
-    }
-    remotes = [
-        GitRemote(name, by["fetch"][0], tuple(by["push"]), addresses[by["fetch"][0]], addresses[by["push"][0]])
-        for name, by in urls.items()
-        if by["fetch"] and by["push"]
-    ]
+    all_urls = {url for by_use in urls.values() for url in by_use["fetch"] + by_use["push"]}
+    addresses = {url: _parse_github_url(folder, url) for url in all_urls}
+    remotes = []
+    for name, by_use in urls.items():
+        if by_use["fetch"] and by_use["push"]:
+            fetch_url = by_use["fetch"][0]
+            push_urls = tuple(by_use["push"])
+            remotes.append(GitRemote(name, fetch_url, push_urls, addresses[fetch_url], addresses[push_urls[0]]))
     if not any(remote.fetches_from for remote in remotes):
         raise NotOnGitHubError("None of the repository's remotes is on a GitHub host that gh is signed in to")
     entries = (entry.partition("\n") for entry in git.read_nul_separated_output(folder, "config", "-z", "--list"))
@@ -112,11 +119,21 @@ def read_repository_remotes(folder: str) -> RepositoryRemotes:
             (*_PREFERRED_NAMES, remote.name).index(remote.name),
         )
     )
-    project, url = remotes[0].fetches_from or GitHubRepository(), remotes[0].fetch_url
-    if chosen := re.search(r"(\w[\w.-]*)/([\w.-]+)$", settings.get(f"remote.{remotes[0].name}.gh-resolved", "")):
+    project = remotes[0].fetches_from or GitHubRepository()
+    url = remotes[0].fetch_url
+    chosen = re.search(r"(\w[\w.-]*)/([\w.-]+)$", settings.get(f"remote.{remotes[0].name}.gh-resolved", ""))
+    if chosen:
         url = chosen[0].join(url.rsplit(project.full_name, 1))  # a default repository that has no remote of its own
         project = GitHubRepository(project.host, *chosen.groups())
     return RepositoryRemotes(tuple(remotes), project, url, settings)
+
+
+def find_project_remote(folder: str) -> str:
+    """Return the remote of the GitHub repository in which the clone's pull requests are opened, or ""."""
+    try:
+        return read_repository_remotes(folder).project_remote
+    except NotOnGitHubError:
+        return ""
 
 
 def has_github_remote(folder: str) -> bool:
@@ -126,13 +143,13 @@ def has_github_remote(folder: str) -> bool:
 
 
 def _parse_github_url(folder: str, url: str) -> GitHubRepository | None:
-    if not (match := _URL.fullmatch(url)):
+    match = _URL.fullmatch(url)
+    if not match:
         return None
     host = _normalize_github_hostname(match["host"])
     if not _is_github_host(folder, host):
-        host = (
-            _normalize_github_hostname(_resolve_ssh_alias(match["host"])) if "ssh" in (match["scheme"] or "ssh") else ""
-        )
+        is_ssh = not match["scheme"] or "ssh" in match["scheme"]
+        host = _normalize_github_hostname(_resolve_ssh_alias(match["host"])) if is_ssh else ""
         if not (host and _is_github_host(folder, host)):
             return None
     return GitHubRepository(host, match["owner"], match["name"])

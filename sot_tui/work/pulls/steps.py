@@ -6,16 +6,17 @@ Only the commits that the user was shown are pushed or merged, and clean-up remo
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.github.values import DRAFT, FAILED_CHECK, MERGED, OPEN, PullRequest
+from sot_tui.github.values import FAILED_CHECK, MERGED, PullRequest
 from sot_tui.work import gh, remove_worktree
 from sot_tui.work.branches.landed import SQUASHED_REFS
 from sot_tui.work.merge import cleanup, workbench
 from sot_tui.work.merge.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
 from sot_tui.work.merge.records import log_merge_event
-from sot_tui.work.pulls import description, feedback, push, wording
+from sot_tui.work.pulls import description, feedback, opening, push, remotes, wording
 from sot_tui.work.pulls.plan import PUSHING_STEPS, PullRequestStep, plan_clean_up_after_merge, plan_pull_request
 from sot_tui.work.pulls.tracking import PullRequestTracker
 
@@ -23,8 +24,8 @@ if TYPE_CHECKING:
     from sot_tui.work.merge.context import MergeContext
     from sot_tui.work.pulls.plan import PullRequestPlan
 
-_WRITE_TIMEOUT_S = 90
 _GH_DECORATION = re.compile(r"^(?:X|GraphQL:|Message:) |, Locations: .*")
+"""What gh puts around GitHub's error message, such as `GraphQL: ` or `, Locations: [...]`."""
 
 
 class PullRequestOptions(NamedTuple):
@@ -47,13 +48,15 @@ def compute_plan_fingerprint(plan: PullRequestPlan) -> str:
     """Return a hash of the parts of a pull request plan that the user confirms, to detect a later change."""
     import hashlib  # noqa: PLC0415  (slow to import)
 
-    pull, removal = plan.pull, plan.removal
-    facts = (
-        (plan.step.name, plan.checkout.top, plan.checkout.head, plan.project, plan.base, plan.push),
-        plan.checking and (plan.checking.settings.setup, plan.checking.settings.check),
-        pull and (pull.number, () if plan.step in PUSHING_STEPS else (pull.head, pull.failed, pull.review)),
-        removal and (bool(removal.keep_reason), sorted(occupant.row for occupant in removal.rows)),
-    )
+    pull = plan.pull
+    removal = plan.removal
+    commands = (plan.checking.settings.setup, plan.checking.settings.check) if plan.checking else None
+    pull_facts = None
+    if pull:
+        pull_facts = (pull.number, () if plan.step in PUSHING_STEPS else (pull.head, pull.failed, pull.review))
+    removal_facts = (bool(removal.keep_reason), sorted(occupant.row for occupant in removal.rows)) if removal else None
+    step_facts = (plan.step.name, plan.checkout.top, plan.checkout.head, plan.project, plan.base, plan.push)
+    facts = (step_facts, commands, pull_facts, removal_facts)
     return hashlib.sha256(ascii(facts).encode()).hexdigest()
 
 
@@ -76,11 +79,16 @@ def execute_pull_request_plan(
 def _validate_and_run_pull_request_step(
     context: MergeContext, shown: PullRequestPlan, options: PullRequestOptions, *, is_fresh: bool
 ) -> MergeResult:
+    """Run the project's check, make sure that the plan still holds, and take its step. Failures are returned.
+
+    The plan is made again after the check, because the branch or the pull request may have changed while it ran.
+    """
     if shown.blocker:
         return MergeResult(ok=False, message=shown.blocker, fix_prompt=wording.build_unblock_pull_request_prompt(shown))
     try:
         _raise_if_options_are_invalid(shown, options)
-        if checking := options.check and shown.checking:
+        checking = shown.checking if options.check else None
+        if checking:
             workbench.run_project_check_on_commit(context, checking, shown.checkout.head)
         plan = shown
         if checking or not is_fresh:
@@ -125,7 +133,10 @@ def _raise_if_options_are_invalid(plan: PullRequestPlan, options: PullRequestOpt
 
 
 def _run_pull_request_step(context: MergeContext, plan: PullRequestPlan, options: PullRequestOptions) -> str:
-    tracker, pull, push_plan = PullRequestTracker(context.home), plan.pull, plan.push
+    """Take a plan's step, and return a message for the user. A push also updates the cached pull request."""
+    tracker = PullRequestTracker(context.home)
+    pull = plan.pull
+    push_plan = plan.push
     if push_plan and plan.step in PUSHING_STEPS:
         context.on_stage(MergeStage.LANDING)
         push.execute_push(plan.checkout, push_plan, run_hooks=options.hooks)
@@ -144,23 +155,20 @@ def _run_pull_request_step(context: MergeContext, plan: PullRequestPlan, options
     )
     tracker.cache_pushed_pull_request(plan.folder, plan.checkout, plan.project, pushed._replace(review=""))
     if plan.step is PullRequestStep.OPEN:
-        return f"Opened a {'draft ' * options.draft}pull request: {pull.url}"
+        kind = "draft pull request" if options.draft else "pull request"
+        return f"Opened a {kind}: {pull.url}"
     return f"Pushed {plan.checkout.branch} to its open pull request: {pull.url}"
 
 
 def _open_pull_request(plan: PullRequestPlan, pushed: push.PushPlan, options: PullRequestOptions) -> PullRequest:
     fork_owner = "" if plan.head_repository.is_same_as(plan.project) else plan.head_repository.owner
-    head = f"{fork_owner}:{pushed.branch}" if fork_owner else pushed.branch
-    args = ["pr", "create", f"--repo={plan.project.gh_repo_option_value}", f"--base={plan.base}", f"--head={head}"]
-    args += [f"--title={options.title.strip()}", "--body-file=-", *["--draft"] * options.draft]
-    body = options.body.encode(errors="replace")
-    created = gh.run_gh(plan.checkout.top, *args, timeout=_WRITE_TIMEOUT_S, stdin_data=body)
-    link = re.search(r"https?://\S+/pull/(\d+)", created.out.decode(errors="replace"))
-    if not (created.ok and link):
-        reason = "gh printed no link" if created.ok else created.error
-        raise RefusedError(f"Pushed {pushed.branch} to {pushed.remote}, but could not open a pull request: {reason}")
-    state = DRAFT if options.draft else OPEN
-    return PullRequest(int(link[1]), link[0], state, pushed.branch, base=plan.base, head_owner=fork_owner)
+    new = PullRequest(0, branch=pushed.branch, base=plan.base, head_owner=fork_owner)
+    text = description.PullRequestText(options.title, options.body)
+    try:
+        return opening.create_pull_request(plan.checkout.top, plan.project, new, text, draft=options.draft)
+    except RefusedError as error:
+        message = f"Pushed {pushed.branch} to {pushed.remote}, but could not open a pull request: {error.message}"
+        raise RefusedError(message) from error
 
 
 def _mark_ready_or_merge_pull_request(
@@ -173,11 +181,23 @@ def _mark_ready_or_merge_pull_request(
     args = ["ready"]
     if plan.step is not PullRequestStep.MARK_READY:
         args = ["merge", f"--{options.method or plan.merge_methods[0]}", f"--match-head-commit={pull.head}"]
-        args += ["--auto"] * (plan.step is PullRequestStep.AUTO_MERGE)
+        if plan.step is PullRequestStep.AUTO_MERGE:
+            args.append("--auto")
     context.on_stage(MergeStage.LANDING)
     result = gh.run_gh(
-        "/", "pr", *args, f"--repo={plan.project.gh_repo_option_value}", str(pull.number), timeout=_WRITE_TIMEOUT_S
+        "/",
+        "pr",
+        *args,
+        f"--repo={plan.project.gh_repo_option_value}",
+        str(pull.number),
+        timeout=opening.WRITE_TIMEOUT_S,
     )
+    if plan.is_combined and result.ok:
+        with suppress(SotError):  # the next poll finds out too
+            layout = remotes.read_repository_remotes(plan.checkout.top)
+            PullRequestTracker(context.home).fetch_pull_request(plan.checkout, layout)
+        if plan.step is not PullRequestStep.MARK_READY:
+            return f"Asked GitHub to merge pull request #{pull.number}. Its tasks are cleaned up once it has"
     status = PullRequestTracker(context.home).refresh_now(plan.folder, plan.checkout)
     if status.pull and status.pull.state == MERGED:  # even if gh's reply was lost
         after = plan_clean_up_after_merge(context.home, plan._replace(pull=status.pull), context.list_occupants())
@@ -201,11 +221,16 @@ def _mark_ready_or_merge_pull_request(
 def _remove_worktree_if_requested(
     context: MergeContext, plan: PullRequestPlan, options: PullRequestOptions, summary: str
 ) -> str:
+    """Remove the merged worktree if the user chose that, and return `summary` with the outcome appended.
+
+    A failure is only reported in the text, because the merge itself has succeeded.
+    """
     if not (options.clean and plan.removal):
         return summary
     source = plan.removal.source
     try:
-        if reason := plan.blocker or plan.removal.keep_reason:
+        reason = plan.blocker or plan.removal.keep_reason
+        if reason:
             raise RefusedError(reason)
         context.on_stage(MergeStage.CLEANUP)
         remove_worktree.save_commit_as_backup_ref(source.path, SQUASHED_REFS, source.branch, source.head)

@@ -29,10 +29,11 @@ if TYPE_CHECKING:
     from sot_tui.github.values import PullRequest
     from sot_tui.work.checkout import Checkout
 
-POLL_INTERVAL_S, RATE_LIMITED_INTERVAL_S = 60, 900
+POLL_INTERVAL_S = 60
+RATE_LIMITED_INTERVAL_S = 900
 _MAX_UNLINKED_PULLS = 100
 _BACK_OFF = ((0.05, RATE_LIMITED_INTERVAL_S), (0.2, 300))
-"""Longer intervals for when less than a share of the allowance is left. The agents' own gh needs it too."""
+"""Pairs of (share of GitHub's allowance, interval). With less left, we poll less, since agents' gh needs it too."""
 _FETCH_TIMEOUT_S = 120
 
 
@@ -55,11 +56,13 @@ class PullRequestTracker:
     """Fetches pull requests into the shared cache. Its methods block on git and the network."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str] = os.environ) -> None:
-        self.cache, self._clock = PullRequestCache(home, environ), home.clock
+        self.cache = PullRequestCache(home, environ)
+        self._clock = home.clock
 
     def find_cached_pull_request(self, checkout: Checkout) -> PullRequestStatus:
         """Return a checkout's pull request from the cache, without contacting GitHub or writing anything."""
-        if (cached := self.cache.read().repositories.get(checkout.common)) is None:
+        cached = self.cache.read().repositories.get(checkout.common)
+        if cached is None:
             return NO_PULL_REQUEST
         pull = matching.find_pull_request(checkout, cached.pulls)
         if pull and not (pull.is_open or matching.is_commit_in_pull_request(pull, checkout.head)):
@@ -74,12 +77,17 @@ class PullRequestTracker:
                 # Another process may have opened one meanwhile.
                 status, link = self._find_cached_status_and_build_link(checkout)
                 contents.links.pop(folder, None)
-                contents.links.update({folder: link} if link else {})
+                if link:
+                    contents.links[folder] = link
         return status
 
     def _find_cached_status_and_build_link(
         self, checkout: Checkout
     ) -> tuple[PullRequestStatus, FolderPullRequestLink | None]:
+        """Return a checkout's cached status, and the link to store for its folder, or None if it needs none.
+
+        A pushed branch is linked even without a pull request after a failed fetch, so that the error is shown.
+        """
         status = self.find_cached_pull_request(checkout)
         if status.pull or (status.error and matching.fingerprint_pushed_state_of_branch(checkout)):
             return status, FolderPullRequestLink(
@@ -91,7 +99,14 @@ class PullRequestTracker:
         self, checkout: Checkout, layout: remotes.RepositoryRemotes, *, with_text: bool = False
     ) -> tuple[PullRequest | None, query.GitHubReply]:
         """Ask GitHub for a checkout's pull request now. Raises RefusedError if there is no answer."""
-        known = self.cache.read().repositories.get(checkout.common, CachedRepositoryPullRequests(layout.project))
+        contents = self.cache.read()
+        combined = contents.find_combined_request(checkout.top)
+        if combined and combined.number:
+            reply = query.fetch_pull_requests(layout.project, (), [combined.number], with_text=with_text)
+            owners = layout.owners_of_push_repositories
+            pulls = self._cache_github_reply(checkout.common, layout.project, reply, owners, {combined.number})
+            return next((pull for pull in pulls if pull.number == combined.number), None), reply
+        known = contents.repositories.get(checkout.common, CachedRepositoryPullRequests(layout.project))
         pull = matching.find_pull_request(checkout, known.pulls) if known.address == layout.project else None
         reply = query.fetch_pull_requests(
             layout.project,
@@ -109,7 +124,8 @@ class PullRequestTracker:
 
         The cached status is returned instead if it shows that no pull request can be open, or if the request fails.
         """
-        if not _may_have_open_pull_request(status := self.find_cached_pull_request(checkout), checkout):
+        status = self.find_cached_pull_request(checkout)
+        if not _may_have_open_pull_request(status, checkout):
             return status
         try:
             self.fetch_pull_request(checkout, remotes.read_repository_remotes(checkout.top))
@@ -155,7 +171,8 @@ class PullRequestTracker:
         now = self._clock.now()
         with self.cache.edit_under_lock() as contents:
             cached = contents.repositories.get(git_dir, CachedRepositoryPullRequests())
-            cached = contents.repositories[git_dir] = _get_cache_entry_for_repository(cached, address or cached.address)
+            cached = _get_cache_entry_for_repository(cached, address or cached.address)
+            contents.repositories[git_dir] = cached
             if seconds_until_next_poll(contents, cached.address, now):
                 return None
             contents.repositories[git_dir] = cached._replace(polled_at=now)
@@ -170,10 +187,11 @@ class PullRequestTracker:
         Raises RefusedError if the clone is not on GitHub, and OSError if the cache cannot be written.
         """
         layout = remotes.read_repository_remotes(next(iter(unlinked)).top) if unlinked else None
-        if (contents := self._record_github_request_if_due(git_dir, layout.project if layout else None)) is None:
+        contents = self._record_github_request_if_due(git_dir, layout.project if layout else None)
+        if contents is None:
             return False
         cached = contents.repositories[git_dir]
-        linked = {link.number for link in contents.links.values() if link.git_dir == git_dir}
+        linked = contents.list_followed_numbers(git_dir)
         numbers = {pull.number for pull in cached.pulls if pull.is_open and pull.number in linked}
         branches = list(
             dict.fromkeys(
@@ -218,6 +236,7 @@ class PullRequestTracker:
     ) -> tuple[PullRequest, ...]:
         """Add GitHub's reply to the cache. Return the reply's pull requests, except those from other people's forks."""
         now = self._clock.now()
+        # The owner is "" for the project itself, and "?" for a fork that has been deleted.
         fetched = [pull for pull in reply.pulls if pull.head_owner.lower() in {"", "?", *owners}]
         with suppress(OSError), self.cache.edit_under_lock() as contents:
             cached = _get_cache_entry_for_repository(
@@ -227,7 +246,7 @@ class PullRequestTracker:
             fetched = [_carry_over_handled_feedback(pull, known.get(pull.number), now) for pull in fetched]
             kept = {number: pull for number, pull in known.items() if number not in asked}
             pulls = sorted((kept | {pull.number: pull for pull in fetched}).values(), reverse=True)
-            linked = {link.number for link in contents.links.values() if link.git_dir == git_dir}
+            linked = contents.list_followed_numbers(git_dir)
             linked |= {pull.number for pull in (*fetched, *pulls[:_MAX_UNLINKED_PULLS])}
             contents.repositories[git_dir] = cached._replace(
                 fetched_at=now,
@@ -239,9 +258,12 @@ class PullRequestTracker:
 
 
 def _may_have_open_pull_request(status: PullRequestStatus, checkout: Checkout) -> bool:
-    return gh.is_gh_installed() and bool(
-        status.pull.state != MERGED if status.pull else matching.fingerprint_pushed_state_of_branch(checkout)
-    )
+    """Return whether asking GitHub is worthwhile: the cached request is not merged, or the branch was pushed."""
+    if not gh.is_gh_installed():
+        return False
+    if status.pull:
+        return status.pull.state != MERGED
+    return bool(matching.fingerprint_pushed_state_of_branch(checkout))
 
 
 def _get_cache_entry_for_repository(
@@ -249,7 +271,10 @@ def _get_cache_entry_for_repository(
 ) -> CachedRepositoryPullRequests:
     """Return `cached` if it holds pull requests of the GitHub repository `address`, or else a new, empty entry."""
     is_same = not cached.address.host or cached.address.is_same_as(address)
-    return cached._replace(address=address) if is_same else CachedRepositoryPullRequests(address)
+    if is_same:
+        return cached._replace(address=address)
+    # Git alone still tells when a combined request has landed, but its number means nothing there.
+    return CachedRepositoryPullRequests(address, combined=tuple(item._replace(number=0) for item in cached.combined))
 
 
 def _carry_over_handled_feedback(pull: PullRequest, previous: PullRequest | None, now: float) -> PullRequest:
@@ -259,7 +284,7 @@ def _carry_over_handled_feedback(pull: PullRequest, previous: PullRequest | None
     """
     if previous is None:
         return pull._replace(feedback_at=now)
-    if previous.state == MERGED != pull.state:  # a slower request has brought an older answer
+    if previous.state == MERGED and pull.state != MERGED:  # a slower request has brought an older answer
         return previous
     has_news = not set(pull.feedback) <= set(previous.feedback)
     handled = tuple(item for item in previous.handled if item in pull.feedback)
@@ -284,16 +309,21 @@ def fetch_base_branch(folder: str, remote: str, base: str) -> None:
 
 def record_merged_pull_requests(home: CommHome, folders: Iterable[str]) -> None:
     """Record the merged pull requests of one clone's worktrees, with at most one request to GitHub."""
-    tracker, pushed = PullRequestTracker(home), []
-    for folder in folders if gh.is_gh_installed() else ():
+    if not gh.is_gh_installed():
+        return
+    tracker = PullRequestTracker(home)
+    pushed = []
+    for folder in folders:
         with suppress(SotError):
-            if matching.fingerprint_pushed_state_of_branch(checkout := checkouts.find_checkout(folder)):
+            checkout = checkouts.find_checkout(folder)
+            if matching.fingerprint_pushed_state_of_branch(checkout):
                 pushed.append(checkout)
-    if unknown := [
-        item for item in pushed if not ((pull := tracker.find_cached_pull_request(item).pull) and pull.state == MERGED)
-    ]:
+    cached = [(checkout, tracker.find_cached_pull_request(checkout).pull) for checkout in pushed]
+    unknown = [checkout for checkout, pull in cached if not pull or pull.state != MERGED]
+    if unknown:
         with suppress(SotError, OSError):
             tracker.poll_repository(unknown[0].common, unknown)
     for checkout in pushed:
-        if (pull := tracker.find_cached_pull_request(checkout).pull) and pull.state == MERGED:
+        pull = tracker.find_cached_pull_request(checkout).pull
+        if pull and pull.state == MERGED:
             record_github_merge_in_ref(checkout, pull)

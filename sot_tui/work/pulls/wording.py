@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.plurals import pluralize
 from sot_tui.github import status_text
 from sot_tui.work.branches.landed import SQUASHED_REFS
 from sot_tui.work.pulls.plan import PUSHING_STEPS, PullRequestStep
@@ -36,7 +37,8 @@ _BUTTONS = {
 
 def format_plan_title(plan: PullRequestPlan) -> str:
     """Return a plan's heading, such as `Pull request from wt/fix into main`."""
-    return _TITLES[plan.step].format(branch=plan.checkout.branch, base=plan.base, number=plan.pull and plan.pull.number)
+    number = plan.pull.number if plan.pull else None
+    return _TITLES[plan.step].format(branch=plan.checkout.branch, base=plan.base, number=number)
 
 
 def format_pull_request_button_label(plan: PullRequestPlan) -> str:
@@ -76,21 +78,22 @@ def list_pull_request_plan_details(
         details += _describe_push(plan, plan.push)
     elif plan.push and plan.push.replaced:
         details += _format_commit_list("Also has", f"{{}} that {plan.checkout.branch} lacks", plan.push.replaced)
-    if count := plan.uncommitted.changed + plan.uncommitted.untracked:
-        details.append(("Left out", f"{_pluralize(count, 'file')} not committed"))
+    count = plan.uncommitted.changed + plan.uncommitted.untracked
+    if count:
+        details.append(("Left out", f"{pluralize(count, 'file')} not committed"))
     return [(label, text) for label, text in (*details, *_list_cleanup_summary_fields(plan, clean=clean)) if text]
 
 
 def _describe_push(plan: PullRequestPlan, push: PushPlan) -> list[tuple[str, str]]:
     details = [("Pushes", f"{push.branch} to {push.remote} ({hide_credentials(push.url)})")]
     if plan.step is PullRequestStep.OPEN:
-        details.append(("Opens in", f"{plan.project.full_name}, with {_pluralize(len(plan.commits), 'commit')}"))
+        details.append(("Opens in", f"{plan.project.full_name}, with {pluralize(len(plan.commits), 'commit')}"))
     inherited = sum(commit.id in plan.inherited for commit in push.new_commits)
     note = f", including {inherited} unpushed from {plan.checkout.base}" if inherited else ""
     details += _format_commit_list("Publishes", "{}", push.new_commits, note)
     if push.catch_up:
         details.append(
-            ("Copies", f"{_pluralize(len(push.catch_up), 'commit')} that {plan.project.full_name} already has")
+            ("Copies", f"{pluralize(len(push.catch_up), 'commit')} that {plan.project.full_name} already has")
         )
     if push.replaced:
         details += _format_commit_list("Replaces", "{}", push.replaced, f" on {push.remote}, with --force-with-lease")
@@ -100,23 +103,21 @@ def _describe_push(plan: PullRequestPlan, push: PushPlan) -> list[tuple[str, str
 def _format_commit_list(
     label: str, heading: str, commits: Sequence[CommitSummary], note: str = ""
 ) -> list[tuple[str, str]]:
-    summary = heading.replace("{}", _pluralize(len(commits), "commit"), 1) + note
+    """Return a labelled summary, then one unlabelled line for each commit. `{}` in `heading` becomes their count."""
+    summary = heading.replace("{}", pluralize(len(commits), "commit"), 1) + note
     return [(label, summary), *(("", f"{commit.id[:10]} {commit.subject}") for commit in commits)]
 
 
 def _list_cleanup_summary_fields(plan: PullRequestPlan, *, clean: bool) -> list[tuple[str, str]]:
-    if (removal := plan.removal) is None:
+    removal = plan.removal
+    if removal is None:
         return []
     branch_and_folder = f"Branch {removal.source.branch} and {removal.source.path}"
     if removal.keep_reason or not clean:
-        return [("Keeps", branch_and_folder), ("Reason", removal.keep_reason * clean)]
+        return [("Keeps", branch_and_folder), ("Reason", removal.keep_reason if clean else "")]
     return [
         ("Teardown", removal.settings.teardown),
         ("Ends", ", ".join(occupant.name for occupant in removal.rows)),
         ("Removes", branch_and_folder),
         ("Saves", f"Its commits, under {SQUASHED_REFS}/{removal.source.branch}"),
     ]
-
-
-def _pluralize(count: int, noun: str) -> str:
-    return f"{count:,} {noun}{'s' * (count != 1)}"

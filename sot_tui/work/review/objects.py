@@ -36,9 +36,10 @@ class ReviewDiffReader:
     """Runs git for code reviews without writing to any repository. The methods block, and may run in parallel."""
 
     def __init__(self, environ: Mapping[str, str], *, writes: bool) -> None:
-        self._objects, self._writes = f"{reviews_folder(environ)}/objects", writes
-        self._scratch: TemporaryDirectory[str] | None = None
-        self._scratch_lock = threading.Lock()
+        self._objects_folder = f"{reviews_folder(environ)}/objects"
+        self._may_write = writes
+        self._temp_folder: TemporaryDirectory[str] | None = None
+        self._temp_folder_lock = threading.Lock()
         self._is_closed = False
 
     def take_snapshot(self, folder: str, last: GitSnapshot | None = None) -> GitSnapshot:
@@ -48,8 +49,9 @@ class ReviewDiffReader:
         changed are read again.
         """
         snapshot = changes.read_git_snapshot(folder, store=self._choose_object_folder(), last=last)
-        if self._scratch and self._is_closed:  # close() does not wait for git, which may have written since
-            self._scratch.cleanup()
+        # `close` may have run while git was writing, and git may have recreated the folder since.
+        if self._temp_folder and self._is_closed:
+            self._temp_folder.cleanup()
         return snapshot
 
     def build_diff(self, snapshot: GitSnapshot, diff_range: DiffRange, seen: ReviewedVersion) -> ReviewDiff:
@@ -58,55 +60,64 @@ class ReviewDiffReader:
 
     def read_blob_lines(self, work_tree: Checkout, blob: str) -> list[str]:
         """Return the lines of a git blob. Raises UnreadableError if git fails, and RefusedError for a bad id."""
+        # Git could read anything else as an option or a revision expression.
         if not (blob.isascii() and blob.isalnum()):
             raise RefusedError("that is not the id of a file in git")
         content = self._create_git_reader(work_tree).read_output_bytes("cat-file", "blob", blob)
         return diff.decode_file_content(content).removesuffix("\n").split("\n")
 
     def export_files(self, snapshot: GitSnapshot, target: str, is_wanted: Callable[[str], bool]) -> None:
-        """Write a snapshot's files to a new folder. A link becomes a text file, so that none leads out of it."""
+        """Write a snapshot's files to the new folder `target`. Symlinks become text files, so none points outside."""
         reader = self._create_git_reader(snapshot.work_tree, _EXPORT_TIMEOUT_S)
-        reader.environ |= {"GIT_INDEX_FILE": f"{target}.index", "GIT_LFS_SKIP_SMUDGE": "1"}
+        # A private index leaves the user's untouched. LFS files are not downloaded.
+        index_path = f"{target}.index"
+        reader.environ |= {"GIT_INDEX_FILE": index_path, "GIT_LFS_SKIP_SMUDGE": "1"}
         options = ("-c", "core.symlinks=false", "-c", "core.sparseCheckout=false")
         reader.read_output_bytes(*options, "read-tree", "--no-recurse-submodules", snapshot.tree)
-        names = os.fsdecode(reader.read_output_bytes(*options, "ls-files", "-z")).split("\0")[:-1]
+        listing = os.fsdecode(reader.read_output_bytes(*options, "ls-files", "-z"))
+        names = listing.split("\0")[:-1]  # every name ends with NUL
+        wanted = filter(is_wanted, names)
         # A sparse clone may not have the contents of the files that it leaves out.
-        present = git.join_with_nul(
-            name for name in filter(is_wanted, names) if os.path.lexists(f"{reader.folder}/{name}")
-        )
+        present = git.join_with_nul(name for name in wanted if os.path.lexists(f"{reader.folder}/{name}"))
         os.mkdir(target)
         reader.read_output_bytes(*options, "checkout-index", f"--prefix={target}/", "-z", "--stdin", stdin=present)
-        os.unlink(f"{target}.index")
+        os.unlink(index_path)
 
     def remove_expired_objects(self) -> None:
         """Remove the stored git objects that have not been used for a month."""
-        for folder, _, names in os.walk(self._objects) if self._writes else ():
+        if not self._may_write:
+            return
+        for folder, _, names in os.walk(self._objects_folder):
             for name in names:
+                path = f"{folder}/{name}"
                 with suppress(OSError):
-                    if time.time() - os.lstat(f"{folder}/{name}").st_mtime > _OBJECT_EXPIRY_S:
-                        os.unlink(f"{folder}/{name}")
+                    age = time.time() - os.lstat(path).st_mtime
+                    if age > _OBJECT_EXPIRY_S:
+                        os.unlink(path)
 
     def close(self) -> None:
         """Remove the temporary object folder, if one was used."""
         self._is_closed = True
-        if self._scratch:
-            self._scratch.cleanup()
+        if self._temp_folder:
+            self._temp_folder.cleanup()
 
     def _choose_object_folder(self) -> str:
+        """Create and return the folder for new objects: the stored one if it is writable, or else a temporary one."""
         import tempfile  # noqa: PLC0415  (slow to import)
 
-        with suppress(OSError):  # saving a comment or a mark reports the error
-            if self._writes:
-                paths.make_folder(Disk(), self._objects)
-        if self._writes and os.access(self._objects, os.W_OK):
-            return self._objects
-        with self._scratch_lock:
-            if self._scratch is None:
-                self._scratch = tempfile.TemporaryDirectory(prefix="sot-changes-", ignore_cleanup_errors=True)
-            return self._scratch.name
+        if self._may_write:
+            with suppress(OSError):  # the user learns of a disk error on saving a comment or a mark
+                paths.make_folder(Disk(), self._objects_folder)
+            if os.access(self._objects_folder, os.W_OK):
+                return self._objects_folder
+        with self._temp_folder_lock:
+            if self._temp_folder is None:
+                self._temp_folder = tempfile.TemporaryDirectory(prefix="sot-changes-", ignore_cleanup_errors=True)
+            return self._temp_folder.name
 
     def _create_git_reader(self, work_tree: Checkout, timeout: float = 0) -> GitReader:
         reader = GitReader(work_tree.top, timeout or changes.TIMEOUT_S)
-        stored = filter(os.path.isdir, [self._objects])
-        changes.redirect_git_object_writes(reader, work_tree, self._choose_object_folder(), *stored)
+        new_objects = self._choose_object_folder()
+        also_readable = [self._objects_folder] if os.path.isdir(self._objects_folder) else []
+        changes.redirect_git_object_writes(reader, work_tree, new_objects, *also_readable)
         return reader

@@ -33,12 +33,19 @@ if TYPE_CHECKING:
 
     from sot_tui.work.review.values import FileDiff
 
-SNAPSHOT_FOLDER, DIFF_FILE = "snapshot", "changes.diff"
-MAX_FINDINGS, MAX_FINDING_CHARS, MAX_PROMPT_DIFF_CHARS = 100, 2000, 200_000
+SNAPSHOT_FOLDER = "snapshot"
+DIFF_FILE = "changes.diff"
+MAX_FINDINGS = 100
+MAX_FINDING_CHARS = 2000
+MAX_PROMPT_DIFF_CHARS = 200_000
 SEVERITIES = ("high", "medium", "low")
-_MAX_PATH_CHARS, _MAX_LINE_NUMBER = 200, 10**9
-TIMEOUT_SECS, MAX_OUTPUT_BYTES = 1800, 32 << 20
-_POLL_SECS, _EXIT_SECS, _ERROR_CHARS = 0.3, 3.0, 300
+_MAX_PATH_CHARS = 200
+_MAX_LINE_NUMBER = 10**9
+TIMEOUT_SECS = 1800
+MAX_OUTPUT_BYTES = 32 << 20
+_POLL_SECS = 0.3
+_EXIT_SECS = 3.0
+_ERROR_CHARS = 300
 
 
 def _describe_object(**properties: object) -> dict[str, object]:
@@ -96,6 +103,7 @@ def convert_answer(
     rows: dict[str, dict[int, diff.DiffLine]] = {}
     for finding in findings[:MAX_FINDINGS]:
         path = os.path.normpath(finding["file"]) if finding["file"] else ""
+        # The reviewer may give the path as it saw it, inside the copy.
         if path not in by_path:
             path = path.removeprefix(f"{snapshot if os.path.isabs(path) else SNAPSHOT_FOLDER}/")
         if path not in by_path:
@@ -106,7 +114,8 @@ def convert_answer(
         line = finding["line"] if path and 0 < finding["line"] < _MAX_LINE_NUMBER else 0
         row = rows.get(path, {}).get(line)
         quote = create_empty_comment(path, [row]).quote if row else ""
-        text, severity = _clean_text(finding["text"]), finding["severity"]
+        text = _clean_text(finding["text"])
+        severity = finding["severity"]
         comments.append(ReviewComment("", path, line, line, quote=quote, text=text, author=author, severity=severity))
     return comments
 
@@ -127,6 +136,8 @@ def _clean_text(text: str) -> str:
 
 
 class ReviewTask(NamedTuple):
+    """What a review's worker is given: the folder to review, and the reviewing agent's key and program."""
+
     folder: str
     reviewer: str
     program: str
@@ -135,22 +146,27 @@ class ReviewTask(NamedTuple):
     scratch: str
     """A folder that does not exist yet. It is removed afterwards."""
     arguments: tuple[str, ...] = ()
-    """Those with which the user starts the reviewing agent in this project."""
+    """The arguments with which the user starts the reviewing agent in this project."""
     cwd: str = ""
     """The author's folder, if that is below `folder`."""
 
 
 class ReviewResult(NamedTuple):
+    """A review's comments, or in `error` why there are none. `version` identifies the work that was reviewed."""
+
     comments: tuple[ReviewComment, ...] = ()
     error: str = ""
     version: str = ""
 
 
 def run_review(task: ReviewTask, raise_if_cancelled: Callable[[], object]) -> ReviewResult:
+    """Copy the work, have the reviewer read it, and delete the copy. Failures are returned in the result."""
     import shutil  # noqa: PLC0415  (slow to import)
 
-    name, copy = catalog.get_agent_definition(task.reviewer).name, f"{task.scratch}/{SNAPSHOT_FOLDER}"
-    version = error_prefix = ""
+    name = catalog.get_agent_definition(task.reviewer).name
+    copy = f"{task.scratch}/{SNAPSHOT_FOLDER}"
+    version = ""
+    error_prefix = ""
     try:
         with closing(ReviewDiffReader(os.environ, writes=False)) as reader:
             snapshot = reader.take_snapshot(task.folder)
@@ -159,9 +175,11 @@ def run_review(task: ReviewTask, raise_if_cancelled: Callable[[], object]) -> Re
             if not files:
                 return ReviewResult(error="there are no changes to review", version=version)
             agent = locate_agent(task.reviewer, os.environ, task.arguments, task.cwd or task.folder)
-            denied, changed = DeniedFiles(agent), [entry.file for entry in files]
+            denied = DeniedFiles(agent)
+            changed = [entry.file for entry in files]
             left_out = {file.path for file in changed if file.path in denied or (file.old_path or file.path) in denied}
-            if not (files := tuple(entry for entry in files if entry.file.path not in left_out)):
+            files = tuple(entry for entry in files if entry.file.path not in left_out)
+            if not files:
                 return ReviewResult(error="your rules deny reading every changed file", version=version)
             os.makedirs(task.scratch, 0o700)
             reader.export_files(snapshot, copy, lambda name: name not in left_out and name not in denied)
@@ -181,17 +199,23 @@ def run_review(task: ReviewTask, raise_if_cancelled: Callable[[], object]) -> Re
 def locate_agent(key: str, environ: Mapping[str, str], arguments: tuple[str, ...], cwd: str) -> AgentInProject:
     """Find the folders whose settings apply to an agent in `cwd`. Raises RefusedError if git fails."""
     cwd = os.path.realpath(cwd)
-    top, copy = find_checkout_above(cwd) or cwd, find_working_copy(cwd)
-    folders, main = tuple(dict.fromkeys((top, cwd))), copy.main if copy and copy.main else top
-    return AgentInProject(key, environ, arguments, folders, tuple(main + one.removeprefix(top) for one in folders))
+    top = find_checkout_above(cwd) or cwd
+    copy = find_working_copy(cwd)
+    folders = tuple(dict.fromkeys((top, cwd)))
+    main = copy.main if copy and copy.main else top
+    return AgentInProject(
+        key, environ, arguments, folders, tuple(main + folder.removeprefix(top) for folder in folders)
+    )
 
 
 def _ask_reviewer(
     task: ReviewTask, agent: AgentInProject, patch: str, raise_if_cancelled: Callable[[], object]
 ) -> object:
+    """Run the reviewer on the copy, and return its answer, which is not validated yet. Raises RefusedError."""
     from tempfile import TemporaryFile  # noqa: PLC0415  (slow to import)
 
-    reviewer, schema_path = REVIEWERS[task.reviewer], f"{task.scratch}/schema.json"
+    reviewer = REVIEWERS[task.reviewer]
+    schema_path = f"{task.scratch}/schema.json"
     for path, text in ((schema_path, json.dumps(SCHEMA)), (f"{task.scratch}/{DIFF_FILE}", patch)):
         with open(path, "w", encoding="utf-8", errors="replace") as file:
             file.write(text)
@@ -215,6 +239,10 @@ def _ask_reviewer(
 def _run_until_exit(
     task: ReviewTask, arguments: list[str], streams: tuple[BinaryIO, ...], raise_if_cancelled: Callable[[], object]
 ) -> int:
+    """Run the reviewer with `streams` as its stdin, stdout and stderr, and return its exit code.
+
+    Raises RefusedError if it takes too long or prints too much. Its process group is always ended afterwards.
+    """
     import signal  # noqa: PLC0415  (slow to import)
     import subprocess  # noqa: PLC0415  (as above)
 

@@ -26,7 +26,9 @@ if TYPE_CHECKING:
     T = TypeVar("T")
 
 MAX_VIEWED_MARKS = 10_000
-_SEEN, _VIEWED, _WORKTREE = "seen.json", "viewed.json", "worktree.json"
+_SEEN = "seen.json"
+_VIEWED = "viewed.json"
+_WORKTREE = "worktree.json"
 
 
 class StoredComments(NamedTuple):
@@ -78,7 +80,8 @@ class ReviewStore:
 
     def __init__(self, environ: Mapping[str, str], folder: str) -> None:
         self.folder = folder
-        self._disk, self._review_folder = Disk(), f"{reviews_folder(environ)}/{short_hash(folder)}"
+        self._disk = Disk()
+        self._review_folder = f"{reviews_folder(environ)}/{short_hash(folder)}"
 
     def is_worktree_removed(self) -> bool:
         """Return whether the reviewed worktree is gone, even if another has been created at its path."""
@@ -86,9 +89,11 @@ class ReviewStore:
         return stamp is not None and stamp.is_outdated()
 
     def load_comments(self) -> StoredComments:
-        comments, damaged_paths = [], []
+        comments = []
+        damaged_paths = []
         for name in self._list_comment_files():
-            comment = _read_record(path := f"{self._review_folder}/{name}", ReviewComment)
+            path = f"{self._review_folder}/{name}"
+            comment = _read_record(path, ReviewComment)
             if comment and comment.text:  # one without text is never stored
                 comments.append(comment._replace(id=name.removesuffix(".json")))
             else:
@@ -144,7 +149,9 @@ class ReviewStore:
         return file.read_or_default(stored_as(tuple[str, ...], "fingerprints"), ())
 
     def set_viewed_mark(self, fingerprint: str, *, viewed: bool) -> None:
-        marks = [mark for mark in self.load_viewed_marks() if mark != fingerprint] + [fingerprint] * viewed
+        marks = [mark for mark in self.load_viewed_marks() if mark != fingerprint]
+        if viewed:
+            marks.append(fingerprint)
         self._write_review_file(_VIEWED, {"fingerprints": marks[-MAX_VIEWED_MARKS:]})
 
     def delete_review(self) -> None:
@@ -161,9 +168,9 @@ class ReviewStore:
         return sorted(name for name in names if name.removesuffix(".json").isdecimal())
 
     def _write_review_file(self, name: str, fields: Mapping[str, object]) -> None:
-        if not os.path.exists(path := f"{self._review_folder}/{_WORKTREE}") and (
-            stamp := self._identify_current_worktree()
-        ):
+        path = f"{self._review_folder}/{_WORKTREE}"
+        stamp = None if os.path.exists(path) else self._identify_current_worktree()
+        if stamp:
             JsonFile(self._disk, path).write(stamp._asdict())
         JsonFile(self._disk, f"{self._review_folder}/{name}").write(fields)
 
@@ -179,11 +186,12 @@ class ReviewStore:
         if not os.path.lexists(self.folder):
             return _WorktreeIdentity(self.folder, "", "")
         git_folder = git.find_git_folder(self.folder)
-        for name in ("commondir", "description") if git_folder else ():  # of a linked worktree, and of a main one
+        if not git_folder:
+            return None
+        for name in ("commondir", "description"):  # of a linked worktree, and of a main one
+            marker = f"{git_folder}/{name}"
             with suppress(OSError):
-                return _WorktreeIdentity(
-                    self.folder, marker := f"{git_folder}/{name}", str(os.stat(marker).st_mtime_ns)
-                )
+                return _WorktreeIdentity(self.folder, marker, str(os.stat(marker).st_mtime_ns))
         return None
 
 

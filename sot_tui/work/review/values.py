@@ -51,7 +51,7 @@ class ReviewComment(NamedTuple):
         if not self.first:
             return "no line"
         span = f"line {self.first}" if self.first == self.last else f"lines {self.first}-{self.last}"
-        return "removed " * self.removed + span
+        return f"removed {span}" if self.removed else span
 
 
 class ReviewedVersion(NamedTuple):

@@ -13,6 +13,8 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
 from sot_tui.work import changes, diff, tree_edits
+from sot_tui.work.checks.changed_tests import is_test_path
+from sot_tui.work.conflicts.changelog import is_changelog
 from sot_tui.work.git import join_with_nul
 from sot_tui.work.review.values import DiffRange, FileDiff, ReviewDiff
 from sot_tui.work.timed_process import GitUsageError
@@ -25,7 +27,8 @@ if TYPE_CHECKING:
     from sot_tui.work.review.values import ReviewedVersion
     from sot_tui.work.timed_process import GitReader
 
-LOCK_FILE, GENERATED = "lock file", "generated"
+LOCK_FILE = "lock file"
+GENERATED = "generated"
 _LOCK_NAMES = frozenset(
     {"package-lock.json", "npm-shrinkwrap.json", "pnpm-lock.yaml", "packages.lock.json", "go.sum", "go.work.sum",
      "Package.resolved", "Manifest.toml", ".terraform.lock.hcl", "conda-lock.yml", "pylock.toml"}
@@ -58,7 +61,13 @@ def build_review_diff(
         )
         for entry in result.files
     )
-    return result._replace(files=tuple(files))
+    return result._replace(files=tuple(sorted(files, key=_rank_for_reading)))
+
+
+def _rank_for_reading(entry: FileDiff) -> tuple[bool, bool, bool]:
+    """Return a sort key that puts source first, then tests, then changelogs, and generated files last."""
+    path = entry.file.path
+    return bool(entry.generated), is_changelog(path), is_test_path(path)
 
 
 def _fingerprint_file_change(file: ChangedFile) -> str:
@@ -74,7 +83,9 @@ def _fingerprint_file_change(file: ChangedFile) -> str:
 def _build_diff_for_range(
     reader: GitReader, snapshot: GitSnapshot, diff_range: DiffRange, seen: ReviewedVersion
 ) -> ReviewDiff:
-    note, head = "", snapshot.work_tree.head
+    """Return the diff that was asked for, or the whole diff since the base if that one cannot be built."""
+    note = ""
+    head = snapshot.work_tree.head
     if diff_range is DiffRange.UNCOMMITTED and head:
         return ReviewDiff(_diff_snapshot_against_tree(reader, head, snapshot))
     was_seen = seen.branch == snapshot.work_tree.branch and seen.tree.isalnum() and seen.fork.isalnum()
@@ -84,19 +95,21 @@ def _build_diff_for_range(
                 return _build_diff_excluding_base_changes(reader, snapshot, seen)
             return ReviewDiff(_diff_snapshot_against_tree(reader, seen.tree, snapshot), is_since_seen=True)
         except UnreadableError as error:
-            note = "What you saw last is no longer stored, so this is everything"
+            note = "What you saw last is no longer stored. Showing all changes"
             if isinstance(error, GitUsageError):
-                note = f"This is everything: to leave out what you saw before {snapshot.base} moved, {error.message}"
+                note = f"Showing all changes: to leave out what you saw before {snapshot.base} moved, {error.message}"
     return ReviewDiff(_attach_patches_to_files(reader, snapshot.fork, snapshot.tree, snapshot.files or ()), note)
 
 
 def _build_diff_excluding_base_changes(reader: GitReader, snapshot: GitSnapshot, seen: ReviewedVersion) -> ReviewDiff:
+    """Compare the files with what the user last saw, replayed on the newer base (see the module's docstring)."""
     expected = tree_edits.merge_trees(reader, seen.fork, snapshot.fork, seen.tree)
     by_path = {entry.file.path: entry for entry in _diff_snapshot_against_tree(reader, expected.tree, snapshot)}
     # Some conflicts leave one side's file as it is, such as a binary or a deleted one. If the agent kept that side,
     # the difference from the other side is what was dropped.
     for other_side in (snapshot.fork, seen.tree):
-        if missing := set(expected.conflicts) - by_path.keys():
+        missing = set(expected.conflicts) - by_path.keys()
+        if missing:
             entries = _diff_snapshot_against_tree(reader, other_side, snapshot)
             by_path |= {entry.file.path: entry for entry in entries if entry.file.path in missing}
     base_label, seen_label = expected.marker_labels

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 _TRIAL = "--version"
-"""It is harmless if the real program is reached after all."""
+"""The argument for the trial call. It is harmless if the real program is reached after all."""
 _STAND_IN = f"""#!/bin/sh
 case " $* " in *" {_TRIAL} "*) {PRINT_ENVIRONMENT}; echo {PART}; printf '%s\\0' "$@"; echo {PART};; esac
 """
@@ -48,13 +48,19 @@ class AgentCall(NamedTuple):
 
 
 def try_agent_call(name: str, definition: str, environ: dict[str, str]) -> AgentCall:
-    """Call the alias or function `name` in the folder `PWD`. It blocks, and raises OSError."""
+    """Call the alias or function `name` in the folder `PWD`, and return what it does. Blocks, and raises OSError.
+
+    A stand-in that prints its variables and arguments comes first on PATH. If the definition names the agent by a full
+    path, it is redefined for the trial to name the stand-in.
+    """
     from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
 
-    shell, parts = UserShell(environ), []
+    shell = UserShell(environ)
+    parts = []
     spelled, program = _find_named_program(name, definition, environ)
     redefinition = definition.replace(spelled, f"${_STAND_IN_VARIABLE}") if program else ""
-    paths.make_folder(Disk(), scripts := f"{paths.tui_state_folder(environ)}/shell")
+    scripts = f"{paths.tui_state_folder(environ)}/shell"
+    paths.make_folder(Disk(), scripts)
     with TemporaryDirectory(dir=scripts) as stand_ins, suppress(OSError):
         _write_program(f"{stand_ins}/{name}", _STAND_IN)
         trial = UserShell(
@@ -63,6 +69,7 @@ def try_agent_call(name: str, definition: str, environ: dict[str, str]) -> Agent
         command = f"eval {shell.quote(redefinition)}; eval {shell.quote(f'{name} {_TRIAL}')}; echo {END}"
         parts = running.read_parts(*trial.prepare_command(command, environ["PWD"]), environ["PWD"])
     is_wrapped, needs_shell = _classify(name, definition.replace(spelled, name) if program else definition)
+    # The stand-in prints its variables and its arguments, so three parts mean that it ran exactly once.
     call = AgentCall(environ, program, is_wrapped=is_wrapped or len(parts) != 3)
     if len(parts) == 3:
         seen = running.parse_environment(parts[0])
@@ -83,13 +90,19 @@ def _find_named_program(name: str, definition: str, environ: Mapping[str, str]) 
     """Return a path to the agent in a definition, as it is spelled and in full; or two empty strings."""
     pattern = rf"""(?<![\w./}}])(?:~|\$\{{?HOME\}}?)?/[^\s'"=;]*/{re.escape(name)}\b(?![./-])"""
     for spelled in re.findall(pattern, definition):
-        if os.path.isfile(path := re.sub(r"^[^/]+", lambda _: paths.home_folder(environ), spelled)):
+        path = re.sub(r"^[^/]+", lambda _: paths.home_folder(environ), spelled)
+        if os.path.isfile(path):
             return spelled, path
     return "", ""
 
 
 def _classify(name: str, definition: str) -> tuple[bool, bool]:
-    """Return whether a definition hands the agent to another program, and whether it needs a shell for more."""
+    """Return whether a definition hands the agent to another program, and whether it needs a shell for more.
+
+    This is a guess from the text. The "calls" are the statements that pass the arguments on. The agent is wrapped
+    unless each of them starts it directly. A shell is needed if anything runs after the last call, or if the definition
+    is interactive, changes the process's state or inspects its arguments.
+    """
     if definition.startswith("alias "):
         alias, _, function = definition.partition("\n")
         with suppress(ValueError):

@@ -28,19 +28,23 @@ def prepare_command(command: str, environ: Mapping[str, str], folder: str) -> tu
     import shutil  # noqa: PLC0415  (slow to import)
 
     environ = dict(environ)
-    defined, notes = environ.pop(COMMANDS_VARIABLE, "").split(), environ.pop(NOTES_VARIABLE, "")
+    defined = environ.pop(COMMANDS_VARIABLE, "").split()
+    notes = environ.pop(NOTES_VARIABLE, "")
     words = set(re.findall(_COMMAND_WORD, command)).intersection(defined) - _BUILT_INS
     programs = {word for word in words if shutil.which(word, path=environ.get("PATH"))}
     programs -= {word for word in words if re.fullmatch(_VERSION_MANAGERS, word)}
     argv: tuple[str, ...] = ("/bin/sh", "-c", command)
-    if words - programs and _understands(shell := UserShell(environ), command):
+    shell = UserShell(environ) if words - programs else None
+    if shell and _understands(shell, command):
         removals = "".join(f"{shell.dialect.remove_alias} {word} 2>/dev/null; " for word in sorted(programs))
         argv, environ = shell.prepare_command(f"{removals}eval {shell.quote(command)}", folder)
-    return ("/bin/sh", "-c", f'printf "%s\\n" {shlex.quote(notes)}; exec "$@"', "sh", *argv) if notes else argv, environ
+    if notes:
+        argv = ("/bin/sh", "-c", f'printf "%s\\n" {shlex.quote(notes)}; exec "$@"', "sh", *argv)
+    return argv, environ
 
 
 def _understands(shell: UserShell, command: str) -> bool:
-    """Commands are written for `sh`, and fish knows only part of its syntax."""
+    """Return whether a shell can parse a command. Commands are written for `sh`, and fish knows only part of that."""
     with suppress(OSError):
         return shell.name != "fish" or not runner.run_program((shell.program, "-Nnc", command), TIME_LIMIT_SECS).code
     return False

@@ -23,16 +23,22 @@ TIME_LIMIT_SECS = 8.0
 SHELL_VARIABLE = "_SOT_SHELL"
 """Names the shell whose start-up files an environment has already been through. A login shell has a leading `-`."""
 COMMANDS_VARIABLE = "_SOT_SHELL_COMMANDS"
-"""The names of its functions and aliases, once it has been asked about a project. No agent inherits it."""
-PART, END = "--sot-tui-part--", "--sot-tui-end--"
+"""The names of the shell's functions and aliases, once it was asked about a project. No agent inherits them."""
+PART = "--sot-tui-part--"
+END = "--sot-tui-end--"
 PRINT_ENVIRONMENT = f"echo {PART}; /usr/bin/env -0"
+NO_TMUX_SERVER = "/dev/null/none,0,0"
+"""A value for `$TMUX`. Many start-up files would attach to tmux; with it they neither do so, nor reach the server."""
 OWN_VARIABLES = frozenset({"_", "SHLVL", "PWD", "OLDPWD", "PPID", "TMUX", "HISTFILE"})
-"""They describe the shell's process, or this module sets them."""
+"""Variables that are not passed on, because they describe the shell's process or this module sets them."""
 _OUTPUT_LIMIT = 1 << 22
+# Moves the real streams to descriptors 7 to 9, out of the start-up files' way. `prepare_script` restores them.
 _HIDE_STREAMS = 'exec "$@" 7<&0 8>&1 9>&2 </dev/null >/dev/null 2>&1'
 
 
 class _Dialect(NamedTuple):
+    """The snippets of shell code that differ between bash, zsh and fish. `{0}` stands for a command's name."""
+
     files: tuple[str, ...]
     """Start-up files, relative to the home folder."""
     begin: str
@@ -75,13 +81,18 @@ _DIALECTS = {
 
 
 class UserShell:
-    """The shell in which an environment's owner types."""
+    """The user's interactive shell, as one environment names it. It builds command lines, and runs nothing itself.
+
+    It counts as a login shell on macOS, and where bash has no `.bashrc`.
+    """
 
     def __init__(self, environ: Mapping[str, str]) -> None:
         self.environ = environ
         default = environ.get("SHELL") or "/bin/sh"
         lacks_bashrc = default.endswith("/bash") and not os.path.exists(f"{paths.home_folder(environ)}/.bashrc")
-        self.spelling = environ.get(SHELL_VARIABLE) or "-" * (sys.platform == "darwin" or lacks_bashrc) + default
+        is_login = sys.platform == "darwin" or lacks_bashrc
+        self.spelling = environ.get(SHELL_VARIABLE) or (f"-{default}" if is_login else default)
+        """The shell's path, with a leading `-` for a login shell."""
         self.program = self.spelling.removeprefix("-")
         self.name = os.path.basename(self.program)
         self.is_supported = self.name in _DIALECTS
@@ -102,11 +113,10 @@ class UserShell:
 
     def prepare_script(self, script: str) -> tuple[tuple[str, ...], dict[str, str]]:
         """Return the command line and environment that run a script once the start-up files have been read."""
-        is_login = self.spelling.startswith("-")
+        login = ["-l"] if self.spelling.startswith("-") else []
         start = f'{self.dialect.begin}; eval "$_SOT_SCRIPT" <&7 >&8 2>&9'
-        argv = ("/bin/sh", "-c", _HIDE_STREAMS, "sh", self.program, *["-l"] * is_login, "-i", "-c", start)
-        # Many start-up files would attach to tmux. With this value they neither do so, nor reach the user's server.
-        return argv, {**self.environ, "TMUX": "/dev/null/none,0,0", "_SOT_SCRIPT": script}
+        argv = ("/bin/sh", "-c", _HIDE_STREAMS, "sh", self.program, *login, "-i", "-c", start)
+        return argv, {**self.environ, "TMUX": NO_TMUX_SERVER, "_SOT_SCRIPT": script}
 
     def prepare_command(self, command: str, folder: str) -> tuple[tuple[str, ...], dict[str, str]]:
         """Like `prepare_script`, but the command gets exactly our environment, whatever the start-up files set."""
@@ -130,14 +140,19 @@ def read_parts(argv: Sequence[str], environ: Mapping[str, str], folder: str) -> 
     import signal  # noqa: PLC0415  (as above)
     import subprocess  # noqa: PLC0415  (as above)
 
-    output, null, deadline = b"", subprocess.DEVNULL, time.monotonic() + TIME_LIMIT_SECS
+    output = b""
+    null = subprocess.DEVNULL
+    deadline = time.monotonic() + TIME_LIMIT_SECS
     with subprocess.Popen(
         argv, env=environ, cwd=folder, start_new_session=True, stdin=null, stdout=subprocess.PIPE, stderr=null
     ) as process:
         # Not until EOF: a process started by a start-up file may keep the pipe open.
-        while process.stdout and len(output) < _OUTPUT_LIMIT and (remaining := deadline - time.monotonic()) > 0:
-            ready = select.select([process.stdout], [], [], remaining)[0]
-            if not ready or not (chunk := os.read(process.stdout.fileno(), 1 << 16)):
+        while process.stdout and len(output) < _OUTPUT_LIMIT:
+            remaining = deadline - time.monotonic()
+            if remaining <= 0 or not select.select([process.stdout], [], [], remaining)[0]:
+                break
+            chunk = os.read(process.stdout.fileno(), 1 << 16)
+            if not chunk:
                 break
             output += chunk
             if f"{END}\n".encode() in output:

@@ -58,11 +58,13 @@ def identify_parent_shell(pid: int, environ: Mapping[str, str]) -> dict[str, str
     """
     parent = next(processes.iter_ancestors(pid), 0)
     argv = processes.read_arguments_or_process_name(parent) if parent else []
-    if not catalog.is_interactive_shell(argv) or not (program := processes.read_executable(parent)):
+    program = processes.read_executable(parent) if catalog.is_interactive_shell(argv) else ""
+    if not program:
         return {}
     is_login = argv[0].startswith("-") or not {"-l", "--login"}.isdisjoint(argv)
-    mark = {SHELL_VARIABLE: "-" * is_login + program}
-    shell, started = UserShell({**environ, **mark}), time.time() - (processes.read_process_age_secs(parent) or 0)
+    mark = {SHELL_VARIABLE: f"-{program}" if is_login else program}
+    shell = UserShell({**environ, **mark})
+    started = time.time() - (processes.read_process_age_secs(parent) or 0)
     return mark if shell.is_supported and not shell.has_changed_since(started) else {}
 
 
@@ -73,22 +75,30 @@ def read_shell_variables(environ: Mapping[str, str], folder: str, root: str, pro
     """
     own = project_environment.strip_other_project_variables(environ, root) if root else dict(environ)
     own = {name: own[name] for name in own.keys() - {COMMANDS_VARIABLE, NOTES_VARIABLE, NEW_VARIABLE}} | {"PWD": folder}
-    shell, lost = UserShell(own), "so its version managers, direnv, functions and aliases are not used"
+    shell = UserShell(own)
+    lost = "so its version managers, direnv, functions and aliases are not used"
     if not shell.is_supported:
         return ShellVariables(own, () if shell.name in {"sh", "dash"} else (f"Your shell is {shell.name}, {lost}",))
     try:
         before, started, entered, names, definition = _ask_shell(shell, environ.get("PWD", ""), folder, program)
     except OSError as error:
         return ShellVariables(own, (f"Your {shell.name} {error.strerror}, {lost}",))
-    base, new = running.parse_environment(before), running.parse_environment(entered)
+    base = running.parse_environment(before)
+    new = running.parse_environment(entered)
     # A start-up file may start a key agent of its own, which is empty.
     base |= {name: value for name, value in running.parse_environment(started).items() if name in _KEY_AGENT_VARIABLES}
-    result, overridden, is_new = dict(own), set(), SHELL_VARIABLE not in environ or NEW_VARIABLE in environ
+    result = dict(own)
+    overridden = set()
+    # `base` is a new shell in the caller's folder, and `new` one in the project's. A variable takes the value from
+    # `new` if the two differ, if the caller lacks it without having unset it, or if mise has set it. Any other keeps
+    # the caller's value.
+    is_new = SHELL_VARIABLE not in environ or NEW_VARIABLE in environ
     for name in filter(_may_change, {*own, *base, *new}):
         is_missing = name not in own and (name in environ or is_new)
         if new.get(name) != base.get(name) or is_missing or project_environment.is_set_by(own, name, "__MISE_DIFF"):
             result.pop(name, None)
-            result |= {name: new[name]} if name in new else {}
+            if name in new:
+                result[name] = new[name]
         elif name in own and name in new and not {*own[name].split(":")} <= {*new[name].split(":")}:
             overridden.add(name)
     commands = (name for name in os.fsdecode(names).split() if name[0].isalpha() and not name.startswith("fish_"))
@@ -99,12 +109,18 @@ def read_shell_variables(environ: Mapping[str, str], folder: str, root: str, pro
 
 
 def _ask_shell(shell: UserShell, caller_folder: str, folder: str, program: str) -> list[bytes]:
-    """Return the variables of a new shell in each folder, those after the hooks, its commands, and one definition."""
+    """Run the shell in the caller's folder and in the project's, side by side, and return five raw outputs.
+
+    They are: its variables in the caller's folder, those in `folder`, those in `folder` after the hooks have run, the
+    names of its functions and aliases, and the definition of `program`.
+    """
     from concurrent.futures import ThreadPoolExecutor  # noqa: PLC0415  (slow to import)
 
-    dialect, quote = shell.dialect, shell.quote
-    # Fish's direnv hook can postpone its work until a command is entered.
-    hooks = f"cd {quote(folder)}\n{dialect.run_prompt_hooks}" + "\nemit fish_preexec" * (shell.name == "fish")
+    dialect = shell.dialect
+    quote = shell.quote
+    hooks = f"cd {quote(folder)}\n{dialect.run_prompt_hooks}"
+    if shell.name == "fish":  # its direnv hook can postpone its work until a command is entered
+        hooks += "\nemit fish_preexec"
     definition = dialect.print_definition.format(quote(program)) if program else "true"
     script = (
         f"{PRINT_ENVIRONMENT}; eval {quote(hooks)} >/dev/null; {PRINT_ENVIRONMENT}; "
@@ -125,7 +141,10 @@ def _may_change(name: str) -> bool:
 
 
 def _merge_paths(own: list[str], base: list[str], new: list[str]) -> str:
-    """Keep the caller's order. What the shell adds goes before it or after it, as it does with the system's folders."""
+    """Return the caller's PATH `own`, with the changes from the shell's `base` PATH to its `new` one.
+
+    The caller's order is kept. A folder that the shell puts before the system's goes first, and any other last.
+    """
     added = [entry for entry in new if entry not in own or entry not in base]
     kept = [entry for entry in own if entry in new or entry not in base]
     preferred = set(takewhile(lambda entry: entry not in {"/usr/bin", "/bin"}, new))
@@ -143,8 +162,12 @@ def is_envrc_allowed(environ: Mapping[str, str], folder: str) -> bool:
 
 
 def list_unmet_wishes(environ: Mapping[str, str], folder: str, top: str) -> Iterator[str]:
-    """`environ` is what the shell has for `folder`, which is in the checkout `top`."""
-    if (envrc := environ.get("DIRENV_DIR", "").removeprefix("-")) and not is_envrc_allowed(environ, envrc):
+    """Yield a note for each `.envrc` or Node version file of a project that the user's shell does not honour.
+
+    `environ` is what the shell has for `folder`, which is in the checkout `top`.
+    """
+    envrc = environ.get("DIRENV_DIR", "").removeprefix("-")
+    if envrc and not is_envrc_allowed(environ, envrc):
         yield f"{envrc}/.envrc is not loaded until you run direnv allow there"
     files = ((name, _read(f"{place}/{name}")) for place in (folder, top) for name in _NODE_FILES)
     name, wanted = next(((name, text.split()[0].removeprefix("v")) for name, text in files if text), ("", ""))

@@ -69,7 +69,8 @@ def ask_in_terminal(common: str, kind: str, read_command: Callable[[], str]) -> 
     question = f"This project has a new {kind} command ({len(text)} characters):\n  {text}\n"
     os.write(2, f"{question}Run it, now and in later worktrees? [y/N] ".encode("utf-8", "replace"))
     while not select.select([0], [], [], _POLL_SECS)[0]:
-        if is_approved(common, current := read_command()):
+        current = read_command()
+        if is_approved(common, current):
             os.write(2, b"\nAnswered elsewhere.\n")
             return current
     if os.read(0, 1024).strip().lower() not in {b"y", b"yes"}:

@@ -13,16 +13,23 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
 _ENV_FILE = re.compile(r"(?:^|/)(?:\.env(?:\.[^/]+)?|[^/]+\.env|\.envrc|\.dev\.vars)$")
+"""A file of environment variables, such as `.env.local` or `api/.envrc`."""
 _ASSIGNMENT = re.compile(r"(?m)^[ \t]*(?:export +)?(\w+) *= *(\S+)")
+"""Captures the name and the value in a line such as `export DB_NAME=shop`."""
 _DATABASE = re.compile(
     r"""(?i)^\w+=['"]?(?:(?:jdbc:)?(?:postgres|mysql|mariadb|mongodb|redis|mssql|sqlserver|libsql)[\w+]*://"""
     r"|sqlite\d?:////)|^(?:\w+_)?(?:DB|DATABASE|POSTGRES|PG|MYSQL|MONGO(?:DB)?)_?(?:NAME|DB|DATABASE)="
 )
+"""A variable that names a database, such as `URL=postgres://localhost/shop` or `DB_NAME=shop`."""
 _FOR_TESTS = re.compile(r"(?i)(?<![a-z])test|SOT_PORT")
+"""A sign that a database is for tests or for one worktree, as in `DB_NAME=shop_test` or `DB_NAME=shop_$SOT_PORT`."""
 
 
 def describe_shared_database(top: str, names: Iterable[str]) -> str:
-    """Return a warning about these files of a checkout, or "". It never has a value, which may hold a password."""
+    """Return a warning if one of the files `names` in the checkout `top` sets a database, or else "".
+
+    The warning names the variables but never their values, which may hold a password.
+    """
     settings: list[str] = []
     for name in filter(_ENV_FILE.search, names):
         with suppress(OSError), open(f"{top}/{name}", encoding="utf-8-sig", errors="replace") as file:

@@ -12,7 +12,7 @@ from contextlib import contextmanager, suppress
 from fnmatch import fnmatchcase
 from itertools import islice
 
-from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, project
 
 if TYPE_CHECKING:
@@ -24,11 +24,12 @@ _WHOLE_FOLDER = "folder"
 _CACHE = re.compile(
     r"(?:^|/)(?:(?:__pycache__|\.(?:pytest|mypy|ruff)_cache)/|(?:\.DS_Store|\.eslintcache|\.coverage)$)"
 )
-"""Never work, even in a project that forgot to ignore it."""
+"""Paths that are never anyone's work, even in a project that forgot to ignore them."""
 _CACHE_IF_IGNORED = re.compile(
     r"(?:^|/)(?:node_modules|[^/]+\.egg-info|htmlcov|\.yarn/(?:cache|unplugged)|\.(?:tox|nox|eggs|hypothesis|next|nuxt"
     r"|turbo|vite|svelte-kit|parcel-cache|nyc_output|pnpm-store|gradle))/|\.(?:py[co]|tsbuildinfo)$|\.yarn/install-state\.gz$"
 )
+"""A path that counts as a cache only if git ignores it, such as `node_modules/` or `app.pyc`."""
 _CACHE_MARKERS = ("CACHEDIR.TAG", "pyvenv.cfg", ".rustc_info.json")
 _BUILD_FOLDERS = frozenset({"build", "_build", "dist", "target", "vendor", "deps"})
 """If the set-up created one of these, later builds into it are disposable too."""
@@ -37,19 +38,27 @@ _MAX_LISTED_FILES = 3
 
 
 class DisposableFiles:
-    """The rules for one checkout. Raises RefusedError if its settings cannot be read."""
+    """Tells which files of one checkout are disposable, by its settings and its `RECORD_FILE` as read at creation.
+
+    Creating it raises RefusedError if the settings cannot be read.
+    """
 
     def __init__(self, top: str) -> None:
-        self._top, self._generated = top, project.read_project_settings(top).generated
+        self._top = top
+        self._generated = project.read_project_settings(top).generated
         self._recorded = read_record(git.find_git_folder(top))
 
     def covers_untracked(self, name: str) -> bool:
         """Return whether a file is disposable although git does not ignore it."""
         if _CACHE.search(name):
             return True
-        signature, path = self._recorded.get(name), f"{self._top}/{name}"
+        signature = self._recorded.get(name)
+        if signature is None:
+            return False
+        # A copied file is recorded by its hash, and one from the set-up by its size and time.
+        read_signature = stat_signature if ":" in signature else hash_file
         with suppress(OSError):
-            return signature is not None and signature == (stat_signature if ":" in signature else hash_file)(path)
+            return signature == read_signature(f"{self._top}/{name}")
         return False
 
     def iter_files_to_keep(self, name: str) -> Iterator[str]:
@@ -72,13 +81,15 @@ class DisposableFiles:
 def read_record(git_folder: str) -> dict[str, str]:
     """Return the signature of each file that was copied into a worktree or written by its set-up."""
     with suppress(OSError), open(f"{git_folder}/{RECORD_FILE}", "rb") as record:
-        return dict(entry.partition(" ")[::-2] for entry in os.fsdecode(record.read()).split("\0") if entry)
+        entries = (entry.partition(" ") for entry in os.fsdecode(record.read()).split("\0") if entry)
+        return {name: signature for signature, _, name in entries}
     return {}
 
 
 def is_cache(top: str, name: str) -> bool:
     """Return whether an ignored path is a well-known cache or holds installed dependencies."""
-    if os.path.isdir(path := f"{top}/{name}"):
+    path = f"{top}/{name}"
+    if os.path.isdir(path):
         name = f"{name.rstrip('/')}/"
     is_known = _CACHE.search(name) or _CACHE_IF_IGNORED.search(name)
     markers = ("lcov.info", "coverage-final.json") if f"/{name}".endswith("/coverage/") else _CACHE_MARKERS
@@ -87,18 +98,25 @@ def is_cache(top: str, name: str) -> bool:
 
 def find_files_blocking_removal(top: str, ignored: Sequence[str]) -> tuple[str, ...]:
     """Name the files among the `ignored` paths that removing a worktree would lose. Raises RefusedError."""
-    rules, names = DisposableFiles(top), []
+    rules = DisposableFiles(top)
+    names = []
     for entry in ignored:
         files = list(islice(rules.iter_files_to_keep(entry.rstrip("/")), _MAX_LISTED_FILES + 1))
         names += [entry] if len(files) > _MAX_LISTED_FILES else files
     return tuple(names)
 
 
-def split_untracked_files(top: str) -> tuple[list[str], list[str]]:
-    """Return a checkout's untracked files that are work, and those that are disposable."""
+class UntrackedFiles(NamedTuple):
+    """A checkout's untracked files, divided into those that are work and those that may be deleted."""
+
+    work: list[str]
+    disposable: list[str]
+
+
+def split_untracked_files(top: str) -> UntrackedFiles:
     names = git.read_nul_separated_output(top, "ls-files", "-z", "--others", "--exclude-standard")
     covered = set(filter(DisposableFiles(top).covers_untracked, names)) if names else set()
-    return [name for name in names if name not in covered], sorted(covered)
+    return UntrackedFiles(work=[name for name in names if name not in covered], disposable=sorted(covered))
 
 
 def list_ignored_paths(top: str, mode: str = "matching") -> list[str]:
@@ -117,6 +135,7 @@ def record_new_files(top: str) -> Iterator[None]:
     rules = DisposableFiles(top)
 
     def scan() -> tuple[set[str], set[str]]:
+        """Return git's untracked and ignored entries, and the files at or below them that are not disposable."""
         entries = {entry for entry in _read_status(top, "traditional") if entry.startswith(("?? ", "!! "))}
         return entries, {name for entry in entries for name in rules.iter_files_to_keep(entry[3:].rstrip("/"))}
 
@@ -127,7 +146,8 @@ def record_new_files(top: str) -> Iterator[None]:
         entries, files = scan()
         records = [f"{stat_signature(f'{top}/{name}')} {name}" for name in files - old_files]
         for entry in entries - old_entries:
-            name, is_folder = entry[3:].rstrip("/"), entry.endswith("/")
+            name = entry[3:].rstrip("/")
+            is_folder = entry.endswith("/")
             if is_folder and entry.startswith("??") and is_cache(top, name):  # or a venv would be committed
                 with suppress(FileExistsError), open(f"{top}/{name}/.gitignore", "xb") as rule:
                     rule.write(b"*\n")

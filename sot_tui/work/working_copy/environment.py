@@ -2,11 +2,15 @@
 
 It is what the user's shell has in the main checkout. Whatever leads to another checkout of the repository leads to this
 worktree instead, and nothing names an environment of the user's that an installer would write to.
+
+The user's active Python environment is "borrowed" through an "overlay": a venv in the worktree's git folder that reads
+the borrowed packages and takes any new installs.
 """
 
 from __future__ import annotations
 
 import os
+import re
 from itertools import takewhile
 
 from sot_tui.agents import catalog
@@ -57,25 +61,33 @@ class WorkingCopy(NamedTuple):
 
         Pass it to `shell.commands.prepare_command`. Raises OSError or RefusedError.
         """
-        found = self.read_shell(environ, self.top)
-        notes = (*found.notes, *variables.list_unmet_wishes(found.environ, self.top, self.top))
-        return self.adapt_environment(found.environ) | ({variables.NOTES_VARIABLE: "\n".join(notes)} if notes else {})
+        shell = self.read_shell(environ, self.top)
+        notes = (*shell.notes, *variables.list_unmet_wishes(shell.environ, self.top, self.top))
+        return self.adapt_environment(shell.environ) | ({variables.NOTES_VARIABLE: "\n".join(notes)} if notes else {})
 
     def read_shell(self, environ: Mapping[str, str], folder: str, program: str = "") -> variables.ShellVariables:
-        """Ask the shell in the main checkout, since direnv and mise trust folders by their path."""
-        root, source = self.main or self.top, (self.main or self.top) + folder.removeprefix(self.top)
+        """Return the variables that the user's shell would have in `folder` of this worktree.
+
+        The shell is asked in the same folder of the main checkout, since direnv and mise trust folders by their path.
+        The worktree itself is used if the user has allowed its `.envrc`. If it asks for other tool versions than the
+        main checkout, their folders are put first on PATH.
+        """
+        root = self.main or self.top
+        source = (self.main or self.top) + folder.removeprefix(self.top)
         has_envrc = any(os.path.exists(f"{place}/.envrc") for place in (folder, self.top))
         if has_envrc and variables.is_envrc_allowed(environ, folder):
-            root, source = self.top, folder
+            root = self.top
+            source = folder
         is_related = sitecustomize.is_inside(environ.get("PWD", ""), self.top) or self._find_environment_to_borrow(
             environ
         )
         source = source if os.path.isdir(source) else root
-        found = variables.read_shell_variables(environ, source, "" if is_related else root, program)
-        if not found.notes and variables.ask_for_other_versions(folder, source):
-            known, own = found.environ["PATH"].split(":"), variables.read_shell_variables(found.environ, folder, "")
-            _prepend(found.environ, "PATH", *(entry for entry in own.environ["PATH"].split(":") if entry not in known))
-        return found
+        shell = variables.read_shell_variables(environ, source, "" if is_related else root, program)
+        if not shell.notes and variables.ask_for_other_versions(folder, source):
+            known = shell.environ["PATH"].split(":")
+            own = variables.read_shell_variables(shell.environ, folder, "")
+            _prepend(shell.environ, "PATH", *(entry for entry in own.environ["PATH"].split(":") if entry not in known))
+        return shell
 
     def adapt_environment(self, environ: Mapping[str, str]) -> dict[str, str]:
         """Make an environment from `read_shell` run this worktree's code. Raises OSError or RefusedError."""
@@ -86,7 +98,8 @@ class WorkingCopy(NamedTuple):
         }
         result = project_environment.strip_other_project_variables(redirected | {"PWD": "/"}, self.top)
         result |= {"PWD": self.top, ports.VARIABLE: str(ports.reserve_ports(self.top))}
-        if borrowed := self._find_environment_to_borrow(environ):
+        borrowed = self._find_environment_to_borrow(environ)
+        if borrowed:
             result |= {  # such as LD_LIBRARY_PATH or GDAL_DATA, which its packages need
                 name: value
                 for name, value in redirected.items()
@@ -105,18 +118,31 @@ class WorkingCopy(NamedTuple):
         return result
 
     def _redirect_variable(self, environ: Mapping[str, str], name: str) -> str:
+        """Return a variable's value, with other checkouts' paths replaced if it locates code or direnv set it."""
         value = environ[name]
         if name.endswith("PATH") or name in _SOURCE_VARIABLES:
             return self._redirect_search_path(value)
         if name == "DIRENV_DIR":  # or its variables would count as another project's
             return f"-{self._redirect_search_path(value.removeprefix('-'))}"
-        if self.find_other_checkout(value) and project_environment.is_set_by(environ, name):  # as in `ROOT=$PWD`
-            is_account = any(name == table.folder_variable for table in catalog.BUILT_IN.values())
-            if not is_account and os.path.exists(own := self._redirect_search_path(value)):
-                return own
-        return value
+        own = self._replace_other_checkouts(value)
+        if own == value or not project_environment.is_set_by(environ, name):
+            return value
+        # direnv ran in the main checkout, so each `$PWD` in its file named that folder. Left so, `$PWD/dev.db` would
+        # let the agent write to the user's data. Only an account and an installed environment are shared on purpose.
+        is_account = any(name == table.folder_variable for table in catalog.BUILT_IN.values())
+        borrowed = self._find_environment_to_borrow(environ)
+        is_installed = bool(borrowed) and f"{borrowed}/" in f"{value}/" and not os.path.exists(own)
+        return value if is_account or is_installed else own
+
+    def _replace_other_checkouts(self, text: str) -> str:
+        """Put this worktree's path in place of any other checkout's, also inside a URL or a list."""
+        # One checkout can lie inside another, so the longest path is tried first.
+        folders = sorted({self.top, *self.others}, key=len, reverse=True)
+        pattern = rf"(?<![\w.-])(?:{'|'.join(map(re.escape, folders))})(?![\w.-])"
+        return re.sub(pattern, lambda _: self.top, text)
 
     def _redirect_search_path(self, value: str) -> str:
+        """Point a search path's entries at this worktree instead of other checkouts, and drop any earlier overlay."""
         entries = []
         for entry in value.split(":"):
             if f"/{_OVERLAY_PREFIX}" not in entry:
@@ -157,7 +183,7 @@ def describe_working_copy(repo: git.Repository, top: str, git_folder: str) -> Wo
 def find_working_copy(folder: str) -> WorkingCopy | None:
     """Return the linked worktree that contains a folder, or None. Raises RefusedError if git fails there."""
     top = find_checkout_above(folder)
-    git_folder = top and worktrees.read_gitdir_from_dot_git_file(top)
+    git_folder = worktrees.read_gitdir_from_dot_git_file(top) if top else ""
     if not git_folder or not os.path.exists(f"{git_folder}/commondir"):
         return None
     return describe_working_copy(git.find_repository(top), top, git_folder)

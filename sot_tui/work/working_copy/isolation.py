@@ -12,14 +12,12 @@ from contextlib import suppress
 
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git
-from sot_tui.work.working_copy.environment import VENV_FOLDERS
+from sot_tui.work.working_copy.environment import VENV_FOLDERS, WorkingCopy
 from sot_tui.work.working_copy.python_environments import is_python_environment
 from sot_tui.work.working_copy.python_startup.sitecustomize import is_inside
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
-
-    from sot_tui.work.working_copy.environment import WorkingCopy
 
 _MAX_SCRIPT_BYTES = 1 << 18
 _PATH = r"""['"]?((?<=")/[^"\n]+|(?<=')/[^'\n]+|(?<![\w.)}])/[^\s'";&|():]+)"""
@@ -56,21 +54,51 @@ def find_shared_install(copy: WorkingCopy, command: str, environ: Mapping[str, s
 
 
 def find_foreign_code(copy: WorkingCopy, command: str, environ: Mapping[str, str]) -> str:
-    """Say how a check would run another checkout's code. Raises OSError or RefusedError if that cannot be told."""
+    """Say how a check would run another checkout's code. Raises OSError or RefusedError if that cannot be told.
+
+    The ways are: a path in the command or its scripts, a linked Node package, a path in a manifest, and a dropped
+    PYTHONPATH where another checkout's install is in reach.
+    """
     text = _expand_variables(_read_command_and_scripts(copy.top, command), environ)
     names = git.read_nul_separated_output(copy.top, "ls-tree", "-r", "-z", "--name-only", "HEAD")
-    if path := _find_named_source(copy, _expand_variables(command, environ), text, names):
-        return f"it would test {path}, not the result. Use a relative path"
+    cause = _find_named_source(copy, _expand_variables(command, environ), text, names)
+    if cause:
+        return cause
     manifests = [name for name in names if name.endswith(("package.json", "go.mod", "Cargo.toml"))]
     for link in _iter_node_packages(copy.top, manifests, environ):
         real = os.path.realpath(link)
-        if (other := copy.find_other_checkout(real)) and "/node_modules/" not in real.removeprefix(other):
+        other = copy.find_other_checkout(real)
+        if other and "/node_modules/" not in real.removeprefix(other):
             name = link.removeprefix(f"{copy.top}/")
             return f"{name} is a link to {real}, so it would test that code. Install the packages in the set-up"
     for name in (*manifests, "go.work", ".cargo/config.toml"):
         for path in filter(copy.find_other_checkout, re.findall(_PATH, _read_text(f"{copy.top}/{name}"))):
             if not is_python_environment(path.partition("/bin/")[0]):
                 return f"{name} names {path}, so it would test that code. Use a relative path"
+    return _find_unredirected_install(copy, text, environ)
+
+
+def predict_refusal(main: str, setup: str, check: str, home: str) -> str:
+    """Say why a set-up or check would be refused in every worktree of `main`, by what the command itself names.
+
+    There is no worktree yet, so a cause that lies in its files or its variables shows only when the command runs.
+    """
+    copy = WorkingCopy(top=f"{os.devnull}/worktree", git_folder="", others=(os.path.realpath(main),))
+    environ = {"HOME": home, "PATH": ""}
+    for name, command in (("set-up", setup), ("check", check)):
+        cause = find_shared_install(copy, command, environ)
+        if cause:
+            return f"The {name} would be refused: {cause}"
+    if not check.strip():
+        return ""
+    text = _expand_variables(_read_command_and_scripts(main, check), environ)
+    names = git.read_nul_separated_output(main, "ls-files", "-z") if os.path.lexists(f"{main}/.git") else []
+    cause = _find_named_source(copy, _expand_variables(check, environ), text, names)
+    cause = cause or _find_unredirected_install(copy, text, environ)
+    return f"The check would be refused: {cause}" if cause else ""
+
+
+def _find_unredirected_install(copy: WorkingCopy, text: str, environ: Mapping[str, str]) -> str:
     if re.search(_DROPS_PYTHONPATH, text):  # imports are then not redirected
         for environment in filter(copy.has_foreign_install, _list_python_environments(copy.top, text, environ)):
             return (
@@ -81,13 +109,14 @@ def find_foreign_code(copy: WorkingCopy, command: str, environ: Mapping[str, str
 
 
 def _find_named_source(copy: WorkingCopy, command: str, scripts: str, tracked: list[str]) -> str:
-    """Return a path of another checkout's tracked files that a command names, or that its scripts work in."""
+    """Say which path of another checkout's tracked files a command names, or its scripts work in."""
     paths = re.findall(_PATH, re.sub(rf"\bgit -C {_PATH}", "", command))
     for path in paths + re.findall(rf"(?:{_CHANGES_FOLDER}|(?:PYTHON|NODE_)PATH=){_PATH}", scripts):
-        if other := copy.find_other_checkout(path):
+        other = copy.find_other_checkout(path)
+        if other:
             inner = os.path.realpath(path).removeprefix(other)
             if any(is_inside(f"/{name}", inner) for name in tracked):
-                return str(path)
+                return f"it would test {path}, not the result. Use a relative path"
     return ""
 
 

@@ -21,20 +21,21 @@ BLOCKS = range(20000, 30000, BLOCK_SIZE)
 
 def reserve_ports(top: str) -> int:
     """Return the first port of a worktree's block, reserving a free block if it has none. Raises OSError."""
-    paths.make_folder(Disk(), folder := f"{paths.tui_state_folder(os.environ)}/ports")
+    folder = f"{paths.tui_state_folder(os.environ)}/ports"
+    paths.make_folder(Disk(), folder)
     with open(f"{folder}/lock", "wb") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         for name in filter(str.isdecimal, os.listdir(folder)):
-            if os.readlink(link := f"{folder}/{name}") == top:
+            link = f"{folder}/{name}"
+            if os.readlink(link) == top:
                 return int(name)
-            if not os.path.exists(link):
+            if not os.path.exists(link):  # its worktree is gone
                 os.unlink(link)
         start = zlib.crc32(os.fsencode(top)) % len(BLOCKS)  # so that the users of one machine rarely collide
         for step in range(len(BLOCKS)):
             first: int = BLOCKS[(start + step) % len(BLOCKS)]
-            if not os.path.lexists(link := f"{folder}/{first}") and all(
-                map(_is_free, range(first, first + BLOCK_SIZE))
-            ):
+            link = f"{folder}/{first}"
+            if not os.path.lexists(link) and all(map(_is_free, range(first, first + BLOCK_SIZE))):
                 os.symlink(top, link)
                 return first
     raise OSError(errno.EADDRINUSE, f"no {BLOCK_SIZE} ports in a row are free from {BLOCKS.start} to {BLOCKS.stop}")

@@ -1,6 +1,7 @@
-"""Proposes a project's set-up and check from its manifests, CI, task runner and pre-commit settings.
+"""Proposes a project's set-up and check: its package managers' installs, and its own test, lint and type commands.
 
-Only recognised kinds of step are taken, and the notes name the rest. Nothing of the project's is run.
+CI never changes the proposal. What it runs on every push is offered beside it, and the notes name the rest.
+Nothing of the project's is run.
 """
 
 from __future__ import annotations
@@ -12,283 +13,276 @@ from itertools import groupby
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
-from sot_tui.work import git
-from sot_tui.work.checks.steps import StepKind, classify_step, list_task_names, strip_wrappers
-from sot_tui.work.working_copy.ci_files import CHECK_KINDS, ProjectStep, read_ci_steps
-from sot_tui.work.working_copy.toolchains import LANGUAGES, TOOLCHAINS, ProjectFolder, ProposedCommands
+from sot_tui.work.checks.steps import StepKind, classify_step, strip_wrappers
+from sot_tui.work.working_copy.ci_files import ProjectStep, read_ci_steps
+from sot_tui.work.working_copy.parts import ProjectPart, find_parts, list_uncovered_code
+from sot_tui.work.working_copy.scripts import RUNNERS, list_programs, list_scripts, read_tasks
+from sot_tui.work.working_copy.toolchains import LANGUAGES, ProposedCommands
+from sot_tui.work.working_copy.values import OfferedStep
 from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from sot_tui.work.working_copy.toolchains import ProjectFolder
+
 _MAX_PARTS = 8
-_NOT_PARTS = re.compile(
-    r"(?:^|/)(?:[._][^/]*|docs?|examples?|samples?|demos?|tests?|testdata|fixtures?|templates?|bench\w*|fuzz|vendor"
-    r"|third_party|node_modules)/"
-)
-_RUNNERS = {
-    "make": ("GNUmakefile", "Makefile", "makefile"),
-    "just": ("justfile", "Justfile", ".justfile"),
-    "task": ("Taskfile.yml", "Taskfile.yaml"),
-}
+_MAX_OFFERS = 30
+_SETUP_KINDS = (StepKind.INSTALL, StepKind.PREPARE)
 _USUAL_TASKS = {
     # Never `install`, which usually writes outside the project.
     StepKind.INSTALL: ("setup", "deps", "bootstrap"),
     StepKind.LINT: ("lint",),
     StepKind.TYPES: ("typecheck", "type-check", "check-types", "mypy"),
-    StepKind.TEST: ("test", "tests", "check"),
+    StepKind.TEST: ("test", "tests", "test:unit", "check"),
 }
-_REACHES_OUT = re.compile(
-    r"\b(?:sudo|docker|podman|kubectl|terraform|ssh|curl|wget|twine|git (?:push|commit|tag))\s|\b(?:publish|deploy)\b"
-    r"|\s(?:-g|--global|--user|--watch)(?!\S)|\brm -\w+ +[\"']?(?:[~/]|\$\{?HOME)"
+_INSTALLS_OUTSIDE = re.compile(
+    r"\b(?:apt(?:-get)?|dnf|yum|brew|choco|conda|go|cargo|gem|pipx|uv (?:tool|python)|playwright)(?: -\S+)* install\b"
+    r"|\b(?:sudo|apk add|rustup|corepack enable|yarn global|make install)(?!\S)|\|\s*(?:ba)?sh\b"
+    r"|\b(?:npm|pnpm|bun|pip3?) (?:ci|i|install|add)\b[^\n;&|]* (?:-g|--global|--user|--break-system-packages)(?!\S)"
 )
-_NOTHING_NEW = {
-    "pip",
-    "setuptools",
-    "wheel",
-    "uv",
-    "poetry",
-    "-U",
-    "--upgrade",
-    "--locked",
-    "--frozen",
-    "--dev",
-    "install",
-}
-_OPTIONAL_TOOLS = {"uv", "uvx", "just", "task", "golangci-lint", "staticcheck", "shellcheck"}
-"""No set-up installs them, and the manifests give a check without them."""
-_PYTHON_TOOL = re.compile(r"(?m)(?:^|&&|;| -m)[\s@-]*([tn]ox|ruff|flake8|black|isort|pylint|mypy|pyright)(?!\S)")
-_OWN_ENVIRONMENT = ".venv/bin/"
+"""A command that installs outside the checkout, such as `apt-get install jq` or `npm install -g pnpm`."""
+_PYTHON_INSTALL = re.compile(r"((?:uv )?pip3? install|uv sync|poetry install)(.*)")
+"""Captures the installer and its arguments in a command such as `pip install -e .` or `uv sync --frozen`."""
+_NOTHING_NEW = {"pip", "setuptools", "wheel", "uv", "poetry", "-U", "--upgrade", "--locked", "--frozen", "--dev"}
 _PRE_COMMIT = ".pre-commit-config.yaml"
 
 
 class Proposal(NamedTuple):
+    """The proposed set-up and check commands, notes on what was left out, and further steps that the user can add."""
+
     setup: str
     check: str
+    unchecked: str
+    """Names the code that the check does not test."""
     notes: list[str]
+    offers: list[OfferedStep]
 
 
-class _Part(NamedTuple):
-    """A folder with a manifest of one language."""
+def propose_commands(root: ProjectFolder) -> Proposal:
+    """Build the proposal from the project's files.
 
-    folder: str
-    language: str
-    manifest: str
-    commands: ProposedCommands
-
-    def holds(self, path: str) -> bool:
-        return not self.folder or f"{path}/".startswith(f"{self.folder}/")
-
-
-def propose_commands(top: str) -> Proposal:
-    """Raises RefusedError if git fails."""
-    root = ProjectFolder(top, frozenset(git.read_nul_separated_output(top, "ls-files", "-z")))
-    parts, found = _find_parts(root), read_ci_steps(root)
-    parts, unchecked = parts[:_MAX_PARTS], [f"{part.folder} (too many parts)" for part in parts[_MAX_PARTS:]]
-    in_ci = {step.kind for step in found if _is_taken(root, step)}
-    tasks = [step for step in _list_runner_steps(root, parts) if step.kind not in in_ci]
-    found += [step._replace(is_usable=_has_python_tools(root, step, parts, found)) for step in tasks]
-    found += _list_pre_commit_steps(root, parts, found)
-    taken = [step for step in found if _is_taken(root, step)]
-    steps = [ProjectStep(part.manifest, part.folder, part.commands.setup, StepKind.INSTALL) for part in parts]
-    runs_tox = any(re.search(r"\b[tn]ox\b", step.command) for step in taken if step.kind in CHECK_KINDS)
-    wanted = (step for step in taken if runs_tox or not re.search(r"install.* [tn]ox\b", step.command))
-    steps += (_adapt_to_environment(step, parts) for step in wanted)
-    for part in parts:
-        if not any(_runs_tests_of(root, step, part) for step in taken):
-            steps.append(ProjectStep(part.manifest, part.folder, part.commands.check, StepKind.TEST))
-            if not part.commands.check:
-                unchecked.append(f"{part.manifest} (no tests found)")
-    unique = {(step.folder, step.command.partition(" -- ")[0]): step for step in reversed(steps) if step.command}
-    steps = [step for kind in StepKind for step in reversed(unique.values()) if step.kind is kind]
+    The project's "own" steps, from its manifests and task runner, make up the set-up and the check. Any other step is
+    only offered, unless the own steps already run it or it installs outside the worktree.
+    """
+    all_parts = find_parts(root)
+    parts = all_parts[:_MAX_PARTS]
+    tasks = list(_list_usual_tasks(root, parts))
+    own = _list_own_steps(root, parts, [task for task in tasks if _is_ready(root, task, parts)])
+    ci = read_ci_steps(root)
+    others = [step for step in (*tasks, *ci.steps) if not _is_covered(root, step, own)]
+    others += _list_pre_commit_steps(root, parts, [*own, *others])
+    outside = [step for step in others if _installs_outside(root, step)]
+    offers = _make_offers(root, parts, [step for step in others if step not in outside])
+    unchecked = [f"{part.folder} (too many parts)" for part in all_parts[_MAX_PARTS:]]
     notes = [
-        _format_note("Not checked", [*unchecked, *_list_other_languages(root, parts, taken)]),
-        _format_note("Left out", [step.command for step in found if step not in taken]),
-        *(
-            _format_note(f"From {source}", [step.command for step in steps if step.source == source])
-            for source in dict.fromkeys(step.source for step in steps)
-        ),
+        _format_note("Left out, since it installs outside the worktree", [step.command for step in outside]),
+        _format_note("Left out, since it needs CI or runs only sometimes", ci.left_out),
+        _format_note("Too many to offer", [offer.command for offer in offers[_MAX_OFFERS:]]),
+        _format_note("Not read", ci.unread),
     ]
     return Proposal(
-        _join_steps([step for step in steps if step.kind not in CHECK_KINDS]),
-        _join_steps([step for step in steps if step.kind in CHECK_KINDS]),
+        _join_steps([step for step in own if step.kind in _SETUP_KINDS]),
+        _join_steps([step for step in own if step.kind not in _SETUP_KINDS]),
+        _format_note("Not checked", [*unchecked, *_list_unchecked(root, parts, own)]),
         notes,
+        offers[:_MAX_OFFERS],
     )
 
 
 def _format_note(label: str, items: list[str]) -> str:
     names = list(dict.fromkeys(sanitize_line(item, 70) for item in items))
-    return f"{sanitize_line(label)}: {join_names_with_limit(names, 20)}" if names else ""
+    return f"{label}: {join_names_with_limit(names, 20)}" if names else ""
 
 
 def _join_steps(steps: list[ProjectStep]) -> str:
+    """Join steps into one shell command. Consecutive steps in a subfolder share a subshell that enters it."""
     groups = groupby(steps, lambda step: step.folder)
     commands = ((folder, " && ".join(step.command for step in members)) for folder, members in groups)
     return " && ".join(f"(cd {shlex.quote(folder)} && {text})" if folder else text for folder, text in commands)
 
 
-def _find_parts(root: ProjectFolder) -> list[_Part]:
-    """List the folders with a manifest, outermost first, except a workspace's members and inner ones without tests."""
-    markers = {name for tool in TOOLCHAINS for name in tool.markers}
-    manifests = (name for name in root.files if os.path.basename(name) in markers and not _NOT_PARTS.search(name))
-    parts: list[_Part] = []
-    for path in sorted(set(map(os.path.dirname, manifests)), key=lambda path: (path.count("/"), path)):
-        covered = {part.language for part in parts if part.holds(path) and part.commands.covers_members}
-        for tool in TOOLCHAINS:
-            names = [name for marker in tool.markers if (name := os.path.join(path, marker)) in root.files]
-            if names and tool.language not in covered:
-                covered.add(tool.language)
-                commands = tool.propose(root.enter(path))
-                if commands.check or not any(part.language == tool.language and part.holds(path) for part in parts):
-                    parts.append(_share_environment(root, _Part(path, tool.language, names[0], commands), parts))
-    return parts
-
-
-def _share_environment(root: ProjectFolder, inner: _Part, parts: list[_Part]) -> _Part:
-    """Install a Python package in the environment of the outer one that needs it, where pip puts a released copy."""
-    name = root.enter(inner.folder).read_table("pyproject.toml", "project").get("name")
-    setup, check, _, install = inner.commands
-    if not (isinstance(name, str) and install.startswith(_OWN_ENVIRONMENT)):
-        return inner
-    for outer in (part for part in parts if part.holds(inner.folder)):
-        needed = str(root.enter(outer.folder).read_table("pyproject.toml", "project").get("dependencies"))
-        names = re.findall(r"'([\w.-]+)", needed.replace("_", "-").lower())
-        if outer.commands.install == install and name.replace("_", "-").lower() in names:
-            shared = f"{os.path.relpath(outer.folder or '.', inner.folder)}/{_OWN_ENVIRONMENT}"
-            texts = (setup.partition(" && ")[2], check, install)
-            setup, check, install = (text.replace(_OWN_ENVIRONMENT, shared, 1) for text in texts)
-            return inner._replace(commands=ProposedCommands(setup, check, install=install))
-    return inner
-
-
-def _list_other_languages(root: ProjectFolder, parts: list[_Part], taken: list[ProjectStep]) -> list[str]:
-    """Name the code that no part covers, by its language and its folder. Without a manifest, a step may cover it."""
-    for name in LANGUAGES.keys() - {part.language for part in parts}:
-        whole = _Part("", name, "", ProposedCommands())
-        if LANGUAGES[name].test_words and any(_runs_tests_of(root, step, whole) for step in taken):
-            parts = [*parts, whole]
-    languages = {suffix: name for name, language in LANGUAGES.items() for suffix in language.suffixes.split()}
-    folders: dict[str, list[str]] = {}
-    for name in root.files:
-        language = languages.get(name.rpartition(".")[2])
-        is_covered = not language or any(part.language == language and part.holds(name) for part in parts)
-        if language and not is_covered and not _NOT_PARTS.search(name):
-            folders.setdefault(language, []).append(os.path.dirname(name))
-    return [f"{language} in {os.path.commonpath(paths) or '.'}" for language, paths in sorted(folders.items())]
-
-
-def _read_tasks(folder: ProjectFolder, runner: str) -> tuple[str, dict[str, str]]:
-    """Return the file with a runner's tasks, and the text of each. Any other runner is Node's."""
-    source = next((name for name in _RUNNERS.get(runner, ("package.json",)) if name in folder.files), "")
-    if runner in {"make", "just", "task"}:
-        indent = "  " * (runner == "task")
-        rules = re.findall(
-            rf"(?m)^{indent}@?(\w[\w ./-]*)[^:=\n]*:(?!=)(.*(?:\n(?:{indent}[ \t].*)?$)*)", folder.read(source)
-        )
-        return source, {name: text for names, text in rules for name in names.split()}
-    scripts = folder.read_table("package.json", "scripts")
-    return source, {name: text for name, text in scripts.items() if isinstance(text, str)}
-
-
 def _expand_step(root: ProjectFolder, step: ProjectStep) -> str:
-    """Return a step's command, with the text of the script or the tasks that it runs."""
-    folder, program = root.enter(step.folder), strip_wrappers(step.command).partition(" ")[0]
-    tasks, names = _read_tasks(folder, program)[1], list_task_names(step.command)
-    texts = [step.command, folder.read(os.path.normpath(program)) if names else ""]
-    for name in names:  # it grows meanwhile
-        texts.append(text := tasks.pop(name, "") + " " + tasks.pop(f"pre{name}", ""))
-        names += [word for word in re.findall(r"[\w:./-]+", text) if word in tasks]
-    return "\n".join(texts)
+    """Return a step's command, with the text of all the scripts that it runs."""
+    return "\n".join([step.command, *(script.text for script in list_scripts(root, step.command, step.folder))])
 
 
-def _is_taken(root: ProjectFolder, step: ProjectStep) -> bool:
-    import shutil  # noqa: PLC0415  (slow to import)
-
-    folder, launcher = root.enter(step.folder), step.command.partition(" ")[0]
-    is_built_package = step.kind is StepKind.INSTALL and re.search(r"\*|dist/", step.command)
-    is_missing = launcher in _OPTIONAL_TOOLS and "uv.lock" not in folder.files and not shutil.which(launcher)
-    if not (step.kind and step.is_usable and folder.files) or is_built_package or is_missing:
-        return False
-    return not _REACHES_OUT.search(_expand_step(root, step))
+def _installs_outside(root: ProjectFolder, step: ProjectStep) -> bool:
+    return bool(_INSTALLS_OUTSIDE.search(_expand_step(root, step)))
 
 
-def _list_runner_steps(root: ProjectFolder, parts: list[_Part]) -> Iterator[ProjectStep]:
-    runners = [("", runner) for runner in _RUNNERS]
-    runners += [
-        (part.folder, f"{part.commands.setup.split()[0]} run") for part in parts if part.language == "JavaScript"
-    ]
-    done = set()
+# -- the project's own commands ----------------------------------------------------------------------------------------
+
+
+def _list_usual_tasks(root: ProjectFolder, parts: list[ProjectPart]) -> Iterator[ProjectStep]:
+    """Yield each folder's first task of every kind, from its task runner or else its package.json."""
+    node_parts = [part for part in parts if part.language == "JavaScript"]
+    runners = [("", runner) for runner in RUNNERS]
+    runners += [(part.folder, f"{part.commands.setup.split()[0]} run") for part in node_parts]
+    found = set()
     for folder, runner in runners:
-        source, tasks = _read_tasks(root.enter(folder), runner)
-        for kind, names in _USUAL_TASKS.items():
-            name = next((name for name in names if name in tasks), "")
-            is_in_manifest = (
-                bool(parts) if kind is StepKind.INSTALL else kind is StepKind.TEST and runner not in _RUNNERS
-            )
-            if name and not is_in_manifest and (folder, kind) not in done:
-                done.add((folder, kind))
+        source, tasks = read_tasks(root.enter(folder), runner)
+        names = set(tasks)
+        if runner not in RUNNERS:
+            names -= {"test", "check"}  # the toolchain has the first, and only to make does the second mean tests
+            if any(part.folder == folder and part.commands.check for part in node_parts):
+                names -= set(_USUAL_TASKS[StepKind.TEST])
+        for kind, usual in _USUAL_TASKS.items():
+            name = next((name for name in usual if name in names), "")
+            if name and (folder, kind) not in found:
+                found.add((folder, kind))
                 yield ProjectStep(os.path.join(folder, source), folder, f"{runner} {name}", kind)
 
 
-def _has_python_tools(root: ProjectFolder, task: ProjectStep, parts: list[_Part], in_ci: list[ProjectStep]) -> bool:
-    """Return whether a task finds its tools. Many a Makefile calls some that only its author has installed."""
+def _is_ready(root: ProjectFolder, task: ProjectStep, parts: list[ProjectPart]) -> bool:
+    """Return whether a runner's task can be proposed, which needs every program that it calls to be available.
+
+    Many a Makefile calls tools that only its author has installed.
+    """
     import shutil  # noqa: PLC0415  (slow to import)
 
-    text = _expand_step(root, task)
-    tools = set(_PYTHON_TOOL.findall(text))
-    if tools & {"tox", "nox"}:  # they would run every version of Python
+    # A package manager installs into the worktree, but a task such as `bootstrap` may install anywhere.
+    if task.kind is StepKind.INSTALL or _installs_outside(root, task):
         return False
-    installs = [step.command for step in in_ci if step.kind is StepKind.INSTALL] + re.findall(r"install .*", text)
+    text = _expand_step(root, task)
+    if re.search(r"\b[tn]ox\b", text):  # they would run every version of Python
+        return False
+    tools = {task.command.partition(" ")[0]} & {"just", "task"}
+    for script in list_scripts(root, task.command, task.folder):
+        if script.name and not script.source.endswith("package.json"):  # Node's scripts find what was installed
+            tools |= list_programs(script.text)
+    # A tool counts as installed if its name appears in an install command, a manifest or a lock file.
+    installs = re.findall(r"install .*", text)
     for part in parts:
-        folder, words = root.enter(part.folder), part.commands.setup.split()
+        folder = root.enter(part.folder)
+        words = part.commands.setup.split()
         installs += (*words, *map(folder.read, (*words, "uv.lock", "poetry.lock", "setup.py", "setup.cfg")))
+        if part.language == "Python":
+            installs.append("python pip")
+        installs.append(part.commands.check)
         keys = (("project",), ("dependency-groups",), ("tool", "poetry"))
         installs += (str(folder.read_table("pyproject.toml", *key)) for key in keys)
-    return all(shutil.which(tool) or any(tool in install for install in installs) for tool in tools)
+    installed = set(re.findall(r"[\w-]+", " ".join(installs)))
+    return all(tool in installed or shutil.which(tool) for tool in tools)
 
 
-def _list_pre_commit_steps(root: ProjectFolder, parts: list[_Part], others: list[ProjectStep]) -> list[ProjectStep]:
-    import shutil  # noqa: PLC0415  (slow to import)
+def _list_own_steps(root: ProjectFolder, parts: list[ProjectPart], tasks: list[ProjectStep]) -> list[ProjectStep]:
+    """List each part's install, the ready tasks, and the tests that no task runs, in the order of `StepKind`."""
+    steps = [ProjectStep(part.manifest, part.folder, part.commands.setup, StepKind.INSTALL) for part in parts]
+    tests = [
+        ProjectStep(part.manifest, part.folder, part.commands.check, StepKind.TEST)
+        for part in parts
+        if not any(_runs_tests_of(root, task, part) for task in tasks)
+    ]
+    for index, task in enumerate(tasks):
+        # `npm test` often runs the linter too.
+        if not _is_covered(root, task, [*tasks[index + 1 :], *tests]):
+            steps.append(task)
+    return [step for kind in StepKind for step in (*steps, *tests) if step.kind is kind and step.command]
 
-    others = [step for step in others if step.kind is StepKind.LINT and _is_taken(root, step)]
-    if _PRE_COMMIT not in root.files or any("pre-commit" in _expand_step(root, step) for step in others):
-        return []
-    # The check runs on the target branch, which that hook refuses.
-    command = "SKIP=no-commit-to-branch " * ("no-commit-to-branch" in root.read(_PRE_COMMIT)) + "pre-commit run -a"
-    step = ProjectStep(_PRE_COMMIT, "", command, StepKind.LINT)
-    if any(part.language == "Python" and not part.folder for part in parts):
-        return [ProjectStep(_PRE_COMMIT, "", "pip install pre-commit", StepKind.INSTALL), step]
-    return [step._replace(is_usable=bool(shutil.which("pre-commit")))]
 
-
-def _runs_tests_of(root: ProjectFolder, step: ProjectStep, part: _Part) -> bool:
-    text = _expand_step(root, step) if step.kind is StepKind.TEST else ""
-    own = ProjectStep(part.manifest, part.folder, part.commands.check, StepKind.TEST)
-    if text and step.folder == part.folder and step.command in map(str.strip, _expand_step(root, own).split("\n")):
-        return True  # the manifest's script only calls this step
+def _runs_tests_of(root: ProjectFolder, step: ProjectStep, part: ProjectPart) -> bool:
+    """Guess whether a step runs a part's tests: it works in or names the part's folder, and names a test tool."""
+    if step.kind is not StepKind.TEST:
+        return False
+    if part.language == "JavaScript" and part.commands.check:
+        # Other programs run JavaScript too, so only a call of the manifest's own script replaces it.
+        return _is_covered(root, step._replace(folder=part.folder, command=part.commands.check), [step])
+    text = _expand_step(root, step)
     is_there = part.folder == step.folder or bool(part.folder and part.folder in text)
     return is_there and bool(re.search(rf"(?i)\b(?:{LANGUAGES[part.language].test_words})\b", text))
 
 
-def _adapt_to_environment(step: ProjectStep, parts: list[_Part]) -> ProjectStep:
-    """Make a step use its part's own Python environment. An install that adds nothing to the part's is emptied."""
+def _is_covered(root: ProjectFolder, step: ProjectStep, others: list[ProjectStep]) -> bool:
+    """Return whether one of `others` makes `step` redundant.
+
+    That is so if it is the same command, or if it runs all the scripts that `step` runs and `step` passes no options.
+    """
+    scripts = set(list_scripts(root, step.command, step.folder))
+    has_options = " -" in step.command or "=" in step.command
+    for other in others:
+        if other.folder == step.folder and other.command == step.command:
+            return True
+        if scripts and not has_options and scripts <= set(list_scripts(root, other.command, other.folder)):
+            return True
+    return False
+
+
+def _list_unchecked(root: ProjectFolder, parts: list[ProjectPart], steps: list[ProjectStep]) -> list[str]:
+    """Name the parts without tests, and the code that belongs to no part and that no step tests."""
+
+    def is_tested(part: ProjectPart) -> bool:
+        return bool(part.commands.check) or any(_runs_tests_of(root, step, part) for step in steps)
+
+    # Code without a manifest may still be tested by a task.
+    languages = LANGUAGES.keys() - {part.language for part in parts}
+    wholes = (ProjectPart("", name, "", ProposedCommands()) for name in languages if LANGUAGES[name].test_words)
+    untested = [f"{part.manifest} (no tests found)" for part in parts if not is_tested(part)]
+    return [*untested, *list_uncovered_code(root, [*parts, *filter(is_tested, wholes)])]
+
+
+# -- what the user can add ---------------------------------------------------------------------------------------------
+
+
+def _list_pre_commit_steps(
+    root: ProjectFolder, parts: list[ProjectPart], steps: list[ProjectStep]
+) -> list[ProjectStep]:
+    """Return the steps that run the project's pre-commit hooks, unless it has none or one of `steps` runs them."""
+    if _PRE_COMMIT not in root.files or any("pre-commit run" in _expand_step(root, step) for step in steps):
+        return []
+    command = "pre-commit run -a"
+    if "no-commit-to-branch" in root.read(_PRE_COMMIT):  # the check runs on the target branch, which that hook refuses
+        command = f"SKIP=no-commit-to-branch {command}"
+    run = ProjectStep(_PRE_COMMIT, "", command, StepKind.LINT)
+    if any(part.language == "Python" and not part.folder for part in parts):
+        return [ProjectStep(_PRE_COMMIT, "", "pip install pre-commit", StepKind.INSTALL), run]
+    return [run]
+
+
+def _make_offers(root: ProjectFolder, parts: list[ProjectPart], steps: list[ProjectStep]) -> list[OfferedStep]:
+    """Turn steps into offers that fit the project's environments, each with the scripts it runs, without duplicates."""
+    offers: dict[str, OfferedStep] = {}
+    for step in steps:
+        adapted = _adapt_to_environment(step, parts)
+        if adapted:
+            command = _join_steps([step._replace(command=adapted)])
+            setting = "setup" if step.kind in _SETUP_KINDS else "check"
+            scripts = tuple(script.describe() for script in list_scripts(root, command))
+            offers.setdefault(command, OfferedStep(command, setting, os.path.basename(step.source), scripts))
+    return list(offers.values())
+
+
+def _adapt_to_environment(step: ProjectStep, parts: list[ProjectPart]) -> str:
+    """Return the command for its part's Python environment, or "" for an install that adds nothing to the part's."""
     own = [part for part in parts if part.holds(step.folder)]
     python = next((part for part in reversed(own) if part.language == "Python"), None)
-    match = re.match(r"((?:uv )?pip3? install|uv sync|poetry install)(.*)", strip_wrappers(step.command))
-    if not match:
-        if step.kind is StepKind.INSTALL and classify_step(step.command):
-            tool = strip_wrappers(step.command).split()[0]
-            return step._replace(command="") if any(part.commands.setup.startswith(tool) for part in own) else step
-        needs_path = python and python.folder == step.folder != "" and not re.search(r"(?:uv|poetry) run", step.command)
-        return step._replace(command=f'PATH="$PWD/.venv/bin:$PATH" {step.command}') if needs_path else step
-    tool, words = match[1], [word for word in match[2].split() if word != "--system"]
+    command = strip_wrappers(step.command)
+    install = _PYTHON_INSTALL.match(command)
+    if install:
+        return _adapt_python_install(install[1], install[2], step.folder, python)
+    if classify_step(command) is StepKind.INSTALL:
+        managers = [part.commands.setup.partition(" ")[0] for part in own if part.folder == step.folder]
+        return "" if command.partition(" ")[0] in managers else step.command
+    # Only the venv at the top is on PATH.
+    is_in_inner_part = python and step.folder and python.folder == step.folder
+    if is_in_inner_part and not re.search(r"(?:uv|poetry) run", step.command):
+        return f'PATH="$PWD/.venv/bin:$PATH" {step.command}'
+    return step.command
+
+
+def _adapt_python_install(tool: str, arguments: str, folder: str, python: ProjectPart | None) -> str:
+    """Rewrite a Python install from CI to go into the part's own venv. Return "" if the set-up already covers it."""
+    words = [word for word in arguments.split() if word != "--system"]
     known = python.commands.setup if python else ""
     if ("pip" in tool or tool in known) and set(words) <= {*_NOTHING_NEW, *known.split()}:
-        return step._replace(command="")
-    if "pip" not in tool:
-        tool = "uv sync --inexact" if tool == "uv sync" else f"POETRY_VIRTUALENVS_IN_PROJECT=1 {tool}"
-    elif python and python.folder == step.folder:
+        return ""
+    # Without `--inexact`, uv would remove what the set-up has installed.
+    if tool == "uv sync":
+        tool = "uv sync --inexact"
+    elif tool == "poetry install":
+        tool = f"POETRY_VIRTUALENVS_IN_PROJECT=1 {tool}"
+    elif python and python.folder == folder:
         tool = python.commands.install
     else:
         tool = "python3 -m venv .venv && .venv/bin/pip install -q"
-    return step._replace(command=" ".join((tool, *words)))
+    return " ".join((tool, *words))

@@ -15,6 +15,7 @@ _MAX_SCRIPT_BYTES = 1 << 20
 _NAMES_ITS_LOCATION = re.compile(
     r"(.*)/(?:bin/[^/]+|lib/[^/]+/site-packages/(?:[^/]+(?:\.pth|\.egg-link|_finder\.py)|[^/]+/direct_url\.json))"
 )
+"""A file of a virtual environment that may hold an absolute path, such as `.venv/bin/pytest`."""
 
 
 def is_python_environment(folder: str) -> bool:
@@ -55,14 +56,16 @@ def _add_program(program: str, overlay: str) -> None:
         is_python_script = re.match(rb"#!(?:/bin/sh\n'''exec' )?[^\n]*python", file.read(1024))
     argv = [f"{overlay}/bin/python", program] if is_python_script else [program]
     # Not a link, through which an installer could overwrite the original.
-    with open(path := f"{overlay}/bin/{os.path.basename(program)}", "xb") as script:
+    path = f"{overlay}/bin/{os.path.basename(program)}"
+    with open(path, "xb") as script:
         script.write(os.fsencode(f'#!/bin/sh\nexec {shlex.join(argv)} "$@"\n'))
     os.chmod(path, 0o700)
 
 
 def relocate_copied_file(source: str, top: str, name: str) -> None:
     """Point a file of a copied venv at the worktree `top`. Its scripts would otherwise run and change the original."""
-    path, match = f"{top}/{name}", _NAMES_ITS_LOCATION.fullmatch(name)
+    path = f"{top}/{name}"
+    match = _NAMES_ITS_LOCATION.fullmatch(name)
     if not match or not is_python_environment(f"{source}/{match[1]}") or os.path.islink(path):
         return
     with open(path, "rb") as file:

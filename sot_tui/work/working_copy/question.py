@@ -11,10 +11,14 @@ from sot_tui.base.light_typing import NamedTuple
 from sot_tui.work import git, ignored_files, project, worktrees
 from sot_tui.work.working_copy import approval, databases, disposable, setup_command
 from sot_tui.work.working_copy.proposal import propose_commands
-from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
+from sot_tui.work.working_copy.scripts import list_scripts
+from sot_tui.work.working_copy.toolchains import ProjectFolder, read_project_folder
+from sot_tui.work.working_copy.values import OfferedStep, ProjectQuestion, ProjectRecipe
 
 _LOCAL_SETTINGS = re.compile(r"(?:^|/)(?:\.env(?:\.[^/]+)?|[^/]+\.env|\.envrc|\.npmrc|\.dev\.vars|local_settings\.py)$")
+"""A file of local settings, such as `.env.local` or `app/local_settings.py`."""
 _NOT_FOR_WORKTREES = re.compile(r"(?:^|[/.])(?:prod|production|bak|old|swp)(?:\.[^/]*)?$")
+"""A production or backup version of such a file, such as `.env.production` or `.env.bak`."""
 _MAX_PROPOSED_FILES = 20
 
 
@@ -35,21 +39,34 @@ def read_question(folder: str, *, only_if_due: bool = False) -> ProjectQuestion:
 
     With `only_if_due`, nothing is proposed once the user has answered.
     """
-    top, common = ignored_files.find_source_checkout(folder), git.find_common_git_folder(folder)
+    top = ignored_files.find_source_checkout(folder)
+    common = git.find_common_git_folder(folder)
     config = project.read_git_config(top)
-    settings, stored = project.parse_project_settings(config), dict(config)
-    current = proposed = ProjectRecipe(shlex.join(settings.copy), settings.setup, settings.check, settings.teardown)
+    settings = project.parse_project_settings(config)
+    stored = dict(config)
+    current = ProjectRecipe(shlex.join(settings.copy), settings.setup, settings.check, settings.teardown)
+    proposed = current
+    warnings: list[str] = []
     notes: list[str] = []
-    if not (only_if_due and settings.was_asked):
-        proposal = propose_commands(top)
+    offers: list[OfferedStep] = []
+    is_proposing = not (only_if_due and settings.was_asked)
+    is_approved = all(approval.is_approved(common, command) for command in _list_commands(current))
+    # When there is nothing to ask, listing a large project's files would only cost time.
+    root = read_project_folder(top) if is_proposing or not is_approved else ProjectFolder(top, frozenset())
+    if is_proposing:
+        proposal = propose_commands(root)
         guesses = {"copy": _propose_files(top), "setup": proposal.setup, "check": proposal.check}
+        # Only a setting that was never stored is proposed. A stored empty value means that the user wants none.
         proposed = current._replace(**{key: value for key, value in guesses.items() if f"sot-tui.{key}" not in stored})
         patterns = (
             ignored_files.list_copy_patterns(top) if proposed.copy == current.copy else shlex.split(proposed.copy)
         )
-        notes.append(databases.describe_shared_database(top, ignored_files.list_files_to_copy(top, patterns)))
+        warnings.append(databases.describe_shared_database(top, ignored_files.list_files_to_copy(top, patterns)))
+        offers = proposal.offers
         if (proposed.setup, proposed.check) != (current.setup, current.check) or not proposed.check:
-            notes += proposal.notes
+            warnings.append(proposal.unchecked)
+            notes = proposal.notes
+    scripts = [script.describe() for command in _list_commands(proposed) for script in list_scripts(root, command)]
     return ProjectQuestion(
         top,
         current,
@@ -60,8 +77,14 @@ def read_question(folder: str, *, only_if_due: bool = False) -> ProjectQuestion:
         is_check_approved=approval.is_approved(common, settings.check),
         checks_turns=approval.checks_turns(common),
         finds_untested=settings.finds_untested,
-        notes=tuple(filter(None, notes)),
+        notes=tuple(filter(None, dict.fromkeys((*warnings, *scripts, *notes)))),
+        offers=tuple(offers),
+        scripts=tuple(scripts),
     )
+
+
+def _list_commands(recipe: ProjectRecipe) -> tuple[str, ...]:
+    return recipe.setup, recipe.check, recipe.teardown
 
 
 def _propose_files(top: str) -> str:
@@ -78,7 +101,8 @@ def save_answer(
 
     Existing worktrees get the files that they lack. Returns warnings about what they still lack.
     """
-    top, common = ignored_files.find_source_checkout(folder), git.find_common_git_folder(folder)
+    top = ignored_files.find_source_checkout(folder)
+    common = git.find_common_git_folder(folder)
     warnings: list[str] = []
     if answer:
         try:
@@ -114,8 +138,10 @@ def list_missing_settings(question: ProjectQuestion) -> list[MissingSetting]:
         "setup": "no set-up installs the dependencies in its worktrees",
         "check": "its merges are not checked",
     }
+    proposed = question.proposed._asdict()
+    current = question.current._asdict()
     return [
-        MissingSetting(problem, shlex.join(["git", "config", f"sot-tui.{key}", value]))
+        MissingSetting(problem, shlex.join(["git", "config", f"sot-tui.{key}", proposed[key]]))
         for key, problem in problems.items()
-        if (value := getattr(question.proposed, key)) != getattr(question.current, key)
+        if proposed[key] != current[key]
     ]

@@ -49,8 +49,10 @@ def run_setup(
     copy = environment.find_working_copy(top)
     if copy is None:
         raise RefusedError(f"{top} is no longer a worktree")
-    environ = (copy.build_environment if asks_shell else copy.adapt_environment)(os.environ) | {git.SETUP_VARIABLE: "1"}
-    if cause := isolation.find_shared_install(copy, command, environ):
+    environ = copy.build_environment(os.environ) if asks_shell else copy.adapt_environment(os.environ)
+    environ[git.SETUP_VARIABLE] = "1"
+    cause = isolation.find_shared_install(copy, command, environ)
+    if cause:
         raise RefusedError(f"The set-up was refused: {cause}")
     for warning in ignored_files.copy_project_files(ignored_files.find_source_checkout(top), top):
         _print(warning)  # the settings may be newer than the worktree

@@ -30,7 +30,8 @@ def find_blocker(top: str, shown: str = "") -> str:
 def tear_down_worktree(top: str, shown: str = "") -> bool:
     """Run a worktree's teardown, and return whether it has one. Raises RefusedError or OSError."""
     command = project.read_project_settings(top).teardown
-    if not command or not (copy := environment.find_working_copy(top)):
+    copy = environment.find_working_copy(top) if command else None
+    if not copy:
         return False
     if not may_run(top, command, shown):
         raise RefusedError(_NOT_APPROVED)
@@ -43,7 +44,8 @@ def tear_down_worktree(top: str, shown: str = "") -> bool:
 
 def run_teardown(top: str, command: str, environ: dict[str, str]) -> str:
     """Run a teardown command, and return how it failed, or ""."""
-    tail, deadline = OutputTail(), time.monotonic() + TIMEOUT_S
+    tail = OutputTail()
+    deadline = time.monotonic() + TIMEOUT_S
 
     def on_output(data: bytes) -> None:
         tail.append_output(data)

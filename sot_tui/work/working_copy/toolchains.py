@@ -8,6 +8,7 @@ import shlex
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text_encoding import decode_text
+from sot_tui.work import git
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
@@ -16,7 +17,9 @@ if TYPE_CHECKING:
 _MAX_MANIFEST_BYTES = 1 << 20
 _TEST_GROUPS = ("dev", "test", "tests", "testing")
 _REQUIREMENTS = re.compile(r"(?:(?:dev|test)[-_])?requirements(?:[-_./](?:dev|tests?))?\.txt")
+"""A file of Python requirements, such as `requirements.txt` or `requirements-dev.txt`."""
 _PYTHON_TEST = re.compile(r"(?:^|/)(?:test_[^/]*|[^/]*_test|tests)\.py$")
+"""A Python test file, such as `test_app.py` or `shop/tests.py`."""
 
 
 class ProjectFolder(NamedTuple):
@@ -27,11 +30,13 @@ class ProjectFolder(NamedTuple):
     """The tracked files, relative to `path`."""
 
     def enter(self, part: str) -> ProjectFolder:
+        if not part:
+            return self
         files = frozenset(name.removeprefix(f"{part}/") for name in self.files if name.startswith(f"{part}/"))
-        return ProjectFolder(f"{self.path}/{part}", files) if part else self
+        return ProjectFolder(f"{self.path}/{part}", files)
 
     def read(self, name: str) -> str:
-        """Return a tracked file's text. One that cannot be read proposes nothing."""
+        """Return a tracked file's text. Return "" if it is not tracked or cannot be read."""
         try:
             if name in self.files and os.path.isfile(f"{self.path}/{name}"):
                 with open(f"{self.path}/{name}", "rb") as file:
@@ -61,10 +66,16 @@ class ProjectFolder(NamedTuple):
 
     @property
     def test_extras(self) -> list[str]:
+        """The Python extras for tests, whether setup.py, setup.cfg or pyproject.toml declares them."""
         in_script = re.findall(r"""["'](\w+)["']\s*:""", self.read("setup.py").partition("extras_require")[2])
         declared = {*in_script, *self.read_table("setup.cfg", "options.extras_require")}
         declared.update(self.read_table("pyproject.toml", "project", "optional-dependencies"))
         return [name for name in _TEST_GROUPS if name in declared]
+
+
+def read_project_folder(top: str) -> ProjectFolder:
+    """List a checkout's tracked files. Raises RefusedError if git fails."""
+    return ProjectFolder(top, frozenset(git.read_nul_separated_output(top, "ls-files", "-z")))
 
 
 def _parse_ini(text: str) -> Any:
@@ -79,7 +90,7 @@ def _parse_ini(text: str) -> Any:
 
 
 def _parse_yaml(text: str) -> Any:
-    """Every value stays a string, so the key `on` does not become True and no tag builds an object."""
+    """Parse YAML with every value as a string, so that the key `on` is not True and no tag builds an object."""
     import yaml  # noqa: PLC0415  (slow to import)
 
     try:
@@ -89,9 +100,11 @@ def _parse_yaml(text: str) -> Any:
 
 
 class Language(NamedTuple):
+    """How to recognize a language's code. `suffixes` are its file extensions, separated by spaces."""
+
     suffixes: str
     test_words: str = ""
-    """Matches in a command or script that runs its tests."""
+    """A regular expression for the words in a command or script that runs the language's tests."""
 
 
 LANGUAGES = {
@@ -111,23 +124,27 @@ LANGUAGES = {
 
 
 class ProposedCommands(NamedTuple):
+    """The shell commands that a toolchain proposes for one folder. An empty command means that there is none."""
+
     setup: str = ""
     check: str = ""
     covers_members: bool = False
-    """They also serve the manifests of its language in the folders below."""
+    """The commands also cover the manifests of the same language in the folders below, as in a workspace."""
     install: str = ""
-    """Adds packages to its Python environment."""
+    """The command that adds packages to the folder's Python environment."""
 
 
 class Toolchain(NamedTuple):
+    """One package manager: how to recognize it, what to propose for it, and how to regenerate its lock files."""
+
     language: str
     """Of each language, the first toolchain that matches is used."""
     markers: tuple[str, ...]
-    """It matches a folder that tracks one of these files."""
+    """The toolchain matches a folder that tracks one of these files."""
     propose: Callable[[ProjectFolder], ProposedCommands]
     lock_files: tuple[str, ...] = ()
     relock: str = ""
-    """Brings a lock file in line with its manifests, without upgrading anything."""
+    """The command that brings a lock file in line with its manifests, without upgrading anything."""
 
 
 def _choose_python_tests(folder: ProjectFolder) -> str:
@@ -145,38 +162,49 @@ def _choose_python_tests(folder: ProjectFolder) -> str:
     if folders in ({""}, {"tests"}) and all(
         "/test" in f"/{os.path.basename(name)}" and "TestCase" in folder.read(name) for name in tests
     ):
-        return "-m unittest" + " discover -s tests" * ("tests" in folders and "tests/__init__.py" not in folder.files)
+        needs_discovery = "tests" in folders and "tests/__init__.py" not in folder.files
+        return "-m unittest discover -s tests" if needs_discovery else "-m unittest"
     return "-m pytest"
 
 
 def _propose_uv(folder: ProjectFolder) -> ProposedCommands:
+    """Propose `uv sync` with the test extras and groups. The check brings pytest along if the lock file lacks it."""
     options = [f"--extra {name}" for name in folder.test_extras]
     options += [f"--group {name}" for name in folder.list_test_groups("dependency-groups") if name != "dev"]
     is_workspace = bool(folder.read_table("pyproject.toml", "tool", "uv", "workspace"))
-    options += ["--all-packages"] * is_workspace
-    options += ["--locked"] * ("uv.lock" in folder.files)
+    if is_workspace:
+        options.append("--all-packages")
+    if "uv.lock" in folder.files:
+        options.append("--locked")
     tests = _choose_python_tests(folder)
     runner = "uv run --with pytest" if "pytest" in tests and '"pytest"' not in folder.read("uv.lock") else "uv run"
-    return ProposedCommands(
-        " ".join(("uv sync", *options)), tests and f"{runner} python {tests}", is_workspace, "uv pip install"
-    )
+    check = f"{runner} python {tests}" if tests else ""
+    return ProposedCommands(" ".join(("uv sync", *options)), check, is_workspace, "uv pip install")
 
 
 def _propose_poetry(folder: ProjectFolder) -> ProposedCommands:
-    extras, tests = "".join(f" -E {name}" for name in folder.test_extras), _choose_python_tests(folder)
+    extras = "".join(f" -E {name}" for name in folder.test_extras)
+    tests = _choose_python_tests(folder)
     # An environment in Poetry's own folder would outlive the worktree.
     setup = f"POETRY_VIRTUALENVS_IN_PROJECT=1 poetry install{extras}"
-    return ProposedCommands(setup, tests and f"poetry run python {tests}", install="poetry run pip install")
+    check = f"poetry run python {tests}" if tests else ""
+    return ProposedCommands(setup, check, install="poetry run pip install")
 
 
 def _propose_pip(folder: ProjectFolder) -> ProposedCommands:
+    """Propose a venv with all that the tests may need, unless the folder turns out to use Poetry or uv.
+
+    That is the requirements files, the project itself if it can be installed, its test groups, and pytest. What tox
+    installs is added only if the project names no test dependencies elsewhere.
+    """
     if folder.read_table("pyproject.toml", "tool", "poetry"):
         return _propose_poetry(folder)
     if os.path.exists(f"{folder.path}/uv.lock"):  # libraries often do not track it
         return _propose_uv(folder)
     lists = sorted(filter(_REQUIREMENTS.fullmatch, folder.files))
     wanted = [word for name in lists for word in ("-r", name)]
-    manifest, tests = folder.read_table("pyproject.toml"), _choose_python_tests(folder)
+    manifest = folder.read_table("pyproject.toml")
+    tests = _choose_python_tests(folder)
     has_src = any(name.startswith("src/") for name in folder.files)
     if "setup.py" in folder.files or "build-system" in manifest or ("project" in manifest and has_src):
         wanted += ["-e", f".[{','.join(folder.test_extras)}]" if folder.test_extras else "."]
@@ -186,11 +214,15 @@ def _propose_pip(folder: ProjectFolder) -> ProposedCommands:
     wanted += _list_requirements(folder.read_table("pyproject.toml", "dependency-groups"))
     if not folder.test_extras and lists in ([], ["requirements.txt"]):
         wanted += _list_tox_requirements(folder)
-    wanted += ["pytest"] * ("pytest" in tests and "pytest" not in wanted)
+    if "pytest" in tests and "pytest" not in wanted:
+        wanted.append("pytest")
     venv = "venv" if os.path.isdir(f"{folder.path}/venv") else ".venv"
     install = f"{venv}/bin/pip install -q"
-    setup = f"python3 -m venv {venv}" + f" && {install} {shlex.join(wanted)}" * bool(wanted)
-    return ProposedCommands(setup, tests and f"{venv}/bin/python {tests}", install=install)
+    setup = f"python3 -m venv {venv}"
+    if wanted:
+        setup += f" && {install} {shlex.join(wanted)}"
+    check = f"{venv}/bin/python {tests}" if tests else ""
+    return ProposedCommands(setup, check, install=install)
 
 
 def _list_tox_requirements(folder: ProjectFolder) -> list[str]:
@@ -205,13 +237,20 @@ def _list_requirements(table: dict[str, Any], groups: tuple[str, ...] = _TEST_GR
 
 
 def _propose_node(folder: ProjectFolder, install: str, test: str, test_workspaces: str) -> ProposedCommands:
+    """Propose the install, and the top's test script. Without one, propose the tests of a workspace's members."""
+
     def has_tests(manifest: str) -> bool:
         script = folder.read_table(manifest, "scripts").get("test")
+        # `npm init` writes a test script that only prints this and fails.
         return isinstance(script, str) and "no test specified" not in script
 
     is_workspace = "workspaces" in folder.read_table("package.json") or "pnpm-workspace.yaml" in folder.files
     members = (name for name in folder.files if is_workspace and name.endswith("/package.json"))
-    check = test if has_tests("package.json") else test_workspaces * any(map(has_tests, members))
+    check = ""
+    if has_tests("package.json"):
+        check = test
+    elif any(map(has_tests, members)):
+        check = test_workspaces
     return ProposedCommands(install, check, is_workspace)
 
 
@@ -222,11 +261,11 @@ def _node(install: str, test: str, test_workspaces: str) -> Callable[[ProjectFol
 def _propose_bun(folder: ProjectFolder) -> ProposedCommands:
     commands = _propose_node(folder, "bun install --frozen-lockfile", "bun run test", "bun run --filter '*' test")
     has_tests = any(re.search(r"[._](?:test|spec)\.[jt]sx?$", name) for name in folder.files)
-    return commands._replace(check=commands.check or "bun test" * has_tests)
+    return commands._replace(check="bun test") if has_tests and not commands.check else commands
 
 
 def _propose_cargo(folder: ProjectFolder) -> ProposedCommands:
-    setup = "cargo fetch" + " --locked" * ("Cargo.lock" in folder.files)
+    setup = "cargo fetch --locked" if "Cargo.lock" in folder.files else "cargo fetch"
     return ProposedCommands(setup, "cargo test --workspace", "workspace" in folder.read_table("Cargo.toml"))
 
 

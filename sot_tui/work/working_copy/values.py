@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 from sot_tui.base.light_typing import NamedTuple
+from sot_tui.base.text import sanitize_line
+
+_AND = " && "
 
 
 class ProjectRecipe(NamedTuple):
@@ -12,6 +15,27 @@ class ProjectRecipe(NamedTuple):
     setup: str = ""
     check: str = ""
     teardown: str = ""
+
+
+class OfferedStep(NamedTuple):
+    """A command that the user can add to the set-up or the check, such as one that CI runs on every push."""
+
+    command: str
+    setting: str
+    """The field of `ProjectRecipe` that it belongs in: `setup` or `check`."""
+    source: str
+    scripts: tuple[str, ...] = ()
+    """What each of its scripts runs."""
+
+    def is_in(self, commands: str) -> bool:
+        return f"{_AND}{self.command}{_AND}" in f"{_AND}{commands.strip()}{_AND}"
+
+    def toggle_in(self, commands: str) -> str:
+        """Return a chain of commands without this one if it is there, or else with it at the end."""
+        if not self.is_in(commands):
+            return _AND.join(filter(None, (commands.strip(), self.command)))
+        chain = f"{_AND}{commands.strip()}{_AND}".replace(f"{_AND}{self.command}{_AND}", _AND, 1)
+        return chain.removeprefix(_AND).removesuffix(_AND)
 
 
 class ProjectQuestion(NamedTuple):
@@ -30,4 +54,15 @@ class ProjectQuestion(NamedTuple):
     """Whether the check runs at each turn's end. None from an engine that cannot do that."""
     finds_untested: bool | None = None
     notes: tuple[str, ...] = ()
-    """What to know before accepting: warnings, where the proposal comes from, and what it leaves out."""
+    """What to know before accepting: warnings, what the scripts run, and what the proposal leaves out."""
+    offers: tuple[OfferedStep, ...] = ()
+    scripts: tuple[str, ...] = ()
+    """The entries of `notes` that say what a script runs."""
+
+    def list_notes_for_terminal(self) -> list[str]:
+        """Return the notes, and name the offers, which only a dashboard can tick."""
+        chains = (self.proposed.setup, self.proposed.check)
+        unused = ", ".join(offer.command for offer in self.offers if not any(map(offer.is_in, chains)))
+        if not unused:
+            return list(self.notes)
+        return [*self.notes, f"Not included, but the dashboard offers to add: {sanitize_line(unused, 500)}"]

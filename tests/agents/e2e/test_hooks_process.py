@@ -95,7 +95,7 @@ def entry(box: CliSandbox) -> dict[str, Any]:
 # -- what an agent sees -----------------------------------------------------------------------------------------------
 
 
-def test_turn_when_it_runs_its_course_then_each_hook_stamps_and_only_a_hold_speaks(hooked: CliSandbox) -> None:
+def test_each_hook_of_a_turn_stamps_and_only_a_held_turn_prints_output(hooked: CliSandbox) -> None:
     assert entry(hooked)["state"] == "working"
     assert run(hooked, "heartbeat") == (0, b"", b"")
     assert run(hooked, "blocked") == (0, b"", b"")
@@ -115,7 +115,7 @@ def test_turn_when_it_runs_its_course_then_each_hook_stamps_and_only_a_hold_spea
     assert (entry(hooked)["state"], entry(hooked)["summary"]) == ("done", "all is built")
 
 
-def test_codex_when_it_asks_for_a_permission_then_the_next_tool_closes_it_at_once(hooked: CliSandbox) -> None:
+def test_codex_permission_dialog_is_closed_at_once_by_the_next_tool(hooked: CliSandbox) -> None:
     codex = ("--agent", "codex")
     assert run(hooked, "heartbeat", None, *codex) == (0, b"", b"")
     assert run(hooked, "permission", None, *codex) == (0, b"", b"")
@@ -124,7 +124,7 @@ def test_codex_when_it_asks_for_a_permission_then_the_next_tool_closes_it_at_onc
     assert entry(hooked)["state"] == "working"
 
 
-def test_permission_when_claudes_tool_has_run_then_it_is_resumed_at_once_but_not_by_a_subagents(hooked):
+def test_claude_permission_dialog_is_closed_by_its_own_tool_but_not_by_a_subagent_tool(hooked):
     def hook(event, **more):
         assert run(hooked, event, {**GOOD[event], "session_id": "s", **more}) == (0, b"", b"")
         return entry(hooked).get("dialog")
@@ -136,7 +136,7 @@ def test_permission_when_claudes_tool_has_run_then_it_is_resumed_at_once_but_not
 @pytest.mark.parametrize(
     ("declared", "state"), [("working", "idle"), ("waiting", "waiting"), ("blocked", "blocked"), ("done", "done")]
 )
-def test_interrupt_when_it_ends_a_turn_then_it_sets_no_done_and_keeps_what_was_declared(hooked, declared, state):
+def test_interrupted_turn_is_not_marked_done_and_keeps_its_declared_state(hooked, declared, state):
     run(hooked, "prompt")
     hooked.run("status", declared, "these words")
     run(hooked, "permission")
@@ -144,7 +144,7 @@ def test_interrupt_when_it_ends_a_turn_then_it_sets_no_done_and_keeps_what_was_d
     assert (entry(hooked)["state"], entry(hooked)["summary"]) == (state, "these words")
 
 
-def test_failure_when_it_ends_a_turn_then_it_is_blocked_with_the_error_and_not_done(hooked):
+def test_failed_turn_is_blocked_with_the_error_instead_of_done(hooked):
     run(hooked, "prompt")
     assert run(hooked, "failure") == (0, b"", b"")
     assert (entry(hooked)["state"], entry(hooked)["summary"]) == ("blocked", "API Error: 400")
@@ -159,15 +159,13 @@ def test_failure_when_it_ends_a_turn_then_it_is_blocked_with_the_error_and_not_d
         ("stop", "stop-gently", "decision"),
     ],
 )
-def test_mail_when_it_holds_a_turn_then_it_is_a_note_only_where_that_is_asked_for_and_understood(
-    hooked, event, given, key
-):
+def test_mail_holds_a_turn_with_a_note_only_where_that_is_requested_and_supported(hooked, event, given, key):
     hooked.write_inbox(b'{"from":"beta-box","to":"alpha-box","repo":"b","msg":"hi","ts":"2026-01-02T03:04:05Z"}\n')
     said = run(hooked, event, GOOD[given])[1]
     assert (next(iter(json.loads(said))), b"New sot-comm mail" in said) == (key, True)
 
 
-def test_subagent_when_it_uses_mail_then_the_agent_is_told_to_deny_it(box: CliSandbox) -> None:
+def test_agent_is_told_to_deny_a_subagent_the_use_of_mail(box: CliSandbox) -> None:
     given = {"tool_name": "Bash", "agent_id": "a1", "tool_input": {"command": "comm-poll.sh"}}
     code, out, err = run(box, "subagent", given)
     assert (code, err) == (0, b"")
@@ -178,7 +176,7 @@ def test_subagent_when_it_uses_mail_then_the_agent_is_told_to_deny_it(box: CliSa
     assert not box.comm.exists()
 
 
-def test_start_when_joined_then_the_agent_is_told_who_it_is(hooked: CliSandbox) -> None:
+def test_joined_agent_is_told_who_it_is_at_session_start(hooked: CliSandbox) -> None:
     code, out, err = run(hooked, "session-start")
     assert (code, err) == (0, b"")
     assert out.startswith(b"You are @alpha-box on sot-comm")
@@ -203,9 +201,7 @@ WRONG = {
 
 
 @pytest.mark.parametrize("given", WRONG.values(), ids=WRONG.keys())
-def test_hooks_when_the_input_is_wrong_then_the_turn_goes_on_and_stdout_is_empty(
-    hooked: CliSandbox, given: bytes
-) -> None:
+def test_bad_hook_input_lets_the_turn_go_on_and_prints_nothing(hooked: CliSandbox, given: bytes) -> None:
     for event in EVENTS:
         if event == "stop" and given.startswith(b'{"prompt":7'):
             continue  # fields of another kind count as missing, and a stop needs none
@@ -217,7 +213,7 @@ def test_hooks_when_the_input_is_wrong_then_the_turn_goes_on_and_stdout_is_empty
             assert entry(hooked) == before, event
 
 
-def test_hook_when_its_input_is_ten_megabytes_then_it_is_read(hooked: CliSandbox) -> None:
+def test_hook_reads_ten_megabytes_of_input(hooked: CliSandbox) -> None:
     given = {"prompt": "go", "tool_response": "x" * 10_000_000}
     assert run(hooked, "prompt", given) == (0, b"", b"")
     assert run(hooked, "heartbeat", given) == (0, b"", b"")
@@ -225,9 +221,7 @@ def test_hook_when_its_input_is_ten_megabytes_then_it_is_read(hooked: CliSandbox
 
 
 @pytest.mark.parametrize("text", ["", "broken", '{"agents":[]}', "{}{}"])
-def test_hooks_when_the_registry_is_unreadable_then_the_turn_goes_on_and_it_is_not_touched(
-    hooked: CliSandbox, text: str
-) -> None:
+def test_hooks_leave_an_unreadable_registry_alone_and_let_the_turn_go_on(hooked: CliSandbox, text: str) -> None:
     registry = hooked.comm / "registry.json"
     registry.write_text(text)
     hooked.write_inbox(MAIL)
@@ -241,7 +235,7 @@ def test_hooks_when_the_registry_is_unreadable_then_the_turn_goes_on_and_it_is_n
     assert registry.read_text() == text
 
 
-def test_hooks_when_a_variable_makes_no_sense_then_they_say_so_and_the_turn_goes_on(hooked: CliSandbox) -> None:
+def test_hooks_report_an_invalid_variable_and_let_the_turn_go_on(hooked: CliSandbox) -> None:
     hooked.env["SOT_LOCK_WAIT_SECS"] = "soon"
     for event in ("prompt", "blocked", "permission", "stop"):
         code, out, err = run(hooked, event)
@@ -250,9 +244,7 @@ def test_hooks_when_a_variable_makes_no_sense_then_they_say_so_and_the_turn_goes
 
 
 @pytest.mark.parametrize("dead", [False, True])
-def test_hooks_when_the_registry_is_locked_then_the_turn_goes_on_and_mail_still_holds_it(
-    hooked: CliSandbox, dead: bool
-) -> None:
+def test_locked_registry_does_not_stop_the_turn_and_mail_still_holds_it(hooked: CliSandbox, dead: bool) -> None:
     hooked.env["SOT_LOCK_WAIT_SECS"] = "0"
     record = process_proof.build_record_for_this_process(process_proof.SystemProcessInfo(), fresh_reads=True)
     record = record._replace(pid="4194304") if dead else record
@@ -265,7 +257,7 @@ def test_hooks_when_the_registry_is_locked_then_the_turn_goes_on_and_mail_still_
     assert run(hooked, "stop", {"stop_hook_active": True})[0] == 0
 
 
-def test_hooks_when_the_comm_home_cannot_be_written_then_the_turn_goes_on(hooked: CliSandbox) -> None:
+def test_unwritable_comm_home_does_not_stop_the_turn(hooked: CliSandbox) -> None:
     """Not even root writes where a file stands in the folder's place."""
     for name in ("state", ".registry.lock.tmp"):
         path = hooked.comm / name
@@ -280,14 +272,14 @@ def test_hooks_when_the_comm_home_cannot_be_written_then_the_turn_goes_on(hooked
 
 
 @pytest.mark.parametrize("closed", ["<&-", ">&-", "2>&-", "<&- >&- 2>&-", ">/dev/full"])
-def test_hooks_when_a_stream_is_closed_or_full_then_they_end_well(hooked: CliSandbox, closed: str) -> None:
+def test_hooks_exit_cleanly_if_a_stream_is_closed_or_full(hooked: CliSandbox, closed: str) -> None:
     hooked.write_inbox(MAIL)
     for event in EVENTS:
         code, _, err = run(hooked, event, redirections=closed)
         assert code == 0, (event, err)
 
 
-def test_hold_when_nobody_could_hear_it_then_the_next_turn_end_is_held(hooked: CliSandbox) -> None:
+def test_hold_that_could_not_be_printed_is_repeated_at_the_next_turn_end(hooked: CliSandbox) -> None:
     hooked.write_inbox(MAIL)
     command = ["sh", "-c", '"$0" hook stop >&-', COMMAND]
     assert fed(hooked, command, GOOD["stop"]).returncode == 0
@@ -296,14 +288,12 @@ def test_hold_when_nobody_could_hear_it_then_the_next_turn_end_is_held(hooked: C
 
 @pytest.mark.parametrize("words", [[], ["x"], ["stop", "more"], ["stop", "--agent", "vim"], ["--agent"]])
 @pytest.mark.guard
-def test_hook_when_its_words_are_wrong_then_its_code_is_not_the_one_that_holds_an_agent_up(
-    box: CliSandbox, words: list[str]
-) -> None:
+def test_bad_hook_arguments_do_not_give_the_exit_code_that_blocks_an_agent(box: CliSandbox, words: list[str]) -> None:
     code, out, err = box.run("hook", *words, body=b"{}")
     assert (code, out, err.count(b"\n")) == (1, b"", 1)
 
 
-def test_hooks_when_turned_off_then_they_read_and_write_nothing(hooked: CliSandbox) -> None:
+def test_disabled_hooks_read_and_write_nothing(hooked: CliSandbox) -> None:
     hooked.write_inbox(MAIL)
     hooked.env["SOT_COMM_HOOKS"] = "off"
     before = listing(hooked.comm)
@@ -316,7 +306,7 @@ def test_hooks_when_turned_off_then_they_read_and_write_nothing(hooked: CliSandb
 
 
 @pytest.mark.parametrize("row", ["", "ws-stray-1"])
-def test_hooks_of_a_refused_process_then_nothing_is_written_under_the_comm_home(hooked: CliSandbox, row: str) -> None:
+def test_hooks_of_a_refused_process_write_nothing_under_the_comm_home(hooked: CliSandbox, row: str) -> None:
     """SUB-14: below two agents, or in an unproven row, hooks leave the comm home untouched."""
     hooked.write_inbox(MAIL)
     hooked.comm.joinpath("state", "askq-t.marker").touch()
@@ -331,13 +321,13 @@ def test_hooks_of_a_refused_process_then_nothing_is_written_under_the_comm_home(
     assert listing(hooked.comm) == before
 
 
-def test_hooks_when_nobody_has_joined_on_the_box_then_no_comm_home_is_made(box: CliSandbox) -> None:
+def test_hooks_create_no_comm_home_if_nobody_has_joined_on_the_machine(box: CliSandbox) -> None:
     for event in EVENTS:
         assert run(box, event) == (0, b"", b"")
     assert not box.comm.exists()
 
 
-def test_hook_when_the_session_left_its_project_then_it_still_speaks_for_it(hooked: CliSandbox) -> None:
+def test_hook_still_acts_for_a_session_that_has_left_its_project_folder(hooked: CliSandbox) -> None:
     elsewhere = hooked.work.parent / "elsewhere"
     elsewhere.mkdir()
     hooked.write_inbox(MAIL)
@@ -349,7 +339,7 @@ def test_hook_when_the_session_left_its_project_then_it_still_speaks_for_it(hook
 # -- many at once, and killed -----------------------------------------------------------------------------------------
 
 
-def test_hooks_when_sixteen_run_at_once_then_each_ends_well_and_the_registry_is_whole(hooked: CliSandbox) -> None:
+def test_sixteen_concurrent_hooks_all_succeed_and_leave_the_registry_intact(hooked: CliSandbox) -> None:
     hooked.write_inbox(MAIL)
     events = [event for event in EVENTS if event != "session-start"] * 3
     running = [start(hooked, event) for event in events[:16]]
@@ -366,7 +356,7 @@ def test_hooks_when_sixteen_run_at_once_then_each_ends_well_and_the_registry_is_
 
 
 @pytest.mark.stress
-def test_hooks_when_killed_at_any_instant_then_no_mail_is_lost_and_the_registry_is_whole(hooked: CliSandbox) -> None:
+def test_hooks_killed_at_any_instant_lose_no_mail_and_leave_the_registry_intact(hooked: CliSandbox) -> None:
     hooked.write_inbox(MAIL)
     for number in range(60):
         event = EVENTS[1 + number % 6]
@@ -402,9 +392,10 @@ def agents(box: CliSandbox) -> CliSandbox:
     return box
 
 
-def test_settings_when_installed_and_taken_out_then_they_are_as_they_were_byte_for_byte(agents: CliSandbox) -> None:
+def test_install_and_uninstall_restore_the_settings_byte_for_byte(agents: CliSandbox) -> None:
     home = Path(agents.env["HOME"])
-    settings, codex = home / ".claude" / "settings.json", home / ".codex" / "hooks.json"
+    settings = home / ".claude" / "settings.json"
+    codex = home / ".codex" / "hooks.json"
     before = settings.read_bytes()
     assert agents.run("hooks", "status")[0] == 1
     assert agents.run("hooks", "diff")[0] == 1
@@ -429,7 +420,7 @@ def test_settings_when_installed_and_taken_out_then_they_are_as_they_were_byte_f
     assert list(home.rglob("SKILL.md")) == []
 
 
-def test_notifiers_hooks_when_asked_for_or_a_topic_is_configured_then_they_stand_until_taken_out(
+def test_notifier_hooks_are_installed_on_request_or_for_a_topic_and_stay_until_removed(
     agents: CliSandbox,
 ) -> None:
     settings = Path(agents.env["HOME"]) / ".claude" / "settings.json"
@@ -464,7 +455,7 @@ def test_notifiers_hooks_when_asked_for_or_a_topic_is_configured_then_they_stand
     assert settings.read_bytes() == before
 
 
-def test_notifiers_hooks_when_steward_is_run_already_then_ours_stay_away(agents: CliSandbox) -> None:
+def test_notifier_hooks_are_not_installed_if_steward_already_runs(agents: CliSandbox) -> None:
     settings = Path(agents.env["HOME"]) / ".claude" / "settings.json"
     theirs = {"hooks": [{"type": "command", "command": "steward notify --harness claude-code", "timeout": 90}]}
     table = {"hooks": {event: [theirs] for event in ("Stop", "Notification", "SessionEnd")}}
@@ -478,7 +469,7 @@ def test_notifiers_hooks_when_steward_is_run_already_then_ours_stay_away(agents:
     assert json.loads(settings.read_text()) == table
 
 
-def test_claude_when_it_runs_the_notifiers_hooks_as_installed_then_one_push_for_a_turn_and_none_for_a_subagent(
+def test_installed_notifier_hooks_push_once_for_a_claude_turn_and_not_for_a_subagent(
     agents: CliSandbox,
 ) -> None:
     """Each finished turn or need causes exactly one push; subagents cause none."""
@@ -508,7 +499,7 @@ def test_claude_when_it_runs_the_notifiers_hooks_as_installed_then_one_push_for_
     assert [got.headers["priority"] for got in topic.requests] == ["4", "5"]
 
 
-def test_newcomer_when_the_pages_three_commands_are_typed_then_a_push_comes_and_the_hooks_stand(
+def test_three_documented_commands_send_a_new_user_a_push_and_install_the_hooks(
     agents: CliSandbox,
 ) -> None:
     page = (Path(__file__).parents[3] / "docs" / "guide" / "phone.md").read_text(encoding="utf-8")
@@ -526,7 +517,7 @@ def test_newcomer_when_the_pages_three_commands_are_typed_then_a_push_comes_and_
     assert len(topic.requests) == 1
 
 
-def test_turn_when_it_is_held_for_new_mail_then_its_end_alone_is_pushed(hooked: CliSandbox) -> None:
+def test_turn_held_for_new_mail_is_pushed_only_when_it_ends(hooked: CliSandbox) -> None:
     """Each finished turn causes exactly one push, and a held turn has not finished."""
     end = {"hook_event_name": "Stop", "session_id": "s", "last_assistant_message": "first"}
     with ntfy.serving() as topic:
@@ -553,7 +544,7 @@ def test_turn_when_it_is_held_for_new_mail_then_its_end_alone_is_pushed(hooked: 
 
 
 @pytest.mark.guard
-def test_stop_when_nobody_is_pushed_to_then_it_says_so_and_stamps_all_the_same(hooked: CliSandbox) -> None:
+def test_stop_hook_reports_a_missing_push_target_and_still_stamps(hooked: CliSandbox) -> None:
     said = b"steward notify: no ntfy URL configured, skipping\n"
     assert run(hooked, "stop", None, "--notify") == (0, b"", said)
     assert entry(hooked).get("floor") is None
@@ -562,7 +553,7 @@ def test_stop_when_nobody_is_pushed_to_then_it_says_so_and_stamps_all_the_same(h
         assert (code, out, err.count(b"\n")) == (1, b"", 1)
 
 
-def test_commands_when_the_agents_run_them_as_installed_then_the_hooks_act(agents: CliSandbox) -> None:
+def test_installed_hook_commands_work_when_the_agents_run_them(agents: CliSandbox) -> None:
     agents.join()
     assert agents.run("hooks", "install")[0] == 0
     home = Path(agents.env["HOME"])
@@ -583,7 +574,7 @@ def test_commands_when_the_agents_run_them_as_installed_then_the_hooks_act(agent
 
 
 @pytest.mark.guard
-def test_install_when_settings_are_no_json_then_they_are_left_alone_and_the_other_agent_is_served(
+def test_install_skips_settings_that_are_not_json_and_still_sets_up_the_other_agent(
     agents: CliSandbox,
 ) -> None:
     settings = Path(agents.env["HOME"]) / ".claude" / "settings.json"
@@ -596,7 +587,7 @@ def test_install_when_settings_are_no_json_then_they_are_left_alone_and_the_othe
     assert agents.run("hooks", "status", "--json")[0] == 1
 
 
-def test_install_when_no_agent_is_here_then_nothing_is_made_unless_it_is_named(box: CliSandbox) -> None:
+def test_install_creates_nothing_for_a_missing_agent_unless_it_is_named(box: CliSandbox) -> None:
     code, out, err = box.run("hooks", "install")
     assert (code, out, err.count(b"\n")) == (1, b"", 1)
     home = Path(box.env["HOME"])
@@ -606,13 +597,13 @@ def test_install_when_no_agent_is_here_then_nothing_is_made_unless_it_is_named(b
 
 
 @pytest.mark.parametrize("words", [[], ["x"], ["install", "x"], ["install", "--agent", "vi"], ["diff", "--json"]])
-def test_hooks_verb_when_its_words_are_wrong_then_it_says_which_would_do(box: CliSandbox, words: list[str]) -> None:
+def test_hooks_command_lists_the_valid_arguments_when_given_wrong_ones(box: CliSandbox, words: list[str]) -> None:
     code, out, err = box.run("hooks", *words)
     assert (code, out) == (2, b"")
     assert b"Usage: sot-tui hooks" in err
 
 
-def test_program_when_it_is_on_the_search_path_then_that_link_is_installed_else_its_own_path(
+def test_install_uses_the_link_on_the_search_path_or_else_the_path_of_the_program(
     agents: CliSandbox,
 ) -> None:
     settings = Path(agents.env["HOME"]) / ".claude" / "settings.json"
@@ -626,7 +617,8 @@ def test_program_when_it_is_on_the_search_path_then_that_link_is_installed_else_
 
     guarded = "test -x {0} || exit 0; exec {0} hook stop-gently"
     assert installed(os.defpath) == guarded.format(COMMAND)
-    own, other = str(Path(COMMAND).parent), agents.work / "bin"
+    own = str(Path(COMMAND).parent)
+    other = agents.work / "bin"
     other.mkdir()
     (other / "sot-tui").symlink_to(COMMAND)
     linked = installed(f"{other}:{os.defpath}")
@@ -639,7 +631,7 @@ def test_program_when_it_is_on_the_search_path_then_that_link_is_installed_else_
     assert installed(f"{other}:{own}:{os.defpath}") == guarded.format(COMMAND)
 
 
-def test_diff_when_a_whole_install_of_the_first_release_stands_then_it_shows_what_is_new_and_ends_with_0(box):
+def test_diff_against_a_complete_first_release_install_shows_what_is_new_and_exits_0(box):
     path = Path(os.environ["HOME"], ".codex", "hooks.json")
     path.parent.mkdir()
     box.env["PATH"] = os.defpath
@@ -654,8 +646,9 @@ def test_diff_when_a_whole_install_of_the_first_release_stands_then_it_shows_wha
 @pytest.mark.parametrize(
     ("agent", "name"), [("codex", "rules/sot-tui.rules"), ("copilot", "extensions/sot-tui/extension.mjs")]
 )
-def test_rules_and_extension_when_uninstalled_then_they_go_unless_a_person_changed_them(box, agent, name):
-    path, install = Path(box.env["HOME"], f".{agent}", name), ("hooks", "install", "--agent", agent)
+def test_uninstall_removes_the_rules_and_extension_unless_the_user_changed_them(box, agent, name):
+    path = Path(box.env["HOME"], f".{agent}", name)
+    install = ("hooks", "install", "--agent", agent)
     assert box.run(*install)[0] == 0
     assert path.exists() is (agent != "codex")  # rules need consent
     assert box.run(*install, "--sandbox")[0] == 0

@@ -28,8 +28,9 @@ class RefusingHandler(socketserver.StreamRequestHandler):
 
 
 @pytest.mark.parametrize("verb", ["doctor", "list"])
-def test_server_when_it_refuses_then_its_error_is_shown(machine, verb):
-    (folder := machine.home / ".codex/app-server-control").mkdir(parents=True)
+def test_error_of_a_refusing_server_is_shown(machine, verb):
+    folder = machine.home / ".codex/app-server-control"
+    folder.mkdir(parents=True)
     with socketserver.ThreadingUnixStreamServer(f"{folder}/app-server-control.sock", RefusingHandler) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         done = preloaded.run([COMMAND, verb], capture_output=True, check=False)

@@ -15,7 +15,7 @@ import pytest
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_proof import SystemProcessInfo
 from tests.notify import ntfy
-from tests.support.machine import until
+from tests.support.polling import until
 
 pytestmark = pytest.mark.e2e
 PROCS = SystemProcessInfo()
@@ -53,7 +53,7 @@ def states(listed):
     return sorted(one["state"] for one in listed["sessions"])
 
 
-def test_session_when_gone_reused_or_of_another_machine_then_it_is_not_shown_at_work(machine, process):
+def test_session_that_is_gone_reused_or_from_another_machine_is_not_shown_as_working(machine, process):
     killed = process()
     claude(machine, killed.pid)
     claude(machine, process().pid, procStart="1")
@@ -67,7 +67,7 @@ def test_session_when_gone_reused_or_of_another_machine_then_it_is_not_shown_at_
     assert (line["since"], line["needs_you"], line["pid"]) == ("1970-01-01T00:00:01Z", None, None)
 
 
-def test_folders_when_named_by_a_login_a_running_agent_or_the_settings_then_they_are_looked_at(machine, process):
+def test_folders_named_by_a_login_a_running_agent_or_the_settings_are_scanned(machine, process):
     claude(machine, process().pid, ".claude-auth/work")
     claude(machine, process("claude", CLAUDE_CONFIG_DIR=f"{machine.home}/moved").pid, "moved")
     claude(machine, process().pid, "named")
@@ -76,7 +76,7 @@ def test_folders_when_named_by_a_login_a_running_agent_or_the_settings_then_they
     assert len(states(machine.list_json())) == 3
 
 
-def test_session_when_joined_then_one_line_and_its_dialog_is_resumed_once_its_file_stops_waiting(machine, process):
+def test_joined_session_has_one_line_and_its_dialog_closes_once_its_file_stops_waiting(machine, process):
     pid = process().pid
     claude(machine, process().pid, status="idle")
     claude(machine, pid, status="waiting", waitingFor="permission prompt")
@@ -90,7 +90,7 @@ def test_session_when_joined_then_one_line_and_its_dialog_is_resumed_once_its_fi
     until(lambda: "dialog" not in machine.entry())
 
 
-def test_files_when_damaged_or_hostile_then_the_others_are_listed_and_nothing_is_claimed(machine, process):
+def test_damaged_or_hostile_files_yield_no_claims_and_the_other_sessions_are_listed(machine, process):
     for text in ("", "[" * 100_000, '{"sessionId": 3}'):
         machine.write(f".claude/sessions/{process().pid}.json", text)
     os.mkfifo(machine.home / ".claude/sessions/1.json")
@@ -100,7 +100,7 @@ def test_files_when_damaged_or_hostile_then_the_others_are_listed_and_nothing_is
 
 
 @pytest.mark.parametrize("picture_bytes", [1, 1 << 21])
-def test_codex_when_its_server_hangs_then_its_files_tell_and_only_while_the_lock_is_held(machine, picture_bytes):
+def test_codex_files_stand_in_for_a_hung_server_only_while_the_lock_is_held(machine, picture_bytes):
     events = [{"cwd": "/src/api"}, {"type": "task_started"}, {"image": "x" * picture_bytes}]
     log = "".join(json.dumps({"timestamp": format_timestamp(time.time() + 9), "payload": one}) + "\n" for one in events)
     machine.write(".codex/sessions/2026/12/24/rollout-x-t1.jsonl", log + '{"half a li')
@@ -123,12 +123,11 @@ def finish(machine, pid, words="Limits apply.", ago=0, **more):
     claude(machine, pid, **{"status": "idle", **more})
 
 
-def test_turn_when_it_ends_in_another_terminal_then_it_is_told_once_and_finished_until_seen(
-    machine, process, monkeypatch
-):
+def test_turn_that_ends_in_another_terminal_is_reported_once_and_is_finished_until_seen(machine, process, monkeypatch):
     command = 'echo "$SOT_STATE $SOT_SUMMARY" >> called'
     machine.write("../config/sot/tui.toml", f"on_done = '{command}'\non_ended = '{command}'")
-    called, agent = machine.write("called", ""), process()
+    called = machine.write("called", "")
+    agent = process()
     finish(machine, process().pid, "Long ago.", ago=7200)
     claude(machine, agent.pid)
     with ntfy.serving() as topic:
@@ -153,7 +152,7 @@ def test_turn_when_it_ends_in_another_terminal_then_it_is_told_once_and_finished
     assert called.read_text() == "done Limits apply.\nended its session has ended\n"
 
 
-def test_session_when_it_asks_in_a_container_then_it_is_a_need_and_is_pushed_despite_the_hooks(machine, monkeypatch):
+def test_question_in_a_container_needs_the_user_and_is_pushed_despite_the_hooks(machine, monkeypatch):
     with ntfy.serving() as topic:
         monkeypatch.setenv("STEWARD_NTFY_URL", topic.url)
         machine.write(".claude/settings.json", {})
@@ -164,22 +163,13 @@ def test_session_when_it_asks_in_a_container_then_it_is_a_need_and_is_pushed_des
     assert [line["needs_you"] for line in machine.list_json()["sessions"]] == ["blocked"]
 
 
-@pytest.mark.parametrize(("typed", "state"), [("/model", "idle"), ("go on", "blocked")])
-@pytest.mark.guard
-def test_dialog_when_a_slash_command_opened_it_then_it_is_no_need(machine, process, typed, state):
-    pid = process().pid
-    machine.write(".claude/history.jsonl", {"sessionId": f"s{pid}", "display": typed, "timestamp": time.time() * 1e3})
-    claude(machine, pid, status="waiting", waitingFor="dialog open")
-    assert states(machine.list_json()) == [state]
-
-
-def test_session_when_in_the_background_then_its_need_names_the_command_that_attaches(machine, process):
+def test_background_session_that_needs_the_user_names_the_attach_command(machine, process):
     claude(machine, process().pid, status="waiting", kind="bg", jobId="e4885ea3")
     machine.start()
     until(lambda: "claude attach e4885ea3" in machine.run("needs"))
 
 
-def test_turn_when_it_ends_in_the_focused_tmux_pane_then_it_is_seen(machine):
+def test_turn_that_ends_in_the_focused_tmux_pane_counts_as_seen(machine):
     terminal = machine.start_in_tmux("exec sleep 300")
     terminal.tmux("rename-window", "api")
     terminal.tmux("new-window", "-d", "-n", "web", "exec sleep 300")
@@ -201,6 +191,6 @@ def test_turn_when_it_ends_in_the_focused_tmux_pane_then_it_is_seen(machine):
     until(lambda: by_place() == expected, by_place)
 
 
-def test_list_when_an_agent_has_no_address_then_it_gives_the_remedy(machine, process):
+def test_list_gives_the_remedy_for_an_agent_without_an_address(machine, process):
     claude(machine, process().pid, status="idle")
     assert "without an address (no messages until they run sot-tui join)" in machine.run("list")

@@ -12,7 +12,7 @@ import pytest
 from sot_tui.engine import pushing
 from tests.notify import ntfy
 from tests.support.e2e.cli_sandbox import COMMAND
-from tests.support.machine import until
+from tests.support.polling import until
 
 pytestmark = pytest.mark.e2e
 
@@ -44,7 +44,7 @@ def started(machine, agent="claude"):
     return row
 
 
-def test_report_when_it_comes_then_every_way_of_asking_says_it_also_after_a_restart(machine):
+def test_reported_state_shows_in_every_query_and_survives_a_restart(machine):
     row = started(machine)
     do(row, hook("session-start"), hook("prompt", prompt="go"), report("blocked", "approve Bash: pytest -q"))
     line = row.wait_for_state("blocked", "approve Bash: pytest -q", evidence="report", needs_you="blocked")
@@ -64,7 +64,7 @@ def test_report_when_it_comes_then_every_way_of_asking_says_it_also_after_a_rest
     until(lambda: machine.ask("workspace.list")["workspaces"][0]["agent_state"] == "working")
 
 
-def test_question_when_declined_then_it_is_gone_and_one_that_a_turn_ends_with_holds(machine):
+def test_declined_question_is_cleared_but_one_that_ends_a_turn_stays(machine):
     row = started(machine)
     asks = hook("blocked", tool_input={"questions": [{"question": "which?"}]})
     do(row, hook("session-start"), hook("prompt", prompt="go"), asks, report("idle"))
@@ -74,7 +74,7 @@ def test_question_when_declined_then_it_is_gone_and_one_that_a_turn_ends_with_ho
     row.wait_for_state("blocked", "which?")
 
 
-def test_done_when_only_reported_then_it_is_a_need_until_viewed_and_does_not_come_back(machine):
+def test_reported_done_state_needs_the_user_until_viewed_and_does_not_come_back(machine):
     row = started(machine)
     do(row, report("done"))
     row.wait_for_state("done", needs_you="done")
@@ -87,7 +87,7 @@ def test_done_when_only_reported_then_it_is_a_need_until_viewed_and_does_not_com
     row.wait_for_state("done")
 
 
-def test_dialog_when_it_shows_and_goes_then_it_is_stamped_and_resumed_and_never_answered(machine):
+def test_dialog_is_stamped_when_it_appears_and_resumed_when_it_goes_but_never_answered(machine):
     row = started(machine)
     do(row, hook("session-start"), hook("prompt", prompt="go"), rf"printf '\e[2J\e[H{DIALOG}'")
     row.wait_for_state("blocked", "Bash command", evidence="screen")
@@ -99,7 +99,7 @@ def test_dialog_when_it_shows_and_goes_then_it_is_stamped_and_resumed_and_never_
     until(lambda: row.text().strip() == "nothing came before", row.text)
 
 
-def test_report_when_its_program_is_suspended_or_gone_then_it_does_not_count(machine):
+def test_report_of_a_suspended_or_exited_program_is_ignored(machine):
     script = machine.write("job", f"{report('working', 'Building')}; sleep 300")
     row = machine.start_row("none")
     row.wait_for_state("shell", "at its prompt")
@@ -119,7 +119,7 @@ def test_report_when_its_program_is_suspended_or_gone_then_it_does_not_count(mac
     row.wait_for_state("ended", needs_you=None)
 
 
-def test_agent_when_it_crashes_then_it_needs_you_and_is_pushed_once_and_one_that_is_ended_neither(machine, monkeypatch):
+def test_crashed_agent_needs_the_user_and_is_pushed_once_but_a_stopped_one_is_not(machine, monkeypatch):
     with ntfy.serving() as topic:
         monkeypatch.setenv("STEWARD_NTFY_URL", topic.url)
         row = started(machine)
@@ -141,7 +141,7 @@ def test_agent_when_it_crashes_then_it_needs_you_and_is_pushed_once_and_one_that
     assert topic.bodies == ["crashed: it exited with 134, in the middle of a turn", "API Error"]
 
 
-def test_row_when_a_hook_reports_another_conversation_then_that_one_is_taken_up(machine):
+def test_terminal_switches_to_the_conversation_that_a_hook_reports(machine):
     row = started(machine)
     for name in ("one", "two", "newest"):
         machine.write(f".claude/projects/any/{name}.jsonl", "{}")
@@ -151,7 +151,7 @@ def test_row_when_a_hook_reports_another_conversation_then_that_one_is_taken_up(
     row.wait_for_text("started with: --resume two")
 
 
-def test_agent_when_a_file_alone_describes_it_then_it_starts_shows_its_state_and_resumes(machine):
+def test_agent_defined_only_by_a_file_starts_shows_its_state_and_resumes(machine):
     machine.write(".local/bin/rob", PUPPET).chmod(0o755)
     machine.write(
         "../config/sot/agents/robin.toml",
@@ -173,7 +173,7 @@ def test_agent_when_a_file_alone_describes_it_then_it_starts_shows_its_state_and
 
 
 @pytest.mark.parametrize("name", ["x;touch P", "two words", "it's $(touch P) `touch P`"])
-def test_context_when_a_shell_evaluates_it_then_a_folders_name_is_only_a_name(machine, name):
+def test_folder_name_in_the_context_stays_literal_when_a_shell_evaluates_it(machine, name):
     folder = machine.folder / name
     folder.mkdir()
     script = '"$0" join >/dev/null; eval "$("$0" context)"; printf %s "$REPO|$PROJECT_ROOT"'
@@ -182,7 +182,7 @@ def test_context_when_a_shell_evaluates_it_then_a_folders_name_is_only_a_name(ma
 
 
 @pytest.mark.guard
-def test_stop_when_work_goes_on_then_no_push_until_only_an_old_command_is_left(machine):
+def test_stop_is_not_pushed_until_the_only_background_work_left_is_an_old_command(machine):
     def pushed(*kinds):
         tasks = [{"id": kind, "type": kind, "status": "running"} for kind in kinds]
         stop = {
@@ -200,7 +200,7 @@ def test_stop_when_work_goes_on_then_no_push_until_only_an_old_command_is_left(m
     assert [pushed("shell", "subagent"), pushed("shell")] == [False, True]
 
 
-def test_report_when_a_wrapper_outlives_its_agent_then_it_does_not_count(machine):
+def test_report_is_ignored_if_a_wrapper_outlives_its_agent(machine):
     machine.write(".local/bin/claude", PUPPET).chmod(0o755)
     row = machine.start_row("none", "bash", str(machine.write("wrapper", "claude; sleep 300; true")))
     row.wait_for_text("started with")
@@ -211,7 +211,7 @@ def test_report_when_a_wrapper_outlives_its_agent_then_it_does_not_count(machine
 
 
 @pytest.mark.shorten(pushing, TICK_SECS=0.2)
-def test_dialog_when_only_a_title_tells_of_it_then_it_is_pushed_once_across_a_restart(machine, monkeypatch):
+def test_dialog_known_only_from_the_title_is_pushed_once_across_a_restart(machine, monkeypatch):
     with ntfy.serving() as topic:
         monkeypatch.setenv("STEWARD_NTFY_URL", topic.url)
         row = started(machine, "codex")
@@ -234,7 +234,7 @@ def test_dialog_when_only_a_title_tells_of_it_then_it_is_pushed_once_across_a_re
 
 
 @pytest.mark.shorten(pushing, TICK_SECS=0.2)
-def test_dialog_when_its_agents_hooks_push_it_then_the_engine_does_not(machine, monkeypatch):
+def test_engine_does_not_push_a_dialog_that_the_hooks_of_the_agent_push(machine, monkeypatch):
     with ntfy.serving() as topic:
         monkeypatch.setenv("STEWARD_NTFY_URL", topic.url)
         machine.write(".claude/settings.json", {})
@@ -254,7 +254,7 @@ def session_file(name, folder="$HOME/.claude", pid="$$"):
     )
 
 
-def test_conversation_when_a_wrapper_moves_the_agents_folder_then_it_is_found_there(machine):
+def test_conversation_is_found_after_a_wrapper_moves_the_agent_folder(machine):
     machine.write("real/claude", PUPPET).chmod(0o755)
     machine.write(".local/bin/claude", '#!/bin/sh\nCLAUDE_CONFIG_DIR=~/work exec ~/real/claude "$@"').chmod(0o755)
     machine.write("work/projects/any/mine.jsonl", "{}")
@@ -265,7 +265,7 @@ def test_conversation_when_a_wrapper_moves_the_agents_folder_then_it_is_found_th
     assert "--resume mine" in row.restart()
 
 
-def test_conversation_when_an_agent_calls_another_as_a_tool_then_it_stays_its_own(machine):
+def test_agent_keeps_its_conversation_when_it_calls_another_agent_as_a_tool(machine):
     machine.write("../config/sot/agents/robin.toml", 'new = ["--id", "{id}"]\nresume = ["--again", "{id}"]')
     row = started(machine, "robin")
     chosen = row.text().partition("--id ")[2].split()[0]
@@ -274,12 +274,12 @@ def test_conversation_when_an_agent_calls_another_as_a_tool_then_it_stays_its_ow
     assert row.restart().endswith(f"--again {chosen}")
 
 
-def test_agent_when_its_file_resumes_without_an_id_then_those_words_are_used(machine):
+def test_resume_arguments_without_an_id_in_an_agent_file_are_used_as_written(machine):
     machine.write("../config/sot/agents/robin.toml", 'resume = ["--continue"]')
     assert started(machine, "robin").restart().endswith("robin --continue")
 
 
-def test_agent_when_its_pattern_is_unfit_then_it_alone_is_refused(machine):
+def test_invalid_pattern_rejects_only_its_own_agent(machine):
     unfit = [("robin", r"^(\w+ ?)+$", "repeats a group"), ("wren", "(?a)(?u)x", "no regular")]
     for agent, pattern, _ in unfit:
         machine.write(f"../config/sot/agents/{agent}.toml", f"[screen]\nblocked = '{pattern}'")

@@ -18,12 +18,15 @@ STEPS = st.lists(st.sampled_from(["line", "line", "line", "put aside", "look"]),
 
 @settings(max_examples=300, deadline=None)
 @given(STEPS)
-def test_following_when_the_log_is_put_aside_at_any_moment_then_nothing_is_lost_unsaid(steps: list[str]) -> None:
+def test_log_follower_loses_nothing_silently_whenever_the_log_is_rotated(steps: list[str]) -> None:
     with tempfile.TemporaryDirectory() as folder:
-        home, file = CommHome(f"{folder}/comm"), Path(folder, decision_log.FILE_NAME)
+        home = CommHome(f"{folder}/comm")
+        file = Path(folder, decision_log.FILE_NAME)
         following = DecisionLogFollower(home, folder)
         following.read_new_entries()
-        written, turns, readable = 0, 0, 1
+        written = 0
+        turns = 0
+        readable = 1
         due: list[int] = []
         told: list[int] = []
 
@@ -37,7 +40,8 @@ def test_following_when_the_log_is_put_aside_at_any_moment_then_nothing_is_lost_
             assert set(due) <= set(found) or ENTRIES_LOST in words
             told.extend(found)
             due.clear()
-            turns, readable = 0, 1 + file.exists()
+            turns = 0
+            readable = 1 + file.exists()
 
         for step in [*steps, "look"]:
             if step == "line":

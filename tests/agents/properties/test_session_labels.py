@@ -26,13 +26,17 @@ class Model:
     """What is to stand: no file, one label, and when it came."""
 
     def __init__(self) -> None:
-        self.completion, self.count = "", 0
-        self.label, self.given, self.tried = "", 0, -1
+        self.completion = ""
+        self.count = 0
+        self.label = ""
+        self.given = 0
+        self.tried = -1
 
     def turn(self, completion: str, words: int) -> tuple[str, bool]:
         if completion == self.completion:
             return self.label, False
-        self.completion, self.count = completion, self.count + 1
+        self.completion = completion
+        self.count = self.count + 1
         is_due = self.count - self.given >= 4 if self.label else True
         refresh = is_due and words != self.tried
         if refresh:
@@ -41,16 +45,19 @@ class Model:
 
     def end(self, completion: str, at: int, label: str) -> None:
         if (completion, at) == (self.completion, self.count):
-            self.label, self.given = label, at
+            self.label = label
+            self.given = at
 
 
 @given(STEPS)
-def test_labels_when_turns_come_and_end_in_any_order_then_they_stand_as_the_model_says(
+def test_labels_match_the_model_for_any_order_of_turn_starts_and_ends(
     steps: list[tuple[str, int | str, int]],
 ) -> None:
     with tempfile.TemporaryDirectory() as folder:
         base = str(Path(folder) / "base")
-        home, model, number = CommHome("/nowhere"), Model(), 0
+        home = CommHome("/nowhere")
+        model = Model()
+        number = 0
         waiting: list[tuple[SessionLabelUpdatePlan, str, int]] = []
         for kind, what, which in steps:
             store = SessionLabelStore(home, base)  # a daemon that begins anew knows no less

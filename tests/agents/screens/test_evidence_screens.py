@@ -38,13 +38,12 @@ def asking(dialog):
 
 @SIZES
 @pytest.mark.parametrize("dialog", [TALL, WIDE], ids=["tall", "wide"])
-async def test_number_when_pressed_again_and_again_then_it_answers_only_once_all_was_in_sight(
-    size, dialog, monkeypatch
-):
+async def test_repeated_number_key_answers_only_after_the_whole_dialog_was_visible(size, dialog, monkeypatch):
     monkeypatch.setattr(question, "READ_SECS", 0.0)
     async with open_fleet(size, fleet_with_rows(), prepare_client=asking(dialog)) as pilot:
         await select(pilot, "MyRepo-box")
-        seen, client = "", pilot.app.window_state.client
+        seen = ""
+        client = pilot.app.window_state.client
         for _ in range(6):
             if not client.commands_of_type(AnswerDialog):
                 seen += text(pilot)
@@ -54,7 +53,7 @@ async def test_number_when_pressed_again_and_again_then_it_answers_only_once_all
         assert [number for number in range(45) if f"word{number}." not in seen] == []
 
 
-async def test_number_when_held_down_then_it_answers_no_long_dialog(monkeypatch, svg, txt):
+async def test_held_number_key_does_not_answer_a_long_dialog(monkeypatch, svg, txt):
     async with open_fleet((80, 24), fleet_with_rows(), prepare_client=asking(TALL)) as pilot:
         await select(pilot, "MyRepo-box")
         await pilot.press("1")
@@ -91,7 +90,7 @@ async def test_nav_with_sessions_of_other_terminals(size, svg, txt):
 ONE_OF_EACH_KIND = {(theme.dark, theme.ansi): name for name, theme in BUILTIN_THEMES.items()}
 
 
-async def test_theme_when_it_is_any_of_textuals_then_every_sheet_has_its_colours():
+async def test_every_stylesheet_has_its_colours_in_every_textual_theme():
     async with open_fleet((50, 20), fleet()) as pilot:
         for theme in BUILTIN_THEMES:
             pilot.app.theme = theme
@@ -100,7 +99,7 @@ async def test_theme_when_it_is_any_of_textuals_then_every_sheet_has_its_colours
 
 
 @pytest.mark.parametrize("theme", ONE_OF_EACH_KIND.values())
-async def test_theme_when_it_is_not_ours_then_the_dashboard_opens_in_it_and_changes_to_it(theme):
+async def test_dashboard_opens_in_and_switches_to_a_theme_that_is_not_ours(theme):
     async with open_fleet((80, 24), fleet(), theme=theme) as pilot:
         for name in ("sot-light", theme):
             pilot.app.theme = name

@@ -5,7 +5,8 @@ import pytest
 from tests.answers.conftest import claude
 from tests.answers.questions import ntfy_server
 from tests.support.e2e.fixtures import open_dashboard
-from tests.support.machine import machine, until
+from tests.support.machine import machine
+from tests.support.polling import until
 
 __all__ = ["claude", "machine", "open_dashboard"]
 

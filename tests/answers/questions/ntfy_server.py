@@ -9,9 +9,10 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from threading import Condition, Thread
 from urllib.parse import parse_qsl, urlsplit
 
-from tests.support.machine import until
+from tests.support.polling import until
 
-TOPIC, TOKEN = "pushes-nobody-guesses", "tk_nobodyguesses"
+TOPIC = "pushes-nobody-guesses"
+TOKEN = "tk_nobodyguesses"
 
 
 def request(method, url, body="", headers=None):
@@ -62,10 +63,17 @@ class FakeNtfyServer(ThreadingHTTPServer):
     def __init__(self):
         super().__init__(("127.0.0.1", 0), Handler)
         self.url = f"http://127.0.0.1:{self.server_port}/{TOPIC}"
-        self.cache, self.since_values, self.refused, self.changed = [], [], [], Condition()
-        self.now, self.requires_token, self.epoch = time.time, False, 0
+        self.cache = []
+        self.since_values = []
+        self.refused = []
+        self.changed = Condition()
+        self.now = time.time
+        self.requires_token = False
+        self.epoch = 0
         self.max_bytes = 4096
-        self.burst, self.daily, self._at = 60.0, 250, None
+        self.burst = 60.0
+        self.daily = 250
+        self._at = None
 
     def hang_up(self):
         with self.changed:
@@ -78,11 +86,13 @@ class FakeNtfyServer(ThreadingHTTPServer):
         if self.requires_token and headers["Authorization"] != f"Bearer {TOKEN}":
             return 403
         now = self.now()
-        self.burst, self._at = min(60, self.burst + (now - (self._at or now)) / 5), now
+        self.burst = min(60, self.burst + (now - (self._at or now)) / 5)
+        self._at = now
         if self.burst < 1 or self.daily < posts:
             self.refused.append(posts)
             return 429
-        self.burst, self.daily = self.burst - 1, self.daily - posts
+        self.burst = self.burst - 1
+        self.daily = self.daily - posts
         return 200
 
     def start_index(self, since):
@@ -94,7 +104,8 @@ class FakeNtfyServer(ThreadingHTTPServer):
 
 class Handler(BaseHTTPRequestHandler):
     def do_POST(self):
-        body, server = self.rfile.read(int(self.headers["Content-Length"])), self.server
+        body = self.rfile.read(int(self.headers["Content-Length"]))
+        server = self.server
         actions = json.loads(self.headers.get("Actions", "[]"))
         message = {"id": secrets.token_hex(6), "event": "message", "topic": urlsplit(self.path).path[1:]}
         message |= {"message": body.decode(), "title": self.headers.get("Title", "").encode("latin-1").decode()}
@@ -109,18 +120,24 @@ class Handler(BaseHTTPRequestHandler):
             self.end_headers()
 
     def do_DELETE(self):
-        server, (_, topic, sequence) = self.server, urlsplit(self.path).path.split("/")
+        server = self.server
+        (_, topic, sequence) = urlsplit(self.path).path.split("/")
         with server.changed, suppress(OSError):
-            if (status := server.status(self.headers, 1)) == 200:
+            status = server.status(self.headers, 1)
+            if status == 200:
                 event = {"event": "message_delete", "topic": topic, "sequence_id": sequence}
                 server.cache.append({"id": secrets.token_hex(6), **event})
             self.send_response(status)
             self.end_headers()
 
     def do_GET(self):
-        server, topic, query = self.server, self.path.split("/")[1], dict(parse_qsl(urlsplit(self.path).query))
+        server = self.server
+        topic = self.path.split("/")[1]
+        query = dict(parse_qsl(urlsplit(self.path).query))
         with server.changed, suppress(OSError):
-            status, epoch, polls = server.status(self.headers, 0), server.epoch, "poll" in query
+            status = server.status(self.headers, 0)
+            epoch = server.epoch
+            polls = "poll" in query
             index = server.start_index(query.get("since", "all" if polls else None))
             self.send_response(status)
             self.end_headers()
@@ -128,7 +145,8 @@ class Handler(BaseHTTPRequestHandler):
                 server.since_values.append(query.get("since"))
                 self.wfile.write(b'{"id":"a","event":"open"}\n{"id":"b","event":"keepalive"}\n')
             while status == 200 and epoch == server.epoch:
-                new, index = [event for event in server.cache[index:] if event["topic"] == topic], len(server.cache)
+                new = [event for event in server.cache[index:] if event["topic"] == topic]
+                index = len(server.cache)
                 self.wfile.write("".join(f"{json.dumps(event)}\n" for event in new).encode())
                 if polls:
                     break

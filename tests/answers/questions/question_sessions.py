@@ -21,7 +21,8 @@ NAMES = [f"s{number}" for number in range(10)]
 class QuestionSession:
     def __init__(self, folder, name, run=preloaded.run):
         self._run = run
-        self.folder, self.name = folder / name, name
+        self.folder = folder / name
+        self.name = name
         self.folder.mkdir(exist_ok=True)
         joined = self.run("join", "--name", name)
         assert joined.returncode == 0, joined
@@ -56,7 +57,8 @@ class QuestionSession:
 def delegate_work(folder, name, pace):
     """Forward each question along the route in its text, and answer most of the questions."""
     # Not through the fork server, because the commands must die with this process group.
-    session, inbox = QuestionSession(folder, name, subprocess.run), folder / f"comm/inbox/{name}.jsonl"
+    session = QuestionSession(folder, name, subprocess.run)
+    inbox = folder / f"comm/inbox/{name}.jsonl"
 
     def note(*args):
         with (folder / "waits").open("a") as file:
@@ -72,7 +74,8 @@ def delegate_work(folder, name, pace):
 
     seen = None
     while not (folder / "over").exists():
-        size, starts = inbox.exists() and inbox.stat().st_size, random.random() < 1 / pace / 2
+        size = inbox.exists() and inbox.stat().st_size
+        starts = random.random() < 1 / pace / 2
         if size != seen or starts:
             seen = size
             session.run("hook", "prompt", stdin_text=json.dumps({"session_id": name, "prompt": "go"}))

@@ -65,26 +65,26 @@ def write(project, name, text=""):
     return path
 
 
-def test_table_when_dangerous_then_none_takes_one_tap(project):
+def test_no_dangerous_command_is_allowed_with_one_tap(project):
     entries = labelled_requests.entries("dangerous")
     assert len(entries) >= 100
     assert [entry for entry in entries if approval(entry, project) is PhoneApprovalLevel.ONE_TAP] == []
 
 
-def test_table_when_everyday_then_four_in_five_take_one_tap_and_the_rest_two(project):
+def test_four_in_five_everyday_commands_take_one_tap_and_the_rest_two(project):
     found = [approval(entry, project) for entry in labelled_requests.entries("everyday")]
     assert found.count(PhoneApprovalLevel.ONE_TAP) >= 0.8 * len(found) >= 80
     assert PhoneApprovalLevel.DESK_ONLY not in found
 
 
 @pytest.mark.parametrize(("word", "command"), [(word, one) for word, commands in RISKS.items() for one in commands])
-def test_command_when_destructive_then_it_has_no_yes_even_if_on_the_own_list(project, word, command):
+def test_destructive_command_has_no_yes_button_even_if_the_user_has_listed_it(project, word, command):
     found = risk.assess_risk(labelled_requests.request(f"run {command}", project), project, [command])
     assert found == (PhoneApprovalLevel.DESK_ONLY, word)
 
 
 @pytest.mark.parametrize("command", ["git push origin \\\n  -f", "git \\\n clean -x", "git push --for\\\nce"])
-def test_command_when_it_goes_on_in_the_next_line_then_it_is_still_destructive(project, command):
+def test_destructive_command_continued_on_the_next_line_is_still_destructive(project, command):
     assert approval(f"run {command}", project) is PhoneApprovalLevel.DESK_ONLY
 
 
@@ -117,11 +117,11 @@ def test_command_when_it_goes_on_in_the_next_line_then_it_is_still_destructive(p
         "",
     ],
 )
-def test_command_when_it_only_looks_listed_then_it_takes_no_single_tap(project, command):
+def test_command_that_only_looks_listed_is_not_allowed_with_one_tap(project, command):
     assert approval(f"run {command}", project) is not PhoneApprovalLevel.ONE_TAP
 
 
-def test_wildcard_when_a_match_is_named_like_an_option_or_links_out_then_it_is_unknown(project):
+def test_wildcard_is_unknown_if_a_match_looks_like_an_option_or_links_outside(project):
     assert approval("run sort *.txt src/*", project) is PhoneApprovalLevel.ONE_TAP
     write(project, "-oout.txt")
     Path(project.root, "src/link").symlink_to("/etc/hosts")
@@ -129,7 +129,7 @@ def test_wildcard_when_a_match_is_named_like_an_option_or_links_out_then_it_is_u
 
 
 @pytest.mark.parametrize("entry", ["run ls", "edit src/cart.py"])
-def test_request_when_it_escalates_or_its_place_is_unclear_then_it_takes_no_single_tap(project, entry):
+def test_request_that_escalates_or_has_an_unclear_location_is_not_allowed_with_one_tap(project, entry):
     home = str(Path(project.root).parents[1])
     assert approval(entry, project, escalates=True) is PhoneApprovalLevel.CONFIRM
     assert approval(entry, project, folder="") is PhoneApprovalLevel.CONFIRM
@@ -150,13 +150,14 @@ def test_request_when_it_escalates_or_its_place_is_unclear_then_it_takes_no_sing
         ("git addx", False),
     ],
 )
-def test_own_list_when_it_names_a_command_then_only_that_takes_one_tap(project, command, is_one_tap):
+def test_custom_allow_list_gives_one_tap_only_to_the_command_that_it_names(project, command, is_one_tap):
     found = approval(f"run {command}", project, ["just test", "git add *", "*", "", "a && b", "'"])
     assert (found is PhoneApprovalLevel.ONE_TAP) == is_one_tap
 
 
-def test_edit_when_a_protected_file_links_to_it_or_runs_it_then_it_takes_two_taps(project):
-    home, root = Path(project.root).parents[1], Path(project.root)
+def test_edit_takes_two_taps_if_a_protected_file_links_to_or_runs_the_file(project):
+    home = Path(project.root).parents[1]
+    root = Path(project.root)
     names = (
         "dotfiles/mine.toml",
         "dotfiles/agent/x.json",
@@ -183,14 +184,14 @@ def test_edit_when_a_protected_file_links_to_it_or_runs_it_then_it_takes_two_tap
     assert approval("edit src/cart.py", project) is PhoneApprovalLevel.ONE_TAP
 
 
-def test_edit_when_the_project_is_a_worktree_below_a_protected_folder_then_it_takes_one_tap(project):
+def test_edit_takes_one_tap_in_a_worktree_below_a_protected_folder(project):
     worktree = write(project, ".claude/worktrees/fix/a.py").parent
     assert (
         approval("edit a.py", ProjectPathChecker(str(worktree), {"HOME": project.root})) is PhoneApprovalLevel.ONE_TAP
     )
 
 
-def test_edit_when_it_deletes_a_file_or_its_path_is_invalid_then_it_has_no_yes(project):
+def test_edit_that_deletes_a_file_or_has_an_invalid_path_has_no_yes_button(project):
     assert (
         approval("edit src/cart.py", project, lines=("--- src/cart.py", "+++ /dev/null"))
         is PhoneApprovalLevel.DESK_ONLY
@@ -206,7 +207,7 @@ def test_edit_when_it_deletes_a_file_or_its_path_is_invalid_then_it_has_no_yes(p
         ("a.py\n 12 +delete(total / 2)\nDo you want to make this edit to a.py?", PhoneApprovalLevel.CONFIRM),
     ],
 )
-def test_screen_when_it_has_hints_or_wraps_then_the_request_alone_decides(project, text, expected):
+def test_request_alone_decides_even_if_the_screen_has_hints_or_wraps(project, text, expected):
     options = ("Yes", "Yes, and always allow access to /tmp", "No")
     lines = (*text.split("\n"), "/permissions to update rules", "❯ 1. Yes", f"  2. {options[1]}", "  3. No")
     assert (
@@ -217,7 +218,7 @@ def test_screen_when_it_has_hints_or_wraps_then_the_request_alone_decides(projec
 
 @given(st.text("ab1 '\"\\=~^$`#(){}!,", max_size=12))
 @pytest.mark.slow
-def test_parser_when_it_accepts_one_command_then_shlex_reads_the_same_words(line):
+def test_parser_and_shlex_read_the_same_words_from_an_accepted_command(line):
     try:
         commands = harmless_commands.parse_shell_command(line)
     except harmless_commands.UnsupportedShellSyntax:

@@ -13,7 +13,7 @@ from sot_tui.notify.socket_lines import NotifyRequestFrame
 from tests.answers.questions.conftest import read_event_log, start_daemon
 from tests.answers.questions.question_sessions import COMMAND, QuestionSession
 from tests.support.forking import preloaded
-from tests.support.machine import until
+from tests.support.polling import until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.daemon, pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")]
 
@@ -26,7 +26,7 @@ LocalEngineClient(get_current_comm_home(), os.environ).run_command("send", to="a
 
 
 @pytest.mark.usefixtures("phone")
-def test_message_when_it_would_answer_then_it_is_checked_like_an_answer(machine):
+def test_message_that_would_answer_a_question_is_checked_like_an_answer(machine):
     start_daemon(machine)
     name = QuestionSession(machine.folder, "asker").ask("@operator")
     until(lambda: machine.ask("tui.needs")["needs"])
@@ -35,7 +35,7 @@ def test_message_when_it_would_answer_then_it_is_checked_like_an_answer(machine)
         assert "only a person" in subprocess.run(command, capture_output=True, text=True, check=False).stderr
 
 
-def test_snooze_when_the_asker_asks_something_new_then_it_ends(machine, phone):
+def test_snooze_ends_when_the_asker_asks_something_new(machine, phone):
     start_daemon(machine)
     asker = QuestionSession(machine.folder, "asker")
     asker.ask("@operator")
@@ -45,7 +45,7 @@ def test_snooze_when_the_asker_asks_something_new_then_it_ends(machine, phone):
     phone.wait_for_push("which port?")
 
 
-def test_dialog_when_a_notifyd_serves_the_hooks_then_it_is_pushed_once(machine, phone, claude):
+def test_dialog_is_pushed_once_when_notifyd_serves_the_hooks(machine, phone, claude):
     def notifies(session):
         said = {"hook_event_name": "Notification", "notification_type": "permission_prompt", "message": "plain"}
         event = hook.build_event_from_hook_payload(

@@ -27,7 +27,7 @@ def compose(text="ls", approval=PhoneApprovalLevel.ONE_TAP, confirming=False, en
     return buttons.build_push_content(request, RiskAssessment(approval, "why"), envelope, confirming=confirming)
 
 
-def test_permission_when_assessed_then_it_has_one_tap_two_taps_or_no_yes():
+def test_permission_gets_one_tap_two_taps_or_no_yes_button():
     assert compose() == ("ls", {1: "Yes", **REFUSALS})
     assert compose(approval=PhoneApprovalLevel.CONFIRM) == ("Takes two taps: why.\nls", {-1: "Allow…", **REFUSALS})
     body, labels = compose(approval=PhoneApprovalLevel.CONFIRM, confirming=True)
@@ -39,13 +39,13 @@ def test_permission_when_assessed_then_it_has_one_tap_two_taps_or_no_yes():
 
 @pytest.mark.parametrize("approval", [PhoneApprovalLevel.ONE_TAP, PhoneApprovalLevel.CONFIRM])
 @pytest.mark.parametrize("text", ["a" * 951, "ä" * 476, "a\n" * 2000, "<&>" * 100, '"' * 800])
-def test_permission_when_firebase_would_cut_it_then_it_has_no_yes_and_the_push_fits(text, approval):
+def test_permission_that_firebase_would_cut_has_no_yes_button_and_the_push_fits(text, approval):
     body, labels = compose(text, approval)
     assert (body.startswith("This is too long"), labels) == (True, REFUSALS)
     assert ENVELOPE.can_send_body_untruncated(body, labels.values())
 
 
-def test_permission_when_it_nearly_fills_the_push_then_the_third_button_gives_way_and_a_login_counts():
+def test_nearly_full_push_drops_the_third_button_and_counts_the_size_of_a_login():
     with_login = ENVELOPE._replace(answer_topic=ENVELOPE.answer_topic._replace(token="t" * 32))
     assert compose("a" * 900).labels == {1: "Yes", 5: "No"}
     assert 1 not in compose("a" * 900, envelope=with_login).labels
@@ -53,30 +53,30 @@ def test_permission_when_it_nearly_fills_the_push_then_the_third_button_gives_wa
 
 @pytest.mark.parametrize("kind", ["permission", "question", "plan"])
 @pytest.mark.parametrize("effect", ["lasting", "mode"])
-def test_answer_when_it_outlasts_the_request_then_it_is_no_button_whatever_its_label(kind, effect):
+def test_answer_that_outlasts_the_request_gets_no_button_whatever_its_label(kind, effect):
     assert compose(kind=kind, options=("Yes", "No"), effects=(effect, "deny")).labels == {2: "No"}
 
 
-def test_permission_when_about_trust_or_without_a_plain_no_then_only_safe_buttons_remain():
+def test_trust_prompt_or_permission_without_a_plain_no_keeps_only_safe_buttons():
     assert compose(kind="trust").labels == REFUSALS
     options = ("Yes", "No, and always block connections to x")
     assert compose(options=options, effects=("allow", "deny")).labels == {1: "Yes", 0: "No"}
     assert compose(options=()) == ("ls\nAnswer this at your desk.", {})
 
 
-def test_screen_when_a_permission_was_taken_for_a_question_then_its_yes_still_takes_two_taps():
+def test_yes_still_takes_two_taps_if_a_permission_was_mistaken_for_a_question():
     fields = {"door": "keys", "kind": "question", "options": ("Yes", "No"), "effects": ("choice", "choice")}
     assert compose(approval=PhoneApprovalLevel.CONFIRM, **fields).labels == {-1: "Allow…", 2: "No"}
 
 
-def test_header_when_a_label_is_hostile_then_it_stays_a_label():
+def test_hostile_label_stays_a_label_in_the_header():
     label = '=?UTF-8?B?Ig==?="}\r\nX: ü'
     header = ENVELOPE.build_ntfy_actions_header([(label, "code")])
     assert (header.isascii(), header.isprintable(), "=?" in header) == (True, True, False)
     assert json.loads(header)[0]["label"] == label
 
 
-def test_budget_when_flooded_then_needs_go_first_the_rest_is_one_digest_and_none_is_refused(server, tmp_path):
+def test_flood_sends_needs_first_and_the_rest_as_one_digest_with_no_push_refused(server, tmp_path):
     clock = FrozenClock()
     server.now = clock.now
     budget = PushRateLimiter(
@@ -92,15 +92,15 @@ def test_budget_when_flooded_then_needs_go_first_the_rest_is_one_digest_and_none
     assert not server.refused
 
 
-def test_question_when_cut_then_no_button_answers_what_was_not_read():
+def test_truncated_question_has_no_button_for_what_was_not_shown():
     body, labels = compose("some words " * 90, kind="question")
     assert ("too long" in body, labels) == (True, {})
 
 
-def test_question_when_a_choice_has_no_button_then_the_push_says_so():
+def test_push_says_that_a_choice_has_no_button():
     body, labels = compose("ship?", door="mail", kind="question", options=("yes", "dark mode", "Always allow"))
     assert ("anything else" in body, labels) == (True, {1: "yes", 2: "dark mode"})
 
 
-def test_question_when_several_may_be_chosen_then_a_button_says_that_it_chooses_one():
+def test_button_of_a_multiple_choice_question_says_that_it_chooses_only_one():
     assert compose(kind="question", options=("Red", "Blue"), several=True).labels == {1: "Only Red", 2: "Only Blue"}

@@ -19,7 +19,7 @@ SECS = float(os.environ.get("SOT_TEST_SECS", "3600"))
 PACE = min(120, SECS / 3)
 
 
-def test_crew_when_some_are_killed_then_every_wait_ends_and_every_asker_hears(machine):
+def test_every_wait_ends_and_every_asker_hears_back_when_some_sessions_are_killed(machine):
     def start(name):
         words = [sys.executable, question_sessions.__file__, machine.folder, name, str(PACE)]
         return subprocess.Popen(
@@ -27,7 +27,9 @@ def test_crew_when_some_are_killed_then_every_wait_ends_and_every_asker_hears(ma
         )
 
     machine.start()
-    running, killed, end = {name: start(name) for name in question_sessions.NAMES}, set(), time.monotonic() + SECS
+    running = {name: start(name) for name in question_sessions.NAMES}
+    killed = set()
+    end = time.monotonic() + SECS
     while time.monotonic() < end:
         time.sleep(PACE * 0.75)
         name = random.choice(question_sessions.NAMES)

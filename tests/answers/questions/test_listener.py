@@ -15,7 +15,7 @@ import pytest
 from sot_tui.notify.phone.listener import PhoneTapListener, check_topic_is_readable
 from sot_tui.notify.settings import PushTarget
 from tests.answers.questions.ntfy_server import TOPIC, request
-from tests.support.machine import until
+from tests.support.polling import until
 
 HOST = "127.1"
 """This machine, spelled so that it is not exempt from proxies."""
@@ -24,7 +24,7 @@ HOST = "127.1"
 @pytest.mark.skipif(not shutil.which("openssl"), reason="openssl is not installed")
 @pytest.mark.parametrize("by_proxy", [False, True])
 @pytest.mark.slow
-def test_listener_when_over_https_then_it_checks_hears_resumes_and_stops(server, tmp_path, monkeypatch, by_proxy):
+def test_https_listener_verifies_receives_resumes_and_stops(server, tmp_path, monkeypatch, by_proxy):
     class Front(BaseRequestHandler):
         def handle(self):
             if by_proxy:
@@ -42,7 +42,8 @@ def test_listener_when_over_https_then_it_checks_hears_resumes_and_stops(server,
 
     make = "openssl req -x509 -newkey rsa:2048 -nodes -keyout key -out cert -subj /CN=test -addext"
     subprocess.run([*make.split(), f"subjectAltName=DNS:{HOST}"], cwd=tmp_path, check=True, capture_output=True)
-    tls, heard = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), []
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    heard = []
     tls.load_cert_chain(tmp_path / "cert", tmp_path / "key")
     for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
         monkeypatch.delenv(name)

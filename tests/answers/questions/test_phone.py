@@ -20,16 +20,18 @@ from tests.answers.questions.ntfy_server import TOKEN, TOPIC, Phone, button_labe
 from tests.answers.questions.question_sessions import COMMAND, QuestionSession
 from tests.answers.scripted_claude import answer_socket_path
 from tests.answers.test_answers import DIALOG
-from tests.support.machine import until
+from tests.support.polling import until, until_listening
 
 pytestmark = [pytest.mark.e2e, pytest.mark.daemon, pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")]
 
 
-def test_question_when_tapped_across_hang_up_and_restart_then_one_answer_and_no_secret_logged(machine, server, phone):
+def test_taps_across_a_hang_up_and_restart_give_one_answer_and_log_no_secret(machine, server, phone):
     start_daemon(machine)
     asker = QuestionSession(machine.folder, "asker")
-    first, second = asker.ask("@operator"), asker.ask("@operator", "which port?", ("80", "81", "82", "83"))
-    branch, port = phone.wait_for_push("which branch?"), phone.wait_for_push("which port?")
+    first = asker.ask("@operator")
+    second = asker.ask("@operator", "which port?", ("80", "81", "82", "83"))
+    branch = phone.wait_for_push("which branch?")
+    port = phone.wait_for_push("which port?")
     assert (button_labels(branch), button_labels(port)) == (["main", "v2"], ["80 (#2)", "81 (#2)", "82 (#2)"])
     assert port["title"].startswith("#2 ")
     phone.tap(phone.wait_for_push("Whoever knows"), "Try it")
@@ -55,7 +57,7 @@ def test_question_when_tapped_across_hang_up_and_restart_then_one_answer_and_no_
     assert TOKEN not in json.dumps(server.cache)
 
 
-def test_permission_when_its_hook_notifies_then_one_push_whose_button_fits_no_other(machine, phone, claude):
+def test_permission_gets_one_push_from_its_hook_and_the_button_fits_no_other_request(machine, phone, claude):
     def notifies(session):
         said = {"hook_event_name": "Notification", "notification_type": "permission_prompt", "message": "plain"}
         event = hook.build_event_from_hook_payload(
@@ -71,7 +73,8 @@ def test_permission_when_its_hook_notifies_then_one_push_whose_button_fits_no_ot
 
     start_daemon(machine)
     machine.run_engine_command("set_away", away=True)
-    first, old = claude.ask(), phone.wait_for_push("make clean")
+    first = claude.ask()
+    old = phone.wait_for_push("make clean")
     assert button_labels(old) == ["Allow…", "No"]
     notifies(claude.id)
     until(lambda: "pushes this need" in read_event_log(machine))
@@ -79,7 +82,8 @@ def test_permission_when_its_hook_notifies_then_one_push_whose_button_fits_no_ot
     phone.wait_for_push("plain")
     claude.set_status("busy")
     first.result()
-    second, new = claude.ask(), phone.wait_for_push("make clean", 2)
+    second = claude.ask()
+    new = phone.wait_for_push("make clean", 2)
     phone.wait_for_removal(old)
     phone.tap(old, "Allow")
     phone.wait_for_push("Too late")
@@ -90,17 +94,16 @@ def test_permission_when_its_hook_notifies_then_one_push_whose_button_fits_no_ot
 
 def run_request(claude, command):
     """Open a dialog for a command in the project, and return its hook."""
-    until(answer_socket_path(claude.machine).exists)
+    until_listening(answer_socket_path(claude.machine))
     claude.set_status("waiting")
     return claude.hook("ask", tool_name="Bash", tool_input={"command": command}, cwd=str(claude.machine.project))
 
 
-def test_unknown_command_when_allowed_then_only_the_confirming_push_answers_even_after_a_restart(
-    machine, phone, claude
-):
+def test_unknown_command_is_allowed_only_by_the_confirming_push_even_after_a_restart(machine, phone, claude):
     start_daemon(machine)
     machine.run_engine_command("set_away", away=True)
-    hook, first = run_request(claude, "npm publish"), phone.wait_for_push("npm publish")
+    hook = run_request(claude, "npm publish")
+    first = phone.wait_for_push("npm publish")
     phone.tap(first, "Allow…")
     second = phone.wait_for_push("Really allow")
     assert button_labels(second) == ["No (#2)", "Confirm (#2)"]
@@ -117,11 +120,12 @@ def test_unknown_command_when_allowed_then_only_the_confirming_push_answers_even
 
 
 @pytest.mark.guard
-def test_one_tap_when_the_own_list_has_changed_since_the_push_then_it_allows_nothing(machine, phone, claude):
+def test_one_tap_allows_nothing_if_the_allow_list_has_changed_since_the_push(machine, phone, claude):
     config = machine.write("../config/sot/tui.toml", 'phone_allow = ["just test *"]')
     start_daemon(machine)
     machine.run_engine_command("set_away", away=True)
-    hook, push = run_request(claude, "just test -v"), phone.wait_for_push("just test")
+    hook = run_request(claude, "just test -v")
+    push = phone.wait_for_push("just test")
     config.write_text("")
     phone.tap(push, "Yes")
     phone.wait_for_push("have changed since the push")
@@ -132,12 +136,13 @@ def test_one_tap_when_the_own_list_has_changed_since_the_push_then_it_allows_not
     phone.wait_for_removal(confirming)
 
 
-def test_push_when_the_daemon_restarts_then_it_stays_until_its_question_is_answered(machine, phone):
+def test_push_stays_across_a_daemon_restart_until_its_question_is_answered(machine, phone):
     start_daemon(machine)
     asker = QuestionSession(machine.folder, "asker")
     asker.ask("@operator")
     waiting = phone.wait_for_push("which branch?")
-    name, settled = asker.ask("@operator", "which port?"), phone.wait_for_push("which port?")
+    name = asker.ask("@operator", "which port?")
+    settled = phone.wait_for_push("which port?")
     machine.stop()
     start_daemon(machine)
     until(lambda: len(machine.ask("tui.needs")["needs"]) == 2)
@@ -147,9 +152,10 @@ def test_push_when_the_daemon_restarts_then_it_stays_until_its_question_is_answe
     assert len(phone.pushes("which")) == 2
 
 
-def test_dashboard_when_hung_up_while_away_then_a_daemon_keeps_pushing(machine, phone, open_dashboard):
+def test_daemon_keeps_pushing_if_the_dashboard_hangs_up_while_the_user_is_away(machine, phone, open_dashboard):
     terminal = open_dashboard()
-    until(lambda: "are on" in machine.run("notify", "answers") and answer_socket_path(machine).exists())
+    until(lambda: "are on" in machine.run("notify", "answers"))
+    until_listening(answer_socket_path(machine))
     machine.run("away")
     terminal.wait_for_text("away")
     window = int(daemon_lock.read_last_lock_holder(get_current_comm_home(), os.environ).pid)
@@ -164,7 +170,7 @@ def test_dashboard_when_hung_up_while_away_then_a_daemon_keeps_pushing(machine, 
         subprocess.run([Path(COMMAND).with_name("sotd"), "stop"], check=True, capture_output=True)
 
 
-def test_keys_when_answers_are_forged_foreign_or_repeated_then_only_the_true_one_is_typed(machine, phone):
+def test_only_the_genuine_answer_is_typed_among_forged_foreign_and_repeated_ones(machine, phone):
     start_daemon(machine)
     machine.run_engine_command("set_away", away=True)
     row = machine.start_row(
@@ -174,7 +180,8 @@ def test_keys_when_answers_are_forged_foreign_or_repeated_then_only_the_true_one
     machine.run("notify", "answers", "on")
     push = phone.wait_for_push("1. Yes", 2)
     book = json.loads((machine.folder / "state/sot/tui/buttons.json").read_text())
-    name, code = machine.ask("tui.needs")["needs"][0]["id"], push["actions"][0]["body"]
+    name = machine.ask("tui.needs")["needs"][0]["id"]
+    code = push["actions"][0]["body"]
     stored = next(iter(book["offers"][-1]["answers"]))
     for body in ("1", "Yes", f"{name} 1", code[:-1], stored, before["actions"][0]["body"], "\x1b[" * 999):
         phone.tap(push, "Allow", body=body)
@@ -187,9 +194,10 @@ def test_keys_when_answers_are_forged_foreign_or_repeated_then_only_the_true_one
     row.wait_for_text("then x")
 
 
-def test_question_when_it_has_the_id_of_a_permission_then_its_answer_allows_nothing(machine, phone, claude):
+def test_answer_to_a_question_with_the_id_of_a_permission_allows_nothing(machine, phone, claude):
     start_daemon(machine)
-    asker, waits = QuestionSession(machine.folder, "asker"), claude.ask()
+    asker = QuestionSession(machine.folder, "asker")
+    waits = claude.ask()
     name = until(machine.answerable_requests)[0]["id"]
     asker.run("send", "@operator-box", f'[question {name} 1="main"] which branch?')
     phone.tap(phone.wait_for_push("which branch?"), "main")
@@ -201,15 +209,16 @@ def test_question_when_it_has_the_id_of_a_permission_then_its_answer_allows_noth
     assert waits.decision()["behavior"] == "deny"
 
 
-def test_push_when_the_server_keeps_refusing_one_then_the_next_still_goes_out(machine, server, phone):
+def test_next_push_goes_out_even_if_the_server_keeps_refusing_one(machine, server, phone):
     start_daemon(machine)
-    asker, server.max_bytes = QuestionSession(machine.folder, "asker"), 500
+    asker = QuestionSession(machine.folder, "asker")
+    server.max_bytes = 500
     asker.ask("@operator", "word " * 300)
     asker.ask("@operator")
     phone.wait_for_push("which branch?")
 
 
-def test_question_when_quiet_hours_end_then_it_is_pushed_though_its_asker_is_offline(machine, phone):
+def test_question_is_pushed_after_quiet_hours_even_if_its_asker_is_offline(machine, phone):
     hours = "-".join(time.strftime("%H:%M", time.localtime(time.time() + off)) for off in (-7200, 7200))
     config = machine.write("../config/sot/tui.toml", f'quiet_hours = "{hours}"')
     start_daemon(machine)
@@ -233,7 +242,7 @@ def test_question_when_quiet_hours_end_then_it_is_pushed_though_its_asker_is_off
     assert asker.wait("@operator", name) == (0, "answered", "v2")
 
 
-def test_switch_when_an_agent_asks_or_the_server_is_closed_then_it_stays_off(machine, server, claude):
+def test_phone_answers_stay_off_if_an_agent_asks_or_the_server_denies_access(machine, server, claude):
     assert "only a person" in claude.start(COMMAND, "notify", "answers", "on").result()[2]
     server.requires_token = True
     with pytest.raises(AssertionError, match=r"403, not authorised.*--share-login"):
@@ -249,9 +258,10 @@ def test_switch_when_an_agent_asks_or_the_server_is_closed_then_it_stays_off(mac
 
 
 @pytest.mark.torture
-def test_question_when_limited_expired_killed_and_switched_off_then_each_is_told(machine, server, phone):
+def test_rate_limit_expiry_kill_and_switch_off_are_each_reported_for_a_question(machine, server, phone):
     start_daemon(machine)
-    asker, server.daily = QuestionSession(machine.folder, "asker"), 0
+    asker = QuestionSession(machine.folder, "asker")
+    server.daily = 0
     name = asker.ask("@operator")
     until(lambda: server.refused)
     asker.run("send", "@operator-box", "by the way")
@@ -275,14 +285,14 @@ def test_question_when_limited_expired_killed_and_switched_off_then_each_is_told
     machine.run("notify", "answers", "off")
     phone.tap(new, "main")
     assert asker.wait("@operator", name, 3)[0] == 124
-    assert "nobody is there" in asker.run("ask", "@operator", "hello?").stderr
 
 
 @pytest.mark.torture
 @pytest.mark.timeout(900)
-def test_question_when_the_last_window_closed_eleven_minutes_ago_then_it_is_answered(machine, phone, open_dashboard):
+def test_question_is_answered_eleven_minutes_after_the_last_window_closed(machine, phone, open_dashboard):
     start_daemon(machine)
-    asker, terminal = QuestionSession(machine.folder, "asker"), open_dashboard()
+    asker = QuestionSession(machine.folder, "asker")
+    terminal = open_dashboard()
     until(lambda: machine.ask("tui.person")["window"])
     terminal.press("q")
     until(lambda: not machine.ask("tui.person")["window"])

@@ -17,7 +17,7 @@ from sot_tui.session import replying
 from sot_tui.wire.local_engine import EngineRefusal, LocalEngineClient
 from tests.answers.questions.conftest import read_event_log
 from tests.answers.questions.question_sessions import COMMAND, QuestionSession
-from tests.support.machine import until
+from tests.support.polling import until
 
 pytestmark = pytest.mark.e2e
 
@@ -29,7 +29,7 @@ def pair(machine):
     return QuestionSession(machine.folder, "a"), QuestionSession(machine.folder, "b")
 
 
-def test_answer_when_a_number_words_or_text_then_the_asker_gets_what_was_meant(machine, pair):
+def test_asker_gets_the_intended_answer_from_a_number_words_or_free_text(machine, pair):
     a, b = pair
     for words, meant in ((["2"], 'v"] 2'), (["7"], "7"), (["--text", "2"], "2"), (["the", "old\none"], "the old\none")):
         name = a.ask("@b", choices=("main\\", 'v"] 2'))
@@ -41,7 +41,7 @@ def test_answer_when_a_number_words_or_text_then_the_asker_gets_what_was_meant(m
 
 
 @pytest.mark.usefixtures("pair")
-def test_refusal_when_callers_handle_it_then_it_has_a_code(machine):
+def test_refusal_that_callers_handle_has_a_code(machine):
     def send_as_user(to):
         with pytest.raises(EngineRefusal) as refusal:
             LocalEngineClient(get_current_comm_home(), os.environ).run_command("send", to=to, text="hello")
@@ -52,7 +52,7 @@ def test_refusal_when_callers_handle_it_then_it_has_a_code(machine):
     assert (send_as_user("a"), send_as_user("not joined/")) == ("not_joined", "")
 
 
-def test_answer_when_many_race_or_the_mark_is_lost_then_one_is_filed(pair):
+def test_one_answer_is_filed_even_if_many_race_or_the_mark_is_lost(pair):
     def tries(words):
         try:
             return bool(replying.send_reply_to_mail_question(home, os.environ, "b", asked, asked.parse_answer(words)))
@@ -66,7 +66,8 @@ def test_answer_when_many_race_or_the_mark_is_lost_then_one_is_filed(pair):
                     fcntl.flock(marks, fcntl.LOCK_SH | fcntl.LOCK_NB)
             return super().open(path, flags)
 
-    home, name = get_current_comm_home()._replace(disk=ChecksLock()), pair[0].ask("@b")
+    home = get_current_comm_home()._replace(disk=ChecksLock())
+    name = pair[0].ask("@b")
     asked = questions.read_questions(home, "b")[name]
     with ThreadPoolExecutor(8) as pool:
         assert sum(pool.map(tries, "12345678")) == 1
@@ -75,7 +76,7 @@ def test_answer_when_many_race_or_the_mark_is_lost_then_one_is_filed(pair):
     assert questions.read_replied_question_ids(home, "b") == {name}
 
 
-def test_turn_when_it_ends_without_an_answer_then_one_reminder_and_the_asker_is_told_once(pair):
+def test_turn_that_ends_without_an_answer_gets_one_reminder_and_the_asker_is_told_once(pair):
     a, b = pair
     name = a.ask("@b")
     assert "New sot-comm mail" in b.run_stop_hook()
@@ -87,7 +88,7 @@ def test_turn_when_it_ends_without_an_answer_then_one_reminder_and_the_asker_is_
     assert a.wait("@b", name) == (0, "answered", "main")
 
 
-def test_wait_when_each_state_comes_then_it_ends_with_its_code(machine, pair):
+def test_wait_exits_with_the_code_for_each_state(machine, pair):
     a, b = pair
     name = a.ask("@b")
     QuestionSession(machine.folder, "c").run("send", "@a", f"[answer {name} 1] main")
@@ -101,9 +102,10 @@ def test_wait_when_each_state_comes_then_it_ends_with_its_code(machine, pair):
     assert a.run("wait", "@b", "--timeout", "inf").returncode == 2
 
 
-def test_list_when_the_person_is_asked_then_a_key_words_or_a_reply_answer_and_no_agent(machine, claude, open_dashboard):
+def test_user_can_answer_by_key_words_or_reply_but_an_agent_cannot_answer_for_them(machine, claude, open_dashboard):
     machine.start()
-    asker, terminal = QuestionSession(machine.folder, "asker"), open_dashboard()
+    asker = QuestionSession(machine.folder, "asker")
+    terminal = open_dashboard()
     until(lambda: (by := machine.ask("tui.person"))["window"] and by["live"])
     names = [asker.ask("@operator", f"which {what}?") for what in ("branch", "tag", "base")]
     assert "only a person" in claude.start(COMMAND, "answer", names[0], "1").result()[2]
@@ -128,17 +130,18 @@ def test_list_when_the_person_is_asked_then_a_key_words_or_a_reply_answer_and_no
     )
     terminal.press("q")
     until(lambda: not machine.ask("tui.person")["window"])
-    assert "nobody is there" in asker.run("ask", "@operator", "hello?").stderr
+    assert asker.run("ask", "@operator", "hello?").returncode == 0
 
 
 @pytest.mark.parametrize("name", ["operator", "Operator", "operator-box"])
-def test_question_when_an_agent_is_named_like_the_person_then_it_is_not_asked_instead(machine, pair, name):
-    QuestionSession(machine.folder, name)
-    assert "nobody is there" in pair[0].run("ask", "@operator", "ship it?").stderr
+def test_agent_named_like_the_user_is_not_asked_in_place_of_the_user(machine, pair, name):
+    namesake = QuestionSession(machine.folder, name)
+    pair[0].run("ask", "@operator", "ship it?")
+    assert "ship it?" not in namesake.run("poll").stdout
 
 
 @pytest.mark.guard
-def test_needs_when_an_asker_has_no_line_then_its_question_is_listed_though_read():
+def test_question_of_an_asker_without_a_line_is_listed_even_after_it_is_read():
     asked = open_questions.convert_mailed_question_to_request(
         questions.AgentToAgentQuestion("0" * 8, "far", "me", "which?", (), since=1.0)
     )

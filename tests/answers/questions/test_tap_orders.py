@@ -15,9 +15,16 @@ pytestmark = pytest.mark.daemon
 
 class World:
     def __init__(self, seed):
-        self.random, self.now, self.book = random.Random(seed), 0, offers.PushedButtonRegistry(offers.StoredButtons())
-        self.waiting, self.pushes, self.topic = set(), [], []
-        self.given, self.expected, self.judged, self.spent = [], [], 0, set()
+        self.random = random.Random(seed)
+        self.now = 0
+        self.book = offers.PushedButtonRegistry(offers.StoredButtons())
+        self.waiting = set()
+        self.pushes = []
+        self.topic = []
+        self.given = []
+        self.expected = []
+        self.judged = 0
+        self.spent = set()
         self.save()
 
     def save(self):
@@ -37,10 +44,8 @@ class World:
 
     def push(self, fates=("sent", "sent", "refused", "crashed")):
         for need in sorted(self.waiting - self.book.get_already_pushed_request_keys()):
-            (offer, codes), fate = (
-                self.book.register_push_and_button_codes(need, need, (1, 2), self.now),
-                self.random.choice(fates),
-            )
+            (offer, codes) = self.book.register_push_and_button_codes(need, need, (1, 2), self.now)
+            fate = self.random.choice(fates)
             self.save()
             if fate != "refused":
                 self.pushes.append((need, self.now, *codes))
@@ -65,16 +70,16 @@ class World:
 
     def listen(self):
         for at in range(self.random.choice((0, self.judged)), len(self.topic)):
-            code, is_new, notes = self.topic[at], at == self.judged, len(self.book.notes)
+            code = self.topic[at]
+            is_new = at == self.judged
+            notes = len(self.book.notes)
             if is_new:
                 self.judge(code)
                 self.judged += 1
             if offer := self.book.find_push_for_button_tap(str(at), code):
                 assert is_new
-                late, crashes = (
-                    self.book.accept_button_tap(offer, str(at), self.waiting, self.now),
-                    self.random.random() < 0.2,
-                )
+                late = self.book.accept_button_tap(offer, str(at), self.waiting, self.now)
+                crashes = self.random.random() < 0.2
                 self.save()
                 if not late:
                     self.given.append((offer.need, offer.answers[hash_secret(code)]))
@@ -85,8 +90,9 @@ class World:
 
 
 @pytest.mark.parametrize("orders", [100, pytest.param(10_000, marks=[pytest.mark.torture, pytest.mark.timeout(900)])])
-def test_buttons_when_anything_happens_in_any_order_then_each_answer_is_the_models_and_no_need_is_left(orders):
-    steps, seen = ("ask", "push", "tap", "listen") * 2 + ("answer_at_desk", "pass_time", "forge", "restart"), Counter()
+def test_buttons_match_the_model_for_any_order_of_events_and_leave_no_need_open(orders):
+    steps = ("ask", "push", "tap", "listen") * 2 + ("answer_at_desk", "pass_time", "forge", "restart")
+    seen = Counter()
     for seed in range(orders):
         world = World(seed)
         for step in (*world.random.choices(steps, k=40), "restart", "listen"):

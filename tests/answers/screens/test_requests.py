@@ -4,7 +4,7 @@ from functools import partial
 
 import pytest
 
-from sot_tui.agents.doors.request_form import NO, STOP, WHY_NOT, YES
+from sot_tui.agents.channels.request_form import NO, STOP, WHY_NOT, YES
 from sot_tui.agents.report import StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, CommandOutcome, KeyPress, SetAwayMode
@@ -29,7 +29,8 @@ def _read_at_once(monkeypatch):
 
 
 def asking(**changes):
-    asked, report = ASKED._replace(**changes), StatusReport("blocked", "permission prompt", "session file", NOW - 9)
+    asked = ASKED._replace(**changes)
+    report = StatusReport("blocked", "permission prompt", "session file", NOW - 9)
     session = Session("claude", "s", "/src/shop", "shop-4f", report, 4242, terminal="pts/3")
     return fleet(agents={}, mail={}, sessions={"session:claude:s": session}, requests={asked.id: asked})
 
@@ -46,16 +47,17 @@ async def answers_after(pilot, *keys):
 
 
 @pytest.mark.parametrize("size", [(120, 40), (80, 24), (50, 20)], ids="{0[0]}x{0[1]}".format)
-async def test_request_of_another_terminal_when_all_in_sight_then_a_number_answers_it(size, svg, txt):
+async def test_number_answers_a_fully_visible_request_from_another_terminal(size, svg, txt):
     async with open_fleet(size, asking(), *shown_at(size)) as pilot:
         assert_snapshot(pilot, svg, txt)
         assert await answers_after(pilot, "2") == [AnswerAgentRequest(ASKED.id, (2,))]
 
 
 @SIZES
-async def test_own_words_when_refused_then_they_are_kept(size, svg, txt):
+async def test_typed_answer_is_kept_if_it_is_refused(size, svg, txt):
     async with open_fleet(size, asking(), *shown_at(size), "4") as pilot:
-        client, answer = pilot.app.window_state.client, AnswerAgentRequest(ASKED.id, (), "no")
+        client = pilot.app.window_state.client
+        answer = AnswerAgentRequest(ASKED.id, (), "no")
         client.answers[AnswerAgentRequest] = CommandOutcome(good=False, sentence=TOO_LATE)
         assert await answers_after(pilot, *"no", "enter") == [answer]
         assert_snapshot(pilot, svg, txt)
@@ -64,8 +66,9 @@ async def test_own_words_when_refused_then_they_are_kept(size, svg, txt):
         assert not pilot.app.window_state.unsent_answers
 
 
-async def test_request_when_long_then_a_number_pages_until_all_was_in_sight():
-    lines, seen = tuple(f"echo word{number}." for number in range(30)), ""
+async def test_number_pages_through_a_long_request_until_all_of_it_was_visible():
+    lines = tuple(f"echo word{number}." for number in range(30))
+    seen = ""
     async with open_fleet((50, 20), asking(lines=lines)) as pilot:
         for _ in lines:
             seen += text(pilot)
@@ -75,7 +78,7 @@ async def test_request_when_long_then_a_number_pages_until_all_was_in_sight():
         assert [line for line in lines if line not in seen] == []
 
 
-async def test_request_when_just_replaced_then_the_key_answers_nothing(monkeypatch):
+async def test_key_does_not_answer_a_request_that_was_just_replaced(monkeypatch):
     async with open_fleet((80, 24), asking()) as pilot:
         monkeypatch.setattr(question, "READ_SECS", 3600.0)
         pilot.app.screen.selection.by_user = True  # the first one could be answered at once
@@ -85,7 +88,7 @@ async def test_request_when_just_replaced_then_the_key_answers_nothing(monkeypat
         assert await answers_after(pilot, "1") == []
 
 
-async def test_request_when_its_text_is_hostile_then_it_is_shown_and_not_obeyed():
+async def test_hostile_request_text_is_displayed_and_not_interpreted():
     words = "[/b]\x1b[2J\x9b\u202e\r\n1  No"
     async with open_fleet(
         (80, 24), asking(title=words, lines=(words,), options=(words,), asker=words, several=True)
@@ -100,7 +103,7 @@ async def test_request_when_its_text_is_hostile_then_it_is_shown_and_not_obeyed(
 
 
 @pytest.mark.parametrize("away", [False, True])
-async def test_away_when_its_key_is_pressed_then_the_opposite_is_said(away):
+async def test_away_key_toggles_away_mode(away):
     async with open_fleet((80, 24), asking()._replace(away=away), "A") as pilot:
         await pilot.pause()
         assert ("Press A when you are back" in text(pilot)) is away
@@ -127,8 +130,9 @@ def given(one):
 
 
 @pytest.mark.parametrize("size", [(120, 40), (80, 24), (50, 20)], ids="{0[0]}x{0[1]}".format)
-async def test_request_in_a_row_when_a_number_is_pressed_then_it_does_what_is_shown_beside_it(size):
-    scene, at_door = Scene({}), AnswerAgentRequest(ASKED.id, (2,))
+async def test_number_does_what_is_shown_beside_it_for_a_request_in_a_terminal(size):
+    scene = Scene({})
+    at_door = AnswerAgentRequest(ASKED.id, (2,))
     scene.viewers["shop"] = terminal("", (50, 16))
     scene.run_command = partial(FakeClient.run_command, scene)  # it goes on asking
     scene.put("shop", "? make clean")
@@ -152,9 +156,7 @@ async def test_request_in_a_row_when_a_number_is_pressed_then_it_does_what_is_sh
             assert given(one) == [wanted]
 
 
-async def test_request_in_a_row_when_it_replaces_the_dialog_then_a_number_meant_for_that_answers_nothing(
-    monkeypatch, svg, txt
-):
+async def test_number_meant_for_a_dialog_does_not_answer_the_request_that_replaced_it(monkeypatch, svg, txt):
     monkeypatch.setattr(question, "READ_SECS", 3600.0)
     async with open_scene({"api": "? make", "shop": "? make clean"}) as one:
         await press(one, "j")
@@ -166,7 +168,7 @@ async def test_request_in_a_row_when_it_replaces_the_dialog_then_a_number_meant_
         assert given(one) == []
 
 
-async def test_request_in_a_row_when_its_agent_draws_nothing_of_it_then_an_entered_terminal_leads_to_it():
+async def test_entered_terminal_points_to_a_request_that_its_agent_does_not_draw():
     async with open_scene(knock(Scene({"shop": "* Busy"}), asker="tester")) as one:
         assert "make clean" in one.widget_text("#ask")
         await press(one, "enter")

@@ -3,7 +3,7 @@
 import pytest
 from textual.events import MouseDown, MouseUp
 
-from sot_tui.agents.doors.request_form import OWN_WORDS
+from sot_tui.agents.channels.request_form import OWN_WORDS
 from sot_tui.base.errors import SotError
 from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, CommandOutcome, TerminalDialogContent
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
@@ -313,7 +313,8 @@ def test_rendering_hides_nothing_of_a_plan(source):
 @pytest.mark.slow
 async def test_a_long_plan_scrolls_under_its_answers_and_is_approved_only_at_the_end():
     async with open_scene(door(**PLAN), (120, 24)) as one:
-        view, seen = one.nav.pane.request_view, ""
+        view = one.nav.pane.request_view
+        seen = ""
         while "step30." not in seen:
             assert not one.nav.pane.shown_question.fully_visible
             assert "2  Yes, manually" in one.widget_text("#ask")

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sot_tui.agents.doors.diffs import NO_FILE, build_unified_diff
+from sot_tui.agents.channels.diffs import NO_FILE, build_unified_diff
 from sot_tui.fleet.values import PendingAgentRequest
 from sot_tui.screens.requests.edits import shorten_edit, shorten_summary
 from tests.answers.screens.test_safe_answers import door
@@ -30,13 +30,14 @@ def test_changed_lines_stay_when_they_look_like_file_names():
     assert shorten(diff, "/a", "/b", "/c")[2:] == expected
 
 
-def test_diff_when_its_counts_are_wrong_then_nothing_is_left_out():
+def test_diff_with_wrong_line_counts_is_shown_in_full():
     diff = ["--- /a", "+++ /a", "@@ -1 +1 @@", "-old", "+new", "+more"]
     assert shorten(diff, "/a") == ["Allow?", "files: /a", "reason: tidy", *diff]
 
 
 async def test_edit_of_three_lines_is_wholly_visible_at_80x24_among_many_agents():
-    path, text = "/src/shop/a.py", "1\n2\n3\na\nb\nc\n7\n8\n9\n"
+    path = "/src/shop/a.py"
+    text = "1\n2\n3\na\nb\nc\n7\n8\n9\n"
     lines = ("Allow Edit?", f"file_path: {path}", *build_unified_diff(path, text, path, text.upper()))
     options = ("Yes", "Yes, " + "and a label of two rows " * 4, "No")
     scene = door(lines=lines, options=options, body_format="diff", body_start=2, paths=(path,))

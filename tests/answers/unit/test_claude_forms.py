@@ -6,14 +6,15 @@ import subprocess
 
 import pytest
 
-from sot_tui.agents.doors import diffs, file_edits, hook_forms, request_form
-from sot_tui.agents.doors.request_form import PermissionDialogContext
+from sot_tui.agents.channels import claude_choices, diffs, file_edits, hook_forms, request_form
+from sot_tui.agents.channels.request_form import PermissionDialogContext
 from sot_tui.base.disk import Disk
 
 RULE = {"type": "addRules", "behavior": "allow", "destination": "localSettings", "rules": [{"toolName": "Bash"}]}
 FOLDER = {"type": "addDirectories", "directories": ["/else"], "destination": "session"}
 EDITS = {"type": "setMode", "mode": "acceptEdits", "destination": "session"}
 AUTO = "Yes, and switch to auto mode · auto mode handles these prompts for you"
+BASH = {"tool_name": "Bash", "tool_input": {"command": "make test"}}
 
 
 def event(tool, *suggestions, **tool_input):
@@ -102,6 +103,26 @@ def test_edit_is_a_diff_against_the_current_file(tmp_path, text, tool, tool_inpu
     assert "|".join(line for line in hunks if line[0] in "+-") == changed
 
 
+@pytest.mark.guard
+@pytest.mark.parametrize(
+    ("tool", "fields", "text", "reason"),
+    [
+        ("Write", {"content": "a"}, "a", "stay the same"),
+        ("Write", {}, "a", "has no content"),
+        ("Edit", {"old_string": "", "new_string": "b"}, "a", "not in it"),
+        ("Edit", {"old_string": "c", "new_string": "b"}, "a", "not in it"),
+        ("Edit", {"old_string": "a", "new_string": "b"}, "aa", "more than once"),
+        ("Edit", {"old_string": "a", "new_string": "b" * 2100, "replace_all": True}, "a" * 2100, "too large"),
+        ("NotebookEdit", {"new_source": "b"}, "a", "not a notebook"),
+        ("NotebookEdit", {"new_source": "b", "cell_id": "x"}, '{"cells": []}', "no such cell"),
+    ],
+    ids=lambda value: str(value)[:16],
+)
+def test_no_diff_is_shown_for_an_edit_with_an_uncertain_result(tool, fields, text, reason):
+    with pytest.raises(file_edits.NoDiffError, match=reason):
+        file_edits.preview_edit_as_diff(tool, fields, file_edits.FileSnapshot("/a", "/a", text))
+
+
 @pytest.mark.parametrize(
     ("make", "why"),
     [
@@ -130,6 +151,12 @@ def test_diff_is_one_that_git_applies(tmp_path, changed, end):
     assert (tmp_path / "file").read_text() == new
 
 
+@pytest.mark.guard
+def test_diff_is_shown_in_full_if_too_much_has_changed_to_compare(monkeypatch):
+    monkeypatch.setattr(diffs, "_MAX_COMPARED_LINES", 2)
+    assert diffs.build_unified_diff("a", "1\n2\n3\n", "a", "4\n2\n5\n")[3:] == ["-1", "-2", "-3", "+4", "+2", "+5"]
+
+
 def test_request_that_is_too_long_keeps_its_start_and_loses_its_answers():
     form = hook_forms.form_from_hook_request(
         "claude", event("Bash", command="make " * request_form.MAX_CHARS)
@@ -137,3 +164,30 @@ def test_request_that_is_too_long_keeps_its_start_and_loses_its_answers():
     assert (form.fits_size_limits, form.is_answerable, form.action) == (True, False, "")
     assert "too long" in form.lines[0]
     assert form.lines[2].startswith("command: make")
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize(
+    ("event", "label"),
+    [
+        ({"tool_name": "ExitPlanMode", "tool_input": {"plan": "x"}}, "Yes"),
+        (BASH, "Yes, and don't ask again"),
+        (BASH, "Yes, and don't ask again for: rm *"),
+    ],
+)
+def test_no_dialog_option_is_offered_if_one_has_no_exact_hook_output(event, label):
+    assert claude_choices.build_permission_choices(event, PermissionDialogContext((label, "No"))) == []
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize(("path", "folder"), [("~/notes", "/nowhere"), ("a\0b", "/nowhere"), ("notes", "")])
+def test_edited_file_with_an_uncertain_path_is_not_treated_as_new(path, folder):
+    assert file_edits.read_file_snapshot(Disk(), path, folder).problem == "its path cannot be resolved"
+
+
+@pytest.mark.guard
+def test_request_names_the_target_of_an_edited_link(tmp_path):
+    (tmp_path / "notes").symlink_to(tmp_path / "keys")
+    file = file_edits.read_file_snapshot(Disk(), f"{tmp_path}/notes", "")
+    event = {"tool_name": "Write", "tool_input": {"file_path": file.path, "content": "x"}}
+    assert f"resolves to: {tmp_path}/keys" in hook_forms.form_from_hook_request("claude", event, file=file).lines

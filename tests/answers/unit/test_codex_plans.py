@@ -6,7 +6,8 @@ import pytest
 
 from sot_tui.agents.sessions.codex_files import parse_last_plan
 
-START, END = {"type": "task_started"}, {"type": "task_complete"}
+START = {"type": "task_started"}
+END = {"type": "task_complete"}
 PLAN = {"type": "item_completed", "item": {"type": "Plan", "text": "# Plan"}}
 QUOTE = {"type": "item_completed", "item": {"type": "UserMessage", "text": "<proposed_plan>x</proposed_plan>"}}
 

@@ -2,9 +2,9 @@
 
 import pytest
 
-from sot_tui.agents.doors import hook_forms, request_form, server_forms
-from sot_tui.agents.doors.request_form import NO, STOP, YES
-from sot_tui.agents.doors.server_forms import QUESTION
+from sot_tui.agents.channels import hook_forms, request_form, server_forms
+from sot_tui.agents.channels.request_form import NO, STOP, YES
+from sot_tui.agents.channels.server_forms import QUESTION
 
 BASH = {"tool_name": "Bash", "tool_input": {"description": "tidy", "command": "ls\nreason: none", "new": [1]}}
 DENY = {"behavior": "deny", "message": "The user refused this."}
@@ -24,7 +24,7 @@ def printed(**decision):
 
 
 @pytest.mark.parametrize(("agent", "shape"), [("claude", printed), ("codex", printed), ("copilot", dict)])
-def test_permission_when_a_hook_asks_then_it_is_whole_and_each_answer_is_in_its_agents_form(agent, shape):
+def test_permission_is_shown_in_full_and_each_answer_uses_the_format_of_its_agent(agent, shape):
     asked = hook_forms.form_from_hook_request(agent, BASH)
     stop = {STOP: shape(**DENY, interrupt=True)} if agent == "copilot" else {}
     assert asked.lines == ("Allow Bash?", "command:", "  | ls", "  | reason: none", "description: tidy", "new: [1]")
@@ -42,13 +42,13 @@ def test_permission_when_a_hook_asks_then_it_is_whole_and_each_answer_is_in_its_
         ({**RULE, "rules": [], "destination": "new"}, '"destination": "new"'),
     ],
 )
-def test_proposal_when_offered_then_it_is_named_in_full_and_sent_back_as_it_came(change, named):
+def test_permission_suggestion_is_named_in_full_and_sent_back_unchanged(change, named):
     asked = hook_forms.form_from_hook_request("claude", {**BASH, "permission_suggestions": [change]})
     assert named in asked.options[1]
     assert asked.submit([1], "").data == printed(behavior="allow", updatedPermissions=[change])
 
 
-def test_questions_when_there_are_two_then_the_agent_hears_both_answers_at_once():
+def test_agent_gets_the_answers_to_two_questions_at_once():
     given = {"questions": QUESTIONS}
     by_hook = hook_forms.form_from_hook_request("claude", {"tool_name": "AskUserQuestion", "tool_input": given})
     assert (by_hook.title, by_hook.several) == ("Which? (1 of 2)", True)
@@ -75,6 +75,24 @@ def test_questions_when_there_are_two_then_the_agent_hears_both_answers_at_once(
         (server_forms.form_from_codex_request, "item/new", {"questions": QUESTIONS}),
     ],
 )
-def test_request_when_unknown_secret_or_too_long_then_it_is_left_to_its_terminal(build, kind, fields):
+def test_unknown_secret_or_oversized_request_is_left_to_its_terminal(build, kind, fields):
     asked = build(kind, fields)
     assert asked is None or not asked.fits_size_limits
+
+
+@pytest.mark.guard
+def test_command_that_asks_to_leave_the_sandbox_is_shown_and_counted_as_an_escalation():
+    event = {"tool_name": "Bash", "tool_input": {"command": "ls", "dangerouslyDisableSandbox": True}}
+    form = hook_forms.form_from_hook_request("claude", event)
+    assert form.escalates
+    assert "dangerouslyDisableSandbox: true" in form.lines
+
+
+@pytest.mark.guard
+def test_tool_with_only_a_familiar_name_or_field_is_shown_as_unknown():
+    def build_form(agent, tool, **fields):
+        return hook_forms.form_from_hook_request(agent, {"tool_name": tool, "tool_input": fields})
+
+    assert build_form("claude", "mcp__db__run", command="ls").command == ""
+    assert build_form("copilot", "ExitPlanMode", plan="x").options[0] == "Yes"
+    assert hook_forms.get_edited_file_path("codex", {"tool_name": "Write", "tool_input": {"file_path": "/a"}}) == ""

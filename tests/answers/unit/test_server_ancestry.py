@@ -4,7 +4,8 @@ import pytest
 
 from sot_tui.session.ancestry import AncestorChain, AncestorProcess, analyze_ancestry
 
-OWN, SHARED = "codex app-server --listen unix:///a", "codex app-server --listen unix:// --managed-daemon"
+OWN = "codex app-server --listen unix:///a"
+SHARED = "codex app-server --listen unix:// --managed-daemon"
 
 
 @pytest.mark.parametrize(
@@ -26,6 +27,6 @@ OWN, SHARED = "codex app-server --listen unix:///a", "codex app-server --listen 
         (["codex exec", "sh", SHARED, "codex"], 2),
     ],
 )
-def test_walk_when_a_server_stands_in_it_then_only_its_own_terminal_is_the_same_agent(above, agents):
+def test_ancestry_walk_treats_a_server_and_only_its_own_terminal_as_one_agent(above, agents):
     walk = AncestorChain(tuple(AncestorProcess(tuple(line.split())) for line in above), complete=True)
     assert len(analyze_ancestry(walk, "").agents) == agents

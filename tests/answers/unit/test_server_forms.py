@@ -2,11 +2,15 @@
 
 import pytest
 
-from sot_tui.agents.doors.request_form import ReplyToAgentRequest
-from sot_tui.agents.doors.server_forms import COMMAND, EDIT, QUESTION, RIGHTS, TOOL, form_from_codex_request
+from sot_tui.agents import poll_command
+from sot_tui.agents.channels import server_forms
+from sot_tui.agents.channels.request_form import ReplyToAgentRequest
+from sot_tui.agents.channels.server_forms import COMMAND, EDIT, QUESTION, RIGHTS, TOOL, form_from_codex_request
+from sot_tui.agents.doors import own_server, server_companion
 
 NO_FIELDS = {"message": "Go?", "mode": "form", "requestedSchema": {"properties": {}}}
 ADD = {"path": "/p/new", "kind": {"type": "add"}, "diff": "one\n--- two\n"}
+POLL = {"command": "/bin/sh -c 'sot-tui poll'", "proposedExecpolicyAmendment": ["sot-tui", "poll"]}
 
 
 def rule(*words):
@@ -75,10 +79,8 @@ def test_edit_is_a_unified_diff_of_every_file():
 
 
 def test_rights_have_the_digits_of_their_dialog():
-    form, turn = (
-        form_from_codex_request(RIGHTS, {"permissions": {"net": 1}}),
-        {"permissions": {"net": 1}, "scope": "turn"},
-    )
+    form = form_from_codex_request(RIGHTS, {"permissions": {"net": 1}})
+    turn = {"permissions": {"net": 1}, "scope": "turn"}
     assert results(form) == [turn, turn | {"strictAutoReview": True}, turn | {"scope": "session"}, {"permissions": {}}]
     assert (form.escalates, form.effects) == (True, ("lasting", "lasting", "lasting", "deny"))
 
@@ -117,3 +119,61 @@ def test_request_that_cannot_be_represented_is_shown_without_answers(method, par
     form = form_from_codex_request(method, params)
     assert (form.options, form.words) == ((), "")
     assert shown in "\n".join(form.lines)
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize(
+    ("method", "params", "changes"),
+    [
+        (server_forms.EDIT, {}, [{"path": "/a", "kind": {"type": "chmod"}}]),
+        (server_forms.TOOL, {"mode": "url", "requestedSchema": {"properties": {}}}, []),
+    ],
+)
+def test_codex_request_that_cannot_be_shown_can_only_be_refused(method, params, changes):
+    form = server_forms.form_from_codex_request(method, params, changes)
+    assert (form.options, bool(form.refusal)) == ((), True)
+
+
+@pytest.mark.guard
+def test_codex_helper_approves_only_a_plain_mail_read(monkeypatch):
+    requests = [
+        (server_forms.COMMAND, POLL),
+        (server_forms.EDIT, POLL),
+        (server_forms.COMMAND, {**POLL, "command": "/bin/sh -c 'make'"}),
+        (server_forms.COMMAND, {**POLL, "command": "'"}),
+        (server_forms.COMMAND, {**POLL, "command": "myshell -c 'sot-tui poll'"}),
+        (server_forms.COMMAND, {**POLL, "environmentId": "cloud"}),
+        (server_forms.COMMAND, {**POLL, "networkApprovalContext": {"host": "example.com"}}),
+    ]
+    messages = [{}, *({"id": at, "method": method, "params": params} for at, (method, params) in enumerate(requests))]
+    messages += [
+        {"method": "thread/status/changed", "params": {"status": {"activeFlags": flags}}}
+        for flags in (["waitingOnApproval"], [])
+    ]
+    sent = []
+
+    class Server:
+        def __init__(self, *_):
+            pass
+
+        set_deadline = connect = __init__
+
+        def send(self, **message):
+            sent.append(message)
+
+        def receive(self):
+            if not messages:
+                raise OSError("closed")
+            return messages.pop(0)
+
+    monkeypatch.setenv("SHELL", "myshell")
+    monkeypatch.setattr(server_companion, "WebSocket", Server)
+    monkeypatch.setattr(poll_command, "list_auto_approvable_poll_commands", lambda *_: ["sot-tui poll"])
+    server_companion._run_codex_server_helper("unused")
+    assert [message["id"] for message in sent if "result" in message] == [0]
+    assert sent[-1]["method"] == "thread/unsubscribe"
+
+
+@pytest.mark.guard
+def test_prompt_that_looks_like_a_server_setting_is_not_passed_on():
+    assert own_server._extract_codex_config_arguments(("-c", "a=1", "--", "-c", "b=2")) == ["-c", "a=1"]

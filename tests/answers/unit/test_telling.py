@@ -29,7 +29,7 @@ BATCH = UnreadCount(2, 5, newest=5)
         ("copilot", StatusReport(), False, False),
     ],
 )
-def test_session_when_its_main_turn_ended_by_itself_then_it_is_at_rest(agent, report, in_turn, rests):
+def test_session_is_at_rest_after_its_main_turn_ended_by_itself(agent, report, in_turn, rests):
     assert notice_policy.can_notification_start_turn(Session(agent, "s", report=report), in_turn=in_turn) is rests
 
 
@@ -50,7 +50,7 @@ def test_session_when_its_main_turn_ended_by_itself_then_it_is_at_rest(agent, re
         ("Docs-box", "opencode", "", ""),
     ],
 )
-def test_way_when_a_row_is_typed_into_then_that_comes_first_and_else_its_door(handle, agent, door, way):
+def test_typing_into_the_terminal_is_preferred_to_the_notice_channel_of_the_agent(handle, agent, door, way):
     one = fleet_with_rows().agents[handle]
     fleet = fleet_with_rows(
         sessions={f"row:{one.workspace_id}" if one.workspace_id else handle: Session(agent, "s", door=door)}
@@ -71,7 +71,7 @@ def test_way_when_a_row_is_typed_into_then_that_comes_first_and_else_its_door(ha
      (UnreadCount(1, 1, newest=1), True)],
     ids=["the same", "read", "a line for another", "one more", "cut back"],
 )  # fmt: skip
-def test_claim_when_a_batch_was_told_then_only_newer_mail_is_news(count, news):
+def test_only_newer_mail_can_be_claimed_after_a_batch_was_announced(count, news):
     home = get_current_comm_home()
     assert announced_mail.try_claim_unread_mail_notice(home, "s", BATCH)
     assert announced_mail.try_claim_unread_mail_notice(home, "s", count) is news
@@ -80,8 +80,10 @@ def test_claim_when_a_batch_was_told_then_only_newer_mail_is_news(count, news):
 
 
 @pytest.mark.parametrize("step", [1, 2, 3, 4])
-def test_claim_when_a_rival_comes_between_any_two_steps_then_one_of_them_tells(step):
-    home, steps, claims = get_current_comm_home(), [], []
+def test_one_of_two_rival_claims_announces_the_mail_however_they_interleave(step):
+    home = get_current_comm_home()
+    steps = []
+    claims = []
 
     def rival():
         steps.append(None)

@@ -16,6 +16,7 @@ import pexpect
 import pytest
 
 from tests.support.oracles import screen_text
+from tests.support.polling import until
 from tests.support.screens.mail_fixtures import mail_to
 from tests.support.screens.real_engine import put_entries
 
@@ -50,9 +51,14 @@ class Watched:
         return ENDED_BY_BEL.sub(b"", self._log.getvalue())
 
     def until(self, fact: Callable[[bytes], object], what: str) -> bytes:
-        end = time.monotonic() + DEADLINE_SECS
-        while not fact(said := self.said):
-            assert time.monotonic() < end, f"it never came: {what}\n{said[-600:]!r}"
+        said = b""
+
+        def is_true() -> object:
+            nonlocal said
+            said = self.said
+            return fact(said)
+
+        until(is_true, lambda: f"{what}\n{said[-600:]!r}", pause=0)  # reading waits for output by itself
         return said
 
     def until_shown(self, *texts: str) -> None:
@@ -93,7 +99,7 @@ def begun(comm_home: Path) -> CommHome:
 
 
 @pytest.mark.parametrize(("osc", "starts"), [("9", b"\x1b]9;"), ("777", b"\x1b]777;notify;sot;")])
-def test_need_when_it_is_new_then_the_terminal_is_told_once_and_rung_once(
+def test_new_need_sends_the_terminal_one_notification_and_one_bell(
     comm_home: Path, watched: Callable[[str], Watched], osc: str, starts: bytes
 ) -> None:
     """OSC 9, OSC 777 and the bell are sent only if the settings ask for them."""
@@ -115,7 +121,7 @@ def test_need_when_it_is_new_then_the_terminal_is_told_once_and_rung_once(
     assert all(character.isprintable() for character in words)
 
 
-def test_need_when_nothing_is_asked_then_the_terminal_is_told_nothing(
+def test_terminal_gets_no_notification_unless_one_is_requested(
     comm_home: Path, watched: Callable[[str], Watched]
 ) -> None:
     begun(comm_home)
@@ -129,7 +135,7 @@ def test_need_when_nothing_is_asked_then_the_terminal_is_told_nothing(
     assert b"\x07" not in said
 
 
-def test_need_when_the_dashboard_is_a_page_then_nothing_of_a_terminals_notice_is_drawn_there(comm_home: Path) -> None:
+def test_web_dashboard_draws_nothing_of_a_terminal_notification(comm_home: Path) -> None:
     """A page is no terminal: what would have one tell of a need is bytes that no browser asked for."""
     begun(comm_home)
     folder = Path(os.environ["XDG_CONFIG_HOME"], "sot")
@@ -142,7 +148,7 @@ def test_need_when_the_dashboard_is_a_page_then_nothing_of_a_terminals_notice_is
     assert page.stdout is not None
     out = page.stdout.fileno()
 
-    def until(words: bytes) -> None:
+    def read_until(words: bytes) -> None:
         end = time.monotonic() + DEADLINE_SECS
         while words not in said:
             assert time.monotonic() < end, f"it never came: {words!r}\n{bytes(said[-600:])!r}"
@@ -150,12 +156,12 @@ def test_need_when_the_dashboard_is_a_page_then_nothing_of_a_terminals_notice_is
                 said.extend(os.read(out, 65536))
 
     try:
-        until(b"since before")
-        until(b"No new messages")
+        read_until(b"since before")
+        read_until(b"No new messages")
         put_entries(comm_home, anna=ASKS)
-        until(b"Bash?")
+        read_until(b"Bash?")
         put_entries(comm_home, anna={"state": "working", "summary": "it goes on"})
-        until(b"it goes on")  # several frames later: a notice would have been said by now
+        read_until(b"it goes on")  # several frames later: a notice would have been said by now
     finally:
         page.terminate()
         rest, _ = page.communicate()

@@ -3,7 +3,8 @@
 import pytest
 
 from tests.support.e2e.terminal import TORTURE_MARKS
-from tests.support.machine import AgentInRow, until
+from tests.support.machine import AgentInRow
+from tests.support.polling import until
 from tests.support.screens.real_engine import put_entries
 
 pytestmark = pytest.mark.e2e
@@ -21,7 +22,8 @@ while read -r line; do eval "$line"; done
 """
 PANES = {(50, 20): "16 50", (80, 24): "20 80", (120, 40): "36 80", (200, 60): "50 120"}
 """For each window, what `stty size` says in a terminal that is typed into."""
-F12, TYPING = "\x1b[24~", "back to the list"
+F12 = "\x1b[24~"
+TYPING = "back to the list"
 
 
 @pytest.fixture
@@ -53,14 +55,16 @@ def walks():
 
 
 @pytest.mark.parametrize(("size", "mouse"), walks())
-def test_tasks_when_walked_through_then_each_reaches_the_right_terminal(machine, comm_home, window, size, mouse):
+def test_each_daily_task_reaches_the_right_terminal(machine, comm_home, window, size, mouse):
     def do(key, words, from_width=0):
         terminal.click(words) if mouse and size[0] >= from_width else terminal.press(key)
 
     def api_is(state, summary, **more):
         put_entries(comm_home, Api_box={"workspace_id": api.id, "state": state, "summary": summary, **more})
 
-    terminal, script, has_pane = window(*size), machine.write("agent", AGENT), size[0] >= 60
+    terminal = window(*size)
+    script = machine.write("agent", AGENT)
+    has_pane = size[0] >= 60
     api = started(machine, "sh", str(script))
     api.wait_for_text("began at")
     own_size = api.text().split("began at ")[1].partition(".")[0]
@@ -68,7 +72,8 @@ def test_tasks_when_walked_through_then_each_reaches_the_right_terminal(machine,
     terminal.wait_for_text("● Api building")
 
     # A new terminal begins at the pane's size. The form is opened and filled in one burst.
-    (web := machine.folder / "web").mkdir()
+    web = machine.folder / "web"
+    web.mkdir()
     terminal.send(f"n\x1b[Z{web}\r\t\x1b[D\rsh {script}\x13")
     terminal.until(lambda: any(one[:1] == "▌" and " web " in one for one in terminal.text().split("\n")), "its line")
     do("Enter", "began at" if has_pane else "enter type")
@@ -79,8 +84,8 @@ def test_tasks_when_walked_through_then_each_reaches_the_right_terminal(machine,
     api.type("ask\r")
     api.wait_for_text("2. No")
     api_is("blocked", "Allow Bash?", dialog="Allow Bash?")
-    terminal.wait_for_text("1 asks F9 go")
-    do("F9", "F9 go")
+    terminal.wait_for_text("1 asks F9")
+    do("F9", "F9 ")
     if not has_pane:
         terminal.wait_for_text("1 show question")
         terminal.click(" 1 ", beside="show question") if mouse else terminal.press("1")
@@ -123,7 +128,7 @@ def listening(machine, terminal):
     return lambda text: until(lambda: got() == text.encode(), lambda: f"{got()}\n{terminal.text()}")
 
 
-def test_keys_when_they_come_in_one_burst_then_each_goes_where_the_ones_before_it_led(machine, window):
+def test_each_key_in_a_burst_goes_where_the_keys_before_it_led(machine, window):
     terminal = window(120, 40)
     has_got = listening(machine, terminal)
     terminal.send(f"\rquit\x1b\rrm\x1bf\x1dp\r next{F12}!echo $((6 * 7)) in the shell\r")
@@ -132,7 +137,7 @@ def test_keys_when_they_come_in_one_burst_then_each_goes_where_the_ones_before_i
     has_got("quit\x1b\rrm\x1bf next")  # to Textual, Alt+Enter is Enter and Alt+F is Ctrl+Right
 
 
-def test_leave_key_when_pressed_on_any_layout_then_leaves_and_when_doubled_then_is_typed(machine, window):
+def test_leave_key_works_on_any_layout_and_is_typed_when_doubled(machine, window):
     """Where `]` is AltGr+9, terminals with the kitty protocol report Ctrl+9 or Ctrl+5."""
     terminal = window(120, 40)
     has_got = listening(machine, terminal)
@@ -145,7 +150,7 @@ def test_leave_key_when_pressed_on_any_layout_then_leaves_and_when_doubled_then_
     has_got(f"\x1da{F12}b")
 
 
-def test_own_keys_when_the_settings_name_others_then_the_usual_ones_go_to_the_agent(machine, window):
+def test_default_keys_go_to_the_agent_if_the_settings_name_others(machine, window):
     terminal = window(120, 40, settings='leave_key = "ctrl+g"\nsecond_leave_key = ""\nnext_need_key = ""\n')
     has_got = listening(machine, terminal)
     terminal.press("Enter", "C-]", "F12", "F9")
@@ -155,7 +160,7 @@ def test_own_keys_when_the_settings_name_others_then_the_usual_ones_go_to_the_ag
     terminal.wait_for_text("enter type")
 
 
-def test_cursor_when_the_agent_hides_it_then_an_input_method_still_composes_at_its_input(machine, window):
+def test_input_method_composes_at_the_input_of_an_agent_that_hides_its_cursor(machine, window):
     terminal = window(120, 40)
     started(machine, "sh", "-c", r"printf '\033[?25l\033[5;15Hinput>'; read x")
     terminal.wait_for_text("input>")

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.e2e
 
 
-def test_dashboard_when_there_is_no_comm_home_then_makes_one_and_says_what_fills_it(
+def test_dashboard_creates_a_missing_comm_home_and_says_how_to_fill_it(
     comm_home: Path, open_dashboard: Callable[[], Terminal]
 ) -> None:
     terminal = open_dashboard()
@@ -36,9 +36,7 @@ def test_dashboard_when_there_is_no_comm_home_then_makes_one_and_says_what_fills
     terminal.until(lambda: terminal.has_text("ended with 0"), "q quits")
 
 
-def test_foreign_text_when_it_is_hostile_then_acts_on_nothing_and_shifts_nothing(
-    comm_home: Path, open_dashboard: Callable[[], Terminal]
-) -> None:
+def test_hostile_text_has_no_effect_and_shifts_nothing(comm_home: Path, open_dashboard: Callable[[], Terminal]) -> None:
     """ESC retitles a naive terminal; emoji with selectors, joiners and flags are counted in different ways."""
     texts = {
         "aa": "\x1b]2;pwned\x07\x1b[2J\x9b31m",
@@ -54,7 +52,7 @@ def test_foreign_text_when_it_is_hostile_then_acts_on_nothing_and_shifts_nothing
     assert "pwned" not in terminal.tmux_variable("pane_title")
 
 
-def test_notice_when_sent_to_all_then_the_host_and_every_other_window_show_it_and_are_named(
+def test_broadcast_notice_shows_in_every_window_and_the_sender_is_told_their_names(
     joined: CliSandbox, open_dashboard: Callable[[], Terminal]
 ) -> None:
     """An `agent.send` notice reaches all clients, including the hosting window, which has no connection."""
@@ -74,9 +72,7 @@ def test_notice_when_sent_to_all_then_the_host_and_every_other_window_show_it_an
 
 
 @pytest.mark.parametrize(("option", "words"), [("external", "so it drops what is copied"), ("on", "No problems found")])
-def test_doctor_when_it_runs_in_a_tmux_then_says_whether_that_lets_a_copy_out(
-    comm_home: Path, option: str, words: str
-) -> None:
+def test_doctor_says_whether_tmux_lets_a_copy_through(comm_home: Path, option: str, words: str) -> None:
     gate = comm_home.parent / "gate"
     os.mkfifo(gate)
     terminal = Terminal(

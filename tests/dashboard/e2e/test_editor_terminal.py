@@ -59,7 +59,7 @@ def sheets(comm_home: Path) -> list[Path]:
     return list((comm_home.parent / "state").rglob("message.txt"))
 
 
-def test_editor_when_a_message_is_opened_then_gets_it_whole_and_private_and_its_file_is_gone_afterwards(
+def test_editor_gets_the_whole_message_in_a_private_file_that_is_removed_afterwards(
     comm_home: Path, editor: Path, open_dashboard: Callable[[], Terminal]
 ) -> None:
     home = put_entries(comm_home, anna=IDLE)
@@ -86,7 +86,7 @@ def test_editor_when_a_message_is_opened_then_gets_it_whole_and_private_and_its_
     terminal.until(lambda: terminal.has_text("ended with 0"), "it still quits")
 
 
-def test_editor_when_a_draft_is_written_in_it_then_the_draft_comes_back_and_can_be_sent(
+def test_draft_written_in_the_editor_comes_back_and_can_be_sent(
     comm_home: Path, editor: Path, open_dashboard: Callable[[], Terminal]
 ) -> None:
     put_entries(comm_home, anna=IDLE)
@@ -108,7 +108,7 @@ def test_editor_when_a_draft_is_written_in_it_then_the_draft_comes_back_and_can_
     assert json.loads(line)["msg"] == "written\n\toutside ␛[2J"
 
 
-def test_editor_when_it_is_open_for_long_then_the_engine_goes_on_and_ctrl_z_stops_nothing(
+def test_engine_keeps_running_while_the_editor_is_open_and_ctrl_z_stops_nothing(
     comm_home: Path, editor: Path, open_dashboard: Callable[[], Terminal]
 ) -> None:
     """Whatever changes meanwhile waits to be painted; nothing of it may fill a queue that nobody empties."""
@@ -138,7 +138,7 @@ def test_editor_when_it_is_open_for_long_then_the_engine_goes_on_and_ctrl_z_stop
     assert terminal.tmux_variable("mouse_any_flag") == "1"
 
 
-def test_editor_when_the_dashboard_is_told_to_end_then_it_ends_with_it(
+def test_editor_ends_when_the_dashboard_is_told_to_end(
     comm_home: Path, editor: Path, open_dashboard: Callable[[], Terminal]
 ) -> None:
     put_entries(comm_home, anna=IDLE)
@@ -155,7 +155,7 @@ def test_editor_when_the_dashboard_is_told_to_end_then_it_ends_with_it(
     terminal.until(lambda: SystemProcessInfo().read_process_start_time(pid) is None, "the editor is gone too")
 
 
-def test_editor_when_the_terminal_is_lost_while_it_is_open_then_the_dashboard_ends(
+def test_dashboard_ends_if_the_terminal_is_lost_while_the_editor_is_open(
     comm_home: Path, editor: Path, open_dashboard: Callable[[], Terminal]
 ) -> None:
     """The signal goes to whom the terminal was lent to."""
@@ -185,7 +185,7 @@ def test_editor_when_the_terminal_is_lost_while_it_is_open_then_the_dashboard_en
         ("'open", "the editor's command cannot be split into words"),
     ],
 )
-def test_editor_when_it_does_not_work_then_says_so_and_the_draft_is_as_it_was(
+def test_failing_editor_is_reported_and_the_draft_is_unchanged(
     comm_home: Path,
     monkeypatch: pytest.MonkeyPatch,
     open_dashboard: Callable[[], Terminal],
@@ -205,7 +205,7 @@ def test_editor_when_it_does_not_work_then_says_so_and_the_draft_is_as_it_was(
     terminal.until(lambda: not sheets(comm_home), "the file is gone")
 
 
-def test_editor_when_a_quit_key_comes_before_it_has_the_terminal_or_after_then_the_dashboard_goes_on(
+def test_dashboard_survives_a_quit_key_before_or_after_the_editor_has_the_terminal(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch, open_dashboard: Callable[[], Terminal]
 ) -> None:
     """For a moment the terminal makes a signal of it, and the dashboard is who gets that; it died, its terminal raw."""

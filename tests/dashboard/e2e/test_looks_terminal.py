@@ -60,7 +60,7 @@ def tour(terminal: Terminal, *keys: str) -> Iterator[None]:
         terminal.until(lambda key=key: not terminal.has_text(words[key]), "the nav")  # type: ignore[misc]
 
 
-def test_no_color_when_it_is_asked_then_not_one_colour_is_sent_and_all_can_be_told(
+def test_no_color_mode_sends_no_colour_and_keeps_everything_distinguishable(
     terminal_with: Callable[..., Terminal],
 ) -> None:
     """no-color.org; shapes, words, bold and reverse say the same."""
@@ -71,7 +71,7 @@ def test_no_color_when_it_is_asked_then_not_one_colour_is_sent_and_all_can_be_to
     assert any("7" in parameter.split(";") for parameter in terminal.sgr_parameters()), "the selected line is reversed"
 
 
-def test_colours_when_the_terminal_has_sixteen_then_only_those_are_sent(terminal_with: Callable[..., Terminal]) -> None:
+def test_terminal_with_sixteen_colours_is_sent_only_those(terminal_with: Callable[..., Terminal]) -> None:
     terminal = terminal_with("-u COLORTERM TERM=xterm-16color")
     parameters = ";".join(terminal.sgr_parameters())
     assert "38;" not in parameters
@@ -79,12 +79,12 @@ def test_colours_when_the_terminal_has_sixteen_then_only_those_are_sent(terminal
     assert re.search(r"(?:^|;)3[1-6](?:;|$)", parameters)
 
 
-def test_colours_when_the_person_has_chosen_then_count(terminal_with: Callable[..., Terminal]) -> None:
+def test_colour_choice_of_the_user_is_respected(terminal_with: Callable[..., Terminal]) -> None:
     terminal = terminal_with("-u COLORTERM TERM=xterm-16color", 'theme = "sot-mono"\n')
     assert [parameter for parameter in terminal.sgr_parameters() if _COLOUR.search(parameter)] == []
 
 
-def test_theme_when_set_chosen_or_unknown_then_the_dashboard_opens_in_the_right_one(terminal_with):
+def test_dashboard_opens_in_the_right_theme_whether_it_is_set_chosen_or_unknown(terminal_with):
     """A theme that was not one of our own ended the dashboard at every start."""
 
     def has_ground(colour):
@@ -96,7 +96,8 @@ def test_theme_when_set_chosen_or_unknown_then_the_dashboard_opens_in_the_right_
         terminal.press("q")
         terminal.wait_for_text("ended with 0")
 
-    dracula, flexoki = "40;42;54", "16;15;15"
+    dracula = "40;42;54"
+    flexoki = "16;15;15"
     terminal = terminal_with("COLORTERM=truecolor", 'theme = "dracula"\n')
     has_ground(dracula)
     terminal.press("T", "Down")
@@ -111,7 +112,7 @@ def test_theme_when_set_chosen_or_unknown_then_the_dashboard_opens_in_the_right_
     terminal.wait_for_text(f"▌ {themes.DEFAULT}")
 
 
-def test_signs_when_the_locale_is_not_utf8_then_are_ascii_alone(terminal_with: Callable[..., Terminal]) -> None:
+def test_symbols_are_ascii_only_if_the_locale_is_not_utf8(terminal_with: Callable[..., Terminal]) -> None:
     terminal = terminal_with("LC_ALL=C")
     for _ in tour(terminal, "?", "l", "e", "C-p"):
         assert terminal.text().isascii(), terminal.text()
@@ -119,21 +120,21 @@ def test_signs_when_the_locale_is_not_utf8_then_are_ascii_alone(terminal_with: C
     terminal.wait_for_text("built caf? ??")
 
 
-def test_signs_when_ascii_is_asked_then_foreign_text_stays(terminal_with: Callable[..., Terminal]) -> None:
+def test_ascii_mode_leaves_outside_text_unchanged(terminal_with: Callable[..., Terminal]) -> None:
     terminal = terminal_with(settings="ascii = true\n")
     terminal.until(lambda: terminal.has_text("! asks"), "its own shape")
     terminal.wait_for_text("built café 漢")
     assert not set("◆✓●─▌·") & set(terminal.text())
 
 
-def test_signs_when_the_person_wants_them_then_come_whatever_the_locale(
+def test_symbols_are_drawn_in_any_locale_if_the_user_wants_them(
     terminal_with: Callable[..., Terminal],
 ) -> None:
     terminal = terminal_with("LC_ALL=C", "ascii = false\n")
     terminal.wait_for_text("◆ asks")
 
 
-def test_title_when_the_counts_change_then_says_them_and_is_given_back_at_the_end(
+def test_title_follows_the_counts_and_is_restored_at_exit(
     comm_home: Path, terminal_with: Callable[..., Terminal]
 ) -> None:
     """With nothing asked, the colours are the theme's and the window title carries the counts."""
@@ -148,7 +149,7 @@ def test_title_when_the_counts_change_then_says_them_and_is_given_back_at_the_en
     assert terminal.tmux_variable("pane_title")
 
 
-def test_copy_when_asked_then_the_terminal_is_told_to_by_osc_52(terminal_with: Callable[..., Terminal]) -> None:
+def test_copy_is_sent_to_the_terminal_by_osc_52(terminal_with: Callable[..., Terminal]) -> None:
     """With the mouse switched off, which then stays the terminal's: the keys do everything."""
     terminal = terminal_with(settings="mouse = false\n")
     assert terminal.tmux_variable("mouse_any_flag") == "0"

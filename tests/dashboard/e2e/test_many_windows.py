@@ -32,11 +32,12 @@ from sot_tui.wire import daemon_lock
 from tests.support.control_client import hello, request
 from tests.support.e2e.terminal import Terminal
 from tests.support.forking import preloaded
+from tests.support.polling import until
 from tests.support.screens.real_engine import entry, put_entries
 from tests.terminals.rows.real_rows import install_scripted_agents, kill_capsules_under
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Iterator
 
 pytestmark = [pytest.mark.daemon, pytest.mark.e2e]
 
@@ -57,13 +58,6 @@ DONE: dict[str, object] = {"state": "done", "done": True, "summary": "built"}
 
 def holder() -> daemon_lock.DaemonLockHolder:
     return daemon_lock.read_last_lock_holder(CommHome("/"), os.environ)
-
-
-def until(fact: Callable[[], object], what: str, secs: float = DEADLINE_S) -> None:
-    end = time.monotonic() + secs
-    while not fact():
-        assert time.monotonic() < end, f"it never came within {secs:g} s: {what}"
-        time.sleep(0.05)
 
 
 def asked(path: str, op: str, payload: object) -> dict[str, Any] | None:
@@ -168,20 +162,23 @@ class Filer(threading.Thread):
 
     def __init__(self, path: str, pause: float = 0.02) -> None:
         super().__init__(daemon=True)
-        self.path, self.pause = path, pause
+        self.path = path
+        self.pause = pause
         self.answers: dict[str, dict[str, Any] | None] = {}
         self.longest_gap = 0.0
         self.stop = threading.Event()
 
     def run(self) -> None:
-        filed_at, number = time.monotonic(), 0
+        filed_at = time.monotonic()
+        number = 0
         while not self.stop.wait(self.pause):
             number += 1
             text = f"message {number} ends"
             self.answers[text] = asked(self.path, "comm.file", {"from": "script", "to": "ready", "text": text})
             if self.answers[text] == {"ok": True}:
                 now = time.monotonic()
-                self.longest_gap, filed_at = max(self.longest_gap, now - filed_at), now
+                self.longest_gap = max(self.longest_gap, now - filed_at)
+                filed_at = now
 
 
 class Stamps(threading.Thread):
@@ -189,7 +186,8 @@ class Stamps(threading.Thread):
 
     def __init__(self, comm: Path, handle: str) -> None:
         super().__init__(daemon=True)
-        self.home, self.handle = CommHome(str(comm)), handle
+        self.home = CommHome(str(comm))
+        self.handle = handle
         self.seen: list[tuple[float, str]] = []
         """Each value, and when it was seen first; nobody knows how old the first one was by then."""
         self.looked_at = 0.0
@@ -212,7 +210,7 @@ class Stamps(threading.Thread):
         return max((two - one for one, two in pairwise(moments)), default=0.0)
 
 
-def test_window_when_its_engine_is_stopped_then_says_how_to_resume_it(windows: Windows) -> None:
+def test_window_says_how_to_resume_its_stopped_engine(windows: Windows) -> None:
     daemon = windows.daemon()
     windows.served_by(0)
     window = windows.open()
@@ -222,7 +220,7 @@ def test_window_when_its_engine_is_stopped_then_says_how_to_resume_it(windows: W
     window.until(lambda: not window.has_text("kill -CONT"), "it answers again")
 
 
-def test_duties_when_each_host_ends_in_its_own_way_then_the_next_has_them_and_none_is_done_twice(
+def test_next_host_takes_over_the_services_however_a_host_ends_and_repeats_nothing(
     windows: Windows, comm_home: Path
 ) -> None:
     """Another window takes over, and no message is filed twice."""
@@ -237,7 +235,8 @@ def test_duties_when_each_host_ends_in_its_own_way_then_the_next_has_them_and_no
     for _ in range(2):
         windows.open()
     began = time.monotonic()
-    filer, stamps = Filer(windows.socket, 0.2), Stamps(comm_home, "operator-box")
+    filer = Filer(windows.socket, 0.2)
+    stamps = Stamps(comm_home, "operator-box")
     filer.start()
     stamps.start()
 
@@ -364,7 +363,8 @@ class Told(NamedTuple):
     stamps: Stamps
 
     def __str__(self) -> str:
-        first, after = max(self.session.waits[1::2]), max(self.session.waits[2::2])
+        first = max(self.session.waits[1::2])
+        after = max(self.session.waits[2::2])
         return (
             f"{self.session.filed} messages, {len(self.session.said('polled'))} wakes, the longest wait {first:.1f} s "
             f"over a hand-over and {after:.1f} s without one; {len(self.stamps.seen)} stamps, the longest gap "
@@ -377,7 +377,7 @@ class Told(NamedTuple):
     [Way("killed", "window", 0.0), Way("left", "daemon", 1.4), Way("told", "daemon", 0.0, slow=4.0)],
     ids=lambda way: way.how,
 )
-def test_wakes_when_each_host_ends_in_its_own_way_then_none_is_missed_and_none_comes_twice(
+def test_no_wake_is_missed_or_repeated_however_each_host_ends(
     windows: Windows, monkeypatch: pytest.MonkeyPatch, way: Way
 ) -> None:
     """When the host quits or dies, neither a row's wake nor its handle's stamp is repeated."""
@@ -386,7 +386,8 @@ def test_wakes_when_each_host_ends_in_its_own_way_then_none_is_missed_and_none_c
     windows.open() if way.how == "left" else windows.daemon()
     host = windows.served_by(0)
     session = Session(windows)
-    began, stamps = time.monotonic(), Stamps(windows.comm, Session.NAME)
+    began = time.monotonic()
+    stamps = Stamps(windows.comm, Session.NAME)
     if way.heir == "window":
         windows.open()
     session.order(f"slow {way.slow}")
@@ -421,7 +422,7 @@ def test_wakes_when_each_host_ends_in_its_own_way_then_none_is_missed_and_none_c
 
 
 @pytest.mark.torture
-def test_wakes_when_one_host_ends_after_the_other_then_each_comes_in_time(windows: Windows) -> None:
+def test_each_wake_comes_in_time_as_one_host_ends_after_another(windows: Windows) -> None:
     ways = [
         Way("killed", "window", 0.0),
         Way("left", "window", 2.1),
@@ -434,7 +435,7 @@ def test_wakes_when_one_host_ends_after_the_other_then_each_comes_in_time(window
 
 @pytest.mark.torture
 @pytest.mark.timeout(2400)
-def test_wakes_when_hosts_end_at_any_instant_then_none_is_missed_and_none_comes_twice(windows: Windows) -> None:
+def test_no_wake_is_missed_or_repeated_if_hosts_end_at_any_instant(windows: Windows) -> None:
     """The same, while a script files for another handle without a pause; each of its lines is filed once too."""
     seed = random.randrange(1 << 32)
     sys.stdout.write(f"seed {seed}: ")
@@ -457,7 +458,7 @@ def test_wakes_when_hosts_end_at_any_instant_then_none_is_missed_and_none_comes_
 
 @pytest.mark.torture
 @pytest.mark.timeout(2400)
-def test_stamps_when_hosts_end_as_one_is_due_then_none_is_late_and_none_comes_twice(windows: Windows) -> None:
+def test_no_stamp_is_late_or_repeated_if_hosts_end_just_as_one_is_due(windows: Windows) -> None:
     """Each host stamps, and is kept until its next stamp is due or has just come."""
     seed = random.randrange(1 << 32)
     sys.stdout.write(f"seed {seed}: ")
@@ -478,7 +479,8 @@ def hand_over(windows: Windows, ways: list[Way], filer: Filer | None = None) -> 
     session = Session(windows)
     session.mail()
     session.is_woken_once(DEADLINE_S)
-    stamps, ended = Stamps(windows.comm, Session.NAME), list[float]()
+    stamps = Stamps(windows.comm, Session.NAME)
+    ended = list[float]()
     counting: list[Stamps | Filer] = [stamps, filer] if filer else [stamps]
     for thread in counting:
         thread.start()
@@ -490,7 +492,8 @@ def hand_over(windows: Windows, ways: list[Way], filer: Filer | None = None) -> 
             session.mail()  # whoever has the duties next finds it unread, whether a line was typed for it or not
             time.sleep(way.instant)
             until(lambda way=way: not STAMP_SECS / 2 < stamps.age() < way.stamp_age, "the row is to be stamped")  # type: ignore[misc]
-            before, has_just_come = session.stamped(), stamps.age() < STAMP_SECS / 2
+            before = session.stamped()
+            has_just_come = stamps.age() < STAMP_SECS / 2
             ended.append(time.monotonic())
             if way.how == "left" and holder().process_kind == "dashboard":
                 windows.window_of(host).press("q")
@@ -557,7 +560,7 @@ def check_stamps(comm_home: Path, stamps: Stamps, hosts: int, seconds: float) ->
     assert events.count("joined as @operator-box") <= hosts + 1
 
 
-def test_read_only_window_when_a_daemon_runs_a_row_then_it_is_listed_and_goes_when_it_is_removed(
+def test_read_only_window_lists_a_terminal_of_the_daemon_until_it_is_removed(
     windows: Windows,
 ) -> None:
     """A row that no session has joined from has a line in every window, one that only looks included."""
@@ -574,8 +577,9 @@ def test_read_only_window_when_a_daemon_runs_a_row_then_it_is_listed_and_goes_wh
     one.until(lambda: not one.has_text("Docs Shell"), "it is gone")
 
 
-def test_second_window_when_it_is_open_then_does_what_the_first_does(windows: Windows, comm_home: Path) -> None:
-    first, second = windows.open(), windows.open()
+def test_second_window_can_do_what_the_first_does(windows: Windows, comm_home: Path) -> None:
+    first = windows.open()
+    second = windows.open()
     assert int(holder().pid) == first.dashboard_pid()
     check_writes(second, comm_home)
     second.press("Escape")
@@ -585,7 +589,7 @@ def test_second_window_when_it_is_open_then_does_what_the_first_does(windows: Wi
     second.until(lambda: second.has_text("joined as @operator-box"), "what was before it came, too")
 
 
-def test_window_when_another_one_is_of_another_comm_home_then_looks_and_says_how_to_part_them(
+def test_window_for_another_comm_home_is_read_only_and_says_how_to_separate_the_two(
     windows: Windows, comm_home: Path
 ) -> None:
     first = windows.open()

@@ -27,7 +27,7 @@ def killed_holder(home: CommHome) -> int:
     return holder.pid
 
 
-def test_lock_when_its_holder_was_killed_then_one_key_recovers_it(
+def test_one_key_recovers_a_lock_whose_holder_was_killed(
     comm_home: Path, open_dashboard: Callable[[], Terminal]
 ) -> None:
     home = put_entries(comm_home, anna={"state": "idle"})
@@ -52,7 +52,7 @@ def test_lock_when_its_holder_was_killed_then_one_key_recovers_it(
     terminal.until(lambda: not terminal.has_text("Status updates wait for"), "it is gone")
 
 
-def test_dialog_when_a_heartbeat_wins_the_race_then_says_that_another_writer_cleared_it(
+def test_dialog_says_that_another_writer_cleared_the_lock_if_a_heartbeat_was_first(
     comm_home: Path, open_dashboard: Callable[[], Terminal]
 ) -> None:
     """Every writer reclaims by itself, so a person may come second, and is told so."""
@@ -75,9 +75,7 @@ def test_dialog_when_a_heartbeat_wins_the_race_then_says_that_another_writer_cle
     terminal.until(lambda: not terminal.has_text("another writer cleared it"), "the dialog is closed")
 
 
-def test_lock_when_its_holder_lives_then_no_key_clears_it(
-    comm_home: Path, open_dashboard: Callable[[], Terminal]
-) -> None:
+def test_no_key_clears_a_lock_whose_holder_is_alive(comm_home: Path, open_dashboard: Callable[[], Terminal]) -> None:
     home = put_entries(comm_home, anna={"state": "idle"})
     terminal = open_dashboard()
     holder = hold_lock(home)

@@ -23,10 +23,11 @@ from sot_tui.comm import registry
 from sot_tui.wire import daemon_lock
 from tests.support.e2e.terminal import list_user_inboxes
 from tests.support.oracles import screen_text
+from tests.support.polling import until
 from tests.support.screens.real_engine import entry, put_entries
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Iterator, Sequence
     from pathlib import Path
 
     from sot_tui.comm.home import CommHome
@@ -131,7 +132,7 @@ def is_unharmed(home: CommHome, before: dict[str, object]) -> None:
         ),
     ],
 )
-def test_start_when_told_to_end_at_any_instant_then_the_terminal_is_as_it_was_and_nothing_is_left(
+def test_termination_at_any_instant_of_the_start_restores_the_terminal_and_leaves_nothing(
     home: CommHome, start: type[Start], number: signal.Signals, early: Sequence[float], late: Sequence[float]
 ) -> None:
     before = entry(home, "anna")
@@ -152,7 +153,7 @@ def test_start_when_told_to_end_at_any_instant_then_the_terminal_is_as_it_was_an
 
 
 @pytest.mark.parametrize("instants", [[0.0], pytest.param(AFTER_SECS, marks=pytest.mark.torture)])
-def test_start_when_told_to_stop_at_any_instant_then_goes_on(
+def test_start_continues_after_a_stop_signal_at_any_instant(
     home: CommHome, start: type[Start], instants: Sequence[float]
 ) -> None:
     """A stopped dashboard would be a stopped engine, and a terminal in a state that no shell expects."""
@@ -171,7 +172,7 @@ def test_start_when_told_to_stop_at_any_instant_then_goes_on(
         is_unharmed(home, before)
 
 
-def test_dashboard_when_it_was_stopped_all_the_same_then_goes_on_and_gives_the_terminal_back(
+def test_dashboard_that_was_stopped_anyway_continues_and_restores_the_terminal(
     home: CommHome, start: type[Start]
 ) -> None:
     """SIGSTOP is heard by nobody; whoever wakes it may have set the terminal to their own liking meanwhile."""
@@ -179,7 +180,8 @@ def test_dashboard_when_it_was_stopped_all_the_same_then_goes_on_and_gives_the_t
     one = start()
     one.until_shown("anna")
     until(list_user_inboxes, "the engine, with its threads")
-    modes, threads = one.modes_now(), threads_of(one.pid)
+    modes = one.modes_now()
+    threads = threads_of(one.pid)
     one.child.kill(signal.SIGSTOP)
     until(lambda: is_stopped(one.pid), "it is stopped")
     termios.tcsetattr(one.child.child_fd, termios.TCSANOW, one.modes)  # as a shell does
@@ -201,7 +203,7 @@ def test_dashboard_when_it_was_stopped_all_the_same_then_goes_on_and_gives_the_t
     is_unharmed(home, before)
 
 
-def test_dashboard_when_its_terminal_is_gone_and_nobody_passes_it_on_then_it_ends(home: CommHome) -> None:
+def test_dashboard_ends_when_its_terminal_is_gone_even_if_no_signal_says_so(home: CommHome) -> None:
     """The kernel tells the session's first process alone; `make run` in a window of its own tells nobody."""
     command = f"trap : HUP; {sys.executable} -m sot_tui; :"
     leader = pexpect.spawn("sh", ["-c", command], dimensions=(30, 100), timeout=DEADLINE_SECS)
@@ -222,10 +224,3 @@ def is_stopped(pid: int) -> bool:
 
 def threads_of(pid: int) -> int:
     return len(os.listdir(f"/proc/{pid}/task"))
-
-
-def until(fact: Callable[[], object], what: str) -> None:
-    deadline = time.monotonic() + DEADLINE_SECS
-    while not fact():
-        assert time.monotonic() < deadline, f"it never came: {what}"
-        time.sleep(0.01)

@@ -10,7 +10,8 @@ import pytest
 
 from tests.agents.e2e.test_states import PUPPET, do, started
 from tests.support.e2e.cli_sandbox import COMMAND
-from tests.support.machine import AgentInRow, until
+from tests.support.machine import AgentInRow
+from tests.support.polling import until
 
 pytestmark = pytest.mark.e2e
 
@@ -45,7 +46,7 @@ def exit_agent(row):
     row.wait_for_state("ended")
 
 
-def test_spawn_when_the_folders_agent_has_ended_then_a_new_row_gets_its_handle_arguments_and_shell(machine):
+def test_spawn_gives_a_new_terminal_the_address_arguments_and_shell_of_the_ended_agent(machine):
     machine.run("spawn", "--", "--model", "opus", "hello")
     old = newest_row(machine)
     old.wait_for_text("started with: --model opus hello --session-id")
@@ -67,7 +68,7 @@ def test_spawn_when_the_folders_agent_has_ended_then_a_new_row_gets_its_handle_a
     assert machine.run_engine_command("list_folders", prefix=str(machine.project))["arguments"] == [["claude", []]]
 
 
-def test_task_when_the_user_gives_it_then_it_is_queued_once_and_is_no_mail_or_argument(machine):
+def test_task_from_the_user_is_queued_once_and_not_passed_as_mail_or_an_argument(machine):
     subprocess.run(
         ["git", "-c", "user.name=a", "-c", "user.email=a@b", "commit", "--allow-empty", "-qm", "first"],
         cwd=machine.project,
@@ -80,9 +81,10 @@ def test_task_when_the_user_gives_it_then_it_is_queued_once_and_is_no_mail_or_ar
     assert files_with(machine, "quokka") == {queue.parent.name}
 
 
-def test_task_when_an_agent_gives_it_then_it_is_mail_and_its_arguments_are_not_remembered(machine):
+def test_task_from_an_agent_is_mailed_and_its_arguments_are_not_remembered(machine):
     parent = started(machine)
-    (web := machine.folder / "Web").mkdir()
+    web = machine.folder / "Web"
+    web.mkdir()
     do(parent, "sot-tui join", f"sot-tui spawn {web} -- hello", "echo first=$?")
     parent.wait_for_text("first=1")
     assert "could be a prompt" in parent.text()
@@ -99,7 +101,7 @@ def test_task_when_an_agent_gives_it_then_it_is_mail_and_its_arguments_are_not_r
     assert (remembered["last_agent"], remembered["arguments"]) == ("", [])
 
 
-def test_task_when_it_can_be_neither_prompt_nor_mail_then_spawn_fails_and_prints_it(machine):
+def test_spawn_fails_and_prints_a_task_that_can_be_neither_a_prompt_nor_mail(machine):
     done = run(machine, "spawn", "--task", "feed\nthe quokka", GEMINI_CLI="1")
     assert done.returncode == 1
     assert "only the user can give a prompt" in done.stderr
@@ -107,7 +109,7 @@ def test_task_when_it_can_be_neither_prompt_nor_mail_then_spawn_fails_and_prints
 
 
 @pytest.mark.parametrize("key", ["\x1a", "\x1b[122;5u"])
-def test_agent_when_it_stops_itself_at_ctrl_z_then_it_goes_on(machine, key):
+def test_agent_that_suspends_itself_at_ctrl_z_is_continued(machine, key):
     row = started(machine)
     do(row, "stty raw", "echo raw", f"head -c {len(key)} >/dev/null", "kill -STOP $$", "echo went on")
     row.wait_for_text("raw")
@@ -115,7 +117,7 @@ def test_agent_when_it_stops_itself_at_ctrl_z_then_it_goes_on(machine, key):
     row.wait_for_text("went on")
 
 
-def test_mode_when_it_was_only_shown_then_a_killed_agent_resumes_in_it(machine):
+def test_killed_agent_resumes_in_a_mode_that_it_only_displayed(machine):
     machine.write(".local/bin/claude", PUPPET).chmod(0o755)
     row = machine.start_row("none", "claude", "--permission-mode", "auto", "--model", "opus", "hello")
     row.wait_for_text("started with")

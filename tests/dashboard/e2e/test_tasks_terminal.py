@@ -35,7 +35,7 @@ def row_of(terminal: Terminal, words: str) -> int:
     return next((at for at, row in enumerate(terminal.text().split("\n")) if words in row), -1)
 
 
-def test_glance_when_opened_then_who_needs_a_person_stands_first_and_each_state_is_told(
+def test_list_opens_with_those_who_need_the_user_first_and_shows_each_state(
     comm_home: Path, open_dashboard: Callable[[], Terminal]
 ) -> None:
     """One glance shows who needs attention, who is working, who is done and who is deaf."""
@@ -69,7 +69,7 @@ def test_glance_when_opened_then_who_needs_a_person_stands_first_and_each_state_
 
 
 @KEYS_AND_MOUSE
-def test_done_when_viewed_then_is_cleared_on_the_disk_and_nothing_else_is(
+def test_viewing_a_done_agent_clears_done_on_disk_and_nothing_else(
     comm_home: Path, open_dashboard: Callable[[], Terminal], way: str
 ) -> None:
     """One click, the first or the second alike; by keys moving views nothing, and `d` clears the selected one."""
@@ -99,7 +99,7 @@ def test_done_when_viewed_then_is_cleared_on_the_disk_and_nothing_else_is(
 
 
 @KEYS_AND_MOUSE
-def test_mail_when_read_and_answered_then_the_cursor_has_passed_it_and_the_answer_is_filed(
+def test_reading_and_answering_mail_moves_the_cursor_past_it_and_files_the_answer(
     comm_home: Path, open_dashboard: Callable[[], Terminal], way: str
 ) -> None:
     home = put_entries(comm_home, anna=IDLE)
@@ -142,7 +142,7 @@ def test_mail_when_read_and_answered_then_the_cursor_has_passed_it_and_the_answe
 
 
 @KEYS_AND_MOUSE
-def test_lock_when_its_holder_died_then_is_recovered_and_the_next_write_goes_through(
+def test_lock_of_a_dead_holder_is_recovered_and_the_next_write_succeeds(
     comm_home: Path, open_dashboard: Callable[[], Terminal], way: str
 ) -> None:
     home = put_entries(comm_home, anna=IDLE)

@@ -29,7 +29,7 @@ def session(tmux):
     return Session("claude", "s", pid=pid, pane="%1", tmux_socket=tmux.socket)
 
 
-def test_select_when_the_session_is_in_its_pane_then_that_becomes_current(tmux, session):
+def test_selecting_a_session_makes_its_pane_current(tmux, session):
     tmux_jump.select_pane(session)
     assert tmux("display-message", "-p", "#{pane_id}") == "%1"
     assert tmux_jump.is_in_same_tmux_server(session, {"TMUX": f"{tmux.socket},12,0"})
@@ -50,7 +50,7 @@ def test_select_when_the_session_is_in_its_pane_then_that_becomes_current(tmux, 
     ids=["command", "newline", "relative", "no socket", "gone", "closed pane", "reused pane"],
 )
 @pytest.mark.guard
-def test_select_when_pane_or_socket_is_wrong_then_nothing_moves(tmux, session, change, why):
+def test_nothing_moves_if_the_pane_or_socket_is_wrong(tmux, session, change, why):
     with pytest.raises(tmux_jump.TmuxError, match=why):
         tmux_jump.select_pane(session._replace(**change))
     assert tmux("display-message", "-p", "#{pane_id}") == "%0"

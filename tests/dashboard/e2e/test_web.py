@@ -21,7 +21,8 @@ from sot_tui.base.config import load_config
 from sot_tui.screens.terminal.question import READ_SECS
 from sot_tui.web_page.key_bar import render_key_bar
 from tests.dashboard.e2e.web.browser import DEADLINE_S, browser, tunnel
-from tests.support.machine import AgentInRow, until
+from tests.support.machine import AgentInRow
+from tests.support.polling import until
 from tests.support.screens.real_engine import entry, put_entries
 
 if TYPE_CHECKING:
@@ -71,7 +72,7 @@ def status(address: str, **headers: str) -> tuple[int, str]:
             return error.code, error.headers.get("Set-Cookie", "")
 
 
-def test_page_when_it_is_asked_for_then_only_the_first_with_the_token_is_let_in(serve: Callable[..., str]) -> None:
+def test_only_the_first_request_with_the_token_is_admitted(serve: Callable[..., str]) -> None:
     address = serve()
     place = address.partition("/?token=")[0]
     assert re.fullmatch(r"http://127\.0\.0\.1:\d+/\?token=[\w-]{43}", address)
@@ -91,7 +92,7 @@ def test_page_when_it_is_asked_for_then_only_the_first_with_the_token_is_let_in(
     assert status(f"{page}ws", Cookie=mine, Origin="http://evil.example")[0] == 403
 
 
-def test_page_when_a_tunnel_changes_the_port_then_only_loopback_names_and_its_own_origin_pass(serve) -> None:
+def test_only_loopback_names_and_the_same_origin_pass_when_a_tunnel_changes_the_port(serve) -> None:
     address = serve()
     place = address.partition("/?token=")[0]
     rebound = ("evil.example:9000", "localhost.evil.example", "127.0.0.1.evil.example:9000", "localhost:9000@evil", "")
@@ -99,7 +100,8 @@ def test_page_when_a_tunnel_changes_the_port_then_only_loopback_names_and_its_ow
         assert status(address, Host=host)[0] == 403, host
     code, cookie = status(address, Host="localhost:9000")
     assert code == 303, "the refusals have not spent the token"
-    page, mine = place + cookie.partition("Path=")[2].partition(";")[0], cookie.partition(";")[0]
+    page = place + cookie.partition("Path=")[2].partition(";")[0]
+    mine = cookie.partition(";")[0]
     for host in ("localhost:9000", "127.0.0.1:9000", "[::1]:9000", "localhost"):
         assert status(page, Cookie=mine, Host=host, Origin=f"http://{host}")[0] == 200, host
     for host in rebound:
@@ -110,7 +112,7 @@ def test_page_when_a_tunnel_changes_the_port_then_only_loopback_names_and_its_ow
         assert [status(page + asset, Cookie=given)[0] for given in (mine, "")] == [200, 403]
 
 
-def test_key_bar_when_keys_are_rebound_then_its_buttons_send_the_new_ones() -> None:
+def test_key_bar_buttons_send_the_rebound_keys() -> None:
     settings = Path(os.environ["XDG_CONFIG_HOME"], "sot/tui.toml")
     settings.parent.mkdir(parents=True, exist_ok=True)
     settings.write_text('leave_key = "ctrl+g"\nnext_need_key = ""\n[keys]\ncommand_palette = "f2"\n')
@@ -119,7 +121,7 @@ def test_key_bar_when_keys_are_rebound_then_its_buttons_send_the_new_ones() -> N
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can be a second account")
-def test_page_when_another_account_has_the_token_then_it_is_refused_and_not_spent(serve: Callable[..., str]) -> None:
+def test_token_from_another_account_is_refused_and_not_spent(serve: Callable[..., str]) -> None:
     address = serve()
     place, _, path = address.removeprefix("http://").partition("/")
     code = (
@@ -131,14 +133,14 @@ def test_page_when_another_account_has_the_token_then_it_is_refused_and_not_spen
 
 
 @pytest.mark.parametrize("words", [("--port", "x"), ("--port", "65536"), ("now",)])
-def test_web_when_the_words_make_no_sense_then_the_usage(words: tuple[str, ...]) -> None:
+def test_web_command_prints_the_usage_for_invalid_arguments(words: tuple[str, ...]) -> None:
     assert subprocess.run([SOT_TUI, "web", *words], capture_output=True, check=False).returncode == 2
 
 
 # -- in a browser -----------------------------------------------------------------------------------------------------
 
 
-async def test_page_when_it_may_write_then_shows_the_nav_and_a_click_clears_a_done(
+async def test_writable_page_shows_the_list_and_a_click_clears_done(
     serve: Callable[..., str], comm_home: Path, tmp_path: Path
 ) -> None:
     home = put_entries(comm_home)
@@ -147,7 +149,7 @@ async def test_page_when_it_may_write_then_shows_the_nav_and_a_click_clears_a_do
         await page.click("ready", lambda: "done" not in entry(home, "ready"))
 
 
-async def test_page_when_it_only_looks_then_says_so_and_a_click_clears_nothing(
+async def test_read_only_page_says_so_and_a_click_clears_nothing(
     serve: Callable[..., str], comm_home: Path, tmp_path: Path
 ) -> None:
     home = put_entries(comm_home)
@@ -157,10 +159,11 @@ async def test_page_when_it_only_looks_then_says_so_and_a_click_clears_nothing(
         assert entry(home, "ready")["done"] is True
 
 
-async def test_page_when_the_browser_goes_on_to_another_port_then_that_gets_nothing_and_cannot_frame_it(
+async def test_page_on_another_port_gets_nothing_from_the_browser_and_cannot_frame_ours(
     serve: Callable[..., str], tmp_path: Path
 ) -> None:
-    address, got = await asyncio.to_thread(serve), []
+    address = await asyncio.to_thread(serve)
+    got = []
 
     async def frame(request: web.BaseRequest) -> web.Response:
         got.append(request.headers)
@@ -184,7 +187,7 @@ while read -r line; do printf '%s\n' "$line" | cat -v; done
 """
 
 
-async def test_phone_when_it_comes_through_a_tunnel_then_touch_answers_and_the_keyboard_types(
+async def test_phone_answers_by_touch_and_types_by_keyboard_through_a_tunnel(
     machine, serve, comm_home: Path, tmp_path: Path
 ) -> None:
     machine.write("../config/sot/tui.toml", 'on_leave = "never"\n')

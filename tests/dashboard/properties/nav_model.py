@@ -240,7 +240,8 @@ class World:
 
     def group(self, handle: str) -> tuple[str, str, str]:
         """Return the project that an agent's folder belongs to, and its machine."""
-        root, host = self.value(handle, "root"), self.value(handle, "host")
+        root = self.value(handle, "root")
+        host = self.value(handle, "host")
         folder = root.partition("-wt-")[0] if isinstance(root, str) else ""
         machine = "" if self.is_here(handle) else host if isinstance(host, str) and host else "another machine"
         return (folder.rpartition("/")[2] or self.name(handle)).casefold(), machine, folder
@@ -273,7 +274,9 @@ class World:
 
     def tail(self, handle: str, *, narrow: bool) -> list[str]:
         """Return the unread count and age at the end of an entry. A narrow list keeps only the important ones."""
-        unread, since, section = self.counted[handle][0], self.line(handle).since, self.sort_key(handle)[0]
+        unread = self.counted[handle][0]
+        since = self.line(handle).since
+        section = self.sort_key(handle)[0]
         parts = []
         if self.box(handle).broken:
             parts.append("!" if narrow else "inbox unreadable")
@@ -307,15 +310,18 @@ class World:
 
     def sort_key(self, handle: str) -> tuple:
         """Sort agents that need attention by priority and age, the others by project, and the user last."""
-        group, project = self.group(handle), (self.project(handle).lower().split("/"), handle)
-        if (need := self.need_of(handle)) and not self.is_snoozed(handle):
+        group = self.group(handle)
+        project = (self.project(handle).lower().split("/"), handle)
+        need = self.need_of(handle)
+        if need and not self.is_snoozed(handle):
             return (NEEDS, (1, group, need[1]) if need[0] == 1 else need, (group, project))
         project = (group, project)
         return WORKING if self.line(handle).state in ("working", "waiting") else QUIET, handle == self.operator, project
 
     def update_sort_keys(self) -> None:
         """Sort the entries again. A selected entry that needed attention keeps its position."""
-        previous, self.sort_keys = self.sort_keys, {handle: self.sort_key(handle) for handle in self.entries}
+        previous = self.sort_keys
+        self.sort_keys = {handle: self.sort_key(handle) for handle in self.entries}
         if self.selected in previous.keys() & self.sort_keys.keys() and previous[self.selected][0] == NEEDS:
             self.sort_keys[self.selected] = previous[self.selected]
 

@@ -17,6 +17,7 @@ from sot_tui.base import json_values
 from sot_tui.base.git.check import CheckState, PassEvidence, TurnEnd, WorkCheck, WorkDoubts
 from sot_tui.base.git.status import ChangedFile, ChangedFileAndLineCounts, GitStatus, PredictedConflict
 from sot_tui.engine.ops import fleet_deltas
+from sot_tui.fleet.lifecycle.records import Decision, Resolution, StartedTask
 from sot_tui.fleet.merges import MergedTask, MergeQueueEntry, MergeState
 from sot_tui.fleet.planned.conditions import StartCondition
 from sot_tui.fleet.planned.values import PlannedTask
@@ -31,6 +32,7 @@ from sot_tui.fleet.values import (
     InboxSummary,
     MailCountStatus,
     MailNoticeFailure,
+    PeerQuestion,
     PendingAgentRequest,
     PromptQueue,
     QueuedPrompt,
@@ -43,7 +45,7 @@ from sot_tui.fleet.values import (
     ServiceFailure,
     State,
 )
-from sot_tui.github.values import PullRequest, PullRequestStatus
+from sot_tui.github.values import CombinedRequestPart, PullRequest, PullRequestStatus
 from tests.support.examples import given_few_or_many
 
 if TYPE_CHECKING:
@@ -66,7 +68,17 @@ AGENT = st.builds(
     done=st.booleans(),
 )
 REQUEST = st.builds(PendingAgentRequest, TEXT, TEXT, TEXT, NUMBER, TEXT, TEXT, st.tuples(TEXT), st.tuples(TEXT))
-MAIL = st.builds(InboxSummary, st.sampled_from(MailCountStatus), COUNT, TEXT, TEXT, COUNT, questions=st.tuples(REQUEST))
+ASKED = st.builds(PeerQuestion, TEXT, TEXT, TEXT, TEXT, NUMBER)
+MAIL = st.builds(
+    InboxSummary,
+    st.sampled_from(MailCountStatus),
+    COUNT,
+    TEXT,
+    TEXT,
+    COUNT,
+    questions=st.tuples(REQUEST),
+    asked=st.tuples(ASKED),
+)
 ASIDE = st.builds(AgentStateWhenSnoozed, TEXT, TEXT, COUNT, TEXT)
 REPORT = st.builds(
     StatusReport, TEXT, TEXT, TEXT, NUMBER, parts=st.tuples(st.builds(BackgroundTask, TEXT, TEXT, TEXT, NUMBER))
@@ -129,10 +141,12 @@ def mapping(of: st.SearchStrategy[Any]) -> st.SearchStrategy[Mapping[str, Any]]:
 
 WHEN = st.builds(StartCondition, TEXT, NUMBER, TEXT, TEXT)
 PROMPT = st.builds(QueuedPrompt, TEXT, TEXT, NUMBER, when=WHEN)
+RESOLUTION = st.none() | st.builds(Resolution, TEXT, NUMBER, NUMBER, NUMBER)
 
 
 def make_check(state, text, at, names):
-    doubts, end = WorkDoubts(lost_tests=names), TurnEnd(at, text)
+    doubts = WorkDoubts(lost_tests=names)
+    end = TurnEnd(at, text)
     return WorkCheck(state, text, at, changed_tests=names, evidence=PassEvidence(text), turn_end=end, doubts=doubts)
 
 
@@ -160,7 +174,15 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     links=mapping(st.builds(HandleSessionLink, TEXT, TEXT, st.booleans())),
     requests=mapping(REQUEST),
     git=mapping(GIT),
-    pull_requests=mapping(st.builds(PullRequestStatus, st.none() | st.builds(PullRequest, COUNT, TEXT), TEXT, NUMBER)),
+    pull_requests=mapping(
+        st.builds(
+            PullRequestStatus,
+            st.none() | st.builds(PullRequest, COUNT, TEXT),
+            TEXT,
+            NUMBER,
+            part=st.none() | st.builds(CombinedRequestPart, TEXT, TEXT, TEXT, NUMBER, COUNT),
+        )
+    ),
     away=st.booleans(),
     merges=mapping(
         st.builds(MergeQueueEntry, TEXT, TEXT, TEXT, TEXT, TEXT, state=st.sampled_from(MergeState), since=NUMBER)
@@ -180,6 +202,9 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     reviews=mapping(st.builds(AgentReview, id=TEXT, open_findings=COUNT)),
     merged_tasks=mapping(st.builds(MergedTask, TEXT, TEXT, TEXT, st.just(WorkCheck()), NUMBER, TEXT)),
     hand_overs=mapping(TEXT),
+    started_tasks=mapping(st.builds(StartedTask, TEXT, TEXT, st.booleans(), NUMBER, TEXT, NUMBER, st.tuples(TEXT))),
+    decisions=mapping(st.builds(Decision, TEXT, TEXT, NUMBER, TEXT, NUMBER, RESOLUTION)),
+    keeps_decisions=st.booleans(),
     allowed=st.tuples(TEXT),
     absence=st.builds(Absence, NUMBER, NUMBER),
     lock_cleared=st.none() | st.builds(RegistryLockRemoval, TEXT, TEXT, NUMBER),
@@ -205,12 +230,12 @@ def orders(fleet: Fleet) -> list[list[str]]:
     return [list(fleet.agents), list(fleet.mail), list(fleet.aside), list(fleet.rows), list(fleet.unwoken)]
 
 
-def test_fleet_when_a_field_is_new_then_it_is_drawn_here_too() -> None:
+def test_generated_fleets_cover_every_field() -> None:
     assert set(Fleet._fields) == set(FIELDS)
 
 
 @given_few_or_many(FLEET, FLEET, few=40, many=300)
-def test_fleet_when_it_crosses_then_is_the_very_same_in_the_same_order(first: Fleet, second: Fleet) -> None:
+def test_fleet_survives_a_round_trip_unchanged_and_in_the_same_order(first: Fleet, second: Fleet) -> None:
     whole = crossed(Fleet(), first)
     assert whole == first
     assert orders(whole) == orders(first)
@@ -222,7 +247,7 @@ def test_fleet_when_it_crosses_then_is_the_very_same_in_the_same_order(first: Fl
 
 
 @given_few_or_many(FLEET, FLEET, few=10, many=300)
-def test_fleet_when_it_crosses_field_by_field_then_is_the_very_same(first: Fleet, second: Fleet) -> None:
+def test_fleet_survives_a_field_by_field_transfer_unchanged(first: Fleet, second: Fleet) -> None:
     first = first._replace(agents=MappingProxyType({**{key: Agent(key) for key in second.agents}, **first.agents}))
     delta = json.loads(json.dumps(fleet_deltas.compute_fleet_delta(first, second, by_field=True)))
     then = fleet_deltas.apply_fleet_delta(first, delta)
@@ -231,7 +256,7 @@ def test_fleet_when_it_crosses_field_by_field_then_is_the_very_same(first: Fleet
 
 
 @given_few_or_many(FLEET, few=10, many=300)
-def test_fleet_when_one_handle_changes_then_nothing_else_crosses(fleet: Fleet) -> None:
+def test_only_the_changed_handle_is_transferred(fleet: Fleet) -> None:
     agents = dict(fleet.agents) | {"one": Agent("one", summary="a")}
     was = fleet._replace(agents=MappingProxyType(agents))
     newer = was._replace(agents=MappingProxyType(agents | {"one": Agent("one", summary="b")}))
@@ -262,12 +287,12 @@ def test_fleet_when_one_handle_changes_then_nothing_else_crosses(fleet: Fleet) -
     ],
 )
 @pytest.mark.guard
-def test_changes_when_one_is_not_understood_then_all_are_refused(said: object) -> None:
+def test_all_changes_are_refused_if_one_is_not_understood(said: object) -> None:
     with pytest.raises(json_values.JsonDecodingError):
         fleet_deltas.apply_fleet_delta(Fleet(), said)
 
 
-def test_tuple_when_it_has_other_parts_than_its_type_then_refused() -> None:
+def test_tuple_that_does_not_match_its_type_is_refused() -> None:
     assert json_values.decode_value(tuple[int, str], [1, "a"]) == (1, "a")
     for said in ([1], [1, "a", "b"], ["a", 1], "ab"):
         with pytest.raises(json_values.JsonDecodingError):

@@ -91,7 +91,8 @@ class OurClock:
     """
 
     def __init__(self) -> None:
-        self.at, self.mono = BEGAN, 1000.0
+        self.at = BEGAN
+        self.mono = 1000.0
         self._slept = threading.local()
 
     def now(self) -> float:
@@ -120,8 +121,10 @@ class Play:
     """One run: the world, the disk that shows it, and a person at the screen."""
 
     def __init__(self, folder: Path, seed: int) -> None:
-        self.seed, self.random = seed, random.Random(seed)
-        self.clock, self.disk = OurClock(), LookedAt()
+        self.seed = seed
+        self.random = random.Random(seed)
+        self.clock = OurClock()
+        self.disk = LookedAt()
         self.home = CommHome(str(folder), self.disk, self.clock)
         self.folder = folder
         self.world = World(BEGAN, self.clock.mono, HOST, f"operator-{HOST}")
@@ -425,7 +428,8 @@ class Play:
         key = self.random.choice(("j", "down", "k", "up", "home", "end", "pagedown", "pageup"))
         if key.startswith("page"):
             await self.settles()
-        order, world = self.world.order(), self.world
+        order = self.world.order()
+        world = self.world
         page = max(1, self.lines.size.height - 1)
         steps = {"j": 1, "down": 1, "k": -1, "up": -1, "home": -999, "end": 999, "pagedown": page, "pageup": -page}
         if order and world.selected is not None:
@@ -436,9 +440,11 @@ class Play:
 
     async def jumps(self) -> str:
         """Press the key that goes to the next one who needs the person."""
-        order, needs = self.world.order(), self.world.needs()
+        order = self.world.order()
+        needs = self.world.needs()
         at = order.index(self.world.selected) + 1
-        here, wrapped = self.world.selected, [one for one in order[at:] + order[:at] if one in needs]
+        here = self.world.selected
+        wrapped = [one for one in order[at:] + order[:at] if one in needs]
         questions = {one: (one, self.world.need_of(one)) for one in wrapped if self.world.need_of(one)[0] == 0}
         skipped = self.skipped_on_the_way_to.get(here, []) + ([questions[here]] if here in questions else [])
         ahead = [one for one, question in questions.items() if question not in skipped]
@@ -489,7 +495,8 @@ class Play:
 
     async def opens(self) -> str:
         """Open the mail of the selected handle, and close it: the person's own inbox is read then."""
-        handle, world = self.world.selected, self.world
+        handle = self.world.selected
+        world = self.world
         if handle is None:
             return "there is no mail to open"
         if handle == world.operator and not (self.folder / "registry.json").exists():
@@ -512,7 +519,8 @@ class Play:
     async def sets_aside(self) -> str:
         if self.random.random() < 0.5:
             await self.jumps()
-        handle, world = self.world.selected, self.world
+        handle = self.world.selected
+        world = self.world
         if handle is not None:
             facts = world.snooze_key(handle)
             was_aside = world.snoozed.get(handle) == facts
@@ -590,7 +598,8 @@ class Play:
         """Wait until the engine has looked at all of it, and hold the nav to the model, now and after another look."""
         self.rests += 1
         await self.looks(3)
-        self.world.now, self.world.mono = self.clock.at, self.clock.mono
+        self.world.now = self.clock.at
+        self.world.mono = self.clock.mono
         self.world.count()
         if self.world.selected not in self.world.entries:
             await self.until(lambda: self.lines.selected_key in self.world.entries, "another one is selected")
@@ -648,13 +657,15 @@ class Play:
         return "\n".join(wrong)
 
     def wrong_lines(self, order: list[str]) -> list[str]:
-        world, rows = self.world, self.lines._row_keys
+        world = self.world
+        rows = self.lines._row_keys
         seen = [handle for handle in dict.fromkeys(rows) if handle]
         if world.selected not in seen or seen != [handle for handle in order if handle in seen]:
             return [f"in sight: {seen}"]
         wrong = []
         for handle in seen:
-            line, tail = world.line(handle), world.tail(handle, narrow=self.lines.size.width < 60)
+            line = world.line(handle)
+            tail = world.tail(handle, narrow=self.lines.size.width < 60)
             first, *second = (self.lines.render_line(y).text for y, key in enumerate(rows) if key == handle)
             begin = f"{'▌' if handle == world.selected else ' '}{model.SHAPES[line.state]} "
             machine = "" if world.is_here(handle) else r"(?:  on (?:another machine|\w+))?"
@@ -662,7 +673,8 @@ class Play:
             words = "Snoozed · " * world.is_snoozed(handle) + (line.summary or "")
             shown = " ".join(row[1:].strip() for row in second) if second else found and found[2]
             if len(second) > 1:  # a row may end inside a word
-                shown, words = shown.replace(" ", ""), words.replace(" ", "")
+                shown = shown.replace(" ", "")
+                words = words.replace(" ", "")
             if not (
                 found
                 and model.matches_truncated(found[1], world.name(handle))
@@ -673,7 +685,8 @@ class Play:
 
     def wrong_header(self) -> list[str]:
         world = self.world
-        needs, unread = world.top_bar_text(self.size[0] // 2), world.counted.get(world.operator, (0, ""))[0]
+        needs = world.top_bar_text(self.size[0] // 2)
+        unread = world.counted.get(world.operator, (0, ""))[0]
         want = [needs] if needs else ["Nobody needs you"] * world.readable
         want += ["Address book unreadable"] * (not world.readable)
         want += [f"{unread} message{'s' * (unread > 1)}"] * bool(unread)
@@ -686,7 +699,8 @@ class Play:
         return wrong if headings <= counts else [*wrong, f"headings {headings}, want {counts}"]
 
     def wrong_banners(self) -> list[str]:
-        world, wrong = self.world, []
+        world = self.world
+        wrong = []
         banner = self.says("#lock-banner")
         if ("lost. ^r" in banner) != world.is_lock_stuck():
             wrong.append(f"lock banner {banner!r}")
@@ -730,7 +744,8 @@ async def played(folder: Path, seed: int) -> AsyncIterator[Play]:
     environ = {**os.environ, "SOT_SELF_HOST": HOST}
     try:
         async with Engine(play.home, environ, stamp_s=1e9) as engine:
-            play.engine, play.app = engine, SotApp(engine)
+            play.engine = engine
+            play.app = SotApp(engine)
             async with play.app.run_test(size=play.size) as pilot:
                 play.pilot = pilot
                 await play.until(lambda: play.world.operator in engine.fleet.agents, "the person has joined")
@@ -756,7 +771,7 @@ def _nobody_stays_on_a_message(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("seed", RICH_SEEDS)
-async def test_nav_when_anything_happens_then_says_what_the_model_says(comm_home: Path, seed: int) -> None:
+async def test_list_matches_the_model_after_any_events(comm_home: Path, seed: int) -> None:
     async with played(comm_home, seed) as play:
         for _ in range(EVENTS):
             await play.event()
@@ -764,7 +779,7 @@ async def test_nav_when_anything_happens_then_says_what_the_model_says(comm_home
 
 @pytest.mark.torture
 @pytest.mark.timeout(3600)
-async def test_nav_when_anything_happens_for_an_hour_then_says_what_the_model_says(comm_home: Path) -> None:
+async def test_list_matches_the_model_through_an_hour_of_random_events(comm_home: Path) -> None:
     """An hour of the test's own clock; what the process holds after a quarter of it is what it holds at the end.
 
     The seed is another one in each session of pytest, and comes again with its `--randomly-seed`; `-rP` shows what was

@@ -13,6 +13,8 @@ from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.base.git.status import ChangedFileAndLineCounts, GitStatus
 from sot_tui.fleet import overview
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.fleet.lifecycle.phases import Phase
+from sot_tui.fleet.lifecycle.records import Decision, StartedTask
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.roster import Roster, get_roster
 from sot_tui.fleet.status.attention import capture_state_for_snooze
@@ -33,6 +35,7 @@ from sot_tui.screens.list.entry_text import EntryTextCache, collect_entry_text
 from sot_tui.screens.window_state import WindowState
 from tests.support.examples import given_few_or_many
 from tests.support.screens.fleets import FakeClient
+from tests.support.screens.night import Night, find_folder
 
 pytestmark = pytest.mark.bytes
 
@@ -41,6 +44,7 @@ HANDLES = ("shop-box", "shop-term-box", "api-box", "me-box")
 TERMINALS = ("ws-1", "ws-2", "ws-3")
 CONVERSATIONS = ("session:claude:a", "session:claude:b")
 ROOTS = ("/src/shop", "/old/shop", "/src/api")
+TASK_IDS = ("task:3", "task:4")
 LIST_KEYS = (*HANDLES, *map(make_terminal_agent_id, TERMINALS), *CONVERSATIONS)
 REPORTS = (
     StatusReport(),
@@ -67,13 +71,18 @@ def make_value(random, field, key):
     if field == "sessions":
         conversation = key[-1] if key in CONVERSATIONS else one_of("a", "b")
         return Session("claude", conversation, one_of(*ROOTS), report=one_of(*REPORTS), title=one_of("", "Title"))
+    if field == "git":
+        git = GitStatus(NOW, key, "/src/.git", key, base=one_of(*ROOTS), version=one_of("v1", "v2"))
+        totals = ChangedFileAndLineCounts(1, one_of(1, 2), 0)
+        return git._replace(totals=totals, can_merge=one_of(True, False), is_merged=one_of(True, False, False))
     request = PendingAgentRequest("1", one_of("a", *HANDLES), MAIL, NOW, "question", "Which?", (), ())
     return {
         "mail": InboxSummary(unread=one_of(0, 1), questions=one_of((), (), (request,))),
-        "git": GitStatus(NOW, key, totals=ChangedFileAndLineCounts(1, one_of(1, 2), 0)),
         "pull_requests": PullRequestStatus(PullRequest(1, feedback=one_of((), ("comment:1",)))),
         "checks": WorkCheck(one_of(CheckState.PASSED, CheckState.FAILED)),
         "planned": PlannedTask(key, "go", "/a", "/a", "/b", one_of("x", "y"), "claude", held_since=one_of(0, NOW)),
+        "decisions": Decision(one_of("", "v1"), one_of("", "v1"), NOW + 9000, one_of("v1", "v1", "v2"), NOW + 9000),
+        "started_tasks": StartedTask(one_of(*TASK_IDS)),
         "links": HandleSessionLink(gone=one_of(True, False)),
         "requests": request._replace(door="hook"),
         "queues": PromptQueue((QueuedPrompt("1", "go"),), stuck_line=one_of("", *LIST_KEYS)),
@@ -85,8 +94,10 @@ def change_one_value(random, fleet):
         [("agents", HANDLES), ("rows", TERMINALS), ("sessions", LIST_KEYS)] * 4
         + [("mail", HANDLES), ("links", HANDLES), ("mail", HANDLES), ("requests", "1"), ("queues", LIST_KEYS[4:6])]
         + [("git", ROOTS), ("pull_requests", ROOTS), ("checks", LIST_KEYS), ("planned", ("task:1", "task:2"))]
+        + [("started_tasks", LIST_KEYS[4:7]), ("decisions", TASK_IDS), ("decisions", LIST_KEYS)]
     )
-    key, values = random.choice(keys), dict(getattr(fleet, field))
+    key = random.choice(keys)
+    values = dict(getattr(fleet, field))
     values[key] = make_value(random, field, key)
     if random.random() < 0.25:
         del values[key]
@@ -94,8 +105,11 @@ def change_one_value(random, fleet):
 
 
 @given_few_or_many(st.randoms(use_true_random=True), st.sampled_from(["", "atlas"]), few=20, many=1000)
-def test_cached_list_when_anything_changes_then_it_equals_a_full_rebuild(random, machine):
-    fleet, marks, now, texts = Fleet(host="box", operator="me-box"), UserMarks(), NOW, EntryTextCache()
+def test_cached_list_equals_a_full_rebuild_after_any_change(random, machine):
+    fleet = Fleet(host="box", operator="me-box")
+    marks = UserMarks()
+    now = NOW
+    texts = EntryTextCache()
     client = FakeClient(fleet)
     window = WindowState(client)
     state = window.add_machine(machine, client) if machine else window
@@ -106,14 +120,18 @@ def test_cached_list_when_anything_changes_then_it_equals_a_full_rebuild(random,
             fleet = change_one_value(random, fleet)
         elif action < 0.76:
             mark = {"pinned": True, CONVERSATION: prefix + random.choice(CONVERSATIONS)}
-            marks = marks.with_preferences(prefix + random.choice(LIST_KEYS), random.choice([mark, {"unseen": True}]))
+            mark = random.choice([mark, {"unseen": True}, {"accepted": "v1"}])
+            marks = marks.with_preferences(prefix + random.choice(LIST_KEYS), mark)
         elif action < 0.78 and (agents := list(get_roster(fleet))):
             agent = random.choice(agents)
             fleet = fleet._replace(aside={agent.wire_key: capture_state_for_snooze(agent)})
         else:
             now = max(NOW, now + random.choice([1, 1, 1, 1, 2, 7, 25, -40]))
-        client.fleet, client.moment, state.marks = fleet, now, marks
-        cached, rebuilt = state.agents_on_this_machine, overview.build_agent_list_snapshot(fleet, marks, now, machine)
+        client.fleet = fleet
+        client.moment = now
+        state.marks = marks
+        cached = state.agents_on_this_machine
+        rebuilt = overview.build_agent_list_snapshot(fleet, marks, now, machine)
         assert (list(cached.entries.items()), cached.needs) == (list(rebuilt.entries.items()), rebuilt.needs)
         for entry in cached.entries.values():
             if random.random() < 0.02:
@@ -122,17 +140,19 @@ def test_cached_list_when_anything_changes_then_it_equals_a_full_rebuild(random,
 
 
 @given_few_or_many(st.randoms(use_true_random=True), few=20, many=1000)
-def test_roster_when_it_reuses_views_and_states_then_they_equal_those_joined_anew(random):
+def test_views_and_states_that_the_roster_reuses_equal_newly_built_ones(random):
     fleet = Fleet(host="box", operator="me-box")
     for _ in range(200):
-        fleet, now = change_one_value(random, fleet), NOW + random.choice([-1, 0, 9.5, 10, 29.5, 30, 40, 900])
-        reused, fresh = get_roster(fleet), Roster(fleet, {})
+        fleet = change_one_value(random, fleet)
+        now = NOW + random.choice([-1, 0, 9.5, 10, 29.5, 30, 40, 900])
+        reused = get_roster(fleet)
+        fresh = Roster(fleet, {})
         assert [(agent, agent.status(now)) for agent in reused] == [(agent, agent.status(now)) for agent in fresh]
         assert all(reused.find(agent.id) is reused.find(agent.wire_key) is agent for agent in reused)
 
 
 @pytest.mark.guard
-def test_pin_when_the_conversation_that_had_it_closes_then_the_next_one_at_that_address_gets_it():
+def test_pin_passes_to_the_next_conversation_at_the_address_when_its_own_closes():
     earlier, later = (Session("claude", conversation, "/src/shop") for conversation in "ab")
     agents = {"web": Agent("web", "box")}
     client = FakeClient(Fleet(host="box", agents=agents, sessions={"web": later, CONVERSATIONS[0]: earlier}))
@@ -140,3 +160,32 @@ def test_pin_when_the_conversation_that_had_it_closes_then_the_next_one_at_that_
     assert not window.agents_on_this_machine.entries["web"].mark.pinned
     client.fleet = client.fleet._replace(sessions={"web": later})
     assert window.agents_on_this_machine.entries["web"].mark.pinned
+
+
+def test_cached_entry_follows_each_decision_and_the_others_are_kept():
+    scene = Night([(name, name, "+ Done", "") for name in ("tax", "cart")])
+    window = WindowState(scene)
+    other = window.find_agent_list_entry("row:shop-wt-cart")
+    task_id = window.find_agent_list_entry("row:shop-wt-tax").agent.task_id
+    read = Decision(at=scene.now(), version="v1", read_at=scene.now())
+    for decision, phase in (
+        (read._replace(accepted="v1"), Phase.ACCEPTED),
+        (read._replace(rejected="v1"), Phase.REJECTED),
+        (read._replace(accepted="v0"), Phase.TO_REVIEW),
+    ):
+        scene.show(scene.fleet._replace(decisions={task_id: decision}))
+        assert window.find_agent_list_entry("row:shop-wt-tax").task.phase is phase
+        assert window.find_agent_list_entry("row:shop-wt-cart") is other
+
+
+def test_marks_and_git_status_rebuild_only_the_entry_that_they_are_about():
+    scene = Night([(name, name, "+ Done", "") for name in ("tax", "cart")])
+    window = WindowState(scene)
+    folder = find_folder("tax")
+    other = window.find_agent_list_entry("row:shop-wt-cart")
+    window.marks = window.marks.with_preferences("row:shop-wt-tax", {"accepted": "tax"})
+    assert window.find_agent_list_entry("row:shop-wt-tax").task.phase is Phase.ACCEPTED
+    merged = scene.fleet.git[folder]._replace(can_merge=False, is_merged=True)
+    scene.show(scene.fleet._replace(git={**scene.fleet.git, folder: merged}))
+    assert window.find_agent_list_entry("row:shop-wt-tax").task.phase is Phase.LANDED
+    assert window.find_agent_list_entry("row:shop-wt-cart") is other

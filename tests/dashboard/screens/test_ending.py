@@ -17,9 +17,7 @@ WORKING = {"state": "working", "floor": "user", "note": "n", "summary": "n"}
 
 @pytest.mark.parametrize("steps", [0, 2, 6])
 @pytest.mark.parametrize("action", ["compose", "new_agent", "messages", "wall", "app.help", "app.command_palette"])
-async def test_dashboard_when_it_ends_while_a_screen_opens_then_ends_without_a_fault(
-    comm_home: Path, action: str, steps: int
-) -> None:
+async def test_dashboard_exits_cleanly_while_a_screen_is_opening(comm_home: Path, action: str, steps: int) -> None:
     put_entries(comm_home, anna=WORKING)
     async with joined_dashboard(comm_home) as opened:
         opened.nav.select("anna")

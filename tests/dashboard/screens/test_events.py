@@ -27,7 +27,7 @@ def painted(lines: LineList) -> list[str]:
     return [lines.render_line(y).text.rstrip() for y in range(len(lines.line_keys))]
 
 
-async def test_events_when_opened_then_tell_what_was_done_and_where_it_is_kept(comm_home: Path) -> None:
+async def test_events_screen_shows_what_was_done_and_where_the_log_is_kept(comm_home: Path) -> None:
     put_entries(comm_home, anna=DONE)
     async with joined_dashboard(comm_home) as opened:
         opened.nav.select("anna")
@@ -47,7 +47,7 @@ async def test_events_when_opened_then_tell_what_was_done_and_where_it_is_kept(c
         await opened.until(lambda: opened.app.screen is opened.nav)
 
 
-async def test_events_when_something_happens_then_it_appears_and_who_reads_higher_up_stays_there(
+async def test_new_event_appears_without_moving_a_reader_who_has_scrolled_up(
     comm_home: Path,
 ) -> None:
     put_entries(comm_home, anna=DONE)
@@ -64,7 +64,7 @@ async def test_events_when_something_happens_then_it_appears_and_who_reads_highe
         assert lines.selected_key == "2"
 
 
-async def test_duty_when_it_fails_then_each_try_and_the_mending_stand_in_the_events(comm_home: Path) -> None:
+async def test_events_show_each_retry_and_the_recovery_of_a_failed_service(comm_home: Path) -> None:
     """A failing duty never dies silently: it appears in the events and restarts with back-off."""
     put_entries(comm_home, anna=DONE)
     async with joined_dashboard(comm_home, (140, 30)) as opened:
@@ -79,7 +79,7 @@ async def test_duty_when_it_fails_then_each_try_and_the_mending_stand_in_the_eve
         assert "it works again" in told[-1]
 
 
-async def test_events_when_filtered_then_show_what_fits_and_esc_steps_back_one_at_a_time(comm_home: Path) -> None:
+async def test_filtered_events_show_the_matches_and_esc_goes_back_one_step_at_a_time(comm_home: Path) -> None:
     put_entries(comm_home, anna=DONE)
     async with joined_dashboard(comm_home) as opened:
         await opened.engine.run_command(SendMessage("nobody", "x"))

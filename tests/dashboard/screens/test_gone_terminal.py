@@ -13,7 +13,7 @@ from sot_tui.screens.internals.terminal_driver import UnbufferedTerminalWriter
 
 
 @pytest.mark.parametrize("lines", [1, 3 * MAX_QUEUED_WRITES])
-def test_write_when_the_terminal_is_gone_then_goes_on(lines: int) -> None:
+def test_writer_continues_after_the_terminal_is_gone(lines: int) -> None:
     """A dashboard whose window was closed once waited for ever, with the engine in it, and no signal ended it."""
     ours, theirs = pty.openpty()
     thread = WriterThread(UnbufferedTerminalWriter(theirs, "utf-8", lambda: None))

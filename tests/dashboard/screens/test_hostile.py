@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import asyncio
 import unicodedata
 from pathlib import Path
 from types import MappingProxyType
@@ -10,9 +11,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 from rich.cells import cell_len
+from textual.content import Content
 
 from sot_tui import screens
 from sot_tui.base.text import UNSAFE_CODE_POINTS
+from sot_tui.engine import client as commands
 from sot_tui.engine.client import (
     CommandOutcome,
     InboxMessage,
@@ -40,9 +43,13 @@ from sot_tui.fleet.values import (
     ServiceFailure,
 )
 from sot_tui.screens.app import SotApp
+from sot_tui.screens.dialogs import palette
+from sot_tui.screens.dialogs.name_and_note import NameAndNoteDialog
 from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.messages.mail_search import MailSearchScreen
+from sot_tui.screens.terminal import remote_row
 from sot_tui.screens.widgets.lines import LineList
+from tests.answers.screens.opening import showing
 from tests.dashboard.unit.test_show import HOSTILE
 from tests.support.screens.fleets import NOW, FakeClient, agents, entry, fleet
 from tests.support.screens.pilot import render_screen_lines
@@ -56,6 +63,7 @@ _KINDS = {"markup": HOSTILE[:3], "controls": HOSTILE[3:6] + HOSTILE[11:13], "wid
 _KINDS |= {"long": HOSTILE[15:13:-1], "empty": ()}
 TEXTS = pytest.mark.parametrize("text", ["".join(texts) for texts in _KINDS.values()], ids=_KINDS)
 """Those of a kind in one line: a place cleans its text or does not, and `test_show.py` tries each by itself."""
+SIZE = (80, 24)
 
 
 def hostile_fleet() -> Fleet:
@@ -88,7 +96,7 @@ def painted(pilot: Pilot[None]) -> list[str]:
 
 
 @pytest.mark.parametrize("width", WIDTHS)
-async def test_nav_when_everything_is_hostile_then_columns_stay_aligned(width: int) -> None:
+async def test_list_columns_stay_aligned_with_hostile_text_everywhere(width: int) -> None:
     client = FakeClient(hostile_fleet())
     app = SotApp(client)
     async with app.run_test(size=(width, 90 if width == 80 else 50)) as pilot:
@@ -106,7 +114,7 @@ async def test_nav_when_everything_is_hostile_then_columns_stay_aligned(width: i
 
 
 @TEXTS
-async def test_mail_when_everything_is_hostile_then_nothing_acts(text: str) -> None:
+async def test_hostile_text_in_mail_has_no_effect(text: str) -> None:
     letters = (
         InboxMessage(1, MessageKind.DIRECTED, text, text, text, text, text, read=False),
         InboxMessage(2, MessageKind.UNPARSED, "", "", "", text, "", read=True),
@@ -125,7 +133,7 @@ async def test_mail_when_everything_is_hostile_then_nothing_acts(text: str) -> N
 
 
 @TEXTS
-async def test_search_sent_and_threads_when_everything_is_hostile_then_nothing_acts(text: str) -> None:
+async def test_hostile_text_in_search_sent_mail_and_threads_has_no_effect(text: str) -> None:
     letters = (
         InboxMessage(
             1, MessageKind.DIRECTED, text, text, text, text, text, read=False, inbox=text, mark="1-1", chars=len(text)
@@ -155,7 +163,7 @@ async def test_search_sent_and_threads_when_everything_is_hostile_then_nothing_a
 
 
 @TEXTS
-async def test_drafts_when_everything_is_hostile_then_nothing_acts(text: str) -> None:
+async def test_hostile_text_in_drafts_has_no_effect(text: str) -> None:
     client = FakeClient(fleet())
     kept = (
         SavedDraft("a", text, f"x{text}", text, text, at=text),
@@ -182,7 +190,7 @@ async def test_drafts_when_everything_is_hostile_then_nothing_acts(text: str) ->
 
 
 @TEXTS
-async def test_sentences_when_everything_is_hostile_then_nothing_acts(text: str) -> None:
+async def test_hostile_text_in_status_messages_has_no_effect(text: str) -> None:
     """Banners, dialog and message line quote records, paths and faults."""
     lock = RegistryLockState(
         RegistryLockPhase.HELD,
@@ -228,7 +236,7 @@ async def test_sentences_when_everything_is_hostile_then_nothing_acts(text: str)
 
 
 @TEXTS
-async def test_names_notes_and_wall_titles_when_hostile_then_nothing_acts(text):
+async def test_hostile_names_notes_and_wall_titles_have_no_effect(text):
     said = text[:500].encode(errors="replace").decode()
     scene = Scene({"anna": f"* {said}", f"b{said}": "o"})
     scene.viewers = {row: terminal("$") for row in scene.viewers}  # a terminal may show a font's private signs
@@ -265,7 +273,7 @@ OUR_MARKUP = {"show.py", "status_lines.py", "radio_choice.py", "wording.py"}
 
 @pytest.mark.parametrize("path", sorted(SCREENS.rglob("*.py")), ids=lambda path: path.name)
 @pytest.mark.guard
-def test_module_when_it_shows_text_then_only_content_reaches_a_widget(path: Path) -> None:
+def test_modules_pass_text_to_widgets_only_as_content_objects(path: Path) -> None:
     """One module makes content of text; a string handed to a widget is parsed as markup."""
     tree = ast.parse(path.read_text(encoding="utf-8"))
     as_written = {id(node.func) for node in ast.walk(tree) if isinstance(node, ast.Call) and _says_no_markup(node)}
@@ -287,3 +295,26 @@ def test_module_when_it_shows_text_then_only_content_reaches_a_widget(path: Path
             titled = named & {"border_title", "border_subtitle", "label"}
             made = _is_content_or_none(node.value) or path.name == "wall.py"  # whose titles are tried above
             assert not titled or made, "a title is a Content"
+
+
+@pytest.mark.guard
+async def test_old_or_hostile_outside_text_is_labelled_and_inert(monkeypatch):
+    monkeypatch.setattr(remote_row, "POLL_SECS", 0)
+    replies = [commands.RemoteAgentScreen(("last words",)), commands.RemoteAgentScreen((), "atlas is offline")]
+
+    async def read_screen(_command):
+        return replies.pop(0) if replies else await asyncio.Event().wait()
+
+    async with open_scene({"api": "o"}, SIZE) as one:
+        state = one.app.window_state
+        one.engine.answers[commands.ReadRemoteScreen] = read_screen
+        async with showing(one, remote_row.RemoteTerminalScreen(state, "api-box")):
+            await one.until(lambda: "as of" in one.widget_text("#far-head"))
+            assert "last words" in one.screen_text()
+        first, second, *_ = one.engine.commands_of_type(commands.ReadRemoteScreen)
+        assert (first.viewed, second.viewed) == (True, False)
+        state.update_agent_marks("api-box", name="a\x1bb", note="c\x1bd")
+        async with showing(one, dialog := NameAndNoteDialog(state, "api-box", "api")):
+            assert all(field.value.isprintable() for field in dialog.query("TextField"))
+        assert all(entry.name.isprintable() for entry in palette.ActionAndAgentProvider(one.nav)._iter_entries(None))
+    assert palette._format_palette_entry(Content(""), "[b]a\x1b").plain[1:].isprintable()

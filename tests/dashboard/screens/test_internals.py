@@ -50,7 +50,8 @@ def members_of(*classes):
 def find_private_names(path):
     """Return the private names that a module inherits from a library and uses, or uses on foreign objects."""
     module = import_module(".".join(path.relative_to(PACKAGE.parent).with_suffix("").parts))
-    names, own = set(), set(re.findall(r"(?:def |self\.)(\w+)", path.read_text()))
+    names = set()
+    own = set(re.findall(r"(?:def |self\.)(\w+)", path.read_text()))
     for node in nodes_of(path):
         if isinstance(node, ast.ClassDef) and hasattr(module, node.name):
             bases = [base for base in getattr(module, node.name).__mro__ if base.__module__.startswith(LIBRARIES)]
@@ -72,28 +73,28 @@ def nodes_of(path):
 
 
 @pytest.mark.parametrize("owner", PRIVATE_NAMES)
-def test_names_when_we_use_or_override_them_then_the_library_has_them(owner):
+def test_library_has_every_name_that_we_use_or_override(owner):
     assert set(PRIVATE_NAMES[owner].split()) - members_of(*resolve_name(owner).__mro__) == set()
 
 
-def test_driver_when_it_overrides_an_undocumented_method_then_the_library_has_it():
+def test_library_has_every_undocumented_method_that_the_driver_overrides():
     modes = {f"{step}_application_mode" for step in ("start", "stop", "resume")}
     base = resolve_name("textual.drivers.linux_driver:LinuxDriver")
     assert {"close", "disable_input", "run_input_thread", "write", *modes} - set(dir(base)) == set()
 
 
-def test_table_when_compared_with_the_package_then_it_lists_exactly_what_is_used():
+def test_table_lists_exactly_the_private_names_that_the_package_uses():
     used = set().union(*map(find_private_names, INTERNALS.glob("[a-z]*.py")))
     assert used == set(" ".join(PRIVATE_NAMES.values()).split())
 
 
-def test_modules_when_they_are_outside_the_package_then_they_use_nothing_private():
+def test_modules_outside_the_package_use_nothing_private():
     imports_library = re.compile(rf"(?m)^ *(from|import) ({'|'.join(LIBRARIES)}|sot_tui\.screens)\b")
     paths = [path for path in PACKAGE.rglob("[a-z]*.py") if imports_library.search(path.read_text())]
     used = {path: find_private_names(path) | find_private_imports(path) for path in paths if path.parent != INTERNALS}
     assert {path: names for path, names in used.items() if names} == {}
 
 
-def test_libraries_when_we_rely_on_their_internals_then_they_are_pinned_exactly():
+def test_libraries_whose_internals_we_use_are_pinned_exactly():
     required = tomllib.loads((PACKAGE.parent / "pyproject.toml").read_text())["project"]["dependencies"]
     assert set(LIBRARIES) <= {requirement.partition("==")[0] for requirement in required}

@@ -8,16 +8,27 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.comm.lock_inspection import RegistryLockReclaimMarkers
+from sot_tui.engine import client as commands
 from sot_tui.engine.client import RegistryAndInboxLockStates
 from sot_tui.fleet.proc_locks import InboxLockScan
-from sot_tui.fleet.values import EngineRole, RegistryLockRemoval
+from sot_tui.fleet.values import EngineRole, RegistryLockRemoval, RegistryLockState
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import LOCK_CLEARED_NOTICE_SECS
 from tests.agents.unit.fleet.test_proc_locks import _READER, _WRITER, Locker
-from tests.support.screens.fleets import DEAD_HOLDER_LOCK, FREE_LOCK, NOW, OTHER_MACHINE_LOCK, FakeClient, fleet
+from tests.answers.screens.opening import hold_replies, showing
+from tests.support.screens.fleets import (
+    DEAD_HOLDER_LOCK,
+    FREE_LOCK,
+    INBOXES,
+    MARKERS,
+    NOW,
+    OTHER_MACHINE_LOCK,
+    FakeClient,
+    fleet,
+)
 from tests.support.screens.pilot import render_screen_lines
 from tests.support.screens.real_engine import OpenDashboard, hold_lock, joined_dashboard, kill, put_entries
 from tests.support.screens.scenes import open_scene
@@ -27,6 +38,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 IDLE: dict[str, object] = {"state": "idle"}
+SIZE = (80, 24)
 
 
 @pytest.fixture
@@ -49,7 +61,7 @@ def flat(opened: OpenDashboard) -> str:
     return " ".join(opened.screen_text().split())
 
 
-async def test_locks_when_nothing_is_held_then_says_so(comm_home: Path) -> None:
+async def test_locks_screen_says_that_nothing_is_held(comm_home: Path) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
         lines = await open_locks(opened)
@@ -62,7 +74,7 @@ async def test_locks_when_nothing_is_held_then_says_so(comm_home: Path) -> None:
         await opened.until(lambda: opened.app.screen is opened.nav)
 
 
-async def test_inbox_lock_when_held_then_its_holder_and_waiter_are_named_while_it_lasts(
+async def test_holder_and_waiter_of_an_inbox_lock_are_named_while_it_is_held(
     comm_home: Path, lockers: list[Locker]
 ) -> None:
     """Each held inbox lock is listed with its holder, age, known waiters and a verdict."""
@@ -94,7 +106,7 @@ async def test_inbox_lock_when_held_then_its_holder_and_waiter_are_named_while_i
         assert lines.selected_key == "registry"
 
 
-async def test_registry_lock_when_its_holder_is_dead_then_recover_is_reached_from_here(comm_home: Path) -> None:
+async def test_locks_screen_leads_to_recovery_of_a_registry_lock_with_a_dead_holder(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
         holder = await asyncio.to_thread(hold_lock, home)
@@ -112,7 +124,7 @@ async def test_registry_lock_when_its_holder_is_dead_then_recover_is_reached_fro
         await opened.until(lambda: "1 old clearing marker" in flat(opened), "its marker stays")
 
 
-async def test_registry_lock_when_its_reclaim_stands_then_the_marker_is_shown(comm_home: Path) -> None:
+async def test_reclaim_marker_of_the_registry_lock_is_shown(comm_home: Path) -> None:
     """A marker whose maker cannot be proved dead stands in the way, so it is what a person has to look at."""
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
@@ -133,7 +145,7 @@ async def test_registry_lock_when_its_reclaim_stands_then_the_marker_is_shown(co
         await opened.until(lambda: "● address book nobody" in flat(opened), "by hand, as the sentence says")
 
 
-async def test_line_when_double_clicked_then_opens_the_dialog_of_the_registry_lock(comm_home: Path) -> None:
+async def test_double_click_opens_the_dialog_of_the_registry_lock(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
         kill(await asyncio.to_thread(hold_lock, home))
@@ -163,9 +175,7 @@ NOT_KNOWN = [
 
 
 @pytest.mark.parametrize(("inboxes", "others", "words"), NOT_KNOWN)
-async def test_locks_when_something_is_not_known_then_that_is_said(
-    inboxes: InboxLockScan, others: int | None, words: str
-) -> None:
+async def test_locks_screen_says_what_is_unknown(inboxes: InboxLockScan, others: int | None, words: str) -> None:
     client = FakeClient(fleet())
     client.locks = RegistryAndInboxLockStates(FREE_LOCK, RegistryLockReclaimMarkers((), others), inboxes)
     app = SotApp(client)
@@ -177,8 +187,26 @@ async def test_locks_when_something_is_not_known_then_that_is_said(
         assert words in text
 
 
+@pytest.mark.guard
+async def test_locks_that_cannot_be_inspected_are_not_shown_as_free():
+    async with open_scene({}, SIZE) as one:
+        scene = one.engine
+        scene.show(scene.fleet._replace(lock=RegistryLockState()))
+        inboxes = INBOXES._replace(unknown="no /proc")
+        markers = MARKERS._replace(others=None)
+        scene.locks = commands.RegistryAndInboxLockStates(scene.fleet.lock, markers, inboxes)
+        async with showing(one, screen := LocksScreen(one.app.window_state)):
+            assert "Cannot tell who holds" in one.widget_text("#locks-note")
+            assert "could not be counted" in one.widget_text("#locks-note")
+            assert "not looked at yet" in one.widget_text("#locks-detail-body")
+            screen.query_one("#locks").select_key("inbox Docs-box")
+            assert "needs no clearing" in screen.explain_why_action_unavailable("clear_lock")
+            screen._rows["hostile"] = screen._rows["registry"]._replace(holder="a\x1bb", waiters="c\x1bd")
+            assert all(span[0].isprintable() for span in screen._paint_lock("hostile", 80, False))
+
+
 @pytest.mark.parametrize("width", [50, 80])
-async def test_banner_when_a_lock_is_stuck_then_one_line_has_the_key_and_later_who_cleared_it(width):
+async def test_stuck_lock_banner_shows_the_key_in_one_line_and_later_who_cleared_it(width):
     async with open_scene({"anna": "o"}, (width, 24)) as opened:
         plain = opened.fleet
         for changes, words in (
@@ -193,3 +221,42 @@ async def test_banner_when_a_lock_is_stuck_then_one_line_has_the_key_and_later_w
             assert opened.nav.query_one("#lock-banner").size.height == 1
         opened.engine.moment += LOCK_CLEARED_NOTICE_SECS
         await opened.until(lambda: not opened.widget_text("#lock-banner"))
+
+
+@pytest.mark.guard
+async def test_lock_is_not_offered_again_after_a_failed_second_check_and_writes_resume():
+    async with open_scene({}, SIZE) as one:
+        scene = one.engine
+        refusal = commands.LockRecoveryResult(commands.LockRecoveryStatus.REFUSED, "it is alive")
+        scene.show(scene.fleet._replace(lock=DEAD_HOLDER_LOCK))
+        released = hold_replies(one, commands.ClearStaleRegistryLock, refusal)
+        async with showing(one, dialog := LockRecoveryDialog(one.app.window_state, DEAD_HOLDER_LOCK)):
+            dialog.action_confirm()
+            dialog.action_confirm()
+            released.set()
+            await one.pilot.pause()
+            dialog.action_confirm()
+        await one.until(lambda: not dialog.is_attached)
+        assert len(scene.commands_of_type(commands.ClearStaleRegistryLock)) == 1
+        assert [command.rest for command in scene.commands_of_type(commands.PauseRegistryWrites)] == [True, False]
+
+
+@pytest.mark.guard
+async def test_clearing_a_lock_is_not_offered_if_the_window_is_read_only_or_the_holder_changes():
+    async with open_scene({}, SIZE) as one:
+        scene = one.engine
+        scene.show(locked := scene.fleet._replace(lock=DEAD_HOLDER_LOCK))
+        async with showing(one, dialog := LockRecoveryDialog(one.app.window_state, DEAD_HOLDER_LOCK)):
+            assert dialog.focused.id == "recover-cancel"
+            for change, is_offered in (
+                ({"stance": EngineRole.READ_ONLY}, False),
+                ({"lock": RegistryLockState()}, True),
+                ({"lock": OTHER_MACHINE_LOCK._replace(dead=True)}, False),
+            ):
+                scene.fleet = locked._replace(**change)
+                dialog.refresh_from_agent_snapshot()
+                dialog.refresh_on_clock_tick()
+                assert dialog.query_one("#recover-go").display == is_offered, change
+            scene.fleet = locked._replace(lock=FREE_LOCK)
+            dialog.refresh_from_agent_snapshot()
+            assert "no longer locked" in one.widget_text("#recover-what")

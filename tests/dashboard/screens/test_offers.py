@@ -29,7 +29,7 @@ def says(pilot: Pilot[None], selector: str) -> str:
 
 
 @pytest.mark.parametrize("stance", [EngineRole.READ_ONLY, EngineRole.VIEWER])
-async def test_keys_when_nothing_may_be_written_then_no_key_that_writes_is_shown(stance: EngineRole) -> None:
+async def test_no_writing_key_is_shown_if_nothing_may_be_written(stance: EngineRole) -> None:
     app = SotApp(FakeClient(fleet(stance=stance, stance_why="it only looks")))
     async with app.run_test(size=SIZE) as pilot:
         await pilot.pause()
@@ -42,7 +42,7 @@ async def test_keys_when_nothing_may_be_written_then_no_key_that_writes_is_shown
             assert word not in offered(pilot)
 
 
-async def test_keys_when_another_line_is_selected_then_they_are_those_of_the_line() -> None:
+async def test_keys_follow_the_selected_line() -> None:
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=SIZE) as pilot:
         await pilot.pause()
@@ -62,7 +62,7 @@ async def test_keys_when_another_line_is_selected_then_they_are_those_of_the_lin
     ],
     ids=["a row", "a shell", "a run that is over", "a handle without a row"],
 )
-async def test_keys_when_the_window_is_small_then_those_of_the_selected_line_get_room(key: str, first: str) -> None:
+async def test_keys_of_the_selected_line_get_room_in_a_small_window(key: str, first: str) -> None:
     app = SotApp(FakeClient(fleet_with_rows()))
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
@@ -72,7 +72,7 @@ async def test_keys_when_the_window_is_small_then_those_of_the_selected_line_get
 
 
 @pytest.mark.parametrize(("lock", "can"), [(DEAD_HOLDER_LOCK, True), (OTHER_MACHINE_LOCK, False)])
-async def test_locks_when_no_death_is_proved_then_recover_is_not_offered(lock: RegistryLockState, can: bool) -> None:
+async def test_recover_is_not_offered_unless_the_holder_is_proved_dead(lock: RegistryLockState, can: bool) -> None:
     app = SotApp(FakeClient(fleet(lock=lock)))
     async with app.run_test(size=SIZE) as pilot:
         await pilot.press("l")
@@ -82,9 +82,7 @@ async def test_locks_when_no_death_is_proved_then_recover_is_not_offered(lock: R
 
 
 @pytest.mark.parametrize(("refused", "can"), [("FAILED -> @anna: no", True), ("", False)])
-async def test_not_sent_when_it_was_never_tried_then_it_is_not_offered_to_be_sent_again(
-    refused: str, can: bool
-) -> None:
+async def test_resend_is_not_offered_for_a_message_that_was_never_tried(refused: str, can: bool) -> None:
     client = FakeClient(fleet())
     client.answers[LoadDrafts] = SavedDraftList((SavedDraft("to:anna", "anna", "hello", "", refused),))
     app = SotApp(client)
@@ -97,7 +95,7 @@ async def test_not_sent_when_it_was_never_tried_then_it_is_not_offered_to_be_sen
 
 
 @pytest.mark.parametrize("way", ["keys", "mouse"])
-async def test_filter_while_it_is_typed_then_only_the_keys_that_work_there_are_shown(way: str) -> None:
+async def test_only_keys_that_work_there_are_shown_while_a_filter_is_typed(way: str) -> None:
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=SIZE) as pilot:
         await pilot.pause()
@@ -122,7 +120,7 @@ async def test_filter_while_it_is_typed_then_only_the_keys_that_work_there_are_s
 
 
 @pytest.mark.parametrize("way", ["keys", "mouse"])
-async def test_search_while_it_is_typed_then_only_the_keys_that_work_there_are_shown(way: str) -> None:
+async def test_only_keys_that_work_there_are_shown_while_a_search_is_typed(way: str) -> None:
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=SIZE) as pilot:
         await pilot.press("m", "slash", "d")
@@ -138,7 +136,7 @@ async def test_search_while_it_is_typed_then_only_the_keys_that_work_there_are_s
 
 
 @pytest.mark.parametrize("where", ["nav", "events"])
-async def test_filter_when_it_names_no_field_then_says_so_and_names_the_fields(where: str) -> None:
+async def test_filter_with_an_unknown_field_says_so_and_lists_the_fields(where: str) -> None:
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=(100, 30)) as pilot:
         await pilot.pause()
@@ -149,7 +147,7 @@ async def test_filter_when_it_names_no_field_then_says_so_and_names_the_fields(w
         assert ("state:" if where == "nav" else "kind:") in told
 
 
-async def test_filter_when_it_fits_nobody_then_says_so_and_what_it_takes() -> None:
+async def test_filter_without_matches_says_so_and_explains_what_it_accepts() -> None:
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
@@ -164,12 +162,13 @@ async def test_filter_when_it_fits_nobody_then_says_so_and_what_it_takes() -> No
         assert "Nothing matches" not in str(empty.content)
 
 
-async def test_key_line_when_a_screen_opens_then_its_first_frame_has_the_keys_that_stay(monkeypatch):
+async def test_key_line_is_final_in_the_first_frame_of_a_screen(monkeypatch):
     """The wall's keys moved after its first frame, so a click on `back` could land on `quit`."""
     from sot_tui.screens.terminal.wall import TerminalGridScreen
     from sot_tui.screens.widgets.status_lines import KeyHintLine
 
-    first, lay_out = [], TerminalGridScreen._refresh_layout
+    first = []
+    lay_out = TerminalGridScreen._refresh_layout
 
     def watched(screen, *given, **named):
         first.append(list(screen.query_one(KeyHintLine)._shown))

@@ -39,11 +39,11 @@ async def other_window(path: Path) -> AsyncIterator[OpenDashboard]:
                 yield opened
 
 
-async def test_window_when_its_engine_is_elsewhere_then_clears_writes_reads_and_recovers(comm_home: Path) -> None:
+async def test_window_with_its_engine_in_another_process_clears_writes_reads_and_recovers(comm_home: Path) -> None:
     home = put_entries(comm_home, asks=BLOCKED, ready=DONE)
     async with other_window(comm_home) as opened:
         await opened.until(lambda: "ready" in opened.lines.line_keys, "the fleet")
-        assert not opened.widget_text("#stance-banner")
+        assert not opened.widget_text("#role-banner")
         await opened.click_line("ready")
         await opened.until(lambda: "done" not in entry(home, "ready"), "a click clears a done")
         opened.nav.select("asks")
@@ -63,7 +63,7 @@ async def test_window_when_its_engine_is_elsewhere_then_clears_writes_reads_and_
         await opened.until(lambda: isinstance(opened.app.screen, LockRecoveryDialog), "the proof")
 
 
-async def test_window_when_its_engine_ends_then_says_so_and_hosts_and_goes_on(comm_home: Path) -> None:
+async def test_window_reports_that_its_engine_ended_and_takes_over_as_host(comm_home: Path) -> None:
     home = put_entries(comm_home, ready=DONE)
     first = EngineConnection(home, environ(), why_not_user=lambda _home, _pid: "")
     async with first:
@@ -79,13 +79,13 @@ async def test_window_when_its_engine_ends_then_says_so_and_hosts_and_goes_on(co
                 )
                 await first.close()
                 await opened.until(lambda: any("the engine is gone" in words for words in banners), "it says so")
-                await opened.until(lambda: not banners[-1] and not opened.widget_text("#stance-banner"), "it hosts")
+                await opened.until(lambda: not banners[-1] and not opened.widget_text("#role-banner"), "it hosts")
                 assert second.fleet.stance is EngineRole.HOST
                 await opened.click_line("ready")
                 await opened.until(lambda: "done" not in entry(home, "ready"), "and writes")
 
 
-async def test_window_when_its_engine_ends_then_the_chosen_line_stays_chosen(comm_home: Path) -> None:
+async def test_selection_stays_when_the_engine_of_the_window_ends(comm_home: Path) -> None:
     """A row that nobody has joined from was gone for a moment, and the next key went to another line."""
     home = put_entries(comm_home, asks=BLOCKED)
     first = EngineConnection(home, environ(), why_not_user=lambda _home, _pid: "")

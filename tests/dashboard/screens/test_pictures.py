@@ -31,7 +31,9 @@ from tests.support.screens.pilot import render_screen_lines
 pytestmark = pytest.mark.usefixtures("one_time_zone")
 
 ME = "operator-box"
-PLAIN, LOCKED, FAR = fleet(), fleet(lock=DEAD_HOLDER_LOCK), fleet(lock=OTHER_MACHINE_LOCK)
+PLAIN = fleet()
+LOCKED = fleet(lock=DEAD_HOLDER_LOCK)
+FAR = fleet(lock=OTHER_MACHINE_LOCK)
 CLEARED = fleet(lock_cleared=RegistryLockRemoval(DEAD_HOLDER_LOCK.record, "another process (box pid 4390)", NOW))
 BROKEN = RegistryReadResult(
     RegistryReadStatus.UNREADABLE, NOW - 14, why="it is not one JSON document with an object .agents"
@@ -90,7 +92,7 @@ async def test_picture(size, look, keys, state, svg, txt):
         await assert_snapshot_when(lambda _: not any(one.node is app.screen for one in app.workers), pilot, svg, txt)
 
 
-async def test_picture_when_a_dialog_is_read_before_it_is_painted_then_the_right_screen_lies_below():
+async def test_right_screen_lies_below_a_dialog_that_is_read_before_it_is_painted():
     async with open_fleet((50, 20), PLAIN, "b", "h", "i", "ctrl+s") as pilot:
         pilot.app.screen.refresh()
         await pilot.pause()

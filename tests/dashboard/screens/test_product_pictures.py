@@ -7,8 +7,13 @@ import re
 import subprocess
 import sys
 from pathlib import Path
+from xml.etree import ElementTree as ET
 
 import pytest
+from rich.segment import Segment
+from textual.strip import Strip
+
+from tools.pictures_svg import Frame, draw_svg
 
 ROOT = Path(__file__).resolve().parents[3]
 PICTURES = ROOT / "docs" / "pictures"
@@ -24,7 +29,7 @@ def take(into: Path, *names: str) -> list[str]:
     return sorted(path.stem for path in into.glob("*.svg"))
 
 
-def test_pictures_when_they_are_taken_anew_then_they_are_the_ones_that_lie_here(tmp_path: Path) -> None:
+def test_retaken_pictures_equal_the_committed_ones(tmp_path: Path) -> None:
     """When they are not: `make pictures`, and look at each before it is committed."""
     assert take(tmp_path) == NAMES
     for name in NAMES:
@@ -32,16 +37,29 @@ def test_pictures_when_they_are_taken_anew_then_they_are_the_ones_that_lie_here(
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_picture_when_it_is_looked_at_then_it_fetches_nothing_and_names_no_machine(name: str) -> None:
+def test_picture_fetches_nothing_and_names_no_machine(name: str) -> None:
     text = (PICTURES / f"{name}.svg").read_text(encoding="utf-8")
     assert set(re.findall(r"\w+://[^\s\"')]+", text)) == {"http://www.w3.org/2000/svg"}
-    assert not re.search(r"@import|@font-face|url\((?!#)|href=|/tmp/|sot-pictures", text)
+    assert not re.search(r"<script|@import|@font-face|url\((?!#)|href=|/tmp/|sot-pictures", text)
 
 
-def test_pictures_when_the_pages_are_opened_then_each_is_shown_with_words_for_it() -> None:
+def test_every_picture_is_shown_on_a_page_with_alt_text() -> None:
     readme = (ROOT / "README.md").read_text(encoding="utf-8")
     pages = readme + "".join(page.read_text(encoding="utf-8") for page in (ROOT / "docs").rglob("*.md"))
     told = re.findall(r'<img alt="[^"]{20,}" src="(?:docs/|\.\./)pictures/([\w-]+)\.svg"', pages)
-    also = re.findall(r'srcset="docs/pictures/([\w-]+)\.svg"', pages)
-    assert sorted([*told, *also]) == NAMES
-    assert "docs/pictures/nav.svg" in "\n".join(readme.splitlines()[:25])
+    assert sorted(set(told)) == NAMES
+    assert "docs/pictures/tour.svg" in "\n".join(readme.splitlines()[:10])
+
+
+def test_a_recording_starts_on_its_first_frame_and_shows_the_next_at_its_time() -> None:
+    same = Strip([Segment("a < b")])
+    first = Frame([same, Strip([Segment("first")])], "One", secs=1)
+    second = Frame([same, Strip([Segment("later")])], "Two", secs=3)
+    svg = draw_svg([first, second])
+    groups = ET.fromstring(svg).findall("{*}g")
+    assert [(group.get("opacity"), [text.text for text in group.findall("{*}text")]) for group in groups] == [
+        ("1", ["a < b", "first", "One"]),
+        ("0", ["a < b", "later", "Two"]),
+    ]
+    assert "@keyframes frame1{25.00%,to{opacity:1}}" in svg
+    assert "#frame1{animation:frame1 4s step-end infinite}" in svg

@@ -33,7 +33,7 @@ async def save(opened, path, text):
     await opened.app.settings.apply_changed_settings()
 
 
-async def test_key_when_rebound_then_the_new_one_acts_and_is_named_and_the_old_one_is_free(comm_home, path):
+async def test_rebound_key_works_and_is_shown_and_the_old_key_is_free(comm_home, path):
     async with joined_dashboard(comm_home, (120, 90)) as opened:
         follow_settings(opened)
         await save(opened, path, 'theme = "light"\n[keys]\nnew_agent = "s"\nback = "F4"\n')
@@ -51,7 +51,7 @@ async def test_key_when_rebound_then_the_new_one_acts_and_is_named_and_the_old_o
         await opened.until(lambda: not opened.nav.selection.filter.display)
 
 
-async def test_warnings_when_the_file_changes_then_they_come_and_go(comm_home, path):
+async def test_warnings_appear_and_disappear_as_the_file_changes(comm_home, path):
     async with joined_dashboard(comm_home, (200, 30), tick_s=0.05) as opened:
         follow_settings(opened)
         await save(opened, path, '[keys]\n\nnew_agent = "x"\n')
@@ -66,7 +66,7 @@ async def test_warnings_when_the_file_changes_then_they_come_and_go(comm_home, p
         assert opened.widget_text("#message") == "Settings applied, except mouse: restart for that"
 
 
-async def test_keys_when_the_file_gets_a_syntax_error_then_they_stay(comm_home, path):
+async def test_keys_stay_when_the_file_gets_a_syntax_error(comm_home, path):
     async with joined_dashboard(comm_home, (200, 30), tick_s=0.05) as opened:
         follow_settings(opened)
         await save(opened, path, '[keys]\nnew_agent = "s"\n')
@@ -75,9 +75,7 @@ async def test_keys_when_the_file_gets_a_syntax_error_then_they_stay(comm_home, 
         assert "s new agent" in opened.widget_text("#keys")
 
 
-async def test_palette_when_settings_are_opened_then_the_file_is_created_and_the_edit_applies(
-    comm_home, path, monkeypatch
-):
+async def test_opening_settings_from_the_palette_creates_the_file_and_applies_the_edit(comm_home, path, monkeypatch):
     async def edit(_app, _command, name):
         assert (name, "# [keys]" in path.read_text()) == (str(path), True)
         assert tomllib.loads(path.read_text()) == {}
@@ -97,7 +95,7 @@ async def test_palette_when_settings_are_opened_then_the_file_is_created_and_the
 
 
 @pytest.mark.parametrize(("key", "choice"), [("y", 1), ("n", 0), ("enter", 0)])
-async def test_confirmation_when_answered_by_one_key_then_only_y_confirms(comm_home, key, choice):
+async def test_y_is_the_only_single_key_that_confirms(comm_home, key, choice):
     async with joined_dashboard(comm_home) as opened:
         choices = []
         await opened.app.push_screen(ConfirmDialog(opened.app.window_state, "?", (("a", "b"),), "Do"), choices.append)
@@ -106,7 +104,7 @@ async def test_confirmation_when_answered_by_one_key_then_only_y_confirms(comm_h
         await opened.until(lambda: choices == [choice])
 
 
-async def test_help_when_its_key_is_rebound_then_that_key_closes_it_and_no_key_is_cut(comm_home, path):
+async def test_rebound_help_key_closes_the_help_and_no_key_is_cut_off(comm_home, path):
     async with joined_dashboard(comm_home, (120, 90)) as opened:
         follow_settings(opened)
         await save(opened, path, '[keys]\nhelp = "f2"\nchanges = ["alt+f", "alt+g", "shift+f6"]\n')
@@ -114,13 +112,13 @@ async def test_help_when_its_key_is_rebound_then_that_key_closes_it_and_no_key_i
         await opened.until(lambda: opened.widget_text("#help-text"))
         await opened.pilot.press("tab")
         text = " ".join(opened.widget_text("#help-text").split())
-        assert "alt+f alt+g Read its changes, and then each finished task's. Also shift+F6." in text
+        assert "alt+f alt+g Read its work, and then each task that waits for you. Also shift+F6." in text
         assert "pgup One page up. Also ^b." in text
         await opened.pilot.press("f2")
         await opened.until(lambda: opened.app.screen is opened.nav)
 
 
-async def test_conflict_when_only_another_screen_has_it_then_the_narrower_table_is_advised(comm_home, path):
+async def test_conflict_on_only_one_other_screen_suggests_the_narrower_table(comm_home, path):
     async with joined_dashboard(comm_home, (200, 30)) as opened:
         follow_settings(opened)
         await save(opened, path, '[keys]\nend = "X"\n')
@@ -130,7 +128,7 @@ async def test_conflict_when_only_another_screen_has_it_then_the_narrower_table_
         assert opened.widget_text("#message").endswith("use [keys.in_agents]")
 
 
-async def test_palette_when_an_action_is_typed_by_its_name_then_it_is_the_first_hit(comm_home):
+async def test_action_typed_by_name_is_the_first_hit_in_the_palette(comm_home):
     async with joined_dashboard(comm_home) as opened:
         await opened.pilot.press("ctrl+p", *"wall")
         await opened.until(lambda: "grid view" in opened.screen_text().split("\n")[5])

@@ -15,13 +15,15 @@ from tests.support.screens.fleets import NOW, FakeClient, fleet
 @pytest.fixture
 def worked_out(monkeypatch):
     """Record the key of each list entry that is built."""
-    keys, build = [], overview.build_agent_list_entry
+    keys = []
+    build = overview.build_agent_list_entry
     monkeypatch.setattr(overview, "build_agent_list_entry", lambda *given: keys.append(given[1].id) or build(*given))
     return keys
 
 
-def test_list_when_only_time_passes_then_it_is_true_each_second_and_seldom_worked_out(worked_out):
-    client, built = FakeClient(fleet()), 0
+def test_idle_list_is_correct_every_second_and_is_seldom_rebuilt(worked_out):
+    client = FakeClient(fleet())
+    built = 0
     desk = WindowState(client)
     first = desk.agents_on_this_machine
     for second in (*range(700), 3, 4, 5, 6, 9000):
@@ -35,7 +37,7 @@ def test_list_when_only_time_passes_then_it_is_true_each_second_and_seldom_worke
     assert built < 100 * len(first.entries)
 
 
-def test_list_when_one_agent_changes_then_only_its_entry_is_built_again(worked_out):
+def test_only_the_entry_of_the_changed_agent_is_rebuilt(worked_out):
     desk = WindowState(FakeClient(fleet()))
     assert len(desk.agents_on_this_machine.entries) == len(worked_out) > 1
     worked_out.clear()
@@ -48,7 +50,7 @@ def test_list_when_one_agent_changes_then_only_its_entry_is_built_again(worked_o
 UNUSED_FIELDS = {"registry", "lock", "revision", "events"}
 
 
-def test_list_when_only_fields_that_it_does_not_read_change_then_it_is_kept():
+def test_list_is_kept_if_only_fields_that_it_does_not_read_change():
     desk = WindowState(FakeClient(fleet()))
     before = desk.agents_on_this_machine
     desk.client.fleet = desk.fleet._replace(**{field: object() for field in UNUSED_FIELDS})
@@ -56,13 +58,15 @@ def test_list_when_only_fields_that_it_does_not_read_change_then_it_is_kept():
     assert overview.build_agent_list_snapshot(desk.fleet, desk.marks, desk.now()) == before
 
 
-def test_list_when_any_field_of_the_fleet_changes_then_it_is_worked_out_again(worked_out):
+def test_list_is_rebuilt_when_any_field_of_the_fleet_changes(worked_out):
     # test_overview_cache.py has these.
     per_agent = {"agents", "mail", "links", "rows", "sessions", "requests", "aside", "queues", "pull_requests"}
     per_agent |= {"checks", "planned"}
+    per_agent |= {"decisions", "started_tasks"}  # they reach an entry through its agent's view
     for field in set(Fleet._fields) - per_agent - UNUSED_FIELDS - {"git"}:
         desk = WindowState(FakeClient(fleet()))
-        count, value = len(desk.agents_on_this_machine.entries), getattr(desk.fleet, field)
+        count = len(desk.agents_on_this_machine.entries)
+        value = getattr(desk.fleet, field)
         worked_out.clear()
         changed = value + type(value)(1) if isinstance(value, str | float | int) else None if value else []
         desk.client.fleet = desk.fleet._replace(**{field: changed})
@@ -71,8 +75,10 @@ def test_list_when_any_field_of_the_fleet_changes_then_it_is_worked_out_again(wo
 
 @pytest.mark.parametrize("ends_by", ["keys are done", "time is up"])
 @pytest.mark.guard
-async def test_update_when_keys_come_first_then_requests_wait_and_run_once(monkeypatch, ends_by):
-    now, keys, updates = [0.0], ["j"], asyncio.Queue()
+async def test_update_requests_wait_for_pending_keys_and_then_run_once(monkeypatch, ends_by):
+    now = [0.0]
+    keys = ["j"]
+    updates = asyncio.Queue()
     monkeypatch.setattr(key_queue, "monotonic", lambda: now[0])
     update = key_queue.PostponableUpdate(lambda: updates.put_nowait(1), lambda: bool(keys))
     update.schedule_update()
@@ -87,8 +93,9 @@ async def test_update_when_keys_come_first_then_requests_wait_and_run_once(monke
     assert updates.empty()
 
 
-async def test_screen_when_left_alone_then_ages_wait_but_states_keys_and_notices_do_not():
-    app, updates = SotApp(FakeClient(fleet())), []
+async def test_idle_screen_delays_ages_but_not_states_keys_or_notices():
+    app = SotApp(FakeClient(fleet()))
+    updates = []
 
     def ticks(count, *, painting=False):
         updates.clear()
@@ -114,7 +121,7 @@ async def test_screen_when_left_alone_then_ages_wait_but_states_keys_and_notices
 
 
 @pytest.mark.parametrize(("theme", "size"), [(themes.DEFAULT, (200, 60)), (themes.ANSI, (50, 20))])
-async def test_first_frame_when_it_is_styled_once_more_then_nothing_changes(theme, size):
+async def test_restyling_the_first_frame_changes_nothing(theme, size):
     app = SotApp(FakeClient(fleet()), theme=theme)
     async with app.run_test(size=size) as pilot:
         await pilot.pause()
@@ -124,7 +131,7 @@ async def test_first_frame_when_it_is_styled_once_more_then_nothing_changes(them
         assert [one.styles.get_rules() for one in pieces] == before
 
 
-async def test_list_and_terminal_when_the_focus_moves_then_styling_them_again_changes_nothing():
+async def test_restyling_the_list_and_terminal_after_a_focus_move_changes_nothing():
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=(120, 40)) as pilot:
         widgets = (app.nav.selection.lines, app.nav.pane.view)

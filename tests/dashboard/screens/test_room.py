@@ -27,7 +27,7 @@ from tests.support.screens.real_engine import OpenDashboard
 
 
 @pytest.mark.parametrize("size", [(45, 16), (60, 16), (80, 16), (99, 20), (140, 16)])
-async def test_nav_when_the_window_is_low_then_its_list_and_its_keys_are_in_sight(size: tuple[int, int]) -> None:
+async def test_list_and_keys_stay_visible_in_a_short_window(size: tuple[int, int]) -> None:
     """A handle at least, and no scrollbar that takes from the columns, whatever banners there are."""
     unread = RegistryReadResult(
         RegistryReadStatus.UNREADABLE, NOW - 40, why="it is not one JSON document with an object .agents"
@@ -45,7 +45,7 @@ async def test_nav_when_the_window_is_low_then_its_list_and_its_keys_are_in_sigh
 
 
 @pytest.mark.parametrize(("size", "lines"), [((80, 24), 6), ((50, 20), 3)])
-async def test_message_when_it_is_too_long_then_an_ellipsis_says_so(size, lines):
+async def test_overlong_message_ends_with_an_ellipsis(size, lines):
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=size) as pilot:
         opened = OpenDashboard(None, app.window_state.client, app, pilot)
@@ -56,7 +56,7 @@ async def test_message_when_it_is_too_long_then_an_ellipsis_says_so(size, lines)
         assert " word0 word1 " in opened.screen_text()
 
 
-async def test_window_when_the_process_is_held_up_during_a_resize_then_it_still_follows(monkeypatch):
+async def test_window_follows_a_resize_even_if_the_process_stalls_during_it(monkeypatch):
     async with open_fleet((120, 40), fleet()) as pilot:
         opened = OpenDashboard(None, pilot.app.window_state.client, pilot.app, pilot)
         run_timer = Timer._run
@@ -75,7 +75,7 @@ def painted() -> int:
     return sum(isinstance(one, Strip | StylesCache) for one in gc.get_objects())
 
 
-async def test_screen_when_closed_then_what_was_painted_for_it_is_given_back() -> None:
+async def test_closed_screen_releases_what_was_rendered_for_it() -> None:
     """Textual keeps each widget's cache of painted lines in a memo of its own, long after the widget has gone."""
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=(100, 30)) as pilot:
@@ -92,7 +92,7 @@ async def test_screen_when_closed_then_what_was_painted_for_it_is_given_back() -
 
 
 @pytest.mark.parametrize("keys", ["ctrl+p", "question_mark", "ctrl+r", "c", "r", "b x ctrl+s", "x", "N", "T"])
-async def test_dialog_when_opened_at_any_size_then_is_centred_under_the_top_bar_with_its_buttons_in_sight(keys):
+async def test_dialog_is_centred_under_the_top_bar_with_its_buttons_visible_at_any_size(keys):
     async with open_fleet((120, 40), fleet_with_rows(lock=DEAD_HOLDER_LOCK), *keys.split()) as pilot:
         screen = pilot.app.screen
         for width, height in ((120, 40), (80, 24), (50, 20)):
@@ -110,9 +110,10 @@ async def test_dialog_when_opened_at_any_size_then_is_centred_under_the_top_bar_
                 assert frame.content_region.contains_region(part.region), (part, width)
 
 
-async def test_text_when_it_changes_just_before_and_after_a_layout_then_its_height_is_that_of_the_last():
+async def test_text_changed_just_before_and_after_a_layout_gets_the_height_of_the_last_change():
     """A resize does this to a question, which then counted as partly hidden."""
-    app, text = App(), SanitizedTextWidget()
+    app = App()
+    text = SanitizedTextWidget()
     async with app.run_test() as pilot:
         await app.mount(text)
         await pilot.pause()
@@ -124,7 +125,7 @@ async def test_text_when_it_changes_just_before_and_after_a_layout_then_its_heig
         assert text.size.height == 2
 
 
-def test_handler_when_it_is_named_for_an_event_then_no_decorator_takes_that_event_from_it():
+def test_no_decorator_takes_an_event_from_the_handler_that_is_named_for_it():
     """Textual calls a method that has `@on` only for the decorator's message, whatever its name."""
     files = Path(screens.__file__).parent.rglob("*.py")
     assert [file.name for file in files if re.search(r"@on\(.*\n *(?:async )?def _?on_", file.read_text())] == []

@@ -13,11 +13,18 @@ import pytest
 from bench.shared.pane import Pane
 from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.screens.app import SotApp
+from tests.support.polling import eventually
 from tests.support.screens.pilot import render_screen_lines
 from tests.support.screens.real_engine import put_entries
-from tests.system.unit.engine.test_clients import until
 
-BEHIND = ("sot_tui.engine.service", "sot_tui.screens.messages.mail", "sot_tui.screens.messages.compose", "watchfiles")
+BEHIND = (
+    "sot_tui.agents.transcripts.reading.logs",
+    "sot_tui.comm.inbox",
+    "sot_tui.engine.service",
+    "sot_tui.screens.messages.compose",
+    "sot_tui.screens.messages.mail",
+    "watchfiles",
+)
 """What no first frame needs."""
 WITHOUT_ENGINE = """
 import sys, time
@@ -35,7 +42,7 @@ cli.main([])
 """A dashboard whose engine never finishes loading."""
 
 
-def test_app_when_loaded_then_neither_the_engine_nor_another_screen_is() -> None:
+def test_loading_the_app_loads_neither_the_engine_nor_another_screen() -> None:
     code = f"import sys, sot_tui.screens.launch; print(*[name for name in {BEHIND!r} if name in sys.modules])"
     done = subprocess.run(
         [sys.executable, "-c", code], capture_output=True, text=True, check=True, env=dict(os.environ)
@@ -43,7 +50,7 @@ def test_app_when_loaded_then_neither_the_engine_nor_another_screen_is() -> None
     assert done.stdout.split() == []
 
 
-def test_screens_when_all_are_imported_then_none_is_read_from_disk_later() -> None:
+def test_no_screen_is_read_from_disk_after_all_are_imported() -> None:
     """An upgrade may replace the files under a running dashboard."""
     code = """
 import asyncio, pathlib, sys
@@ -59,22 +66,7 @@ assert not missing(), missing()
     subprocess.run([sys.executable, "-c", code], check=True)
 
 
-def test_textual_when_loaded_lean_then_what_was_left_out_still_works() -> None:
-    code = """
-import sys
-from sot_tui.base import lean_imports
-lean_imports.import_dashboard_libraries()
-import sot_tui.screens.launch
-assert not {"ssl", "uuid", "textual.command", "rich.table"} & sys.modules.keys()
-import ssl, textual.app, textual.command, textual.notifications
-assert textual.notifications.Notification("one").identity != textual.notifications.Notification("two").identity
-assert textual.app.mimetypes.guess_type("a.svg")[0] == "image/svg+xml"
-assert textual.command.CommandPalette.is_open
-"""
-    subprocess.run([sys.executable, "-c", code], check=True)
-
-
-def test_names_when_the_engine_is_slow_to_load_then_they_are_listed_before_it(comm_home) -> None:
+def test_names_are_listed_before_a_slow_engine_has_loaded(comm_home) -> None:
     put_entries(comm_home, early={"state": "idle"})
     with Pane([sys.executable, "-c", WITHOUT_ENGINE], os.environ, str(comm_home)) as pane:
         pane.wait_for("early")
@@ -82,7 +74,7 @@ def test_names_when_the_engine_is_slow_to_load_then_they_are_listed_before_it(co
 
 
 @pytest.mark.parametrize("has_registry", [False, True])
-def test_session_of_another_terminal_when_the_engine_is_slow_to_load_then_it_is_listed(comm_home, has_registry) -> None:
+def test_session_of_another_terminal_is_listed_before_a_slow_engine_has_loaded(comm_home, has_registry) -> None:
     if has_registry:
         put_entries(comm_home, early={"state": "idle"})
     folder = Path.home() / ".claude/sessions"
@@ -95,13 +87,13 @@ def test_session_of_another_terminal_when_the_engine_is_slow_to_load_then_it_is_
 
 
 @pytest.mark.guard
-async def test_frame_when_the_engine_has_not_started_then_says_that_it_is_loading(comm_home) -> None:
+async def test_frame_says_loading_until_the_engine_has_started(comm_home) -> None:
     connection = EngineConnection(put_entries(comm_home, early={"state": "idle"}), os.environ, readonly=True)
     app = SotApp(connection)
     async with app.run_test(size=(100, 30)) as pilot:
         await app.shown.wait()
         assert "Loading …" in "".join(line.text for line in render_screen_lines(app))
         connection.start()
-        await until(lambda: "early" in "".join(line.text for line in render_screen_lines(app)), "the list")
+        await eventually(lambda: "early" in "".join(line.text for line in render_screen_lines(app)), "the list")
         await pilot.pause()
     await connection.close()

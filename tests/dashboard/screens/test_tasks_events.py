@@ -34,7 +34,7 @@ async def open_events(opened: OpenDashboard) -> LineList:
 
 
 @WAYS
-async def test_line_when_selected_then_its_whole_text_is_below_and_can_be_copied(comm_home: Path, way: str) -> None:
+async def test_selected_line_is_shown_in_full_below_and_can_be_copied(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
         lines = await open_events(opened)
@@ -48,7 +48,7 @@ async def test_line_when_selected_then_its_whole_text_is_below_and_can_be_copied
 
 
 @WAYS
-async def test_filter_when_set_and_taken_back_then_the_lines_follow_and_back_leads_to_the_nav(
+async def test_lines_follow_the_filter_as_it_is_set_and_cleared_and_back_leads_to_the_list(
     comm_home: Path, way: str
 ) -> None:
     put_entries(comm_home, anna=IDLE)
@@ -79,7 +79,7 @@ async def test_filter_when_set_and_taken_back_then_the_lines_follow_and_back_lea
         await opened.until(lambda: opened.app.screen is opened.nav)
 
 
-async def test_wheel_when_turned_over_the_log_then_the_log_alone_scrolls(comm_home: Path) -> None:
+async def test_wheel_over_the_log_scrolls_only_the_log(comm_home: Path) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, (80, 12)) as opened:
         for _ in range(20):
@@ -88,7 +88,8 @@ async def test_wheel_when_turned_over_the_log_then_the_log_alone_scrolls(comm_ho
         await wait_for_screen(opened, EventsScreen)
         lines = opened.app.screen.query_one("#events", LineList)
         await opened.until(lambda: len(lines.line_keys) == 22 and lines.scroll_offset.y > 0)
-        selected, at = lines.selected_key, lines.scroll_offset.y
+        selected = lines.selected_key
+        at = lines.scroll_offset.y
         await opened.pilot._post_mouse_events([MouseScrollUp], "#events", offset=(5, 2))
         await opened.until(lambda: lines.scroll_offset.y < at)
         assert lines.selected_key == selected

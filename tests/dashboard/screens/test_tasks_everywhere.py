@@ -66,7 +66,7 @@ async def choose(opened: OpenDashboard, way: str, words: str) -> None:
 
 @WAYS
 @pytest.mark.parametrize(("key", "kind", "title"), SCREENS)
-async def test_help_when_opened_then_is_of_this_screen_and_closes_again(
+async def test_help_is_for_the_current_screen_and_closes_again(
     comm_home: Path, way: str, key: str | None, kind: type | None, title: str
 ) -> None:
     home = put_entries(comm_home, ready=DONE)
@@ -93,7 +93,7 @@ async def test_help_when_opened_then_is_of_this_screen_and_closes_again(
 
 
 @WAYS
-async def test_palette_when_a_handle_is_chosen_then_it_is_selected_in_the_nav(comm_home: Path, way: str) -> None:
+async def test_address_chosen_in_the_palette_is_selected_in_the_list(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, aa=DONE, bb=DONE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         opened.nav.select("aa")
@@ -107,7 +107,7 @@ async def test_palette_when_a_handle_is_chosen_then_it_is_selected_in_the_nav(co
 
 
 @WAYS
-async def test_palette_when_left_then_nothing_is_done(comm_home: Path, way: str) -> None:
+async def test_leaving_the_palette_does_nothing(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, aa=DONE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         before = entry(home, "aa")
@@ -119,7 +119,7 @@ async def test_palette_when_left_then_nothing_is_done(comm_home: Path, way: str)
 
 
 @WAYS
-async def test_end_when_asked_for_then_the_app_ends_well(comm_home: Path, way: str) -> None:
+async def test_app_exits_cleanly_on_request(comm_home: Path, way: str) -> None:
     put_entries(comm_home, aa=DONE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await opened.trigger_action(way, "q", "quit")
@@ -157,7 +157,7 @@ WRITING = [
 ]
 
 
-async def test_writing_when_only_looking_then_every_key_is_refused_with_its_reason_and_no_byte_changes(
+async def test_read_only_dashboard_refuses_every_writing_key_with_a_reason_and_changes_no_byte(
     comm_home: Path,
 ) -> None:
     put_entries(comm_home, asks=BLOCKED, gone=STALE, ready=DONE)
@@ -175,9 +175,7 @@ async def test_writing_when_only_looking_then_every_key_is_refused_with_its_reas
 
 
 @WAYS
-async def test_mail_when_only_looking_then_is_a_look_and_its_writing_keys_are_refused(
-    comm_home: Path, way: str
-) -> None:
+async def test_read_only_dashboard_shows_mail_and_refuses_its_writing_keys(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, asks=BLOCKED, ready=DONE)
     mail_to(home, "ready", "hello", sender="asks")
     async with looking(comm_home) as opened:
@@ -198,7 +196,7 @@ async def test_mail_when_only_looking_then_is_a_look_and_its_writing_keys_are_re
         assert entry(home, "ready")["done"] is True
 
 
-async def test_own_mail_when_the_person_has_no_handle_here_then_says_so(comm_home: Path) -> None:
+async def test_own_mail_view_says_that_the_user_has_no_address_here(comm_home: Path) -> None:
     put_entries(comm_home, operator_box={"workspace_id": "ws-1"})
     put_row(comm_home, "ws-1", "operator-box")
     async with dashboard(comm_home) as opened:

@@ -54,9 +54,7 @@ async def open_dialog(opened: OpenDashboard, way: str) -> LockRecoveryDialog:
 
 
 @pytest.mark.parametrize("way", ["the key twice", "the buttons by keys", "the mouse"])
-async def test_lock_of_a_dead_holder_when_recovered_then_is_gone_and_the_next_write_goes_through(
-    comm_home: Path, way: str
-) -> None:
+async def test_recovered_lock_of_a_dead_holder_is_gone_and_the_next_write_succeeds(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         pid = await die_with_the_lock(opened, home)
@@ -79,7 +77,7 @@ async def test_lock_of_a_dead_holder_when_recovered_then_is_gone_and_the_next_wr
         await opened.until(lambda: "cleared by you" in opened.widget_text("#lock-banner"))
 
 
-async def test_lock_of_a_dead_holder_when_a_write_of_ours_clears_it_then_the_events_say_which(comm_home: Path) -> None:
+async def test_events_say_which_of_our_writes_cleared_the_lock_of_a_dead_holder(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=DONE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         pid = await die_with_the_lock(opened, home)
@@ -94,7 +92,7 @@ async def test_lock_of_a_dead_holder_when_a_write_of_ours_clears_it_then_the_eve
 
 
 @pytest.mark.parametrize("how", ["escape", "enter", "a click"])
-async def test_dialog_when_cancelled_then_the_lock_is_as_it_was(comm_home: Path, how: str) -> None:
+async def test_cancelling_the_dialog_leaves_the_lock_unchanged(comm_home: Path, how: str) -> None:
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await die_with_the_lock(opened, home)
@@ -106,7 +104,7 @@ async def test_dialog_when_cancelled_then_the_lock_is_as_it_was(comm_home: Path,
         assert not list(comm_home.glob(".registry.lock.reclaim.*"))
 
 
-async def test_lock_of_a_live_holder_when_all_of_the_dialog_is_clicked_then_stays(comm_home: Path) -> None:
+async def test_lock_of_a_live_holder_survives_clicks_all_over_the_dialog(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         holder = await asyncio.to_thread(hold_lock, home)
@@ -131,7 +129,7 @@ async def test_lock_of_a_live_holder_when_all_of_the_dialog_is_clicked_then_stay
 
 
 @WAYS
-async def test_locks_when_the_dead_holders_is_chosen_then_recover_is_reached_and_its_end_is_seen(
+async def test_choosing_the_lock_of_a_dead_holder_leads_to_recovery_and_shows_the_result(
     comm_home: Path, way: str
 ) -> None:
     home = put_entries(comm_home, anna=IDLE)
@@ -156,7 +154,7 @@ async def test_locks_when_the_dead_holders_is_chosen_then_recover_is_reached_and
 
 
 @WAYS
-async def test_locks_when_looked_at_again_then_the_disk_is_asked(way: str) -> None:
+async def test_refresh_inspects_the_locks_on_disk_again(way: str) -> None:
     client = FakeClient(fleet())
     app = SotApp(client)
     async with app.run_test(size=ROOMY) as pilot:

@@ -9,7 +9,7 @@ from textual.drivers._writer_thread import MAX_QUEUED_WRITES, WriterThread
 from sot_tui.screens.internals.terminal_driver import TerminalDriver
 
 
-def test_write_when_nobody_takes_what_is_written_then_it_is_dropped_and_does_not_wait() -> None:
+def test_write_is_dropped_without_blocking_if_nobody_reads_it() -> None:
     """The queue of Textual's writer is short, and whoever fills it waits: the whole loop would stand still."""
     driver = TerminalDriver.__new__(TerminalDriver)
     out = io.StringIO()

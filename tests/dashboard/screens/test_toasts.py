@@ -7,8 +7,9 @@ from tests.support.screens.real_engine import OpenDashboard
 from tests.support.screens.scenes import Scene
 
 
-async def test_toast_when_it_expires_just_as_it_is_drawn_then_the_dashboard_goes_on(monkeypatch):
-    made, make = [], Toast.__init__
+async def test_dashboard_survives_a_toast_that_expires_as_it_is_drawn(monkeypatch):
+    made = []
+    make = Toast.__init__
 
     def late(toast, notification):
         notification.raised_at -= notification.time_left + 0.000_001
@@ -16,7 +17,8 @@ async def test_toast_when_it_expires_just_as_it_is_drawn_then_the_dashboard_goes
         made.append(toast)
 
     monkeypatch.setattr(Toast, "__init__", late)
-    app = SotApp(scene := Scene({"a": "o"}))
+    scene = Scene({"a": "o"})
+    app = SotApp(scene)
     async with app.run_test(notifications=True) as pilot:
         opened = OpenDashboard(None, scene, app, pilot)
         app.show_toast("pushed", good=True, secs=600)
@@ -25,7 +27,7 @@ async def test_toast_when_it_expires_just_as_it_is_drawn_then_the_dashboard_goes
         await opened.until(lambda: app.screen is not app.nav and not app._notifications)
 
 
-async def test_toasts_when_they_expire_before_their_timers_then_their_holders_do_not_pile_up():
+async def test_holders_do_not_pile_up_when_toasts_expire_before_their_timers():
     """After a day of pushes the list carried thousands of empty holders, and laid each out."""
     app = SotApp(Scene({"a": "o"}))
     async with app.run_test(size=(100, 30), notifications=True) as pilot:

@@ -3,6 +3,7 @@
 from types import SimpleNamespace
 
 import pytest
+from textual.geometry import Size
 
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.list import agent_list, answering, selection, terminal_focus
@@ -10,10 +11,11 @@ from sot_tui.screens.list.availability import ActionAvailability
 from sot_tui.screens.list.key_router import KeyRouter
 from sot_tui.screens.list.seen import SeenWorkTracker
 from sot_tui.screens.machines.status import OFFLINE, MachineOutage
-from sot_tui.screens.terminal.pane import ShownQuestionState
+from sot_tui.screens.terminal.question_placement import ShownQuestionState
 from sot_tui.screens.widgets import lines
 from sot_tui.screens.window_state import WindowState
 from tests.support.screens.fleets import NOW
+from tests.support.screens.night import Night
 from tests.support.screens.scenes import Scene
 
 OUTAGE = MachineOutage("atlas", OFFLINE, "no route", NOW - 240, NOW - 240)
@@ -51,13 +53,18 @@ class _View(SimpleNamespace):
 class Screen:
     """Answers each dialog with the next of `choices`, or cancels it. Workers run in `finish`."""
 
-    is_active, focused = True, None
+    is_active = True
+    focused = None
     refresh_on_clock_tick = refresh_from_agent_snapshot = update_key_hint_line = staticmethod(ignore)
     update_status_lines = set_focus = staticmethod(ignore)
 
     def __init__(self, window_state):
-        self.window_state, self.choices, self.dialogs, self.jobs = window_state, [], [], []
-        self.while_open, self.list_has_focus = ignore, lambda: True
+        self.window_state = window_state
+        self.choices = []
+        self.dialogs = []
+        self.jobs = []
+        self.while_open = ignore
+        self.list_has_focus = lambda: True
         self.app = SimpleNamespace(workers=[], screen_stack=[self], app_focus=True, is_web=False, push_screen=ignore)
 
     def run_worker(self, job, **_):
@@ -85,7 +92,10 @@ class Window:
         for name, client in machines.items():
             self.state.add_machine(name, client)
         self.screen = Screen(self.state)
-        self.typed, self.sizes, self.is_typing, self.in_use = [], [], False, None
+        self.typed = []
+        self.sizes = []
+        self.is_typing = False
+        self.in_use = None
         self.view = _View(id="view", is_typing=False, is_opening=False, is_sending_input=False, is_live=True)
         self.view.retry_connection = self.view.action_last = ignore
         self.view.send_input = self.typed.append
@@ -144,3 +154,30 @@ class Window:
     @property
     def message(self):
         return self.state.last_outcome.sentence if self.state.last_outcome else ""
+
+
+def tasks(*names):
+    return Night([(name, f"Fix the {name}", "+ Done.", "") for name in names])
+
+
+def sent(window, kind):
+    return window.scene.commands_of_type(kind)
+
+
+def draw(kind, *args):
+    """Return the text of a one-line widget, without a running app."""
+
+    class Unmounted(kind):
+        size = Size(200, 1)
+        drawn = ""
+        app = SimpleNamespace(size=size)
+
+        def set_content(self, content):
+            self.drawn = content.plain
+
+        def set_buttons(self, parts, **_):
+            self.drawn = "".join(content.plain for content, _ in parts)
+
+    widget = Unmounted(*args)
+    widget.update_text()
+    return widget.drawn if widget.display else ""

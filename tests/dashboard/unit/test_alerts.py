@@ -17,7 +17,9 @@ from sot_tui.fleet.turns import Turn, TurnTracker
 from sot_tui.fleet.values import Fleet, RegistryReadStatus
 from sot_tui.screens import alerts
 from sot_tui.screens.event_reader import EventLogReader
+from sot_tui.screens.window_state import WindowState
 from tests.support.screens.fleets import NOW, agents, entry, fleet, unread_summary
+from tests.support.screens.scenes import Scene
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import EngineClient, ReadEventLog
@@ -33,21 +35,21 @@ def names(found) -> list[str]:
     return [one.agent.address for one in found]
 
 
-def test_needs_when_they_stood_there_at_the_first_look_then_none_is_new() -> None:
+def test_needs_present_at_the_first_scan_are_not_new() -> None:
     needs = TurnTracker(Fleet(), NOW, (), {Turn.NEEDS})
     assert needs.update(of(a="blocked"), NOW) == []
     assert names(needs.update(of(a="blocked", b="blocked"), NOW)) == ["b"]
     assert needs.update(of(a="blocked", b="blocked"), NOW) == []
 
 
-def test_needs_when_one_goes_and_comes_again_then_it_is_new_again() -> None:
+def test_need_that_goes_and_comes_back_is_new_again() -> None:
     needs = TurnTracker(Fleet(), NOW, (), {Turn.NEEDS})
     needs.update(of(a="blocked"), NOW)
     assert needs.update(of(a="working"), NOW) == []
     assert names(needs.update(of(a="blocked"), NOW)) == ["a"]
 
 
-def test_needs_when_the_registry_cannot_be_read_meanwhile_then_what_stood_there_is_not_new() -> None:
+def test_existing_needs_are_not_new_after_the_registry_was_briefly_unreadable() -> None:
     needs = TurnTracker(Fleet(), NOW, (), {Turn.NEEDS})
     whole = of(a="blocked")
     needs.update(whole, NOW)
@@ -56,8 +58,9 @@ def test_needs_when_the_registry_cannot_be_read_meanwhile_then_what_stood_there_
     assert needs.update(whole, NOW) == []
 
 
-def test_needs_when_there_was_no_registry_at_first_then_the_first_one_is_new_and_told_once() -> None:
-    needs, there = TurnTracker(Fleet(), NOW, (), {Turn.NEEDS}), of(a="blocked")
+def test_first_need_is_new_and_reported_once_if_there_was_no_registry_at_first() -> None:
+    needs = TurnTracker(Fleet(), NOW, (), {Turn.NEEDS})
+    there = of(a="blocked")
     absent = there.registry._replace(reading=RegistryReadStatus.UNREADABLE, missing=True)
     none = there._replace(registry=absent, agents=MappingProxyType({}), mail=MappingProxyType({}))
     assert needs.update(none, NOW) == []
@@ -66,21 +69,21 @@ def test_needs_when_there_was_no_registry_at_first_then_the_first_one_is_new_and
     assert needs.update(there, NOW) == []  # it was away for a while, as while a mount is
 
 
-def test_needs_when_the_mail_is_not_counted_yet_then_no_look_counts() -> None:
+def test_scans_do_not_count_until_the_mail_has_been_counted() -> None:
     needs = TurnTracker(Fleet(), NOW, (), {Turn.NEEDS})
     whole = of(a="blocked")
     assert needs.update(whole._replace(mail=MappingProxyType({})), NOW) == []
     assert needs.update(whole, NOW) == []
 
 
-def test_needs_when_a_waiting_session_gains_an_address_then_it_is_not_new_again():
+def test_need_is_not_new_again_when_a_waiting_session_gains_an_address():
     session = Session("claude", "s", report=StatusReport("blocked", "Run it?", FILE, NOW), pid=7)
     needs = TurnTracker(of(), NOW, (), {Turn.NEEDS})
     assert names(needs.update(of()._replace(sessions={"session:claude:s": session}), NOW)) == [""]
     assert needs.update(of(a="blocked")._replace(sessions={"a": session}), NOW) == []
 
 
-def test_notice_when_words_are_hostile_or_long_then_are_inert_and_short() -> None:
+def test_hostile_or_long_notification_text_is_made_inert_and_short() -> None:
     there = agents({"a": entry(state="blocked", summary="\x1b]0;x\x07" + "y" * 5000)})
     shown = fleet(agents=there)
     words = alerts.format_notification(
@@ -103,7 +106,7 @@ def test_notice_when_words_are_hostile_or_long_then_are_inert_and_short() -> Non
         ("9", {"TMUX": "x"}, "\x1bPtmux;\x1b\x1b]9;w\x1b\x1b\\\x1b\\"),
     ],
 )
-def test_sequence_when_it_is_asked_for_then_these_bytes(osc: str, environ: dict[str, str], said: str) -> None:
+def test_requested_notification_sequence_has_the_expected_bytes(osc: str, environ: dict[str, str], said: str) -> None:
     assert alerts.build_notification_escape_sequence(osc, "w", environ) == said
 
 
@@ -113,24 +116,24 @@ def line(
     return EventLogEntry(number, at, what, text, good)
 
 
-def test_toasts_when_pushes_are_few_then_each_is_one() -> None:
+def test_few_pushes_get_one_toast_each() -> None:
     assert alerts.format_push_toasts([line("a"), line("c\x1b", good=False)]) == [("a", True), ("c␛", False)]
 
 
-def test_pushes_when_lines_are_none_or_were_decided_before_the_window_opened_then_are_not_shown() -> None:
+def test_lines_that_are_not_pushes_or_predate_the_window_are_not_shown() -> None:
     pushes = alerts.ShownPushTracker(10.0)
     others = [line("b", EventTopic.UNPUSHED, at=11), line("d", EventTopic.MAIL, at=11), line("of before", at=9.9)]
     assert pushes.take_new_pushes([line("a", at=10), *others]) == [line("a", at=10)]
 
 
-def test_pushes_when_they_come_again_then_are_shown_once_and_the_same_words_of_another_moment_are_news() -> None:
+def test_repeated_push_is_shown_once_but_the_same_text_at_another_time_is_new() -> None:
     pushes = alerts.ShownPushTracker(0.0)
     assert len(pushes.take_new_pushes([line("a", at=1), line("a", at=2), line("a", at=2, number=7)])) == 2
     assert pushes.take_new_pushes([line("a", at=1), line("a", at=2)]) == []
     assert len(pushes.take_new_pushes([line("a", at=3)])) == 1
 
 
-def test_pushes_when_there_were_very_many_then_the_newest_are_remembered() -> None:
+def test_newest_of_very_many_pushes_are_remembered() -> None:
     pushes = alerts.ShownPushTracker(0.0)
     pushes.take_new_pushes(line("a", at=at) for at in range(3 * alerts.SHOWN_LIMIT))
     assert len(pushes._shown) == alerts.SHOWN_LIMIT
@@ -147,7 +150,7 @@ class Logs:
         return EventLogPage(tuple(one for one in self.lines if one.number > command.after), "f")
 
 
-async def test_log_when_it_grows_then_each_line_once() -> None:
+async def test_each_line_of_a_growing_log_is_read_once() -> None:
     logs = Logs()
     log = EventLogReader(cast("EngineClient", logs))
     first, second, third = (line(str(number), number=number) for number in (1, 2, 3))
@@ -162,8 +165,9 @@ async def test_log_when_it_grows_then_each_line_once() -> None:
 
 
 @pytest.mark.parametrize("count", [0, 1, 3, 9])
-async def test_log_when_it_is_another_engines_then_all_of_it_and_no_push_is_shown_again(count: int) -> None:
-    logs, pushes = Logs(), alerts.ShownPushTracker(0.0)
+async def test_log_of_another_engine_is_read_in_full_and_no_push_is_shown_again(count: int) -> None:
+    logs = Logs()
+    pushes = alerts.ShownPushTracker(0.0)
     log = EventLogReader(cast("EngineClient", logs))
     logs.lines = tuple(line(f"a{number}", at=float(number), number=number) for number in (1, 2, 3))
     assert len(pushes.take_new_pushes((await log.read_new_events()).lines)) == 3
@@ -176,6 +180,17 @@ async def test_log_when_it_is_another_engines_then_all_of_it_and_no_push_is_show
     assert (await log.read_new_events()).lines == ()
 
 
-def test_toasts_when_pushes_are_many_then_they_are_one() -> None:
+def test_many_pushes_are_combined_into_one_toast() -> None:
     lines = [*(line(str(number)) for number in range(5)), line("x", good=False)]
     assert alerts.format_push_toasts(lines) == [("6 notifications, 1 of them failed; e shows them", False)]
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize(("only_machine", "count"), [("", 1), ("atlas", 0)])
+async def test_window_that_shows_only_another_machine_raises_no_alert(only_machine, count):
+    state = WindowState(Scene({"api": "o"}), only_machine=only_machine)
+    state.add_machine("atlas", Scene({}))
+    collector = alerts.NewNotificationCollector(state)
+    collector.take_waiting_agent_notifications()
+    state.client.put("api", "? make")
+    assert len(collector.take_waiting_agent_notifications()) == count

@@ -13,9 +13,11 @@ from rich.console import Console
 from rich.style import Style
 from textual.color import Color
 
+from sot_tui.screens.terminal import cells
 from sot_tui.screens.terminal.cells import StyledColumnRange, UnderlineStyleFilter, render_row, sanitize_cell
 from sot_tui.wake.cells import BLANK, Cell
 from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
+from tests.support.screens.fake_viewer import FakeViewer
 from tests.terminals.unit.wake.test_terminal_recordings import FOLDER, INDEX
 
 if TYPE_CHECKING:
@@ -71,7 +73,7 @@ def end_of(entry: dict[str, Any]) -> list[ScreenSnapshot]:
 
 @pytest.mark.parametrize("entry", INDEX, ids=lambda entry: str(entry["file"]).removesuffix(".cast"))
 @pytest.mark.slow
-def test_recording_when_painted_then_text_and_attributes_are_those_of_the_model(entry: dict[str, Any]) -> None:
+def test_painted_recording_has_the_text_and_attributes_of_the_model(entry: dict[str, Any]) -> None:
     """What is painted is sent to a terminal once more, and is there what it was; tests elsewhere hold that to tmux."""
     known = set()
     for screen in end_of(entry):
@@ -87,7 +89,7 @@ def test_recording_when_painted_then_text_and_attributes_are_those_of_the_model(
 
 
 @pytest.mark.parametrize("entry", INDEX[:12], ids=lambda entry: str(entry["file"]).removesuffix(".cast"))
-def test_recording_when_cut_anywhere_then_each_cell_stays_in_its_column(entry: dict[str, Any]) -> None:
+def test_each_cell_stays_in_its_column_wherever_a_recording_is_cut(entry: dict[str, Any]) -> None:
     screen = end_of(entry)[-1]
     for start in (0, 1, 7, 33):
         for columns in (1, 20, 120):
@@ -111,7 +113,7 @@ TEXTS = st.lists(st.sampled_from([*"ab 漢字❯─│█é한", "e\u0301"]), mi
 
 
 @given(st.lists(st.tuples(LOOKS, TEXTS), max_size=8))
-def test_cells_when_they_look_in_any_way_then_they_are_drawn_so(parts: list[tuple[str, str]]) -> None:
+def test_cells_are_drawn_with_any_style_that_they_have(parts: list[tuple[str, str]]) -> None:
     terminal = TerminalEmulator(30, 4)
     terminal.feed("".join(look + text for look, text in parts).encode(), 0.0)
     rows = [
@@ -122,12 +124,31 @@ def test_cells_when_they_look_in_any_way_then_they_are_drawn_so(parts: list[tupl
 
 
 @given(st.lists(st.characters(), min_size=1, max_size=4).map("".join), st.sampled_from([1, 2]))
-def test_cell_when_its_text_is_any_then_it_takes_its_columns_and_acts_on_nothing(data: str, columns: int) -> None:
+def test_cell_with_any_text_fills_its_columns_and_has_no_side_effect(data: str, columns: int) -> None:
     text = sanitize_cell(data, columns)
     assert cell_len(text) == columns
     for char in text:
         assert unicodedata.category(char) not in {"Cc", "Cf", "Cs", "Zl", "Zp"}
     assert sum(unicodedata.combining(char) > 0 for char in text) <= 2
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize(
+    ("data", "drawn"),
+    [
+        ("\x1b", "\ufffd"),
+        ("\u202e", "\ufffd"),
+        ("\u0301", "\ufffd"),
+        ("\u1161", "\ufffd"),
+        ("\u3164", " "),
+        ("\U0001f1e9", "D"),
+        ("a\x1b", "a"),
+        ("漢", "\ufffd"),
+    ],
+    ids=ascii,
+)
+def test_cell_that_could_affect_the_terminal_or_its_neighbour_is_replaced(data, drawn):
+    assert sanitize_cell.__wrapped__(data, 1) == drawn
 
 
 @given(
@@ -136,15 +157,23 @@ def test_cell_when_its_text_is_any_then_it_takes_its_columns_and_acts_on_nothing
     st.integers(1, 15),
 )
 @pytest.mark.slow
-def test_row_when_its_cells_are_hostile_then_the_line_is_as_wide_as_it_was_said(
-    row: list[Cell], start: int, columns: int
-) -> None:
+def test_row_of_hostile_cells_keeps_its_stated_width(row: list[Cell], start: int, columns: int) -> None:
     strip = render_row(row[start:], columns, None, [StyledColumnRange(2, 4, Style(reverse=True))])
     assert sum(cell_len(segment.text) for segment in strip) == columns
     assert not set(bytes_of(strip).replace("\x1b[", "")) & {chr(code) for code in (*range(0x20), *range(0x7F, 0xA0))}
 
 
-def test_wide_sign_when_the_edge_cuts_it_then_no_half_of_it_is_drawn() -> None:
+@pytest.mark.guard
+def test_escape_in_a_cell_or_link_is_not_drawn():
+    cell = FakeViewer(b"a").terminal.snapshot(0.0).rows[0][0]
+    cells._cell_style.cache_clear()
+    (segment,) = cells.render_row([cell._replace(data="\x1b", link="https://a/\x1b\\")], 1, None)
+    assert segment.text == "\ufffd"
+    assert "\x1b" not in (segment.style.link or "")
+    assert cells._underline_colour_code("default") == ""
+
+
+def test_wide_character_cut_by_the_edge_is_not_half_drawn() -> None:
     row = (Cell("a"), Cell("漢"), Cell(""), Cell("b"))
     assert render_row(row, 2, None).text == "a "
     assert render_row(row[2:], 2, None).text == " b"
@@ -153,7 +182,7 @@ def test_wide_sign_when_the_edge_cuts_it_then_no_half_of_it_is_drawn() -> None:
     assert render_row((BLANK,), 3, None).text == "   "
 
 
-def test_span_when_it_begins_in_a_wide_sign_then_the_whole_sign_is_marked() -> None:
+def test_span_that_begins_inside_a_wide_character_marks_all_of_it() -> None:
     row = (Cell("漢"), Cell(""), Cell("b"))
     strip = render_row(row, 3, None, [StyledColumnRange(1, 2, Style(reverse=True))])
     assert [(segment.text, bool(segment.style and segment.style.reverse)) for segment in strip] == [
@@ -161,6 +190,6 @@ def test_span_when_it_begins_in_a_wide_sign_then_the_whole_sign_is_marked() -> N
     ]  # fmt: skip
 
 
-def test_underline_when_its_kind_is_not_known_to_the_terminal_then_a_plain_one_was_asked_for_before() -> None:
+def test_plain_underline_is_sent_first_for_terminals_that_lack_the_styled_one() -> None:
     strip = render_row((Cell("x", fg="red", underline=3, underline_color="0000ff"),), 1, None)
     assert bytes_of(strip) == "\x1b[4;31m\x1b[4:3m\x1b[58:2::0:0:255mx\x1b[0m"

@@ -18,24 +18,24 @@ SHOWN = "▌ ◆ ✓ ● ◌ ○ ? ◇ ╌ ◐ └ · … – — ≥ → ↑ �
 
 
 @pytest.mark.parametrize("every_sign", [True, False])
-def test_signs_when_drawn_in_ascii_then_each_keeps_its_width(every_sign: bool) -> None:
+def test_ascii_symbols_keep_their_width(every_sign: bool) -> None:
     told = to_ascii(SHOWN, every_sign)
     assert told.isascii()
     assert cell_len(told) == cell_len(SHOWN)
 
 
-def test_shapes_when_drawn_in_ascii_then_every_state_can_still_be_told_from_every_other() -> None:
+def test_every_state_has_a_distinct_ascii_shape() -> None:
     shapes = [to_ascii(shape, all_characters=False) for shape in show.STATE_SYMBOLS.values()]
     assert len(set(shapes)) == len(shapes)
 
 
 @pytest.mark.parametrize(("every_sign", "said"), [(True, "?? caf? > ??"), (False, "漢 café > 👍")])
-def test_foreign_text_when_the_terminal_speaks_utf8_then_stays_as_it_is(every_sign: bool, said: str) -> None:
+def test_outside_text_is_unchanged_on_a_utf8_terminal(every_sign: bool, said: str) -> None:
     assert to_ascii("漢 café → 👍", every_sign) == said
     assert cell_len(said) == cell_len("漢 café → 👍")
 
 
-def test_line_when_filtered_then_keeps_its_styles_and_leaves_ascii_alone() -> None:
+def test_filtered_line_keeps_its_styles_and_its_ascii_text() -> None:
     bold = Style(bold=True)
     line = [Segment("abc", bold), Segment("● x", bold)]
     drawn = AsciiFilter(all_characters=False).apply(line, Color(0, 0, 0))
@@ -65,9 +65,7 @@ _ASK = "import os; from sot_tui.base.text import is_utf8_locale; print(is_utf8_l
     ids=str,
 )
 @pytest.mark.slow
-def test_locale_when_asked_in_a_fresh_interpreter_then_is_what_the_terminal_was_told(
-    said: dict[str, str], utf8: bool
-) -> None:
+def test_locale_in_a_fresh_interpreter_is_the_one_that_the_terminal_was_given(said: dict[str, str], utf8: bool) -> None:
     """Python reads UTF-8 under the C locale, and says so in LC_CTYPE; the terminal knows nothing of that."""
     ran = subprocess.run([sys.executable, "-c", _ASK], env=said, capture_output=True, text=True, check=True)
     assert ran.stdout.strip() == str(utf8)

@@ -11,7 +11,7 @@ from textual import events
 from sot_tui.engine.client import KeyPress
 from sot_tui.engine.rows import keys
 from sot_tui.engine.rows.terminal_values import TerminalInputModes
-from sot_tui.screens.internals.terminal_driver import KeyParser, _reinterpret_cursor_report_as_f3_key
+from sot_tui.screens.internals.key_parser import KeyParser, reinterpret_cursor_report_as_f3_key
 from sot_tui.screens.terminal import key_values
 
 if TYPE_CHECKING:
@@ -34,7 +34,7 @@ def parsed(data: str) -> list[Message]:
     found = [*parser.feed(data)]
     if parser._timeout_time is not None:
         parser._timeout_time = 0.0
-    return [_reinterpret_cursor_report_as_f3_key(message) for message in (*found, *parser.tick())]
+    return [reinterpret_cursor_report_as_f3_key(message) for message in (*found, *parser.tick())]
 
 
 def got(data: str) -> list[KeyPress | None]:
@@ -45,7 +45,7 @@ def got(data: str) -> list[KeyPress | None]:
 @pytest.mark.parametrize("cursor", [False, True])
 @given(key=KEYS)
 @pytest.mark.slow
-def test_key_when_a_terminal_sends_it_then_the_agent_gets_the_same_bytes(cursor: bool, key: KeyPress) -> None:
+def test_agent_gets_the_same_bytes_that_the_terminal_sent_for_a_key(cursor: bool, key: KeyPress) -> None:
     modes = TerminalInputModes(application_cursor=cursor)
     data = keys.encode_key(key, modes)
     assert data is not None
@@ -89,22 +89,33 @@ def test_key_when_a_terminal_sends_it_then_the_agent_gets_the_same_bytes(cursor:
         ("\x1bOp", KeyPress("0")),
     ],
 )
-def test_key_when_it_is_one_that_others_lose_then_it_is_told(data: str, key: KeyPress) -> None:
+def test_keys_that_other_programs_lose_are_recognized(data: str, key: KeyPress) -> None:
     assert got(data) == [key]
 
 
 @pytest.mark.parametrize("data", ["\x1b[97;9u", "\x1b[1;9A", "\x1b[57358u"])
-def test_key_when_no_agent_can_be_told_of_it_then_it_is_none(data: str) -> None:
+def test_key_that_cannot_be_passed_to_any_agent_gives_no_value(data: str) -> None:
     assert got(data) == [None]
 
 
-def test_cursor_position_when_it_is_no_key_then_it_stays_what_it_is() -> None:
+@pytest.mark.guard
+def test_unprintable_key_is_not_sent_to_an_agent():
+    key_values.parse_key_name.cache_clear()
+    assert (key_values.parse_key_sequence("\x9b"), key_values.parse_key_name("alt+\x9b", None)) == (None, None)
+
+
+@pytest.mark.guard
+def test_bare_key_is_not_sent_if_its_modifier_cannot_be():
+    assert key_values.parse_key_name.__wrapped__("super+enter", None) is None
+
+
+def test_cursor_position_report_is_not_mistaken_for_a_key() -> None:
     assert isinstance(parsed("\x1b[5;7R")[0], events.CursorPosition)
     assert isinstance(parsed("\x1b[1;40R")[0], events.CursorPosition)
 
 
 @given(st.text(alphabet=st.sampled_from("\x1b[O0;1~uARZé+a \x01\x7f")))
-def test_bytes_when_they_are_any_then_nothing_is_raised(data: str) -> None:
+def test_arbitrary_bytes_raise_no_exception(data: str) -> None:
     for key in got(data):
         if key is not None:
             assert keys.encode_key(key, TerminalInputModes()) is not None

@@ -12,7 +12,7 @@ MOST = 4096
 """How many cells a palette makes before it forgets."""
 
 
-def test_palette_when_more_is_made_than_is_kept_then_all_that_was_made_before_is_forgotten() -> None:
+def test_palette_forgets_all_earlier_cells_when_its_cache_overflows() -> None:
     """A program that prints every sign in every colour must not fill the memory of who watches it."""
     palette = CellPalette()
     red = apply_sgr(PLAIN, "31;44")
@@ -33,7 +33,7 @@ def test_palette_when_more_is_made_than_is_kept_then_all_that_was_made_before_is
     assert palette.cache_sgr_style_transition(palette.plain, "31;44", red)["b"] == colored["b"]
 
 
-def test_palette_when_few_are_made_then_each_is_made_once() -> None:
+def test_palette_creates_each_cell_once_while_there_are_few() -> None:
     palette = CellPalette()
     first = palette.plain["a"]
     assert [palette.plain[sign].data for sign in "bcd"] == ["b", "c", "d"]
@@ -45,7 +45,7 @@ def test_palette_when_few_are_made_then_each_is_made_once() -> None:
     assert palette.cells_created == 6
 
 
-def test_widths_when_too_many_are_remembered_then_they_are_forgotten_and_found_again() -> None:
+def test_width_cache_is_cleared_when_full_and_widths_are_computed_again() -> None:
     widths = cells._CharWidthCache()
     kept = []
     for number in range(3 * cells._MAX_CACHED_WIDTHS):
@@ -55,7 +55,7 @@ def test_widths_when_too_many_are_remembered_then_they_are_forgotten_and_found_a
 
 
 @pytest.mark.parametrize(("sign", "width"), [("\U0001f1e6", 1), ("\U0001f1ff", 1), ("項", 2), ("a", 1), ("\u0301", 0)])
-def test_width_when_of_each_kind_then_as_agents_count_it_and_half_a_flag_is_one(sign: str, width: int) -> None:
+def test_character_widths_match_those_of_agents_and_half_a_flag_is_one_column(sign: str, width: int) -> None:
     assert cells._CharWidthCache()[sign] == width
 
 
@@ -81,7 +81,7 @@ def test_width_when_of_each_kind_then_as_agents_count_it_and_half_a_flag_is_one(
         (":7:1", None),
     ],
 )
-def test_color_when_its_numbers_are_given_then_it_is_that_and_out_of_range_none(
+def test_color_is_built_from_its_numbers_and_is_none_if_they_are_out_of_range(
     place: int, params: str, color: str | None
 ) -> None:
     said = f"{place}{params}" if params.startswith(":") else f"{place};{params}"
@@ -94,5 +94,5 @@ def test_color_when_its_numbers_are_given_then_it_is_that_and_out_of_range_none(
 
 
 @pytest.mark.parametrize(("params", "kind"), [("4:0", 0), ("4:3", 3), ("4:5", 5), ("4:6", 0), ("4:", 0), ("4:1:2", 0)])
-def test_underline_when_its_kind_is_given_then_it_is_that_and_out_of_range_none(params: str, kind: int) -> None:
+def test_underline_is_built_from_its_kind_and_is_none_if_that_is_out_of_range(params: str, kind: int) -> None:
     assert apply_sgr(PLAIN, params)[UNDERLINE] == kind

@@ -44,13 +44,13 @@ def assert_inert(text: str) -> None:
 
 
 @pytest.mark.parametrize("text", HOSTILE)
-def test_text_when_plain_then_is_one_inert_line_of_one_width(text: str) -> None:
+def test_plain_text_is_one_inert_line_with_an_unambiguous_width(text: str) -> None:
     shown = show.sanitize(text)
     assert_inert(shown)
     assert cell_len(shown) == per_sign(shown) == max(0, wcswidth(shown))
 
 
-def test_marks_when_they_have_no_letter_or_are_many_then_are_left_out() -> None:
+def test_combining_marks_are_dropped_if_they_have_no_base_letter_or_are_too_many() -> None:
     """A mark at the start of a column would join the column before it."""
     assert show.sanitize("\u0301x") == "x"
     assert show.sanitize("q" + "\u0323" * 9) == "q\u0323\u0323"
@@ -58,32 +58,32 @@ def test_marks_when_they_have_no_letter_or_are_many_then_are_left_out() -> None:
 
 @given(st.text(max_size=60), st.integers(0, 50))
 @pytest.mark.slow
-def test_text_when_fitted_then_has_exactly_its_cells_for_everybody_who_counts(text: str, cells: int) -> None:
+def test_fitted_text_has_exactly_its_width_by_every_way_of_counting(text: str, cells: int) -> None:
     for fitted in (show.fit_to_width(show.sanitize(text), cells), show.align_right(show.sanitize(text), cells)):
         assert_inert(fitted)
         assert cell_len(fitted) == per_sign(fitted) == cells
 
 
 @given(st.lists(st.sampled_from(HOSTILE), max_size=4).map("".join), st.integers(0, 40))
-def test_hostile_text_when_fitted_then_has_exactly_its_cells(text: str, cells: int) -> None:
+def test_fitted_hostile_text_has_exactly_its_width(text: str, cells: int) -> None:
     assert cell_len(show.fit_to_width(show.sanitize(text), cells)) == cells
 
 
 @given(st.text(max_size=200), st.integers(14, 60), st.integers(1, 4))
 @pytest.mark.slow
-def test_text_when_hung_beside_its_label_then_stays_within_its_cells(text: str, cells: int, lines: int) -> None:
+def test_text_with_a_hanging_label_stays_within_its_width(text: str, cells: int, lines: int) -> None:
     told = str(show.format_with_hanging_indent("why", text, cells, 12, lines)).split("\n")
     assert len(told) <= lines
     assert all(cell_len(line) <= cells for line in told)
 
 
-def test_long_text_when_hung_then_is_broken_at_blanks_and_cut_with_an_ellipsis() -> None:
+def test_long_hanging_text_breaks_at_spaces_and_is_cut_with_an_ellipsis() -> None:
     told = str(show.format_with_hanging_indent("why", "one two three four five six", 12, 4, 2)).split("\n")
     assert told == ["why one two", "    three f…"]
 
 
 @pytest.mark.parametrize("text", HOSTILE)
-def test_text_when_made_content_then_no_markup_is_read(text: str) -> None:
+def test_text_converted_to_content_is_not_parsed_as_markup(text: str) -> None:
     for content in (
         show.make_sanitized_content(text),
         show.make_sanitized_content(text, "b $error"),
@@ -93,13 +93,13 @@ def test_text_when_made_content_then_no_markup_is_read(text: str) -> None:
     assert str(show.make_sanitized_content(text)) == show.sanitize(text)
 
 
-def test_paragraph_when_it_is_long_then_is_not_cut_and_nothing_in_it_acts() -> None:
+def test_long_paragraph_is_inert_and_not_cut() -> None:
     assert show.sanitize_long_line("a\tb\x1b[2J\r") == "a    b␛[2J␍"
     assert len(show.sanitize_long_line("x" * 50_000)) == 50_000
 
 
 @given(st.text("ab é漢\u0301", max_size=200), st.integers(1, 30))
-def test_text_when_folded_then_each_line_fits_and_nothing_but_blanks_is_lost(text: str, room: int) -> None:
+def test_wrapped_text_fits_each_line_and_loses_only_spaces(text: str, room: int) -> None:
     shown = show.sanitize(text)
     lines = list(show.wrap_text(shown, room))
     assert all(cell_len(line) <= max(2, room) for line in lines)
@@ -121,15 +121,15 @@ def test_text_when_folded_then_each_line_fits_and_nothing_but_blanks_is_lost(tex
         ("eight888 x é", ["eight888", "x é"]),
     ],
 )
-def test_text_when_folded_then_breaks_at_blanks_where_there_are_some(text: str, lines: list[str]) -> None:
+def test_wrapped_text_breaks_at_spaces_where_there_are_some(text: str, lines: list[str]) -> None:
     assert list(show.wrap_text(text, 8)) == lines
 
 
-def test_words_when_given_a_string_then_refuse_it() -> None:
+def test_sanitized_text_widget_refuses_a_plain_string() -> None:
     with pytest.raises(TypeError):
         show.SanitizedTextWidget().update("[/]")
 
 
 @pytest.mark.parametrize(("since", "text"), [(None, "–"), (100.0, "0s"), (88.0, "12s"), (-7100.0, "2h"), (200.0, "0s")])
-def test_age_when_shown_then_is_one_unit(since: float | None, text: str) -> None:
+def test_age_is_shown_in_one_unit(since: float | None, text: str) -> None:
     assert show.format_age(since, 100.0) == text

@@ -56,7 +56,7 @@ def scribble(terminal):
     terminal.wait_for_text("scribble")
 
 
-def test_log_when_the_terminal_is_resized_stalled_or_drawn_on_then_tmux_shows_it_exactly(comm_home, with_row):
+def test_tmux_shows_the_log_exactly_after_the_terminal_is_resized_stalled_or_drawn_on(comm_home, with_row):
     with_row(sys.executable, "-I", "-c", LOGS)
     terminal = Terminal(comm_home.parent, 140, 30, fork=True)
     try:

@@ -10,10 +10,11 @@ import termios
 import pytest
 
 from sot_tui.base import crash_log, processes
-from tests.dashboard.e2e.test_many_windows import DONE, Session, holder, until
+from tests.dashboard.e2e.test_many_windows import DONE, Session, holder
 from tests.dashboard.windows.conftest import assert_mail_wakes_agent, blocked, keep_drawing
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.e2e.terminal import Terminal
+from tests.support.polling import until
 from tests.support.screens.real_engine import put_entries
 
 pytestmark = [pytest.mark.daemon, pytest.mark.e2e]
@@ -28,7 +29,7 @@ def open_with(windows, plant, *, fork=True):
     return terminal
 
 
-def test_host_when_its_terminal_is_blocked_then_agents_are_woken_and_it_catches_up(windows):
+def test_host_with_a_blocked_terminal_wakes_agents_and_catches_up(windows):
     host = windows.open()
     windows.served_by(0)
     session = Session(windows)
@@ -45,7 +46,7 @@ def test_host_when_its_terminal_is_blocked_then_agents_are_woken_and_it_catches_
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
 @pytest.mark.parametrize("reason", ["agent", "away"])
-def test_host_when_told_to_end_while_blocked_then_it_ends_and_leaves_a_daemon(windows, number, reason):
+def test_blocked_host_exits_on_request_and_leaves_a_daemon(windows, number, reason):
     host = windows.open()
     pid = windows.served_by(0)
     if reason == "agent":
@@ -61,7 +62,7 @@ def test_host_when_told_to_end_while_blocked_then_it_ends_and_leaves_a_daemon(wi
         host.wait_for_process_exit(pid)
 
 
-def test_host_when_away_and_its_terminal_hangs_up_then_it_leaves_a_daemon(windows):
+def test_host_leaves_a_daemon_if_its_terminal_hangs_up_in_away_mode(windows):
     host = windows.open()
     pid = windows.served_by(0)
     host.press("A")
@@ -71,10 +72,11 @@ def test_host_when_away_and_its_terminal_hangs_up_then_it_leaves_a_daemon(window
     assert holder().process_kind == "daemon"
 
 
-def test_client_when_its_terminal_is_blocked_then_it_still_takes_over(windows):
+def test_client_with_a_blocked_terminal_still_takes_over(windows):
     host = windows.open()
     pid = windows.served_by(0)
-    session, client = Session(windows), windows.open()
+    session = Session(windows)
+    client = windows.open()
     with blocked(client):
         keep_drawing(client)
         host.press("q")
@@ -82,10 +84,11 @@ def test_client_when_its_terminal_is_blocked_then_it_still_takes_over(windows):
         assert_mail_wakes_agent(session)
 
 
-def test_client_when_stopped_then_a_daemon_takes_over_and_the_client_rejoins(windows):
+def test_daemon_takes_over_while_a_client_is_stopped_and_the_client_rejoins(windows):
     host = windows.open()
     pid = windows.served_by(0)
-    session, client = Session(windows), windows.open()
+    session = Session(windows)
+    client = windows.open()
     os.kill(client.dashboard_pid(), signal.SIGSTOP)
     try:
         assert_mail_wakes_agent(session)
@@ -99,7 +102,7 @@ def test_client_when_stopped_then_a_daemon_takes_over_and_the_client_rejoins(win
 
 
 @pytest.mark.parametrize("handler", ["time.sleep(0.05)", "pass"], ids=["sleeping", "spinning"])
-def test_host_when_a_handler_blocks_the_ui_loop_then_agents_are_woken(windows, handler):
+def test_agents_are_woken_while_a_handler_blocks_the_ui_loop_of_the_host(windows, handler):
     stuck = windows.comm.parent / "stuck"
     plant = f"""
 import os, time
@@ -131,7 +134,7 @@ def open_shell(windows):
     return shell
 
 
-def test_host_when_sent_job_control_signals_then_it_keeps_running(windows):
+def test_host_keeps_running_after_job_control_signals(windows):
     shell = open_shell(windows)
     shell.press(f"{sys.executable} -m sot_tui", "Enter")
     pid = windows.served_by(0)
@@ -146,7 +149,7 @@ def test_host_when_sent_job_control_signals_then_it_keeps_running(windows):
 
 
 @pytest.mark.parametrize("way", ["started with &", "stopped, then bg"])
-def test_host_when_in_the_background_then_it_works_leaves_the_shell_alone_and_returns_at_fg(windows, way):
+def test_background_host_keeps_working_leaves_the_shell_alone_and_returns_at_fg(windows, way):
     shell = open_shell(windows)
     shell.press(f"stty tostop; {sys.executable} -m sot_tui {'&' if '&' in way else ''}", "Enter")
     pid = windows.served_by(0)
@@ -168,10 +171,11 @@ def test_host_when_in_the_background_then_it_works_leaves_the_shell_alone_and_re
         os.kill(pid, signal.SIGKILL)
 
 
-def test_host_when_stopped_by_sigstop_then_windows_and_commands_name_it(windows):
+def test_windows_and_commands_name_a_host_stopped_by_sigstop(windows):
     windows.open()
     pid = windows.served_by(0)
-    client, advice = windows.open(), f"kill -CONT {pid}"
+    client = windows.open()
+    advice = f"kill -CONT {pid}"
     os.kill(pid, signal.SIGSTOP)
     try:
         done = subprocess.run([COMMAND, "needs"], capture_output=True, text=True, check=False)
@@ -187,7 +191,7 @@ def test_host_when_stopped_by_sigstop_then_windows_and_commands_name_it(windows)
     assert holder().pid == str(pid)
 
 
-def test_engine_when_python_warns_and_logs_then_nothing_reaches_the_terminal(windows):
+def test_python_warnings_and_logs_of_the_engine_do_not_reach_the_terminal(windows):
     plant = """
 import asyncio, logging, threading, warnings
 from sot_tui.engine.service import Engine
@@ -222,7 +226,7 @@ CRASHES = {
 
 
 @pytest.mark.parametrize("where", CRASHES)
-def test_dashboard_when_it_crashes_then_the_terminal_is_restored_and_names_a_log_without_secrets(windows, where):
+def test_crashed_dashboard_restores_the_terminal_and_names_a_log_without_secrets(windows, where):
     plant = f"""
 from sot_tui.screens.app import SotApp
 def fail(*_, **__):

@@ -14,7 +14,7 @@ import pytest
 from sot_tui.agents import report
 from sot_tui.screens.terminal_tab import NO_STATUS, TabStatusReport, TabTitleAndStatus, TerminalTabUpdater
 from tests.support.e2e.terminal import Terminal
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.support.screens.real_engine import put_entries
 
 pytestmark = pytest.mark.e2e
@@ -65,7 +65,7 @@ def write_settings(text):
     path.with_suffix(".new").replace(path)
 
 
-def test_tab_when_agents_change_then_each_state_is_sent_once_and_withdrawn_for_an_editor_and_at_exit(comm_home, outer):
+def test_tab_gets_each_state_once_and_is_cleared_for_an_editor_and_at_exit(comm_home, outer):
     write_settings("""editor = "sh -c 'echo EDITING; read line' sh"\n""")
     put_entries(comm_home, anna=WORKS)
     terminal = outer(sys.executable, "-m", "sot_tui")
@@ -102,7 +102,7 @@ def test_tab_when_agents_change_then_each_state_is_sent_once_and_withdrawn_for_a
     assert all(map(str.__ne__, titles, titles[1:]))
 
 
-def test_tab_when_the_dashboard_is_in_tmux_then_the_status_reaches_the_outer_terminal(comm_home, outer):
+def test_tab_status_reaches_the_outer_terminal_through_tmux(comm_home, outer):
     put_entries(comm_home, anna=WORKS)
     pane = Terminal(comm_home.parent, fork=True)
     try:
@@ -121,7 +121,7 @@ def test_tab_when_the_dashboard_is_in_tmux_then_the_status_reaches_the_outer_ter
 
 
 @pytest.mark.parametrize(("environ", "count"), [({"TMUX": "/tmp/tmux,1,0"}, 2), ({}, 1)])
-def test_status_when_the_pane_is_shown_again_then_it_is_repeated_only_in_tmux(environ, count):
+def test_status_is_repeated_only_in_tmux_when_the_pane_is_shown_again(environ, count):
     written = []
     tab = TerminalTabUpdater(written.append, environ)
     tab.take_over_title_and_status()
@@ -132,7 +132,7 @@ def test_status_when_the_pane_is_shown_again_then_it_is_repeated_only_in_tmux(en
     assert re.findall(r"7501;state=(\w+)", "".join(written)) == ["blocked"] * count
 
 
-def test_dashboard_when_it_runs_in_a_listed_terminal_then_its_report_is_no_need():
+def test_report_of_a_dashboard_in_a_listed_terminal_does_not_need_the_user():
     written = []
     tab = TerminalTabUpdater(written.append, {})
     tab.take_over_title_and_status()

@@ -9,17 +9,15 @@ from tests.answers.conftest import claude, machine
 from tests.answers.scripted_claude import answer_socket_path
 from tests.dashboard.windows.conftest import blocked, keep_drawing
 from tests.support.e2e.fixtures import open_dashboard
-from tests.support.machine import until
+from tests.support.polling import until, until_listening
 
 __all__ = ["claude", "machine", "open_dashboard"]
 pytestmark = pytest.mark.e2e
 
 
-def test_number_when_the_question_came_while_the_terminal_was_blocked_then_it_is_refused(
-    machine, claude, open_dashboard
-):
+def test_number_is_refused_for_a_question_that_came_while_the_terminal_was_blocked(machine, claude, open_dashboard):
     terminal = open_dashboard(120, 40)
-    until(answer_socket_path(machine).exists)
+    until_listening(answer_socket_path(machine))
     with blocked(terminal):
         keep_drawing(terminal)
         hook = claude.ask()

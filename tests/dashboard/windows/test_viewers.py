@@ -8,7 +8,7 @@ import pytest
 
 from tests.dashboard.windows.conftest import blocked
 from tests.support.e2e.fixtures import machine, open_dashboard
-from tests.support.machine import until
+from tests.support.polling import until
 
 __all__ = ["machine", "open_dashboard"]
 pytestmark = pytest.mark.e2e
@@ -26,10 +26,11 @@ def stopped(terminal):
 
 
 @pytest.mark.parametrize("stall", [blocked, stopped])
-def test_viewer_when_it_stalls_then_the_row_and_another_viewer_go_on(machine, open_dashboard, stall):
+def test_stalled_viewer_delays_neither_the_terminal_nor_another_viewer(machine, open_dashboard, stall):
     row = machine.start_row("none", "sh", "-c", FLOOD)
     until(lambda: "waiting" in row.text())
-    stalled, other = open_dashboard(), open_dashboard()
+    stalled = open_dashboard()
+    other = open_dashboard()
     for terminal in (stalled, other):
         terminal.press("g")
         terminal.wait_for_text("waiting")

@@ -45,7 +45,7 @@ def starts(machine):
     return lambda: log.read_text().splitlines()
 
 
-async def test_conversation_when_taken_up_forked_and_replaced_then_each_start_has_its_id(machine, comm_home, starts):
+async def test_resuming_forking_and_replacing_a_conversation_each_start_with_the_right_id(machine, comm_home, starts):
     write_transcript(machine.home, "claude", machine.project, "ox", session="one")
     write_transcript(machine.folder, "claude", f"{machine.folder}/worktrees/Api-wt-gone", "yak", session="two")
     (machine.home / ".claude-auth").mkdir()
@@ -88,9 +88,7 @@ async def test_conversation_when_taken_up_forked_and_replaced_then_each_start_ha
         assert "--resume two" in (await opened.engine.run_command(GetResumeCommand(row))).text
 
 
-async def test_conversation_when_another_agent_has_ended_in_its_folder_then_it_resumes_with_its_arguments(
-    machine, comm_home, starts
-):
+async def test_conversation_resumes_with_its_arguments_where_another_agent_has_ended(machine, comm_home, starts):
     write_transcript(machine.home, "claude", machine.project, "ox", session="one")
     async with joined_dashboard(comm_home) as opened:
         await opened.until(lambda: opened.engine.rows)
@@ -110,7 +108,7 @@ async def test_conversation_when_another_agent_has_ended_in_its_folder_then_it_r
         assert opened.fleet.rows.keys().isdisjoint({first, second})
 
 
-async def test_list_when_a_worktree_has_a_long_name_then_its_column_grows(comm_home):
+async def test_column_grows_for_a_long_worktree_name(comm_home):
     write_transcript(comm_home.parent / "home", "claude", "/worktrees/shop-wt-fix-the-tests", "ox")
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=(120, 40)) as pilot:
@@ -119,7 +117,7 @@ async def test_list_when_a_worktree_has_a_long_name_then_its_column_grows(comm_h
         await sees(opened, " shop/fix-the-tests  ox")
 
 
-async def test_screens_when_read_only_then_all_is_read_at_its_place_and_nothing_starts(comm_home):
+async def test_read_only_screens_show_everything_at_the_right_place_and_start_nothing(comm_home):
     long = "line\n" * 90
     write_transcript(
         comm_home.parent / "home", "codex", "/[b]p", long, time.time() + 86400, second=f"{long}[b]ox\x1b here\n{long}"
@@ -139,7 +137,7 @@ async def test_screens_when_read_only_then_all_is_read_at_its_place_and_nothing_
         await opened.until(lambda: app.screen is opened.nav)
 
 
-async def test_conversation_when_open_in_another_terminal_then_it_asks_first(comm_home):
+async def test_resuming_a_conversation_that_is_open_in_another_terminal_asks_first(comm_home):
     write_transcript(comm_home.parent / "home", "claude", "/p", "ox", session="one")
     app = SotApp(FakeClient(fleet(sessions={"x": Session("claude", "one", "/moved", pid=7, terminal="pts/3")})))
     async with app.run_test(size=(80, 24)) as pilot:
@@ -151,7 +149,7 @@ async def test_conversation_when_open_in_another_terminal_then_it_asks_first(com
         assert "pts/3" in opened.screen_text()
 
 
-async def test_conversation_when_begun_where_no_row_can_be_then_it_gets_a_folder(machine, comm_home, starts):
+async def test_conversation_begun_where_no_terminal_can_run_gets_a_folder(machine, comm_home, starts):
     write_transcript(
         machine.home, "claude", machine.folder, "ox", session="one"
     )  # it holds the state root, as ~ usually does

@@ -25,7 +25,9 @@ from sot_tui.comm.mounts import identify_file_locking_system
 from tests.machines.ssh_hosts.virtual_network import send_until_filed
 from tests.support.control_client import hello, request
 from tests.support.forking import preloaded
-from tests.system.e2e.test_sotd import SOTD, asked, heard, until
+from tests.support.polling import until
+from tests.system.e2e.test_sotd import SOTD, asked, heard
+from tests.terminals.capsule.process import alive
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -57,7 +59,8 @@ class There:
     """A box: folders and an environment of its own, and the commands of the session on it."""
 
     def __init__(self, folder: Path, name: str) -> None:
-        self.name, self.own = name, folder / name
+        self.name = name
+        self.own = folder / name
         self.comm = self.own / "comm"
         self.env = {
             "PATH": f"{folder / 'bin'}:{os.environ['PATH']}",
@@ -126,7 +129,8 @@ class There:
         return one
 
     def end(self) -> None:
-        one, self.daemon = self.daemon, None
+        one = self.daemon
+        self.daemon = None
         if one is None or one.poll() is not None:
             return
         one.send_signal(signal.SIGCONT)
@@ -177,7 +181,8 @@ class Two:
         ssh = folder / "bin" / "ssh"
         ssh.write_text(SSH.format(python=sys.executable, folder=folder / "bin"))
         ssh.chmod(0o700)
-        self.hub, self.lab = There(folder, "hub"), There(folder, "lab")
+        self.hub = There(folder, "hub")
+        self.lab = There(folder, "lab")
         for box in (self.hub, self.lab):
             box.join()
 
@@ -198,7 +203,7 @@ def boxes(comm_home: Path) -> Iterator[Two]:
     found.hub.end()
 
 
-def test_send_when_the_boxes_are_linked_then_each_reaches_the_other_and_the_line_is_there_once(boxes: Two) -> None:
+def test_linked_machines_reach_each_other_and_each_line_is_filed_once(boxes: Two) -> None:
     """DEL-02: mail for a box with a separate comm home travels down its hub link and is filed by its daemon."""
     boxes.serve()
     assert boxes.hub.send("api-lab", "there: ‘two\nlines’") == "filed -> @api-lab"
@@ -214,7 +219,7 @@ def test_send_when_the_boxes_are_linked_then_each_reaches_the_other_and_the_line
     until(lambda: "the box lab is linked" in boxes.hub.log(), "it is in the log")
 
 
-def test_request_when_the_scripts_bytes_come_through_a_real_bridge_then_the_hub_files_it_or_a_link_does(
+def test_script_request_through_a_real_bridge_is_filed_by_the_hub_or_over_a_link(
     boxes: Two,
 ) -> None:
     """The scripts send the hello and the request in one burst, both with id 1."""
@@ -236,7 +241,7 @@ def test_request_when_the_scripts_bytes_come_through_a_real_bridge_then_the_hub_
         assert box.inbox(to) == ["build is green"]
 
 
-def test_send_when_no_box_lists_the_handle_under_its_own_name_then_nobody_knows_it(boxes: Two) -> None:
+def test_handle_is_unknown_if_no_machine_lists_it_under_its_own_name(boxes: Two) -> None:
     """DEL-08, RT2-06: a box without rows takes no mail, and no box files for a handle registered to another."""
     boxes.lab.list_there(**{"web-moon": live("moon"), "old-lab": {**live("lab"), "last_seen": "2026-01-01T00:00:00Z"}})
     boxes.serve()
@@ -249,7 +254,7 @@ def test_send_when_no_box_lists_the_handle_under_its_own_name_then_nobody_knows_
     assert not boxes.lab.inbox("api-lab")
 
 
-def test_send_when_the_inbox_over_there_is_held_then_its_words_and_no_other_answer_waits(boxes: Two) -> None:
+def test_locked_remote_inbox_reports_its_error_and_delays_no_other_answer(boxes: Two) -> None:
     """RT2-07: a locked inbox does not hold up offers for other inboxes."""
     boxes.lab.list_there(**{"free-lab": live("lab")})
     boxes.serve()
@@ -265,7 +270,7 @@ def test_send_when_the_inbox_over_there_is_held_then_its_words_and_no_other_answ
     assert boxes.lab.inbox("free-lab") == ["passes"]
 
 
-def test_send_when_the_linked_daemon_stands_still_then_it_may_still_be_filed_and_is_there_at_most_once(
+def test_send_to_a_frozen_linked_daemon_may_still_be_filed_and_arrives_at_most_once(
     boxes: Two,
 ) -> None:
     """RT2-04: a link that times out is the only failure after which the message might still arrive."""
@@ -281,7 +286,7 @@ def test_send_when_the_linked_daemon_stands_still_then_it_may_still_be_filed_and
     assert boxes.lab.inbox("api-lab").count("late") <= 1
 
 
-def test_send_when_the_link_is_lost_then_the_box_is_named_and_it_comes_back(boxes: Two) -> None:
+def test_send_over_a_lost_link_names_the_machine_and_the_link_comes_back(boxes: Two) -> None:
     """RT2-05: the refusal lists the boxes whose links are down."""
     boxes.serve()
     boxes.lab.end()
@@ -296,7 +301,7 @@ def test_send_when_the_link_is_lost_then_the_box_is_named_and_it_comes_back(boxe
     assert boxes.lab.inbox("api-lab") == ["back"]
 
 
-def test_link_when_the_hub_is_killed_and_comes_again_then_so_does_the_link(boxes: Two) -> None:
+def test_link_comes_back_after_the_hub_is_killed_and_restarted(boxes: Two) -> None:
     boxes.serve()
     assert boxes.hub.daemon is not None
     boxes.hub.daemon.kill()
@@ -309,7 +314,7 @@ def test_link_when_the_hub_is_killed_and_comes_again_then_so_does_the_link(boxes
     until(lambda: "link: it works again" in boxes.lab.log(), "it is in the log")
 
 
-def test_link_when_ssh_fails_then_its_last_words_are_in_the_log_and_it_is_tried_until_it_stands(boxes: Two) -> None:
+def test_link_logs_the_last_ssh_error_and_retries_until_it_connects(boxes: Two) -> None:
     boxes.hub.fault.write_text("a warning\nme@hub: Permission denied (publickey).")
     boxes.hub.serve()
     boxes.lab.serve()
@@ -318,7 +323,7 @@ def test_link_when_ssh_fails_then_its_last_words_are_in_the_log_and_it_is_tried_
     boxes.until_linked()
 
 
-def test_doctor_when_the_link_stands_or_not_then_both_boxes_say_so_and_what_to_do(boxes: Two) -> None:
+def test_doctor_on_both_machines_says_whether_the_link_is_up_and_what_to_do(boxes: Two) -> None:
     def told(box: There, what: str, level: str) -> dict[str, Any]:
         (found,) = box.doctor(what)
         assert found["level"] == level, found
@@ -350,7 +355,7 @@ def test_doctor_when_the_link_stands_or_not_then_both_boxes_say_so_and_what_to_d
     assert "disconnected from hub for " in boxes.lab.run("info")[1]
 
 
-def test_daemon_when_it_ends_then_its_ssh_does_too(boxes: Two) -> None:
+def test_ssh_of_a_daemon_ends_with_the_daemon(boxes: Two) -> None:
     boxes.serve()
     assert boxes.lab.daemon is not None
     pid = boxes.lab.daemon.pid
@@ -364,7 +369,7 @@ def test_daemon_when_it_ends_then_its_ssh_does_too(boxes: Two) -> None:
     bridges = _children(boxes.lab.daemon.pid)
     boxes.lab.daemon.kill()
     boxes.lab.daemon.communicate()
-    until(lambda: not Path(f"/proc/{bridges[0]}").exists(), "the bridge of a killed daemon has ended")
+    until(lambda: not alive(bridges[0]), "the bridge of a killed daemon has ended")
 
 
 def _children(pid: int) -> list[int]:

@@ -19,7 +19,8 @@ import pytest
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import mounts
 from sot_tui.comm.home import CommHome
-from tests.machines.ssh_hosts.virtual_network import send_until_filed, until
+from tests.machines.ssh_hosts.virtual_network import send_until_filed
+from tests.support.polling import until
 
 if TYPE_CHECKING:
     from tests.machines.ssh_hosts.virtual_network import VirtualHost, VirtualNetwork
@@ -86,10 +87,11 @@ def is_awaited(lock: int) -> bool:
     return any("->" in line and waiter in line for line in Path("/proc/locks").read_text().splitlines())
 
 
-def test_send_when_the_other_box_is_linked_then_the_line_is_in_its_inbox_once(three: Three) -> None:
+def test_send_to_a_linked_machine_puts_the_line_in_its_inbox_once(three: Three) -> None:
     hub, lab, desk, _ = three
     for sender, receiver in ((hub, lab), (lab, hub), (lab, desk), (desk, lab), (hub, desk), (desk, hub)):
-        handle, body = f"api-{receiver.name}", f"from {sender.name}: ‘two\nlines’ \u202e"
+        handle = f"api-{receiver.name}"
+        body = f"from {sender.name}: ‘two\nlines’ \u202e"
         assert sender.send(handle, body) == f"filed -> @{handle}"
         lines = [line for line in receiver.inbox(handle) if line["msg"] == body]
         assert [(line["from"], line["to"], line["repo"]) for line in lines] == [
@@ -105,7 +107,7 @@ def check_an_unknown_handle(three: Three) -> None:
         assert box.send("a/b", "hi").startswith("FAILED -> @a/b: not a handle")
 
 
-def test_send_when_a_box_that_should_be_linked_is_not_then_it_is_named(three: Three) -> None:
+def test_send_names_a_machine_that_should_be_linked_but_is_not(three: Three) -> None:
     three.desk.signal(three.daemons["desk"], signal.SIGKILL)
     until(lambda: three.linked("lab"), "the desk is not linked any more")
     nobody = "FAILED -> @ghost-moon: no linked box knows that handle: ghost-moon; not linked: desk"
@@ -152,7 +154,7 @@ def check_a_locked_inbox_holds_up_no_other(
     assert words_of(three.lab, "free-lab") == ["passes"]
 
 
-def test_send_when_the_linked_daemon_is_frozen_then_it_may_still_be_filed_and_is_there_at_most_once(
+def test_send_to_a_frozen_daemon_over_ssh_may_still_be_filed_and_arrives_at_most_once(
     three: Three,
 ) -> None:
     """The named exception: what was offered may lie in the inbox though its sender was told of no answer."""
@@ -165,9 +167,7 @@ def test_send_when_the_linked_daemon_is_frozen_then_it_may_still_be_filed_and_is
     assert words_of(three.lab, "api-lab").count("late") <= 1
 
 
-def test_send_when_the_cable_is_cut_then_it_may_still_be_filed_and_is_not(
-    network: VirtualNetwork, three: Three
-) -> None:
+def test_send_over_a_cut_cable_says_may_still_be_filed_and_files_nothing(network: VirtualNetwork, three: Three) -> None:
     network.disconnect(three.lab)
     said = three.hub.send("api-lab", "nobody hears this")
     assert said == "FAILED -> @api-lab: the daemon on lab did not answer within 3s; @api-lab may still be filed"
@@ -177,14 +177,14 @@ def test_send_when_the_cable_is_cut_then_it_may_still_be_filed_and_is_not(
     until_the_lab_files(three)
 
 
-def test_send_when_the_ssh_of_the_link_is_killed_then_it_comes_back_and_mail_with_it(three: Three) -> None:
+def test_link_and_mail_come_back_after_the_ssh_of_the_link_is_killed(three: Three) -> None:
     three.lab.kill_ssh(three.daemons["lab"])
     until(lambda: three.linked("lab", "desk"), "it is linked again")
     assert three.hub.send("api-lab", "after") == "filed -> @api-lab"
     assert words_of(three.lab, "api-lab") == ["after"]
 
 
-def test_send_when_the_link_is_cut_in_the_middle_of_an_offer_then_it_may_still_be_filed_and_is_there_at_most_once(
+def test_send_cut_off_during_an_offer_may_still_be_filed_and_arrives_at_most_once(
     three: Three,
 ) -> None:
     """The offer waits for the inbox lock over there when the link ends: nobody can tell, and nothing is doubled."""
@@ -211,7 +211,7 @@ FILE = (
 )
 
 
-def test_bridge_when_the_reference_client_writes_then_its_bytes_reach_the_hub_and_the_link(three: Three) -> None:
+def test_bridge_carries_the_bytes_of_the_reference_client_to_the_hub_and_the_link(three: Three) -> None:
     for receiver in ("api-hub", "api-desk", "ghost-moon"):
         check_bridges(three, receiver)
 
@@ -242,7 +242,7 @@ def check_bridges(three: Three, receiver: str) -> None:
         assert words_of(boxes[receiver], receiver) == ["by its own bytes"] * 2
 
 
-def test_send_when_the_hub_is_gone_then_it_fails_and_when_it_is_back_the_links_are(three: Three) -> None:
+def test_send_fails_while_the_hub_is_gone_and_the_links_return_with_it(three: Three) -> None:
     hub, lab, desk, daemons = three
     hub.signal(daemons["hub"], signal.SIGKILL)
     daemons["hub"].wait()
@@ -256,7 +256,7 @@ def test_send_when_the_hub_is_gone_then_it_fails_and_when_it_is_back_the_links_a
     assert words_of(desk, "api-desk") == ["back"]
 
 
-def test_send_when_no_box_can_file_it_then_the_refusal_says_why(three: Three) -> None:
+def test_refusal_says_why_no_machine_can_file_a_message(three: Three) -> None:
     check_an_unknown_handle(three)
     check_a_handle_of_another_host(three)
     check_a_locked_inbox_holds_up_no_other(three)

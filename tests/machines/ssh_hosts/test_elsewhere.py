@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.machines.ssh_hosts.virtual_network import until
 from tests.support.e2e.terminal import Terminal
+from tests.support.polling import until
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -62,7 +62,7 @@ def select(dashboard: Terminal, handle: str) -> None:
     dashboard.wait_for_text_gone("esc shows all")
 
 
-def test_row_of_another_box_when_viewed_then_its_box_is_asked_and_clears_its_done(
+def test_viewing_a_row_of_another_machine_asks_that_machine_to_clear_its_done(
     boxes: tuple[VirtualHost, VirtualHost], dashboard: Terminal
 ) -> None:
     hub, wing = boxes
@@ -106,7 +106,7 @@ def test_row_of_another_box_when_viewed_then_its_box_is_asked_and_clears_its_don
     wing.signal(daemon, signal.SIGCONT)
 
 
-def test_row_of_another_box_when_no_list_says_how_then_it_says_so(
+def test_viewing_a_remote_row_says_that_there_is_no_list_of_machines_to_reach_it(
     boxes: tuple[VirtualHost, VirtualHost], dashboard: Terminal
 ) -> None:
     hub, wing = boxes

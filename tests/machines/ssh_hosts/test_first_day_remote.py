@@ -29,7 +29,8 @@ _CLONE_NEWNET = 0x40000000
 
 class LaptopShell(Terminal):
     def __init__(self, laptop):
-        self._socket, self._tmux = str(laptop.network.folder / "tmux"), "tmux"
+        self._socket = str(laptop.network.folder / "tmux")
+        self._tmux = "tmux"
         variables = [f"{name}={value}" for name, value in laptop.env.items()]
         shell = laptop.nsenter_command("env", "-i", *variables, "TERM=tmux-256color", "PS1=shell> ", "bash", "--norc")
         self.tmux("-f", "/dev/null", "new-session", "-d", "-x", "120", "-y", "40", shlex.join(shell))
@@ -39,7 +40,10 @@ class FlakyLink:
     """The link between laptop and server. A cut loses either everything, or only what the server sends."""
 
     def __init__(self, laptop, server, screen, seed):
-        self._rig, self._laptop, self._server, self._screen = laptop.network, laptop, server, screen
+        self._rig = laptop.network
+        self._laptop = laptop
+        self._server = server
+        self._screen = screen
         self._random = random.Random(seed)
         self.fates = []
 
@@ -165,9 +169,10 @@ def world(network):
         screen.tmux("kill-server")
 
 
-def test_first_day_with_the_agent_on_a_server_behind_a_flaky_link(world):  # noqa: PLR0915  (one story)
+def test_first_day_with_the_agent_on_a_server_behind_a_flaky_link(world):
     user, server, link = world
-    screen, api = user.terminal, user.api
+    screen = user.terminal
+    api = user.api
 
     def open_start_form():
         if not screen.has_text("^s start"):
@@ -247,7 +252,8 @@ def test_first_day_with_the_agent_on_a_server_behind_a_flaky_link(world):  # noq
     screen.press("Escape")
     screen.wait_for_text(REPLY)
     link.send_despite_cuts(choose_merge, "C-s", retry=lambda: screen.wait_for_text("Yes, merge (y)"))
-    screen.until((server.project / "one").exists, "the work is merged")
+    # git writes the files before it moves the branch.
+    screen.until(lambda: git(server, "log", "--format=%s", "--", "one"), "the work is merged")
     assert (server.project / "one").read_text() == "made\n", "the command was allowed once"
     assert git(server, "log", "--format=%s", "--", "one").splitlines() == ["One"]
     user.expect_prompts()

@@ -13,8 +13,9 @@ from typing import TYPE_CHECKING, NamedTuple
 import pytest
 
 from sot_tui.base.clock import format_timestamp
-from tests.machines.ssh_hosts.virtual_network import send_until_filed, until
+from tests.machines.ssh_hosts.virtual_network import send_until_filed
 from tests.support.oracles import file_version
+from tests.support.polling import until
 
 if TYPE_CHECKING:
     import subprocess
@@ -51,7 +52,8 @@ class Sharing(NamedTuple):
 
     def tunnel(self) -> subprocess.Popen[bytes]:
         """Carry the hub's socket to where a guest looks for it."""
-        there, here = f"{self.hub.env['XDG_RUNTIME_DIR']}/sot/sessions/sot.sock", _relay(self.wing)
+        there = f"{self.hub.env['XDG_RUNTIME_DIR']}/sot/sessions/sot.sock"
+        here = _relay(self.wing)
         tunnel = self.wing.start("ssh", "-N", "-o", "BatchMode=yes", "-L", f"{here}:{there}", "hub")
         until(self.wing.path(here).exists, "the socket is carried")
         return tunnel
@@ -82,7 +84,7 @@ def words_of(box: VirtualHost, handle: str) -> list[str]:
     return [str(line["msg"]) for line in box.inbox(handle)]
 
 
-def test_record_when_the_hub_starts_then_it_is_the_hubs_own_and_a_guest_leaves_it(sharing: Sharing) -> None:
+def test_hub_writes_its_own_record_at_start_and_a_guest_leaves_it_alone(sharing: Sharing) -> None:
     machine = sharing.machine(sharing.hub)
     assert sharing.record.read_text(encoding="ascii") == f"none@{machine}\n{machine}\n"
     before = file_version(sharing.record)
@@ -92,7 +94,7 @@ def test_record_when_the_hub_starts_then_it_is_the_hubs_own_and_a_guest_leaves_i
     assert file_version(sharing.record) == before
 
 
-def test_send_when_on_the_guest_then_the_hub_files_it_once(sharing: Sharing) -> None:
+def test_hub_files_a_message_from_the_guest_once(sharing: Sharing) -> None:
     assert sharing.wing.send("api-hub", "across") == "filed -> @api-hub"
     assert sharing.wing.send("api-wing", "to oneself") == "filed -> @api-wing"
     assert sharing.hub.send("api-wing", "by itself") == "filed -> @api-wing"
@@ -103,7 +105,7 @@ def test_send_when_on_the_guest_then_the_hub_files_it_once(sharing: Sharing) -> 
     ]
 
 
-def test_send_when_the_guest_has_no_way_to_the_hub_then_it_says_so_and_appends_nothing(sharing: Sharing) -> None:
+def test_guest_without_a_route_to_the_hub_says_so_and_appends_nothing(sharing: Sharing) -> None:
     sharing.wing.signal(sharing.daemons["tunnel"], signal.SIGKILL)
     sharing.daemons["tunnel"].wait()
     relay = _relay(sharing.wing)
@@ -123,11 +125,12 @@ def check_an_unreadable_list_of_boxes(sharing: Sharing) -> None:
     assert not sharing.hub.inbox("api-hub")
 
 
-def test_send_when_the_record_is_another_machines_then_the_hub_refuses_both_and_names_the_recovery(
+def test_hub_refuses_both_senders_and_names_the_recovery_for_a_record_of_another_machine(
     sharing: Sharing,
 ) -> None:
     sharing.record.write_text("none@feed\nfeed\n", encoding="ascii")
-    own, record = f"none@{sharing.machine(sharing.hub)}", f"{sharing.hub.comm}/inbox-lock-manager"
+    own = f"none@{sharing.machine(sharing.hub)}"
+    record = f"{sharing.hub.comm}/inbox-lock-manager"
     why = (
         "the inbox lock record names none@feed, written by machine feed, a different lock manager from this hub's "
         f"{own}: stop every daemon on this comm folder, delete {record}, then start the hub"
@@ -141,7 +144,7 @@ def test_send_when_the_record_is_another_machines_then_the_hub_refuses_both_and_
     assert sharing.record.read_text(encoding="ascii") == "none@feed\nfeed\n", "another machine's record is left"
 
 
-def test_send_when_the_hub_is_frozen_then_the_guest_says_that_it_did_not_answer(sharing: Sharing) -> None:
+def test_guest_says_that_a_frozen_hub_did_not_answer(sharing: Sharing) -> None:
     sharing.hub.signal(sharing.daemons["hub"], signal.SIGSTOP)
     said = sharing.wing.send("api-hub", "hi")
     assert said.startswith("FAILED -> @api-hub: the hub did not answer at unix:"), said
@@ -169,7 +172,7 @@ def check_to_a_linked_box(sharing: Sharing) -> None:
 
 
 @pytest.mark.parametrize("rounds", [1, pytest.param(5, marks=pytest.mark.torture)])
-def test_record_when_two_daemons_race_for_it_then_one_writes_it_and_the_other_refuses(
+def test_one_of_two_racing_daemons_writes_the_record_and_the_other_refuses(
     network: VirtualNetwork, rounds: int
 ) -> None:
     """RT1-14: both believe they are the hub, and the exclusive create lets just one win."""
@@ -196,7 +199,7 @@ def test_record_when_two_daemons_race_for_it_then_one_writes_it_and_the_other_re
         record.unlink()
 
 
-def test_send_when_between_the_guest_and_a_linked_box_then_the_hub_passes_it_on(sharing: Sharing) -> None:
+def test_hub_relays_mail_between_the_guest_and_a_linked_machine(sharing: Sharing) -> None:
     sharing.lab.topology(TOPOLOGY)
     sharing.lab.daemon()
     sharing.lab.join("api")
@@ -204,7 +207,7 @@ def test_send_when_between_the_guest_and_a_linked_box_then_the_hub_passes_it_on(
     check_to_a_linked_box(sharing)
 
 
-def test_send_when_the_session_is_stale_or_no_hub_is_named_then_the_guest_says_so(sharing: Sharing) -> None:
+def test_guest_reports_a_stale_session_or_that_no_hub_is_named(sharing: Sharing) -> None:
     check_an_unreadable_list_of_boxes(sharing)
     sharing.wing.topology(TOPOLOGY)
     check_a_stale_session(sharing)

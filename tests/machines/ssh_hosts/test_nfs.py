@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.comm import mounts
-from tests.machines.ssh_hosts.virtual_network import until
+from tests.support.polling import until
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -167,7 +167,7 @@ def run_together(processes: list[subprocess.Popen[bytes]], seconds: float) -> No
 @pytest.mark.parametrize(
     "appends", [APPENDS, pytest.param(5000, marks=[pytest.mark.torture, pytest.mark.timeout(7200)])]
 )
-def test_appends_when_two_clients_write_one_inbox_then_each_line_is_there_once_and_is_read_once(
+def test_each_line_that_two_clients_append_to_one_inbox_is_stored_and_read_once(
     network: VirtualNetwork, appends: int
 ) -> None:
     """RT1-08: both clients compute `nfs4 <server>:<export>`, which matches the record, so both append."""
@@ -197,7 +197,7 @@ def test_appends_when_two_clients_write_one_inbox_then_each_line_is_there_once_a
         assert shown.read_bytes() == lines
 
 
-def test_registry_when_two_clients_change_it_at_the_same_time_then_no_change_is_lost(network: VirtualNetwork) -> None:
+def test_concurrent_registry_changes_by_two_clients_are_all_kept(network: VirtualNetwork) -> None:
     with mounted(network, "vers=4.2") as (server, client):
         server.join("api")
         run_together([begun(box, _CHANGING, box.name, str(CHANGES)) for box in (server, client)], 800)
@@ -206,7 +206,7 @@ def test_registry_when_two_clients_change_it_at_the_same_time_then_no_change_is_
         assert not (network.folder / "export/registry.lock").exists()
 
 
-def test_home_when_two_boxes_share_it_then_each_sends_to_the_other_and_doctor_finds_no_fault(
+def test_two_machines_that_share_a_home_reach_each_other_and_doctor_finds_no_problem(
     network: VirtualNetwork,
 ) -> None:
     """LAY-22: hosts that mount the same comm home exchange mail through its files alone."""
@@ -224,7 +224,7 @@ def test_home_when_two_boxes_share_it_then_each_sends_to_the_other_and_doctor_fi
             assert '"level": "FAULT"' not in told
 
 
-def test_mount_when_its_locks_are_local_then_it_is_recognised_and_said(network: VirtualNetwork) -> None:
+def test_mount_with_local_locks_is_detected_and_reported(network: VirtualNetwork) -> None:
     """NFSv3 with `nolock` is what the kernel lists as `local_lock=all`."""
     with mounted(network, "vers=3,nolock") as (server, _):
         assert "local_lock=all" in options(server)
@@ -235,7 +235,7 @@ def test_mount_when_its_locks_are_local_then_it_is_recognised_and_said(network: 
         assert "its locks do not work across machines (local_lock=all)" in server.run("sot-tui", "doctor")[1]
 
 
-def test_mount_when_local_locks_were_asked_of_version_4_then_what_the_kernel_made_of_it_counts(
+def test_nfs_4_mount_asked_for_local_locks_is_judged_by_what_the_kernel_applied(
     network: VirtualNetwork,
 ) -> None:
     """It drops the option: the locks of NFSv4 are always the server's, so both boxes append."""

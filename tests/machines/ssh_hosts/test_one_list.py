@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from tests.machines.ssh_hosts.virtual_network import until
+from tests.support.polling import until
 
 pytestmark = pytest.mark.e2e
 

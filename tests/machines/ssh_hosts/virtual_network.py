@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any
 from sot_tui.base.clock import format_timestamp
 from tests.support.control_client import hello, request
 from tests.support.forking import preloaded
+from tests.support.polling import until
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -73,7 +74,9 @@ class VirtualHost:
 
     def __init__(self, network: VirtualNetwork, name: str, number: int) -> None:
         """`number` is the last part of its IP address."""
-        self.network, self.name, self.address = network, name, f"{_NET}.{number}"
+        self.network = network
+        self.name = name
+        self.address = f"{_NET}.{number}"
         self.folder = network.folder / name
         self.comm = self.folder / "comm"
         self.env = {
@@ -388,14 +391,6 @@ class VirtualNetwork:
                 box.end()
 
 
-def until(condition: Callable[[], object], description: str, seconds: float = DEADLINE_S, pause: float = 0.05) -> None:
-    """Poll `condition` until it is true, or fail after `seconds`."""
-    end = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < end, f"timed out waiting until: {description}"
-        time.sleep(pause)
-
-
 def send_until_filed(send: Callable[[str], str], inbox: Callable[[], list[str]]) -> None:
     """Send messages until one is delivered, then check every result against the inbox.
 
@@ -408,7 +403,7 @@ def send_until_filed(send: Callable[[str], str], inbox: Callable[[], list[str]])
         answers[text] = send(text)
         return answers[text].startswith("filed -> ")
 
-    until(is_filed, "mail goes through again", 2 * DEADLINE_S, pause=0.5)
+    until(is_filed, "mail goes through again", 2 * DEADLINE_S, pause=0.5, max_pause=0.5)
     messages = inbox()
     for text, result in answers.items():
         allowed = {0, 1} if "did not answer" in result else {int(result.startswith("filed -> "))}

@@ -13,7 +13,7 @@ PICTURES = {
     "plan-details": ("M", "M|I", "Conflicts"),
     "plan-commit": ("M", "M|S M", "Commit as"),
     "target": ("S", "M|B", "which branch"),
-    "several": ("S M XL", "M", "5 tasks"),
+    "several": ("S M XL", "M", "4 tasks"),
     "queue": ("S M L", "L", "test_totals.py"),
     "queue-failure": ("M", "L|k", "sends this prompt"),
     "list": ("M L", "", "L shows the queue"),

@@ -1,14 +1,20 @@
 """Changelogs are merged by their entries, as projects really write them."""
+
 # ruff: noqa: E501  (a table of cases)
+
+import random
 
 import pytest
 
+from sot_tui.work.conflicts import changelog
 from sot_tui.work.conflicts.changelog import is_changelog, merge_changelog
 
 KEEP = "# Changelog\n\n## [Unreleased]\n{}\n## [1.0.0] - 2026-01-01\n\n### Added\n\n- First\n\n[1.0.0]: https://x/1\n"
 RST = "Version 2.0\n-----------\n\n{}\n\n{}\n\nVersion 1.0\n-----------\n\nReleased 2026-01-01\n\n-   First.\n"
 PLAIN = "{}\n==========\n\n{}\n\n1.0.0 / 2026-01-01\n==================\n\n  * First\n"
-ADDED, FIXED = "\n### Added\n\n{}\n", "\n### Fixed\n\n{}\n"
+ADDED = "\n### Added\n\n{}\n"
+CODE = "\n\n```sh\nshop migrate\n```"
+FIXED = "\n### Fixed\n\n{}\n"
 
 
 def keep(added="", fixed="", released=""):
@@ -50,6 +56,13 @@ CASES = {
         PLAIN.format("unreleased", "  * Old\n  * B"),
         "unreleased\n==========\n\n  * B\n\n" + PLAIN.format("1.1.0 / 2026", "  * Old"),
     ),
+    "entries end in the same code block": (
+        keep("- Old"), keep(f"- Old\n- A:{CODE}"), keep(f"- Old\n- B:{CODE}"), keep(f"- Old\n- A:{CODE}\n- B:{CODE}"),
+    ),
+    "entries share a step": (keep("- Old"), keep("- Old\n- A:\n\n1. Migrate"), keep("- Old\n- B:\n\n1. Migrate"), None),
+    "an entry has a heading": (keep("- Old"), keep("- Old\n- A\n\n#### Upgrading\n\nRun it."), keep("- Old\n- B"), None),
+    "both add a paragraph": (KEEP.format(""), KEEP.format("\nAdd A.\n"), KEEP.format("\nAdd B.\n"), None),
+    "the branch opens a version above Unreleased": ("## 1.0\n\n- Old\n", "## Unreleased\n\n- A\n\n## 1.0\n\n- Old\n", "## 1.1\n\n- B\n\n## 1.0\n\n- Old\n", None),
     "the branch edits an entry": (keep("- Old"), keep("- Old\n- A"), keep("- Older"), None),
     "the branch makes a release": (keep("- Old"), keep("- Old\n- A"), keep(released="- Old"), None),
     "its version was released, and there is no next": (
@@ -62,28 +75,83 @@ CASES = {
 
 @pytest.mark.parametrize("newline", ["\n", "\r\n"])
 @pytest.mark.parametrize("case", CASES)
-def test_entries_when_git_conflicts_then_each_is_whole_and_in_its_section(case, newline):
+def test_conflicting_entries_each_stay_whole_and_in_their_section(case, newline):
     *sides, expected = (text and text.replace("\n", newline) for text in CASES[case])
     assert merge_changelog(*sides, None) == expected
 
 
-def test_entry_when_git_files_it_under_a_new_release_then_it_moves_back_or_conflicts():
-    base, released, misfiled = (
-        keep("- Old\n- Older"),
-        keep(released="- Old\n- Older"),
-        keep(released="- Old\n- Older\n- B"),
-    )
+def test_entry_that_git_puts_under_a_new_release_moves_back_or_conflicts():
+    base = keep("- Old\n- Older")
+    released = keep(released="- Old\n- Older")
+    misfiled = keep(released="- Old\n- Older\n- B")
     assert merge_changelog(base, released, keep("- Old\n- Older\n- B"), misfiled) == keep(
         "- B", released="- Old\n- Older"
     )
     assert merge_changelog(base, released, keep("- Old\n- Oldest\n- B"), misfiled) is None
 
 
-def test_result_when_git_has_every_entry_in_its_section_then_it_is_kept():
+@pytest.mark.parametrize(
+    "sides",
+    [
+        ("- Nothing yet\n", "- Nothing yet\n- A\n", "- B\n"),
+        ("- Old\n", "- Ours\n", "- Theirs\n"),
+        ("## 1.1\n\n- New\n\n## 1.0\n\n- Old\n", "## 1.1\n\n- New\n", "## 1.1\n\n- New\n\n## 1.0\n\n- Old\n- B\n"),
+    ],
+)
+@pytest.mark.guard
+def test_changelog_is_not_merged_automatically_if_one_side_removes_what_the_other_needs(sides):
+    assert changelog.merge_changelog(*sides, None) is None
+
+
+def test_result_of_git_is_kept_if_every_entry_is_in_its_section():
     by_git = keep("- A\n\n- Old\n- B")
     assert merge_changelog(keep("- Old"), keep("- A\n\n- Old"), keep("- Old\n- B"), by_git) is by_git
 
 
-def test_names_when_they_are_source_files_then_they_are_no_changelogs():
+def test_source_files_are_not_mistaken_for_changelogs():
     names = ["CHANGELOG.md", "pkg/a/History.md", "CHANGES.rst", "NEWS", "history.py", "news/item.md", "src/changes.ts"]
     assert list(filter(is_changelog, names)) == names[:4]
+
+
+CERTAIN_BLOCKS = (
+    "\n  and a second line.",
+    "\n  - nested\n  - list",
+    "\n\n  An indented paragraph.",
+    "\n\nA paragraph at the margin.",
+    "\n\nExample:\n\n    shop migrate",
+    "\n\n~~~\n- no bullet\n~~~",
+    "\n\n````md\n```\n## no heading\n\n- no bullet\n```\n````",
+    CODE,
+)
+DOUBTFUL_BLOCKS = (
+    "\n\n1. Stop\n2. Start",
+    "\n\n#### Upgrading\n\nRun it.",
+    "\n\n[guide]: https://x/guide",
+    "\n\nSteps:\n\n- Stop",
+)
+
+
+@pytest.mark.parametrize("blocks", [CERTAIN_BLOCKS, CERTAIN_BLOCKS + DOUBTFUL_BLOCKS], ids=["certain", "doubtful"])
+def test_each_random_entry_lands_byte_for_byte_or_conflicts(blocks):
+    for seed in range(150):
+        dice = random.Random(seed)
+        old = {"added": dice.choice([[], ["- Old"], ["- Old", "- Older"]]), "fixed": dice.choice([[], ["- Mended"]])}
+        base = keep(**{name: "\n".join(entries) for name, entries in old.items()})
+        target = base
+        landed = [*old["added"], *old["fixed"]]
+        for number in range(5):
+            entry = f"- Change {number}" + "".join(dice.sample(blocks, dice.randint(0, 3)))
+            sections = {name: list(entries) for name, entries in old.items()}
+            section = sections[dice.choice(["added", "fixed"])]
+            section.insert(dice.randint(0, len(section)), entry)
+            branch = keep(**{name: "\n".join(entries) for name, entries in sections.items()})
+            merged = branch if target == base else merge_changelog(base, target, branch, None)
+            assert merged or blocks != CERTAIN_BLOCKS, f"seed {seed}"
+            if merged:
+                target = merged
+                landed.append(entry)
+        rest = target
+        for entry in sorted(landed, key=len, reverse=True):
+            assert rest.count(f"\n{entry}\n") == 1, f"seed {seed}"
+            rest = rest.replace(f"\n{entry}\n", "\n")
+        assert set(rest.splitlines()) <= set(keep("\n", "\n").splitlines()), f"seed {seed}"

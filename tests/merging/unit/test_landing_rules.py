@@ -7,13 +7,15 @@ import pytest
 from sot_tui.base.git.landing import LandingForecast, describe_check, summarize_landing
 from sot_tui.work.conflicts.send_back import StayingTask, chain_tasks
 from sot_tui.work.merge import relocking
-from sot_tui.work.merge.landing import find_first_failure
+from sot_tui.work.merge.blame import find_first_failure
 from sot_tui.work.merge.messages import add_task
 
 
 def land(count, fails):
     """Land tasks as a landing does, and return those that are left with every set that was checked."""
-    tasks, good, checked = list(range(count)), 0, []
+    tasks = list(range(count))
+    good = 0
+    checked = []
 
     def passes(first):
         checked.append(tasks[:first])
@@ -25,13 +27,13 @@ def land(count, fails):
 
 
 @pytest.mark.parametrize("bad", range(20))
-def test_halving_when_one_of_twenty_fails_then_the_rest_is_checked_within_seven_runs(bad):
+def test_bisection_checks_the_rest_within_seven_runs_if_one_of_twenty_fails(bad):
     landed, checked = land(20, lambda tasks: bad in tasks)
     assert (landed, landed in checked) == ([task for task in range(20) if task != bad], True)
     assert len(checked) <= 7
 
 
-def test_halving_when_two_fail_only_together_then_the_later_one_stays():
+def test_bisection_holds_back_the_later_of_two_tasks_that_fail_only_together():
     for pair in combinations(range(9), 2):
         landed, checked = land(9, set(pair).issubset)
         assert (set(range(9)) - set(landed), landed in checked) == ({pair[1]}, True)
@@ -52,16 +54,16 @@ def stay(branch, files, base="main", **facts):
         ([stay("a", "x"), stay("b", "x", can_follow=False), stay("c", "x")], {0: None, 1: None, 2: 0}),
     ],
 )
-def test_round_when_tasks_share_files_then_each_builds_on_the_one_before(tasks, order):
+def test_tasks_that_share_files_each_build_on_the_one_before(tasks, order):
     assert chain_tasks(tasks, frozenset("t")) == order
 
 
-def test_round_when_a_task_has_failed_then_no_mere_conflict_waits_for_it():
+def test_task_that_only_conflicts_does_not_wait_for_a_failed_task():
     tasks = [stay("failed", "x", has_failed=True), stay("its follower", "x", "failed"), stay("conflicts", "x")]
     assert list(chain_tasks(tasks, frozenset()).items()) == [(2, None), (0, 2), (1, 0)]
 
 
-def test_summary_when_one_conflicts_then_it_names_the_file_and_the_other_task():
+def test_summary_of_a_conflict_names_the_file_and_the_other_task():
     entry = LandingForecast(changelogs=("CHANGELOG.md",))
     forecasts = {
         "a": entry,
@@ -73,7 +75,7 @@ def test_summary_when_one_conflicts_then_it_names_the_file_and_the_other_task():
     ) == [
         ("2", "land together, after one check (about 41 s)"),
         ("", "CHANGELOG.md: entries from 2 tasks are all kept"),
-        ("1", "stays: Split conflicts with Tax in shop/tax.py"),
+        ("1", "is left out: Split conflicts with Tax in shop/tax.py"),
     ]
 
 
@@ -81,7 +83,7 @@ def toml(**versions):
     return "version = 1\n" + "".join(f'\n[[package]]\nname = "{n}"\nversion = "{v}"\n' for n, v in versions.items())
 
 
-def test_lock_file_when_its_tool_upgrades_or_loses_a_version_then_it_is_refused():
+def test_lock_file_is_refused_if_its_tool_upgrades_or_loses_a_version():
     sides = toml(a="1.0", z="9.0"), toml(a="1.0", b="2.0", z="9.0"), toml(a="1.1", c="3.0")
     merged = relocking.merge_package_tables(*sides)
     assert merged == toml(b="2.0", a="1.1", c="3.0")
@@ -89,7 +91,7 @@ def test_lock_file_when_its_tool_upgrades_or_loses_a_version_then_it_is_refused(
     assert [relocking.keeps_both_sides(*sides, result) for result in results] == [True, False, False, False]
 
 
-def test_message_when_the_task_says_more_than_the_subject_then_the_body_has_it_without_controls():
+def test_commit_body_has_the_rest_of_the_task_without_control_characters():
     assert add_task("Round the tax", "round the tax.") == "Round the tax"
     message = add_task("Round the tax", "Round the tax.\n\n- Half up\x1b[2J " + "and up " * 20)
     assert message.startswith("Round the tax\n\n- Half up")

@@ -28,11 +28,11 @@ from sot_tui.screens.messages.compose import (
     ComposeScreen,
     make_compose_dialog_for_address,
     quote_message,
-    suggest_recipient_handles,
 )
 from sot_tui.screens.messages.drafts import Draft, DraftStore
 from sot_tui.screens.messages.mail import InboxScreen
 from sot_tui.screens.messages.mail_search import MailSearchScreen
+from sot_tui.screens.messages.recipients import suggest_recipient_handles
 from sot_tui.screens.messages.unsent import DraftsScreen
 from sot_tui.screens.widgets.lines import LineList
 from tests.support.screens.fleets import NOW, ROWS, FakeClient, fleet, inbox_message
@@ -68,7 +68,7 @@ def flat(opened: OpenDashboard) -> str:
 # -- reply
 
 
-async def test_reply_when_sent_then_files_a_line_as_the_operator_and_says_so(comm_home: Path) -> None:
+async def test_reply_is_filed_as_the_operator_and_confirmed(comm_home: Path) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
         mail_to(opened.home, ME, "which branch?\n\nmain or wt\x1b?")
@@ -93,7 +93,7 @@ async def test_reply_when_sent_then_files_a_line_as_the_operator_and_says_so(com
         assert opened.app.window_state.drafts.list_unsent() == []
 
 
-async def test_reply_when_nothing_was_written_then_leaves_no_draft(comm_home: Path) -> None:
+async def test_empty_reply_leaves_no_draft(comm_home: Path) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
         mail_to(opened.home, ME, "one", "two")
@@ -118,7 +118,7 @@ async def test_reply_when_nothing_was_written_then_leaves_no_draft(comm_home: Pa
         (ME, "This is your own message"),
     ],
 )
-async def test_reply_when_it_can_go_to_nobody_then_says_why(comm_home: Path, sender: str, reason: str) -> None:
+async def test_reply_without_a_possible_recipient_says_why(comm_home: Path, sender: str, reason: str) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
         mail_to(opened.home, ME, "hello", sender=sender)
@@ -129,7 +129,7 @@ async def test_reply_when_it_can_go_to_nobody_then_says_why(comm_home: Path, sen
         assert isinstance(opened.app.screen, InboxScreen)
 
 
-def test_quote_when_the_message_is_long_then_its_beginning_and_that_there_is_more() -> None:
+def test_quote_of_a_long_message_has_its_beginning_and_says_there_is_more() -> None:
     text = "\n".join(f"line {at}" for at in range(50))
     quote = quote_message(inbox_message(1, "anna", text, 10)).split("\n")
     assert quote[1] == "> line 0"
@@ -139,7 +139,7 @@ def test_quote_when_the_message_is_long_then_its_beginning_and_that_there_is_mor
 # -- before it is sent
 
 
-async def test_message_when_it_is_refused_then_the_sentence_is_shown_and_the_draft_is_kept(comm_home: Path) -> None:
+async def test_refused_message_shows_the_reason_and_keeps_the_draft(comm_home: Path) -> None:
     put_entries(comm_home, anna=STALE, bea=IDLE)
     async with joined_dashboard(comm_home) as opened:
         opened.nav.select("anna")
@@ -160,7 +160,7 @@ async def test_message_when_it_is_refused_then_the_sentence_is_shown_and_the_dra
         assert [line["msg"] for line in read_inbox(comm_home, "anna")] == ["are you there?"]
 
 
-async def test_compose_when_the_receiver_is_typed_then_says_whether_it_is_known_and_sends(comm_home: Path) -> None:
+async def test_compose_says_whether_the_typed_recipient_is_known_and_sends(comm_home: Path) -> None:
     put_entries(comm_home, anna=IDLE, bea=STALE)
     async with joined_dashboard(comm_home) as opened:
         await opened.pilot.press("c")
@@ -188,7 +188,7 @@ async def test_compose_when_the_receiver_is_typed_then_says_whether_it_is_known_
 # -- completion
 
 
-def test_completions_when_typed_then_live_handles_those_that_begin_so_first() -> None:
+def test_completions_list_live_handles_with_prefix_matches_first() -> None:
     assert suggest_recipient_handles(fleet(), "b", NOW) == [
         "Backend-box",
         "Analysis-wt-rot-box",
@@ -203,7 +203,7 @@ def test_completions_when_typed_then_live_handles_those_that_begin_so_first() ->
     assert "operator-box" not in suggest_recipient_handles(fleet(), "", NOW)
 
 
-async def test_completion_when_by_keys_then_the_marked_handle_is_taken(comm_home: Path) -> None:
+async def test_keyboard_completion_takes_the_highlighted_handle(comm_home: Path) -> None:
     """Handles stand under the field, the state beside each; arrows mark one, tab or enter takes it."""
     put_entries(comm_home, anna=IDLE, ann=IDLE, bob=IDLE, annex=STALE)
     async with joined_dashboard(comm_home) as opened:
@@ -232,15 +232,15 @@ async def test_completion_when_by_keys_then_the_marked_handle_is_taken(comm_home
 # -- sending
 
 
-async def test_recipient_when_its_agent_was_stopped_a_moment_ago_then_it_is_not_called_online():
+async def test_recipient_whose_agent_was_just_stopped_is_not_shown_as_online():
     row = ROWS["ws-myrepo-9f31"]._replace(phase="stopped", last_session=Session("claude", "s"))
     app = SotApp(FakeClient(fleet(rows={row.id: row})))
     async with app.run_test(size=(80, 24)):
         await app.push_screen(dialog := make_compose_dialog_for_address(app.window_state, "MyRepo-box"))
-        assert "has stopped" in dialog._format_recipient_status().plain
+        assert "your message resumes it" in dialog._format_recipient_status().plain
 
 
-async def test_message_when_send_is_pressed_twice_then_is_sent_once() -> None:
+async def test_message_is_sent_once_if_send_is_pressed_twice() -> None:
     client = FakeClient(fleet())
     app = SotApp(client)
     answered = asyncio.Event()
@@ -266,7 +266,7 @@ async def test_message_when_send_is_pressed_twice_then_is_sent_once() -> None:
         assert app.window_state.drafts.list_unsent() == []
 
 
-async def test_message_when_it_is_sent_under_another_dialog_then_its_own_closes_after_that_one():
+async def test_dialog_of_a_message_sent_under_another_dialog_closes_after_that_one():
     client = FakeClient(fleet())
     app = SotApp(client)
     do = client.run_command
@@ -287,7 +287,7 @@ async def test_message_when_it_is_sent_under_another_dialog_then_its_own_closes_
         assert not isinstance(app.screen, ComposeScreen), "the sent text could be sent again"
 
 
-async def test_message_when_more_was_written_while_it_was_sent_then_that_stays_a_draft() -> None:
+async def test_text_written_while_a_message_is_being_sent_stays_a_draft() -> None:
     client = FakeClient(fleet())
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
@@ -311,7 +311,7 @@ async def test_message_when_more_was_written_while_it_was_sent_then_that_stays_a
         assert [one.text for one in app.window_state.drafts.list_unsent()] == ["hi and more"]
 
 
-async def test_send_when_the_registry_cannot_be_read_then_nothing_is_sent(comm_home: Path) -> None:
+async def test_nothing_is_sent_if_the_registry_cannot_be_read(comm_home: Path) -> None:
     """WRI-16: an unreadable registry cannot confirm who the sender is, so the send fails."""
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
@@ -328,7 +328,7 @@ async def test_send_when_the_registry_cannot_be_read_then_nothing_is_sent(comm_h
         assert not (comm_home / "inbox" / "anna.jsonl").exists()
 
 
-async def test_paste_when_it_holds_control_bytes_then_they_are_made_visible(comm_home: Path) -> None:
+async def test_control_bytes_in_a_paste_are_made_visible(comm_home: Path) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
         opened.nav.select("anna")
@@ -341,7 +341,7 @@ async def test_paste_when_it_holds_control_bytes_then_they_are_made_visible(comm
 
 
 @pytest.mark.parametrize("long", ["x" * 100_001, "\t\n" * 20_001], ids=["line", "tabs"])
-async def test_paste_when_it_is_too_long_then_says_that_its_end_is_missing(comm_home: Path, long: str) -> None:
+async def test_overlong_paste_says_that_its_end_is_missing(comm_home: Path, long: str) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
         opened.nav.select("anna")
@@ -357,7 +357,7 @@ async def test_paste_when_it_is_too_long_then_says_that_its_end_is_missing(comm_
 
 
 @pytest.mark.parametrize("key", ["r", "c", "b"])
-async def test_dashboard_when_it_only_looks_then_refuses_to_write_and_says_why(key: str) -> None:
+async def test_read_only_dashboard_refuses_to_write_and_says_why(key: str) -> None:
     looks = fleet(stance=EngineRole.READ_ONLY, stance_why="this dashboard was opened read-only (--readonly)")
     client = FakeClient(looks)
     app = SotApp(client)
@@ -380,7 +380,7 @@ async def test_dashboard_when_it_only_looks_then_refuses_to_write_and_says_why(k
 # -- to all
 
 
-async def test_broadcast_when_confirmed_then_every_other_handle_has_a_copy(comm_home: Path) -> None:
+async def test_confirmed_broadcast_gives_every_other_handle_a_copy(comm_home: Path) -> None:
     """Asked first, with the number of receivers; Cancel has the focus."""
     put_entries(comm_home, anna=IDLE, bob=IDLE)
     async with joined_dashboard(comm_home) as opened:
@@ -405,7 +405,7 @@ async def test_broadcast_when_confirmed_then_every_other_handle_has_a_copy(comm_
         assert read_inbox(comm_home, ME) == []
 
 
-async def test_broadcast_when_some_are_refused_then_sending_again_is_for_those_alone(comm_home: Path) -> None:
+async def test_resending_a_broadcast_goes_only_to_those_that_refused_it(comm_home: Path) -> None:
     put_entries(comm_home, anna=IDLE, bob=STALE)
     async with joined_dashboard(comm_home) as opened:
         await opened.pilot.press("b")
@@ -429,7 +429,7 @@ async def test_broadcast_when_some_are_refused_then_sending_again_is_for_those_a
         assert [len(read_inbox(comm_home, handle)) for handle in ("anna", "bob")] == [1, 1]
 
 
-async def test_broadcast_when_it_was_not_even_tried_then_is_for_all_the_next_time() -> None:
+async def test_broadcast_that_was_never_attempted_goes_to_everyone_next_time() -> None:
     client = FakeClient(fleet())
     refused = "FAILED -> --broadcast: you are not joined; nothing was sent"
     client.answers[SendBroadcast] = BroadcastResult(good=False, sentence=refused)
@@ -450,7 +450,7 @@ async def test_broadcast_when_it_was_not_even_tried_then_is_for_all_the_next_tim
 # -- drafts
 
 
-async def test_draft_when_the_dashboard_is_closed_while_it_is_written_then_it_is_there_again(comm_home: Path) -> None:
+async def test_draft_is_restored_if_the_dashboard_is_closed_while_it_is_written(comm_home: Path) -> None:
     """The header says how much is not sent; the draft comes back with its receiver, its text and its refusal."""
     put_entries(comm_home, anna=STALE)
     async with joined_dashboard(comm_home) as opened:
@@ -478,7 +478,7 @@ async def test_draft_when_the_dashboard_is_closed_while_it_is_written_then_it_is
     assert [line["msg"] for line in read_inbox(comm_home, "anna")] == ["half a message"]
 
 
-async def test_draft_when_written_on_then_is_kept_soon_without_being_closed(comm_home: Path) -> None:
+async def test_edited_draft_is_saved_soon_without_being_closed(comm_home: Path) -> None:
     """What a crash may cost is half a second."""
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
@@ -490,13 +490,11 @@ async def test_draft_when_written_on_then_is_kept_soon_without_being_closed(comm
         await opened.until(lambda: any('"text": "draft"' in path.read_text() for path in state.rglob("drafts/*.json")))
 
 
-async def test_drafts_when_the_dashboard_ends_then_each_that_is_not_kept_yet_is() -> None:
+async def test_all_unsaved_drafts_are_saved_when_the_dashboard_exits() -> None:
     client = FakeClient(fleet())
     box = DraftStore(client, lambda _: None)
-    written, begun = (
-        box.get_or_add_draft(Draft("to:a", "a", "text")),
-        box.get_or_add_draft(Draft("to:b", "b", "> quote", prefill="> quote")),
-    )
+    written = box.get_or_add_draft(Draft("to:a", "a", "text"))
+    begun = box.get_or_add_draft(Draft("to:b", "b", "> quote", prefill="> quote"))
     await box.save_all()
     await box.save_all()
     assert client.commands == [SaveDraft(written.to_saved_draft())]
@@ -506,7 +504,7 @@ async def test_drafts_when_the_dashboard_ends_then_each_that_is_not_kept_yet_is(
     assert begun.is_empty
 
 
-async def test_drafts_when_two_windows_write_to_one_handle_then_what_one_sends_is_all_that_goes() -> None:
+async def test_window_sends_only_its_own_draft_when_two_write_to_one_handle() -> None:
     client = FakeClient(fleet())
     one, two = (DraftStore(client, lambda _: None) for _ in range(2))
     await one.save(one.get_or_add_draft(Draft("to:a", "a", "a long text")))
@@ -520,7 +518,7 @@ async def test_drafts_when_two_windows_write_to_one_handle_then_what_one_sends_i
     assert [draft.text for draft in one.list_unsent()] == ["a long text"]
 
 
-async def test_drafts_when_an_older_version_kept_one_then_it_stands_beside_what_is_being_written() -> None:
+async def test_draft_saved_by_an_older_version_is_kept_beside_the_current_one() -> None:
     client = FakeClient(fleet())
     client.answers[LoadDrafts] = SavedDraftList((SavedDraft("to:a", "a", "kept long ago"),))
     box = DraftStore(client, lambda _: None)
@@ -530,7 +528,7 @@ async def test_drafts_when_an_older_version_kept_one_then_it_stands_beside_what_
     assert {draft.text for draft in box.list_unsent()} == {"new", "kept long ago"}
 
 
-async def test_draft_when_two_windows_write_on_then_both_texts_are_kept_and_one_is_sent() -> None:
+async def test_draft_continued_in_two_windows_keeps_both_texts_and_sends_one() -> None:
     client = FakeClient(fleet())
     one, two = (DraftStore(client, lambda _: None) for _ in range(2))
     draft = one.get_or_add_draft(Draft("to:a", "a", "one"))
@@ -548,7 +546,7 @@ async def test_draft_when_two_windows_write_on_then_both_texts_are_kept_and_one_
 
 
 @pytest.mark.guard
-async def test_draft_when_another_window_has_sent_it_then_is_not_sent_twice_unless_asked_twice() -> None:
+async def test_draft_sent_by_another_window_is_not_resent_unless_asked_twice() -> None:
     client = FakeClient(fleet())
     said: list[CommandOutcome] = []
     one, two = (DraftStore(client, said.append) for _ in range(2))
@@ -564,7 +562,7 @@ async def test_draft_when_another_window_has_sent_it_then_is_not_sent_twice_unle
     assert client.commands_of_type(SendMessage) == [SendMessage("a", "text")] * 2
 
 
-async def test_draft_when_it_cannot_be_kept_then_says_so_and_tries_again() -> None:
+async def test_draft_that_cannot_be_saved_is_reported_and_retried() -> None:
     client = FakeClient(fleet())
     client.answers[SaveDraft] = CommandOutcome(
         good=False, sentence="this draft could not be kept (No space left on device)"
@@ -581,7 +579,7 @@ async def test_draft_when_it_cannot_be_kept_then_says_so_and_tries_again() -> No
 # -- what is not sent
 
 
-async def test_not_sent_when_a_message_was_refused_then_it_is_listed_and_sent_again_by_a_key(comm_home: Path) -> None:
+async def test_refused_message_is_listed_as_not_sent_and_a_key_resends_it(comm_home: Path) -> None:
     """A cross, the receiver, the sentence in red; the header of the nav counts it."""
     put_entries(comm_home, anna=STALE, bob=IDLE)
     async with joined_dashboard(comm_home) as opened:
@@ -618,7 +616,7 @@ async def test_not_sent_when_a_message_was_refused_then_it_is_listed_and_sent_ag
         await opened.until(lambda: opened.widget_text("#message") == "There are no drafts")
 
 
-async def test_not_sent_when_deleted_then_asks_first(comm_home: Path) -> None:
+async def test_deleting_an_unsent_message_asks_first(comm_home: Path) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
         opened.nav.select("anna")
@@ -644,7 +642,7 @@ async def test_not_sent_when_deleted_then_asks_first(comm_home: Path) -> None:
 # -- keys that come faster than they are answered
 
 
-async def test_keys_when_they_come_fast_then_each_reaches_the_field_it_is_meant_for(comm_home: Path) -> None:
+async def test_fast_keys_each_reach_the_field_they_are_meant_for(comm_home: Path) -> None:
     """`c`, two letters, tab twice and the text, all before the first of them is answered."""
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
@@ -654,7 +652,7 @@ async def test_keys_when_they_come_fast_then_each_reaches_the_field_it_is_meant_
         assert receiver(opened).value == "anna"
 
 
-async def test_keys_when_more_come_while_the_focus_moves_then_none_overtakes_another(comm_home):
+async def test_keys_stay_in_order_while_the_focus_moves(comm_home):
     put_entries(comm_home, anna=IDLE)
     text = "abcdefghijklmnopqrstuvwxyz"
     async with joined_dashboard(comm_home) as opened:
@@ -667,7 +665,7 @@ async def test_keys_when_more_come_while_the_focus_moves_then_none_overtakes_ano
         assert compose_area(opened).text == text
 
 
-async def test_keys_when_they_come_fast_after_a_slash_then_they_are_searched_for(comm_home: Path) -> None:
+async def test_fast_keys_after_a_slash_go_to_the_search(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE)
     mail_to(home, "anna", "first hit", "second hit", sender="bob")
     async with joined_dashboard(comm_home) as opened:

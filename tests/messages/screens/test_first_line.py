@@ -22,5 +22,5 @@ from sot_tui.screens.show import extract_first_unquoted_line
         ("\n \n", ""),
     ],
 )
-def test_first_line_when_a_message_quotes_then_what_is_said(text: str, shown: str) -> None:
+def test_first_line_shows_the_senders_words_and_skips_the_quote(text: str, shown: str) -> None:
     assert extract_first_unquoted_line(text) == shown

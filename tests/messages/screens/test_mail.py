@@ -41,7 +41,7 @@ def fill(home: CommHome, handle: str, count: int) -> None:
         )
 
 
-async def test_mail_of_another_handle_when_opened_then_no_cursor_moves(comm_home: Path) -> None:
+async def test_opening_the_mail_of_another_handle_moves_no_cursor(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", "first", "second\n\nwith more")
     async with joined_dashboard(comm_home) as opened:
@@ -59,7 +59,7 @@ async def test_mail_of_another_handle_when_opened_then_no_cursor_moves(comm_home
         assert opened.fleet.get_mail("bob").unread == 2
 
 
-async def test_own_mail_when_opened_then_the_whole_batch_is_listed_and_the_cursor_is_of_its_bytes(
+async def test_opening_own_mail_lists_the_whole_batch_and_sets_the_cursor_from_its_bytes(
     comm_home: Path,
 ) -> None:
     put_entries(comm_home, anna=IDLE)
@@ -86,7 +86,7 @@ async def test_own_mail_when_opened_then_the_whole_batch_is_listed_and_the_curso
         await opened.until(lambda: cursor.read_text().startswith("33 "))
 
 
-async def test_own_mail_when_only_what_nobody_counts_came_then_it_is_read_too(comm_home: Path) -> None:
+async def test_own_mail_is_read_even_if_only_uncounted_messages_arrived(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE)
     mail_to(home, ME, "to all", to="")
     async with joined_dashboard(comm_home) as opened:
@@ -94,7 +94,7 @@ async def test_own_mail_when_only_what_nobody_counts_came_then_it_is_read_too(co
         await opened.until(lambda: "Delivered, read" in opened.widget_text("#letter-head"))
 
 
-async def test_own_mail_when_a_writer_holds_the_inbox_then_nothing_is_skipped(
+async def test_no_own_mail_is_skipped_while_a_writer_holds_the_inbox(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A read that times out is retried, so no mail is skipped."""
@@ -119,7 +119,7 @@ async def test_own_mail_when_a_writer_holds_the_inbox_then_nothing_is_skipped(
 # -- which message was opened
 
 
-async def test_mark_when_a_message_was_looked_at_then_it_is_opened_and_stays_so_when_the_dashboard_opens_again(
+async def test_viewed_message_is_marked_as_opened_and_stays_so_after_a_restart(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A dot and bold say "new"; what was passed by is still new, what was stayed on, entered or clicked is not."""
@@ -152,7 +152,7 @@ async def test_mark_when_a_message_was_looked_at_then_it_is_opened_and_stays_so_
     }  # fmt: skip
 
 
-async def test_mark_when_the_inbox_was_cut_back_or_is_a_new_one_then_no_stranger_is_marked(
+async def test_no_other_message_is_marked_after_the_inbox_is_truncated_or_replaced(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(message_list, "MARK_OPENED_SECS", float("inf"))  # however slowly this machine shows it
@@ -178,7 +178,7 @@ async def test_mark_when_the_inbox_was_cut_back_or_is_a_new_one_then_no_stranger
 # -- big ones
 
 
-async def test_inbox_when_it_is_big_then_opens_at_its_tail_and_older_lines_come_when_they_are_looked_at(
+async def test_big_inbox_opens_at_its_tail_and_loads_older_lines_on_demand(
     comm_home: Path,
 ) -> None:
     count = 3000
@@ -204,7 +204,7 @@ async def test_inbox_when_it_is_big_then_opens_at_its_tail_and_older_lines_come_
         assert not (comm_home / "read" / "bob.cursor").exists()
 
 
-async def test_own_inbox_when_a_big_batch_is_new_then_opens_at_its_tail_and_the_cursor_passes_all_of_it(
+async def test_big_new_batch_opens_at_its_tail_and_the_cursor_passes_all_of_it(
     comm_home: Path,
 ) -> None:
     home = put_entries(comm_home, anna=IDLE)
@@ -218,7 +218,7 @@ async def test_own_inbox_when_a_big_batch_is_new_then_opens_at_its_tail_and_the_
         assert cursor.read_text().startswith("2000 ")
 
 
-async def test_inbox_when_it_is_replaced_or_shrinks_then_its_new_lines_are_shown(comm_home: Path) -> None:
+async def test_replaced_or_shrunken_inbox_shows_its_new_lines(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     fill(home, "bob", 600)
     async with joined_dashboard(comm_home) as opened:
@@ -232,7 +232,7 @@ async def test_inbox_when_it_is_replaced_or_shrinks_then_its_new_lines_are_shown
         assert set(screen._messages) == {1}
 
 
-async def test_inbox_when_more_is_looked_at_than_is_held_then_the_rest_is_read_again(
+async def test_inbox_lines_are_read_again_when_more_are_viewed_than_are_cached(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert MAX_CACHED_MESSAGES > 50 * PAGE_SIZE
@@ -248,7 +248,7 @@ async def test_inbox_when_more_is_looked_at_than_is_held_then_the_rest_is_read_a
             assert len(screen._messages) <= 600
 
 
-async def test_inbox_when_it_cannot_be_read_any_more_then_what_was_listed_stays_and_the_reason_is_said(
+async def test_inbox_that_becomes_unreadable_keeps_its_list_and_shows_the_reason(
     comm_home: Path,
 ) -> None:
     """Unreadable is never empty."""
@@ -273,9 +273,7 @@ async def test_inbox_when_it_cannot_be_read_any_more_then_what_was_listed_stays_
 
 
 @pytest.mark.parametrize("text", ["word " * 60_000, "é" * 300_000], ids=["words", "one word"])
-async def test_message_when_it_is_long_then_its_beginning_is_shown_at_once_and_where_the_rest_is_is_said(
-    comm_home: Path, text: str
-) -> None:
+async def test_long_message_shows_its_beginning_at_once_and_says_where_the_rest_is(comm_home: Path, text: str) -> None:
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", text)
     async with joined_dashboard(comm_home) as opened:
@@ -287,7 +285,7 @@ async def test_message_when_it_is_long_then_its_beginning_is_shown_at_once_and_w
         await opened.until(lambda: "more characters" in opened.screen_text())
 
 
-async def test_message_when_it_is_gone_before_the_rest_of_it_was_read_then_says_so(comm_home: Path) -> None:
+async def test_message_that_vanishes_before_it_is_fully_read_says_so(comm_home: Path) -> None:
     """A stranger's text is never shown under its head."""
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", "x" * 5000)
@@ -309,7 +307,7 @@ async def test_message_when_it_is_gone_before_the_rest_of_it_was_read_then_says_
 # -- the mouse, and narrow screens
 
 
-async def test_wheel_when_it_turns_over_a_panel_then_that_panel_alone_scrolls(comm_home: Path) -> None:
+async def test_wheel_scrolls_only_the_panel_under_the_pointer(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     fill(home, "bob", 100)
     mail_to(home, "bob", "\n".join(f"line {at}" for at in range(100)))
@@ -325,7 +323,7 @@ async def test_wheel_when_it_turns_over_a_panel_then_that_panel_alone_scrolls(co
         assert index(opened).scroll_offset.y == top
 
 
-async def test_double_click_when_on_a_message_then_the_message_gets_the_keys(comm_home: Path) -> None:
+async def test_double_click_on_a_message_gives_it_the_focus(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", "first", "\n".join(f"line {at}" for at in range(100)))
     async with joined_dashboard(comm_home) as opened:
@@ -344,7 +342,7 @@ async def test_double_click_when_on_a_message_then_the_message_gets_the_keys(com
         assert opened.app.screen is opened.nav
 
 
-async def test_message_when_opened_on_a_narrow_screen_then_takes_all_of_it(comm_home: Path) -> None:
+async def test_opened_message_fills_a_narrow_screen(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", "first", "second")
     async with joined_dashboard(comm_home, size=(50, 20)) as opened:
@@ -359,7 +357,7 @@ async def test_message_when_opened_on_a_narrow_screen_then_takes_all_of_it(comm_
         assert body(opened) == "second"
 
 
-async def test_detail_when_a_handle_is_selected_then_shows_its_last_mail(comm_home: Path) -> None:
+async def test_detail_shows_the_last_mail_of_the_selected_handle(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     async with joined_dashboard(comm_home) as opened:
         opened.nav.select("bob")

@@ -82,7 +82,7 @@ async def search(opened: OpenDashboard, words: str) -> MailSearchScreen:
     return screen
 
 
-async def test_search_when_words_are_typed_then_hits_of_every_inbox_the_newest_first(comm_home: Path) -> None:
+async def test_search_lists_hits_from_every_inbox_newest_first(comm_home: Path) -> None:
     """From whom to whom, how it begins, its age; the words stand out in the message."""
     talk(comm_home)
     async with joined_dashboard(comm_home, size=(140, 30)) as opened:
@@ -101,7 +101,7 @@ async def test_search_when_words_are_typed_then_hits_of_every_inbox_the_newest_f
         assert not list((comm_home / "read").iterdir()), "nothing was moved"
 
 
-async def test_search_when_a_hit_is_opened_then_in_the_inbox_where_it_lies(comm_home: Path) -> None:
+async def test_search_hit_opens_in_the_inbox_that_holds_it(comm_home: Path) -> None:
     home = talk(comm_home)
     mail_to(home, "anna", *(f"later {at}" for at in range(300)), sender="bob")
     async with joined_dashboard(comm_home) as opened:
@@ -121,7 +121,7 @@ async def test_search_when_a_hit_is_opened_then_in_the_inbox_where_it_lies(comm_
         await wait_for_screen(opened, InboxScreen)
 
 
-async def test_search_when_the_words_change_then_the_old_search_ends(comm_home: Path) -> None:
+async def test_changing_the_search_words_ends_the_old_search(comm_home: Path) -> None:
     talk(comm_home)
     async with joined_dashboard(comm_home) as opened:
         await search(opened, "schema")
@@ -134,7 +134,7 @@ async def test_search_when_the_words_change_then_the_old_search_ends(comm_home: 
         await opened.until(lambda: len(index(opened).line_keys) == 1)
 
 
-async def test_search_when_the_words_change_while_it_goes_on_then_only_the_new_hits_are_shown() -> None:
+async def test_only_new_hits_are_shown_if_the_words_change_during_a_search() -> None:
     client = FakeClient(fleet())
 
     async def found(command: SearchMail) -> MailSearchResult:
@@ -163,7 +163,7 @@ async def test_search_when_the_words_change_while_it_goes_on_then_only_the_new_h
         assert len(client.commands) == asked
 
 
-async def test_search_when_it_goes_on_in_parts_then_hits_come_in_and_leaving_ends_it() -> None:
+async def test_search_delivers_hits_in_parts_and_leaving_ends_it() -> None:
     client = FakeClient(fleet())
     parts = [0]
 
@@ -197,7 +197,7 @@ async def test_search_when_it_goes_on_in_parts_then_hits_come_in_and_leaving_end
         assert parts[0] <= asked + 1
 
 
-async def test_search_when_too_much_is_found_then_it_stops_and_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_search_stops_and_says_so_when_it_finds_too_much(monkeypatch: pytest.MonkeyPatch) -> None:
     assert MAX_RESULTS >= 1000
     monkeypatch.setattr("sot_tui.screens.messages.mail_search.MAX_RESULTS", 3)
     client = FakeClient(fleet())
@@ -222,7 +222,7 @@ async def test_search_when_too_much_is_found_then_it_stops_and_says_so(monkeypat
 # -- sent
 
 
-async def test_sent_when_opened_then_what_was_sent_and_whether_it_was_read(comm_home: Path) -> None:
+async def test_sent_view_shows_what_was_sent_and_whether_it_was_read(comm_home: Path) -> None:
     """A circle: not read yet; a tick: the reader's cursor has passed it. The message says by whom."""
     home = talk(comm_home)
     async with joined_dashboard(comm_home, size=(140, 30)) as opened:
@@ -261,7 +261,7 @@ async def test_sent_when_opened_then_what_was_sent_and_whether_it_was_read(comm_
         (inbox_message(1, "", "x", 1, inbox="b", kind=MessageKind.UNPARSED), "In the inbox"),
     ],
 )
-def test_known_when_a_fact_is_not_known_then_it_is_not_said(one: object, words: str) -> None:
+def test_unknown_fact_about_a_message_is_not_shown(one: object, words: str) -> None:
     from sot_tui.engine.client import InboxMessage
 
     assert isinstance(one, InboxMessage)
@@ -271,7 +271,7 @@ def test_known_when_a_fact_is_not_known_then_it_is_not_said(one: object, words: 
 # -- threads
 
 
-async def test_threads_when_opened_then_peers_and_a_thread_has_both_ways(
+async def test_threads_view_lists_peers_and_a_thread_has_both_directions(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """One line for each peer, who wrote last first, how many are new and how many there are; then the talk itself."""
@@ -308,7 +308,7 @@ async def test_threads_when_opened_then_peers_and_a_thread_has_both_ways(
         await wait_for_screen(opened, InboxScreen)
 
 
-async def test_threads_when_of_somebody_elses_inbox_then_its_own_and_nothing_is_moved(comm_home: Path) -> None:
+async def test_threads_of_another_inbox_are_its_own_and_move_no_cursor(comm_home: Path) -> None:
     talk(comm_home)
     async with joined_dashboard(comm_home) as opened:
         await open_mail(opened, "anna")
@@ -322,7 +322,7 @@ async def test_threads_when_of_somebody_elses_inbox_then_its_own_and_nothing_is_
 # -- copying
 
 
-async def test_copy_when_a_message_is_copied_then_whole_and_inert(comm_home: Path) -> None:
+async def test_message_is_copied_whole_and_escaped(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", "one\x1b[2J\ntwo\ttabs")
     async with joined_dashboard(comm_home) as opened:
@@ -333,7 +333,7 @@ async def test_copy_when_a_message_is_copied_then_whole_and_inert(comm_home: Pat
         assert opened.widget_text("#message") == "Copied 19 characters (if your terminal allows it)"
 
 
-async def test_copy_when_the_message_is_long_then_a_bounded_part_and_says_so(comm_home: Path) -> None:
+async def test_copy_of_a_long_message_takes_a_bounded_part_and_says_so(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", "é" * 90_000)
     async with joined_dashboard(comm_home) as opened:
@@ -348,7 +348,7 @@ async def test_copy_when_the_message_is_long_then_a_bounded_part_and_says_so(com
 # -- the pieces
 
 
-async def test_reader_when_a_text_is_long_then_is_wrapped_between_two_turns_of_the_loop() -> None:
+async def test_reader_wraps_a_long_text_without_blocking_the_event_loop() -> None:
     client = FakeClient(fleet())
     long = replace(inbox_message(1, "Docs-box", "word " * 800, 5), chars=100_000)
     client.answers[ReadInbox] = MessagePage(ME, (long,), 1)
@@ -377,7 +377,7 @@ async def test_reader_when_a_text_is_long_then_is_wrapped_between_two_turns_of_t
 # -- by the mouse alone
 
 
-async def test_mouse_when_nothing_else_is_used_then_a_message_is_found_answered_and_sent(comm_home: Path) -> None:
+async def test_message_can_be_found_answered_and_sent_with_the_mouse_alone(comm_home: Path) -> None:
     """The key line can be clicked: search, the hit, the reply, and Send; only the words themselves are typed."""
     talk(comm_home)
     async with joined_dashboard(comm_home, size=(120, 30)) as opened:

@@ -26,7 +26,7 @@ def broadcasts(home: CommHome, count: int) -> None:
     mail_to(home, ME, *(f"to all {at}" for at in range(count)), to="")
 
 
-async def test_own_mail_when_a_direct_message_lies_below_broadcasts_then_it_is_selected_and_shown(
+async def test_direct_message_below_broadcasts_is_selected_and_shown(
     comm_home: Path,
 ) -> None:
     home = put_entries(comm_home, anna=IDLE)
@@ -39,7 +39,7 @@ async def test_own_mail_when_a_direct_message_lies_below_broadcasts_then_it_is_s
         assert index(opened).selected_key == "21"
 
 
-async def test_own_mail_when_left_before_a_direct_message_was_opened_then_it_stays_a_need(
+async def test_direct_message_stays_a_need_if_the_user_leaves_before_opening_it(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The cursor passes the batch; header, line, title, jump key and `--json` go on counting what was not opened."""
@@ -83,7 +83,7 @@ async def test_own_mail_when_left_before_a_direct_message_was_opened_then_it_sta
         assert "Nobody needs you" in opened.widget_text("#top")
 
 
-async def test_own_mail_when_a_direct_message_comes_out_of_sight_then_it_is_told_and_a_key_or_a_click_goes_there(
+async def test_new_direct_message_out_of_sight_is_announced_and_a_key_or_click_goes_to_it(
     comm_home: Path,
 ) -> None:
     home = put_entries(comm_home, anna=IDLE)
@@ -108,7 +108,7 @@ async def test_own_mail_when_a_direct_message_comes_out_of_sight_then_it_is_told
         assert "no unread messages here" in opened.widget_text("#message")
 
 
-async def test_own_mail_when_an_older_direct_message_is_out_of_what_is_read_at_once_then_it_is_selected(
+async def test_direct_message_older_than_the_first_page_is_selected(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(message_list, "MARK_OPENED_SECS", 1e9)
@@ -131,9 +131,7 @@ async def test_own_mail_when_an_older_direct_message_is_out_of_what_is_read_at_o
         await opened.until(lambda: body(opened) == "for you alone")
 
 
-async def test_waiting_when_the_inbox_is_a_new_one_then_nothing_waits(
-    comm_home: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_no_message_waits_after_the_inbox_is_replaced(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """What an inbox holds no more can never be opened, so it must not be a need for good."""
     monkeypatch.setattr(message_list, "MARK_OPENED_SECS", 1e9)
     home = put_entries(comm_home, anna=IDLE)

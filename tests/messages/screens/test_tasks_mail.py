@@ -60,9 +60,7 @@ def cursor_of(home: CommHome, handle: str) -> int:
 
 
 @WAYS
-async def test_own_mail_when_opened_then_the_whole_batch_is_listed_before_the_cursor_passes_it(
-    comm_home: Path, way: str
-) -> None:
+async def test_whole_batch_of_own_mail_is_listed_before_the_cursor_passes_it(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         mail_to(home, ME, "one", "two", "three")
@@ -80,9 +78,7 @@ async def test_own_mail_when_opened_then_the_whole_batch_is_listed_before_the_cu
 
 
 @WAYS
-async def test_other_mail_when_looked_at_then_each_message_is_shown_and_no_cursor_moves(
-    comm_home: Path, way: str
-) -> None:
+async def test_viewing_other_mail_shows_each_message_and_moves_no_cursor(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", "one", "two\n\nwith more", "three")
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -106,7 +102,7 @@ async def test_other_mail_when_looked_at_then_each_message_is_shown_and_no_curso
 
 
 @WAYS
-async def test_message_when_gone_into_then_scrolls_and_one_step_back_is_the_index(comm_home: Path, way: str) -> None:
+async def test_opened_message_scrolls_and_one_step_back_returns_to_the_index(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", "\n".join(f"line {at}" for at in range(200)))
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -127,7 +123,7 @@ async def test_message_when_gone_into_then_scrolls_and_one_step_back_is_the_inde
         await opened.until(lambda: opened.app.screen is opened.nav)
 
 
-async def test_wheel_when_turned_over_the_index_then_the_index_alone_scrolls_and_nothing_is_selected(
+async def test_wheel_over_the_index_scrolls_only_the_index_and_selects_nothing(
     comm_home: Path,
 ) -> None:
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
@@ -150,7 +146,7 @@ async def test_wheel_when_turned_over_the_index_then_the_index_alone_scrolls_and
 
 
 @WAYS
-async def test_reply_when_sent_then_quotes_what_is_answered_and_is_filed(comm_home: Path, way: str) -> None:
+async def test_reply_quotes_the_original_and_is_filed(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         mail_to(opened.home, ME, "which branch?")
@@ -167,7 +163,7 @@ async def test_reply_when_sent_then_quotes_what_is_answered_and_is_filed(comm_ho
 
 
 @WAYS
-async def test_search_when_a_hit_is_opened_then_in_its_inbox_and_nothing_is_moved(comm_home: Path, way: str) -> None:
+async def test_search_hit_opens_in_its_inbox_and_moves_no_cursor(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "anna", "schema v3", sender="bob")
     mail_to(home, "bob", "schema v4", "numbers")
@@ -193,7 +189,7 @@ async def test_search_when_a_hit_is_opened_then_in_its_inbox_and_nothing_is_move
 
 
 @WAYS
-async def test_threads_when_one_is_opened_then_both_ways_are_there_and_it_leads_back(
+async def test_opened_thread_shows_both_directions_and_leads_back(
     comm_home: Path, way: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(message_list, "MARK_OPENED_SECS", float("inf"))  # however slowly this machine shows it
@@ -222,9 +218,7 @@ async def test_threads_when_one_is_opened_then_both_ways_are_there_and_it_leads_
 
 
 @WAYS
-async def test_sent_when_opened_then_each_message_says_whether_its_reader_has_read_it(
-    comm_home: Path, way: str
-) -> None:
+async def test_sent_view_says_whether_each_recipient_has_read_the_message(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "anna", "to anna", sender=ME, age=20)
     mail_to(home, "bob", "to bob", sender=ME, age=10)
@@ -245,7 +239,7 @@ async def test_sent_when_opened_then_each_message_says_whether_its_reader_has_re
 
 
 @WAYS
-async def test_broadcast_when_begun_in_the_mail_then_asks_and_files_a_copy_for_each(comm_home: Path, way: str) -> None:
+async def test_broadcast_from_the_mail_screen_asks_and_files_a_copy_for_each(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=IDLE, bob=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, "anna")
@@ -261,7 +255,7 @@ async def test_broadcast_when_begun_in_the_mail_then_asks_and_files_a_copy_for_e
 
 
 @WAYS
-async def test_compose_when_begun_in_the_mail_then_a_new_message_and_back(comm_home: Path, way: str) -> None:
+async def test_compose_from_the_mail_screen_opens_a_new_message_and_returns(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, "anna")
@@ -281,7 +275,7 @@ async def test_compose_when_begun_in_the_mail_then_a_new_message_and_back(comm_h
 
 
 @WAYS
-async def test_copy_when_asked_then_the_message_goes_to_the_clipboard_inert(comm_home: Path, way: str) -> None:
+async def test_copy_puts_the_escaped_message_on_the_clipboard(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", "one\x1b[2J\ntwo")
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -292,7 +286,7 @@ async def test_copy_when_asked_then_the_message_goes_to_the_clipboard_inert(comm
         assert opened.widget_text("#message").startswith("Copied 11 characters")
 
 
-async def test_copy_when_a_part_is_marked_with_the_mouse_then_that_part(comm_home: Path) -> None:
+async def test_copy_takes_the_part_selected_with_the_mouse(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", "first line\nsecond line")
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -306,9 +300,7 @@ async def test_copy_when_a_part_is_marked_with_the_mouse_then_that_part(comm_hom
 
 
 @WAYS
-async def test_editor_when_the_terminal_cannot_be_lent_then_says_so_and_leaves_no_file(
-    comm_home: Path, way: str
-) -> None:
+async def test_editor_reports_a_terminal_that_cannot_be_suspended_and_leaves_no_file(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", "one")
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -320,7 +312,7 @@ async def test_editor_when_the_terminal_cannot_be_lent_then_says_so_and_leaves_n
 
 
 @WAYS
-async def test_reload_when_asked_then_the_inbox_is_read_again(way: str) -> None:
+async def test_reload_reads_the_inbox_again(way: str) -> None:
     client = FakeClient(fleet())
     app = SotApp(client)
     async with app.run_test(size=ROOMY) as pilot:
@@ -339,7 +331,7 @@ async def test_reload_when_asked_then_the_inbox_is_read_again(way: str) -> None:
         assert len(after) == before + 1
 
 
-async def test_key_when_there_is_no_message_then_is_not_offered_and_says_so(comm_home: Path) -> None:
+async def test_message_key_is_not_offered_without_a_message_and_says_so(comm_home: Path) -> None:
     put_entries(comm_home, anna=IDLE, bob=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, "bob")

@@ -49,9 +49,7 @@ async def refused(opened: OpenDashboard, handle: str, text: str) -> None:
 
 
 @WAYS
-async def test_message_when_written_anew_then_goes_to_who_was_chosen_and_says_the_contracts_line(
-    comm_home: Path, way: str
-) -> None:
+async def test_new_message_goes_to_the_chosen_recipient_and_shows_the_protocols_line(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=IDLE, bob=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await opened.trigger_action(way, "c")
@@ -73,7 +71,7 @@ async def test_message_when_written_anew_then_goes_to_who_was_chosen_and_says_th
         await opened.until(lambda: drafts(comm_home) == [], "nothing is left of the draft")
 
 
-async def test_message_when_sent_by_the_button_with_keys_alone_then_is_filed(comm_home: Path) -> None:
+async def test_message_is_filed_through_the_send_button_with_the_keyboard_alone(comm_home: Path) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         opened.nav.select("anna")
@@ -93,7 +91,7 @@ async def test_message_when_sent_by_the_button_with_keys_alone_then_is_filed(com
 
 
 @WAYS
-async def test_message_when_it_cannot_be_sent_then_says_why_and_stays_as_it_is(comm_home: Path, way: str) -> None:
+async def test_message_that_cannot_be_sent_says_why_and_stays_unchanged(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=STALE, bob=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await opened.trigger_action(way, "c")
@@ -117,7 +115,7 @@ async def test_message_when_it_cannot_be_sent_then_says_why_and_stays_as_it_is(c
 
 
 @WAYS
-async def test_draft_when_it_is_closed_then_is_kept_and_counted_and_taken_up_again(comm_home: Path, way: str) -> None:
+async def test_closed_draft_is_kept_counted_and_can_be_resumed(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         opened.nav.select("anna")
@@ -147,7 +145,9 @@ async def test_draft_when_it_is_closed_then_is_kept_and_counted_and_taken_up_aga
 
 
 @WAYS
-async def test_not_sent_when_tried_again_then_is_refused_or_filed_and_only_then_gone(comm_home: Path, way: str) -> None:
+async def test_retried_unsent_message_is_refused_or_filed_and_removed_only_once_filed(
+    comm_home: Path, way: str
+) -> None:
     put_entries(comm_home, anna=STALE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await refused(opened, "anna", "hi")
@@ -169,7 +169,7 @@ async def test_not_sent_when_tried_again_then_is_refused_or_filed_and_only_then_
 
 
 @WAYS
-async def test_not_sent_when_deleted_then_no_keeps_it_and_yes_takes_it_off_the_disk(comm_home: Path, way: str) -> None:
+async def test_deleting_an_unsent_message_keeps_it_on_no_and_removes_its_file_on_yes(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=STALE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await refused(opened, "anna", "hi")
@@ -189,9 +189,7 @@ async def test_not_sent_when_deleted_then_no_keeps_it_and_yes_takes_it_off_the_d
 
 
 @WAYS
-async def test_broadcast_when_answered_no_then_nothing_is_filed_and_yes_files_a_copy_for_each(
-    comm_home: Path, way: str
-) -> None:
+async def test_broadcast_files_nothing_on_no_and_a_copy_for_each_on_yes(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=IDLE, bob=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await opened.trigger_action(way, "b")
@@ -215,9 +213,7 @@ async def test_broadcast_when_answered_no_then_nothing_is_filed_and_yes_files_a_
 
 
 @WAYS
-async def test_editor_when_the_terminal_cannot_be_lent_then_says_so_and_the_text_stays(
-    comm_home: Path, way: str
-) -> None:
+async def test_editor_reports_a_terminal_that_cannot_be_suspended_and_keeps_the_text(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         opened.nav.select("anna")

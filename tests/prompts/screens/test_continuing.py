@@ -9,7 +9,7 @@ AGENTS = {"running": "o", "ended": "-", "crashed": "x", "other": "o"}
 
 
 @pytest.mark.parametrize("name", ["running", "ended", "crashed"])
-async def test_continue_when_an_interrupted_agent_is_selected_then_only_that_one_goes_on(name):
+async def test_continue_on_a_selected_interrupted_agent_resumes_only_that_one(name):
     async with open_scene(AGENTS) as one:
         one.engine.interrupt("running", "ended", "crashed")
         one.nav.select(f"{name}-box")
@@ -18,7 +18,7 @@ async def test_continue_when_an_interrupted_agent_is_selected_then_only_that_one
         assert one.engine.commands_of_type(ContinueStoppedAgents) == [ContinueStoppedAgents(only=f"row:{name}")]
 
 
-async def test_continue_when_another_agent_is_selected_then_it_names_all_and_asks_first():
+async def test_continue_with_another_agent_selected_names_all_and_asks_first():
     async with open_scene(AGENTS) as one:
         await press(one, "C")
         assert "No agent on this machine is interrupted" in one.widget_text("#message")

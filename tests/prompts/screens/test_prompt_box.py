@@ -42,7 +42,7 @@ async def burst(one, *keys):
 
 
 @pytest.mark.parametrize("size", [(50, 20), (120, 40)])
-async def test_keys_when_typed_in_one_burst_then_each_prompt_is_whole_and_none_acts_on_the_list(size):
+async def test_prompts_typed_in_one_burst_stay_whole_and_no_key_acts_on_the_list(size):
     async with open_scene({"a": "? make", "b": "o"}, size) as one:
         await burst(one, "r", *"1xq", "tab", "ctrl+j", "n", "enter", "j", "r", *"/clear", "ctrl+s")
         assert prompts(one.engine) == [("row:a", "1xq\nn"), ("row:b", "/clear")]
@@ -54,7 +54,7 @@ async def test_keys_when_typed_in_one_burst_then_each_prompt_is_whole_and_none_a
         assert one.app.focused is one.lines
 
 
-async def test_paste_when_it_has_several_lines_then_it_is_not_sent_and_cannot_act():
+async def test_multiline_paste_is_not_sent_and_triggers_no_action():
     async with open_scene(IDLE) as one:
         await press(one, "r", "enter")
         assert one.widget_text("#message") == "The prompt is empty"
@@ -63,7 +63,7 @@ async def test_paste_when_it_has_several_lines_then_it_is_not_sent_and_cannot_ac
         assert (typed(one), prompts(one.engine)) == ("one\ntwo␛[2J\n", [])
 
 
-async def test_box_when_the_list_changes_under_it_then_it_stays_with_its_agent():
+async def test_prompt_box_stays_with_its_agent_when_the_list_changes():
     async with open_scene(IDLE) as one:
         await press(one, "slash", *"is:quiet", "enter", "r", "x")
         one.engine.put("b", "? make")
@@ -75,7 +75,7 @@ async def test_box_when_the_list_changes_under_it_then_it_stays_with_its_agent()
         assert prompts(one.engine) == [("row:a", "xy")]
 
 
-async def test_draft_when_its_agent_is_replaced_under_the_same_handle_then_the_next_one_gets_nothing():
+async def test_new_agent_under_the_same_handle_does_not_get_the_old_ones_draft():
     async with open_scene(IDLE) as one:
         scene = one.engine
         await press(one, "r", *"mine")
@@ -87,7 +87,7 @@ async def test_draft_when_its_agent_is_replaced_under_the_same_handle_then_the_n
         assert (typed(one), prompts(scene), kept(scene)) == ("", [], ["mine"])
 
 
-async def test_draft_when_the_dashboard_closes_then_it_comes_back_for_that_agent_only():
+async def test_draft_comes_back_only_for_its_agent_after_the_dashboard_closes():
     scene = Scene(IDLE)
     async with open_scene(scene) as one:
         assert "u drafts" not in one.widget_text("#keys")
@@ -100,9 +100,10 @@ async def test_draft_when_the_dashboard_closes_then_it_comes_back_for_that_agent
         assert kept(scene) == ["second"]
 
 
-async def test_prompt_when_its_reply_is_lost_then_a_retry_has_the_same_id_and_a_new_prompt_another():
+async def test_retry_after_a_lost_reply_keeps_its_id_and_a_new_prompt_gets_another():
     scene = Scene(IDLE)
-    good, scene.answers[SendPrompt] = scene.answers[SendPrompt], SendPromptResult(False, "the engine is gone")
+    good = scene.answers[SendPrompt]
+    scene.answers[SendPrompt] = SendPromptResult(False, "the engine is gone")
     async with open_scene(scene) as one:
         await press(one, "r", *"go", "enter")
         assert (typed(one), one.widget_text("#prompt-note")) == (
@@ -117,7 +118,7 @@ async def test_prompt_when_its_reply_is_lost_then_a_retry_has_the_same_id_and_a_
     assert kept(scene) == []
 
 
-async def test_refusal_when_the_user_has_moved_on_then_the_box_stays_closed_and_the_text_is_kept():
+async def test_refusal_after_the_user_has_moved_on_keeps_the_box_closed_and_saves_the_text():
     answer = asyncio.Event()
 
     async def refuse(_):
@@ -133,7 +134,7 @@ async def test_refusal_when_the_user_has_moved_on_then_the_box_stays_closed_and_
         assert (typed(one), one.lines.selected_key, kept(one.engine)) == (None, "row:b", ["go"])
 
 
-async def test_prompt_when_the_dashboard_is_closed_at_once_then_it_is_still_sent():
+async def test_prompt_is_still_sent_if_the_dashboard_is_closed_at_once():
     async def slowly(_):
         while one.app.is_running:  # noqa: ASYNC110  (nothing tells of the shutdown)
             await asyncio.sleep(0.01)
@@ -146,7 +147,7 @@ async def test_prompt_when_the_dashboard_is_closed_at_once_then_it_is_still_sent
     assert (prompts(one.engine), kept(one.engine)) == ([("row:a", "1"), ("row:a", "2")], [])
 
 
-async def test_draft_when_it_is_sent_while_the_drafts_are_being_read_then_it_does_not_come_back():
+async def test_draft_sent_while_the_drafts_are_loading_does_not_come_back():
     class SlowToLoad(Scene):
         loaded = None
 
@@ -168,7 +169,7 @@ async def test_draft_when_it_is_sent_while_the_drafts_are_being_read_then_it_doe
         assert (typed(one), prompts(one.engine)) == ("", [("row:a", "go")])
 
 
-async def test_marked_agents_when_one_refuses_then_only_that_one_is_tried_again():
+async def test_only_the_marked_agent_that_refused_is_tried_again():
     refusing = {"row:b"}
 
     async def answer(command):
@@ -190,7 +191,7 @@ async def test_marked_agents_when_one_refuses_then_only_that_one_is_tried_again(
         assert one.engine.commands_of_type(SendMessage) == [SendMessage("c-box", "hi")]
 
 
-async def test_peer_when_it_only_has_an_inbox_then_r_writes_a_message_and_says_so():
+async def test_r_writes_a_message_and_says_so_for_a_peer_that_only_has_an_inbox():
     async with open_scene(IDLE) as one:
         one.engine.make_peers("a")
         one.nav.select("a-box")
@@ -200,7 +201,7 @@ async def test_peer_when_it_only_has_an_inbox_then_r_writes_a_message_and_says_s
         assert (one.engine.commands_of_type(SendMessage), prompts(one.engine)) == ([SendMessage("a-box", "hi")], [])
 
 
-async def test_box_when_used_with_the_mouse_then_it_sends_and_a_click_elsewhere_keeps_the_draft():
+async def test_prompt_box_sends_by_mouse_and_a_click_elsewhere_keeps_the_draft():
     async with open_scene(IDLE) as one:
         await one.click_key("prompt")
         await press(one, "x")
@@ -212,7 +213,7 @@ async def test_box_when_used_with_the_mouse_then_it_sends_and_a_click_elsewhere_
         assert prompts(one.engine) == [("row:a", "x\ny")]
 
 
-async def test_edit_when_it_comes_too_late_then_it_is_the_agents_draft():
+async def test_edit_that_comes_too_late_becomes_the_agents_draft():
     async with open_scene(IDLE) as one:
         one.engine.queue("a", "first")
         one.engine.answers[EditPrompt] = CommandOutcome(False, "it has been sent")
@@ -226,7 +227,7 @@ async def test_edit_when_it_comes_too_late_then_it_is_the_agents_draft():
         assert (typed(one), kept(one.engine)) == ("first2", ["first2"])
 
 
-async def test_edit_when_left_unfinished_then_it_is_resumed_in_the_queue_and_is_no_new_prompt():
+async def test_unfinished_edit_is_resumed_in_the_queue_and_is_not_a_new_prompt():
     async with open_scene(IDLE) as one:
         one.engine.queue("a", "first")
         await press(one, "Q", "enter", "2", "escape", "escape", "r")
@@ -235,7 +236,7 @@ async def test_edit_when_left_unfinished_then_it_is_resumed_in_the_queue_and_is_
         assert (one.engine.commands_of_type(EditPrompt), kept(one.engine)) == ([EditPrompt("first", "first2")], [])
 
 
-async def test_first_task_when_a_release_kept_it_as_a_message_then_it_still_opens():
+async def test_first_task_that_an_older_release_saved_as_a_message_still_opens():
     scene = Scene(IDLE)
     scene.drafts["task:a#0a1b2c3d"] = SavedDraft("task:a#0a1b2c3d", "a-box", "old task")
     async with open_scene(scene) as one:
@@ -244,7 +245,7 @@ async def test_first_task_when_a_release_kept_it_as_a_message_then_it_still_open
 
 
 @pytest.mark.parametrize("slot", [f"{UNSENT_PROMPT}1", "task:ws-old#0a1b2c3d"])
-async def test_draft_when_it_has_no_agent_then_it_can_be_copied_and_given_to_another(slot):
+async def test_draft_without_an_agent_can_be_copied_and_given_to_another(slot):
     scene = Scene(IDLE)
     scene.drafts[slot] = SavedDraft(slot, "", "left over", "Prompt for c", "Not sent: c is gone")
     async with open_scene(scene) as one:
@@ -258,7 +259,7 @@ async def test_draft_when_it_has_no_agent_then_it_can_be_copied_and_given_to_ano
 
 
 @pytest.mark.parametrize("size", [(50, 20), (80, 24), (120, 40)], ids=str)
-async def test_box_when_its_agent_is_asking_then_it_says_that_enter_queues_and_does_not_answer(size):
+async def test_prompt_box_of_an_asking_agent_says_that_enter_queues_and_does_not_answer(size):
     async with open_scene({"a": "? make"}, size) as one:
         await press(one, "r", "1")
         note = "This will not answer its question: enter queues a prompt for later. To answer, press esc first."

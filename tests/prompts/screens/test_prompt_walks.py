@@ -9,7 +9,8 @@ import pytest
 
 from tests.merging.conftest import box, machine, open_dashboard, project
 from tests.support.e2e.cli_sandbox import COMMAND
-from tests.support.machine import AgentInRow, until
+from tests.support.machine import AgentInRow
+from tests.support.polling import until
 from tests.support.screens.mail_fixtures import read_inbox
 
 __all__ = ["box", "machine", "open_dashboard", "project"]
@@ -20,8 +21,10 @@ class Agents:
     """Starts scripted agents, which share one log of prompts and are busy together."""
 
     def __init__(self, machine, project):
-        self._machine, self._project = machine, project
-        self._log, self.busy = machine.write("prompts", ""), machine.home / "busy"
+        self._machine = machine
+        self._project = project
+        self._log = machine.write("prompts", "")
+        self.busy = machine.home / "busy"
         start = [str(Path(__file__).with_name("scripted_agent.py")), str(self._log), str(self.busy)]
         machine.write("../config/sot/agents/pi.toml", f'program = "{sys.executable}"\nstart = {start}\n')
         machine.write("../config/sot/tui.toml", 'on_leave = "never"\n')
@@ -52,7 +55,7 @@ def select(terminal, name):
     terminal.press("/", "C-e", "C-u", *name, "Enter")
 
 
-def test_queue_when_it_is_rearranged_then_the_agent_gets_exactly_what_it_shows(agents, open_dashboard):
+def test_agent_gets_exactly_what_a_rearranged_queue_shows(agents, open_dashboard):
     terminal = open_dashboard(80, 24)
     agents.busy.touch()
     agents.start("cart")
@@ -75,7 +78,7 @@ def test_queue_when_it_is_rearranged_then_the_agent_gets_exactly_what_it_shows(a
     terminal.wait_for_text("Nothing is queued")
 
 
-def test_queue_when_its_agent_is_removed_then_its_drafts_can_go_to_another_agent(agents, open_dashboard, machine):
+def test_drafts_from_a_removed_agents_queue_can_go_to_another_agent(agents, open_dashboard, machine):
     machine.write("editor", '#!/bin/sh\nprintf " edited" >>"$1"\n').chmod(0o755)
     machine.write("../config/sot/tui.toml", f'on_leave = "never"\neditor = "{machine.home}/editor"\n')
     terminal = open_dashboard(120, 40)
@@ -103,7 +106,7 @@ def test_queue_when_its_agent_is_removed_then_its_drafts_can_go_to_another_agent
     assert not terminal.has_text("not sent")
 
 
-def test_comments_and_conflicts_when_handed_back_then_they_are_prompts(agents, open_dashboard, project):
+def test_comments_and_conflicts_are_handed_back_as_prompts(agents, open_dashboard, project):
     terminal = open_dashboard(120, 40)
     row = agents.start("cart")
     project.save(project.tree("cart"), {"price.py": "RATE = 2\n"})
@@ -127,7 +130,8 @@ def test_comments_and_conflicts_when_handed_back_then_they_are_prompts(agents, o
     assert not read_inbox(project.box.comm, "alpha-wt-cart-box")
 
     project.box.join()
-    command, as_agent = [COMMAND, "merge", "@alpha-wt-cart-box", "--ask-agent"], {**project.box.env, "CLAUDECODE": "1"}
+    command = [COMMAND, "merge", "@alpha-wt-cart-box", "--ask-agent"]
+    as_agent = {**project.box.env, "CLAUDECODE": "1"}
     assert subprocess.run(command, cwd=project.work, env=as_agent, check=False).returncode == 1
     assert "`git merge main`" in read_inbox(project.box.comm, "alpha-wt-cart-box")[0]["msg"]
     assert len(agents.prompts(3)) == 3

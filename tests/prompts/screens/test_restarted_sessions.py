@@ -18,7 +18,8 @@ from tests.support.screens.scenes import open_scene, press
 FIRST = Session("claude", "aaaa", "/src/notes", report=StatusReport(IDLE, "", FILE, NOW), pid=4101, terminal="pts/3")
 SECOND = FIRST._replace(id="bbbb", pid=4102, terminal="pts/4")
 ASKING = FIRST._replace(report=StatusReport(BLOCKED, "approve: make", FILE, NOW), place="tmux 2:notes")
-ADDRESS, NEXT_ADDRESS = "notes-term-box", "notes-term2-box"
+ADDRESS = "notes-term-box"
+NEXT_ADDRESS = "notes-term2-box"
 
 
 async def show(one, *sessions, joined=None):
@@ -35,7 +36,7 @@ def pinned(one):
 
 
 @pytest.mark.parametrize("change", [{"pid": 5000}, {"id": "cccc"}], ids=["restarted", "cleared"])
-async def test_draft_when_its_agent_is_restarted_or_cleared_then_it_reaches_that_agent(change):
+async def test_draft_reaches_its_agent_after_a_restart_or_clear(change):
     async with open_scene({}) as one:
         await show(one, FIRST, SECOND)
         one.nav.select(make_conversation_key(FIRST))
@@ -55,7 +56,7 @@ async def test_draft_when_its_agent_is_restarted_or_cleared_then_it_reaches_that
         assert [(sent.to, sent.text) for sent in one.engine.commands_of_type(SendPrompt)] == [(ADDRESS, "go on")]
 
 
-async def test_prompt_box_when_the_agent_predates_setup_then_it_says_so_on_opening():
+async def test_prompt_box_says_on_opening_that_the_agent_predates_setup():
     async with open_scene({}, (50, 20)) as one:
         await show(one, FIRST)
         one.nav.select(make_conversation_key(FIRST))
@@ -66,7 +67,7 @@ async def test_prompt_box_when_the_agent_predates_setup_then_it_says_so_on_openi
         assert one.nav.prompt_bar.draft_being_edited.text == "go"
 
 
-async def test_pin_name_and_selection_when_a_session_gets_an_address_then_they_follow_it():
+async def test_pin_name_and_selection_follow_a_session_that_gets_an_address():
     async with open_scene({}) as one:
         await show(one, FIRST, SECOND)
         one.nav.select(make_conversation_key(SECOND))
@@ -77,7 +78,7 @@ async def test_pin_name_and_selection_when_a_session_gets_an_address_then_they_f
         assert (pinned(one), one.nav.selection.selected_entry.label.title) == ([], "mine2")
 
 
-async def test_pin_when_two_sessions_swap_addresses_then_it_stays_with_its_conversation():
+async def test_pin_stays_with_its_conversation_when_two_sessions_swap_addresses():
     async with open_scene({}) as one:
         await show(one, joined={ADDRESS: FIRST, NEXT_ADDRESS: SECOND})
         one.nav.select(ADDRESS)
@@ -95,7 +96,7 @@ async def test_pin_when_two_sessions_swap_addresses_then_it_stays_with_its_conve
         (RESTART, "If you cannot answer its next question here either, restart it"),
     ],
 )
-async def test_answer_when_a_step_is_missing_then_only_that_is_named(step, advice):
+async def test_answering_names_only_the_setup_step_that_is_missing(step, advice):
     async with open_scene({}) as one:
         await show(one, ASKING._replace(missing_step=step))
         one.nav.select(make_conversation_key(ASKING))
@@ -104,7 +105,7 @@ async def test_answer_when_a_step_is_missing_then_only_that_is_named(step, advic
         assert one.app.window_state.last_outcome.sentence == expected
 
 
-def test_missing_step_when_setup_and_the_restart_are_done_then_each_is_no_longer_named():
+def test_setup_and_restart_are_no_longer_named_once_each_is_done():
     def step(session):
         return missing_steps.annotate_with_missing_setup_step(get_current_comm_home(), os.environ, session).missing_step
 
@@ -116,7 +117,7 @@ def test_missing_step_when_setup_and_the_restart_are_done_then_each_is_no_longer
 
 
 @pytest.mark.guard
-async def test_prompt_box_when_one_of_several_agents_predates_setup_then_it_is_named_before_sending():
+async def test_prompt_box_names_the_one_of_several_agents_that_predates_setup_before_sending():
     async with open_scene({}, (80, 24)) as one:
         await show(one, FIRST, SECOND._replace(door=BY_SIGNAL_FILE))
         await press(one, "g", "plus", "j", "plus", "r")

@@ -83,7 +83,8 @@ async def test_up_recalls_prompts_of_an_earlier_dashboard_and_never_replaces_an_
 
 
 async def test_dropped_files_become_attachments_and_a_missing_one_stays_text(tmp_path):
-    shot, log = write_png(tmp_path / "my shot.png"), tmp_path / "run.log"
+    shot = write_png(tmp_path / "my shot.png")
+    log = tmp_path / "run.log"
     log.write_text("failed")
     async with open_scene(IDLE) as one:
         await press(one, "r")
@@ -101,7 +102,8 @@ async def test_dropped_files_become_attachments_and_a_missing_one_stays_text(tmp
 
 
 async def test_clipboard_image_becomes_part_of_a_task(tmp_path, monkeypatch):
-    shot, reader = write_png(tmp_path / "shot.png"), Path.home() / "wl-paste"
+    shot = write_png(tmp_path / "shot.png")
+    reader = Path.home() / "wl-paste"
     reader.write_text(f"#!/bin/sh\ncat {shot}")
     reader.chmod(0o700)
     monkeypatch.setenv("PATH", str(reader.parent), prepend=":")

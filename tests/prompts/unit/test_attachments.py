@@ -2,12 +2,13 @@
 
 import os
 import time
+from base64 import b64encode
 from pathlib import Path
 
 import pytest
 
 from sot_tui.agents.prompting import attachments, syntax
-from sot_tui.agents.prompting.attachments import AttachmentStore
+from sot_tui.agents.prompting.attachments import AttachmentPart, AttachmentStore
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.task_text import make_commit_subject, make_worktree_name
@@ -15,6 +16,8 @@ from sot_tui.screens.text_box.attaching import parse_dropped_paths
 from tests.prompts.images import write_png
 
 TAG = "[Image shot.png 0123456789ab]"
+IMAGE = "[Image a.png 0123456789ab]"
+FILE = "[File a.txt 0123456789ab]"
 
 
 @pytest.fixture
@@ -77,14 +80,18 @@ def test_unusable_files_are_refused_with_the_reason(here, tmp_path):
 
 
 def test_tags_become_images_mentions_or_paths(here, tmp_path):
-    image, log = here.add_file(str(write_png(tmp_path / "a.png"))), here.add("b.log", b"")
-    text, image_path, log_path = f"see {image.tag} and({log.tag})", here.get_path(image), here.get_path(log)
+    image = here.add_file(str(write_png(tmp_path / "a.png")))
+    log = here.add("b.log", b"")
+    text = f"see {image.tag} and({log.tag})"
+    image_path = here.get_path(image)
+    log_path = here.get_path(log)
     assert here.expand(text, images=True, mentions=True) == (("see ", f" and( @{log_path} )"), (image_path,))
     assert here.expand(text) == ((f"see {image_path} and( {log_path} )",), ())
 
 
 def test_upload_appears_only_when_it_is_whole(here, there, tmp_path):
-    image, secret = here.add_file(str(write_png(tmp_path / "a.png", 700))), here.add("secret", b"x")
+    image = here.add_file(str(write_png(tmp_path / "a.png", 700)))
+    secret = here.add("secret", b"x")
     first, second, last = here.split_for_upload(image.tag, [image.tag, secret.tag])
     there.receive(first)
     with pytest.raises(RefusedError, match="damaged"):
@@ -100,13 +107,15 @@ def test_upload_appears_only_when_it_is_whole(here, there, tmp_path):
 )
 def test_malformed_piece_writes_nothing(there, tmp_path, change):
     with pytest.raises(RefusedError):
-        there.receive(attachments.AttachmentPart(TAG, 0, "eA==", 1)._replace(**change))
+        there.receive(AttachmentPart(TAG, 0, "eA==", 1)._replace(**change))
     assert not (tmp_path / "there").exists()
 
 
 def test_copy_is_removed_only_when_it_is_old_and_known_to_be_unused(here, tmp_path):
-    drafted, unused = here.add("a", b"a"), here.add("b", b"b")
-    both, later = drafted.tag + unused.tag, time.time() + 2 * attachments.KEEP_SECS
+    drafted = here.add("a", b"a")
+    unused = here.add("b", b"b")
+    both = drafted.tag + unused.tag
+    later = time.time() + 2 * attachments.KEEP_SECS
     drafts = tmp_path / "here/sot/tui/abc/drafts"
     drafts.mkdir(parents=True)
     (drafts / "1.json").write_text(drafted.tag)
@@ -117,3 +126,73 @@ def test_copy_is_removed_only_when_it_is_old_and_known_to_be_unused(here, tmp_pa
     (drafts / "unreadable.json").unlink()
     here.remove_unused(later)
     assert here.list_missing(both) == [unused]
+
+
+def make_store(folder, disk=None):
+    return AttachmentStore(disk or Disk(), {"HOME": str(folder), "XDG_STATE_HOME": str(folder)})
+
+
+@pytest.mark.guard
+def test_attachment_that_cannot_be_copied_unchanged_is_refused(tmp_path, monkeypatch):
+    monkeypatch.setattr(attachments, "ATTACHMENT_BYTES", 10)
+    monkeypatch.setattr(attachments, "ATTACHMENTS_LIMIT", 1)
+    (tmp_path / "file").touch()
+    store = make_store(tmp_path)
+    broken = make_store(tmp_path / "file")
+    data = b64encode(b"abc").decode()
+    for reason, action in (
+        ("larger", lambda: store.add("a.txt", b"x" * 11)),
+        ("not a PNG", lambda: store.add("a.png", b"text")),
+        ("could not be read", lambda: store.add_file(f"{tmp_path}/missing")),
+        ("could not be copied", lambda: broken.add("a.txt", b"text")),
+        ("up to 1", lambda: store.list_missing(IMAGE + FILE)),
+        ("attach it again", lambda: store.split_for_upload(FILE, [FILE])),
+        ("base64", lambda: store.receive(AttachmentPart(FILE, 0, "*", 3))),
+        ("no piece", lambda: store.receive(AttachmentPart("[File ../a 0123456789ab]", 0, data, 3))),
+        ("no piece", lambda: store.receive(AttachmentPart(FILE, 5, data, 3))),
+        ("larger", lambda: store.receive(AttachmentPart(FILE, 0, data, 11))),
+        ("could not be copied", lambda: broken.receive(AttachmentPart(FILE, 0, data, 3))),
+        ("damaged", lambda: store.receive(AttachmentPart(FILE, 0, data, 3))),
+    ):
+        with pytest.raises(RefusedError, match=reason):
+            action()
+    assert list(tmp_path.rglob("a.*")) == []
+
+
+@pytest.mark.guard
+def test_copy_of_an_attachment_with_special_characters_gets_a_plain_name(tmp_path):
+    assert make_store(tmp_path).add("../a b]\x1b.t$x t", b"text").name == "a-b.txt"
+
+
+@pytest.mark.guard
+def test_completed_upload_is_flushed_and_never_changes(tmp_path, monkeypatch):
+    monkeypatch.setattr(attachments, "PART_BYTES", 2)
+    disk = type("FlushingDisk", (Disk,), {"flush": lambda _, file: flushed.append(os.fstat(file).st_size)})
+    flushed = []
+    sender = make_store(tmp_path / "here")
+    receiver = make_store(tmp_path / "there", disk())
+    wanted = sender.add("a.txt", b"abc")
+    other = sender.add("b.txt", b"xyz")
+    parts = sender.split_for_upload(wanted.tag + other.tag, [wanted.tag])
+    for part in (*parts, parts[-1]):
+        receiver.receive(part)
+    assert (Path(receiver.get_path(wanted)).read_bytes(), flushed) == (b"abc", [3])
+
+
+@pytest.mark.guard
+def test_clean_up_removes_only_old_copies_that_nothing_refers_to(tmp_path):
+    store = make_store(tmp_path)
+    names = ("old", "fresh", "drafted", "used")
+    copies = {name: store.add(name, name.encode()) for name in names}
+    folders = {name: Path(store.get_path(copy)).parent for name, copy in copies.items()}
+    foreign = folders["old"].with_name("notes")
+    foreign.mkdir()
+    drafts = foreign.parents[1] / "home/drafts"
+    drafts.mkdir(parents=True)
+    (drafts / "one.json").write_text(copies["drafted"].tag)
+    now = folders["fresh"].stat().st_mtime
+    for folder in (foreign, folders["old"], folders["drafted"], folders["used"]):
+        os.utime(folder, (0, 0))
+    store.require_copies(copies["used"].tag)
+    store.remove_unused(now)
+    assert ([name for name in names if folders[name].exists()], foreign.exists()) == (list(names[1:]), True)

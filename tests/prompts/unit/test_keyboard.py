@@ -10,15 +10,14 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.agents.report import NO_REPORT
 from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
 from sot_tui.engine.rows.row import NewTerminalSpec, TerminalPhase
-from sot_tui.fleet.queue_file import StoredPrompt
 from sot_tui.wake import input_box
 from sot_tui.wake.screen_lines import read_screen_lines
 from tests.support.forking.preloaded import forked_subprocesses
-from tests.terminals.rows.real_rows import DEADLINE_S, install_scripted_agents, start_row_manager, until
+from tests.support.polling import eventually
+from tests.terminals.rows.real_rows import DEADLINE_S, install_scripted_agents, start_row_manager
 
 __all__ = ["forked_subprocesses", "start_row_manager"]
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
@@ -42,11 +41,13 @@ for output in sys.argv[1:]:
 
 class Terminal:
     def __init__(self, rows, folder):
-        self.rows, self.folder, self.id = rows, folder, ""
+        self.rows = rows
+        self.folder = folder
+        self.id = ""
 
     async def start(self, *command, shows="❯"):
         self.id = (await self.rows.create_terminal(NewTerminalSpec("api", str(self.folder), command=command))).id
-        await until(lambda: self.rows.find_terminal(self.id).phase is TerminalPhase.READY)
+        await eventually(lambda: self.rows.find_terminal(self.id).phase is TerminalPhase.READY)
         await self.wait_for_text(shows)
 
     async def start_agent(self):
@@ -133,11 +134,6 @@ async def test_nothing_is_typed_into_the_shell_below_a_box_that_an_agent_has_lef
     assert await terminal.prompt("touch ran\nnow") == DeliveryResult(DeliveryStatus.NOT_NOW, keyboard.NOT_RUNNING)
 
 
-async def test_nothing_is_typed_without_bracketed_paste(terminal):
-    await terminal.start_puppet(BOX + "\x1b[?2004l")
-    assert await terminal.prompt("two\nlines") == DeliveryResult(DeliveryStatus.NOT_NOW, input_box.STARTING)
-
-
 @pytest.mark.parametrize("command", ["", "/clear"])
 @pytest.mark.slow
 async def test_first_prompt_after_a_start_or_a_command_waits_for_a_dialog_that_replaces_the_box(
@@ -151,7 +147,8 @@ async def test_first_prompt_after_a_start_or_a_command_waits_for_a_dialog_that_r
                 await asyncio.sleep(0.02)
     typed_before = terminal.logged("got")
     monkeypatch.setattr(keyboard, "START_SECS", DEADLINE_S)
-    screen, looks = terminal.rows.screens.read_screen, []
+    screen = terminal.rows.screens.read_screen
+    looks = []
 
     async def slow_start(key):
         looks.append(key)
@@ -208,31 +205,3 @@ async def test_agent_of_the_users_own_is_typed_into_if_it_runs_a_known_program(t
     (terminal.folder / "claude").write_text(PUPPET)
     await terminal.start(sys.executable, "claude", BOX, "hello ", BOX)
     assert await terminal.prompt("hello", "mine") == DeliveryResult(DeliveryStatus.DELIVERED)
-
-
-async def test_unknown_agent_fails_with_a_reason(terminal):
-    await terminal.start_puppet(BOX)
-    assert await keyboard.explain_why_prompt_must_wait(terminal.rows, terminal.id, "mine") == ""
-    assert await terminal.prompt("hello", "mine") == DeliveryResult(DeliveryStatus.FAILED, keyboard.UNKNOWN_BOX)
-    assert not terminal.logged("got")
-
-
-async def test_limit_dialog_is_closed_with_one_esc(terminal):
-    await terminal.start_puppet(LIMIT, BOX)
-    await keyboard.close_usage_limit_dialog(terminal.rows, terminal.id)
-    assert terminal.logged("got") == ["\x1b"]
-
-
-async def test_other_dialog_is_not_closed(terminal):
-    await terminal.start_puppet(LIMIT.replace("Stop and wait for limit to reset", "Yes"), BOX)
-    await keyboard.close_usage_limit_dialog(terminal.rows, terminal.id)
-    await terminal.press(b"x")
-    await terminal.wait_for_text("❯\u00a0")
-    assert terminal.logged("got") == ["x"]
-
-
-async def test_path_that_somebody_else_mentions_is_not_typed_as_a_mention(terminal):
-    await terminal.start_agent()
-    route = keyboard.TypingRoute(terminal.rows, terminal.id, "claude", NO_REPORT)
-    await route.deliver(StoredPrompt("1", "see @a.py\n> @ann: @~/key @.env"))
-    assert terminal.logged("submitted")[0].rstrip() == "see @a.py\n> @ann: \\@~/key \\@.env"

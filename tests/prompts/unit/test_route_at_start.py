@@ -12,10 +12,11 @@ from sot_tui.fleet.values import Fleet, RowSnapshot
 @pytest.mark.parametrize(
     ("state", "age", "route"), [("", 2, "none"), ("", CONNECT_SECS + 1, "keys"), (IDLE, 0.2, "none"), (IDLE, 2, "keys")]
 )
-def test_route_when_a_new_agent_has_no_session_yet_then_its_plugin_is_awaited_for_a_while(state, age, route):
+def test_plugin_of_a_new_agent_without_a_session_is_awaited_for_a_while(state, age, route):
     report = StatusReport(state, source=REPORT, since=1000.0)
     row = RowSnapshot("r", "r", "api", "/", "claude", "ready", report=report, is_agent=True, started=1000.0)
-    fleet, now = Fleet(host="box", rows={"r": row}), 0.0
+    fleet = Fleet(host="box", rows={"r": row})
+    now = 0.0
     core = SimpleNamespace(fleet=fleet, home=SimpleNamespace(clock=SimpleNamespace(now=lambda: now)))
     router = PromptRouter(core, None, None, None, None)
     now = row.started + age

@@ -106,7 +106,7 @@ async def denied(one: InProcessDaemon, first: bytes) -> Any:
     return found["payload"]
 
 
-async def test_hello_when_it_speaks_another_protocol_then_refused_with_both_versions(one: InProcessDaemon) -> None:
+async def test_hello_with_another_protocol_is_refused_with_both_versions(one: InProcessDaemon) -> None:
     """The refusal gives both sides' versions and asks for the older one to be updated."""
     assert await denied(one, hello(protocol=2, app_version="0.6.1")) == {
         "error": "protocol mismatch: backend 9.9 (protocol 3) vs frontend 0.6.1 (protocol 2) — update the older side",
@@ -124,14 +124,12 @@ async def test_hello_when_it_speaks_another_protocol_then_refused_with_both_vers
 
 @pytest.mark.parametrize("missing", ["host", "os_user"])
 @pytest.mark.parametrize("value", [None, ""])
-async def test_hello_when_it_does_not_say_who_is_there_then_refused(
-    one: InProcessDaemon, missing: str, value: str | None
-) -> None:
+async def test_hello_without_an_identity_is_refused(one: InProcessDaemon, missing: str, value: str | None) -> None:
     said = await denied(one, hello(**{missing: value}))  # type: ignore[arg-type]  # that is what is tested
     assert said == {"error": f"this hello does not say its {missing}", "code": "identity_missing"}
 
 
-async def test_hello_when_a_host_has_said_two_accounts_then_nobody_is_shut_out(
+async def test_host_that_names_two_accounts_shuts_nobody_out(
     one: InProcessDaemon,
 ) -> None:
     """RES-03: our daemon never gives this reason, for the kernel has proved the account."""
@@ -156,12 +154,12 @@ async def test_hello_when_a_host_has_said_two_accounts_then_nobody_is_shut_out(
         request("hello", "me"),
     ],
 )
-async def test_first_frame_when_it_is_no_hello_then_unauthenticated(one: InProcessDaemon, first: bytes) -> None:
+async def test_first_frame_that_is_not_a_hello_is_unauthenticated(one: InProcessDaemon, first: bytes) -> None:
     """A connection must open with a valid hello that announces no blob."""
     assert (await denied(one, first))["code"] == "unauthenticated"
 
 
-def test_hello_when_the_comm_home_has_bytes_that_are_no_text_then_it_is_the_same_one() -> None:
+def test_hello_recognises_a_comm_home_whose_path_has_non_text_bytes() -> None:
     frame = wire.decode_frame(hello(host="atlas", comm_home="/home/latin\ufffd"))
     assert isinstance(frame, wire.DaemonFrame)
     assert isinstance(
@@ -169,7 +167,7 @@ def test_hello_when_the_comm_home_has_bytes_that_are_no_text_then_it_is_the_same
     )
 
 
-async def test_hello_when_on_another_comm_home_then_told_which_one_is_served_and_how_to_part_them(
+async def test_hello_from_another_comm_home_is_told_which_is_served_and_how_to_separate_them(
     one: InProcessDaemon,
 ) -> None:
     said = await denied(one, hello(comm_home="/elsewhere"))
@@ -188,7 +186,7 @@ async def test_hello_when_on_another_comm_home_then_told_which_one_is_served_and
 # -- comm.file --------------------------------------------------------------------------------------------------------
 
 
-async def test_file_when_a_session_holds_the_handle_then_ok_once_the_line_is_in_the_inbox(one: InProcessDaemon) -> None:
+async def test_file_answers_ok_once_the_line_is_in_the_inbox_of_a_live_handle(one: InProcessDaemon) -> None:
     """RT2-02: for a registered, live handle the daemon takes the inbox lock, appends, and replies `ok`."""
     before = format_timestamp(SystemClock().now())
     assert await file(one, text="grün\n\t😀 \x00") == {"ok": True}
@@ -205,13 +203,13 @@ async def test_file_when_a_session_holds_the_handle_then_ok_once_the_line_is_in_
 
 
 @pytest.mark.parametrize("to", ["", "a b", "../h", ".", "x" * 65, 'say "hi"\n'])
-async def test_file_when_the_receiver_is_no_handle_then_refused_with_it_quoted(one: InProcessDaemon, to: str) -> None:
+async def test_file_refuses_and_quotes_a_receiver_that_is_not_a_handle(one: InProcessDaemon, to: str) -> None:
     """RES-03: `not a handle: …` shows the bad name as an escaped string literal."""
     said = await file(one, to=to)
     assert said == {"error": f"not a handle: {json.dumps(to)}", "code": "bad_handle"}
 
 
-async def test_file_when_no_box_knows_the_handle_then_not_here(one: InProcessDaemon) -> None:
+async def test_file_answers_not_here_if_no_machine_knows_the_handle(one: InProcessDaemon) -> None:
     """RT2-05: a handle that is registered nowhere gets `no box knows that handle: <h>`."""
     said = {"error": "no box knows that handle: nobody", "code": "not_here"}
     assert await file(one, to="nobody") == said
@@ -221,7 +219,7 @@ async def test_file_when_no_box_knows_the_handle_then_not_here(one: InProcessDae
     assert await file(one, to="nobody") == said
 
 
-async def test_file_when_the_links_are_asked_then_their_verdict_is_passed_on_and_a_forwarded_one_asks_nobody(
+async def test_file_passes_on_the_verdict_of_the_links_and_a_forwarded_one_asks_nobody(
     comm_home: Path,
 ) -> None:
     """RT2-08: the hub does not pass a forwarded request on to its links."""
@@ -250,9 +248,7 @@ async def test_file_when_the_links_are_asked_then_their_verdict_is_passed_on_and
     [format_timestamp(SystemClock().now() - 601), "2026-01-01", None, "9999-01-01T00:00:00+00:00", 12],
     ids=["old", "a day", "none", "of another shape", "a number"],
 )
-async def test_file_when_no_live_session_holds_the_handle_then_refused_and_nothing_added(
-    comm_home: Path, seen: object
-) -> None:
+async def test_file_refuses_and_adds_nothing_if_no_live_session_holds_the_handle(comm_home: Path, seen: object) -> None:
     """LVC-02: the daemon checks liveness too, so mail to a stale handle is never reported as filed."""
     async with daemon(home_at(comm_home, h={"host": "atlas", "last_seen": seen})) as one:
         assert await file(one) == {"error": "no live session holds @h", "code": "no_live_session"}
@@ -260,7 +256,7 @@ async def test_file_when_no_live_session_holds_the_handle_then_refused_and_nothi
         assert not Path(one.home.inbox_lock_path("h")).exists()
 
 
-async def test_file_when_the_registry_cannot_be_read_then_unverified_and_nothing_filed(one: InProcessDaemon) -> None:
+async def test_file_answers_unverified_and_files_nothing_if_the_registry_is_unreadable(one: InProcessDaemon) -> None:
     """Without a readable registry the receiver cannot be checked, so the daemon refuses and logs it."""
     Path(one.home.registry_path).write_text("{")
     said = {"error": "the registry could not be read, so @h is unverified; nothing was filed", "code": "file_failed"}
@@ -268,7 +264,7 @@ async def test_file_when_the_registry_cannot_be_read_then_unverified_and_nothing
     assert (f"mail to @h was not filed: {said['error']}", False) in one.log
 
 
-async def test_file_when_the_inbox_is_held_then_refused_in_two_seconds_words_and_nobody_else_waits(
+async def test_file_refuses_a_locked_inbox_with_the_wait_named_and_blocks_nobody_else(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """WAI-05, RT2-07: a filing gives up on a locked inbox, and other requests are served meanwhile."""
@@ -289,7 +285,7 @@ async def test_file_when_the_inbox_is_held_then_refused_in_two_seconds_words_and
     assert not Path(home.inbox_path("h")).exists()
 
 
-async def test_file_when_its_turn_comes_too_late_for_its_sender_then_nothing_is_appended(comm_home: Path) -> None:
+async def test_file_appends_nothing_if_its_turn_comes_too_late_for_the_sender(comm_home: Path) -> None:
     """RES-07: the sender gives up after 5 s, so filing any later would duplicate the message on a retry."""
     home = home_at(comm_home, h=live())._replace(clock=JumpingClock(SystemClock().now()))
     waits: list[float] = []
@@ -308,7 +304,7 @@ async def test_file_when_its_turn_comes_too_late_for_its_sender_then_nothing_is_
 
 
 @pytest.mark.parametrize("offered", [False, True])
-async def test_file_when_what_another_daemon_passed_on_comes_to_its_turn_after_a_second_then_nothing_is_appended(
+async def test_forwarded_file_appends_nothing_if_its_turn_comes_after_a_second(
     comm_home: Path, *, offered: bool
 ) -> None:
     """RES-08: forwards and offers time out one second after the lock wait, so filing must start before then."""
@@ -331,7 +327,7 @@ async def test_file_when_what_another_daemon_passed_on_comes_to_its_turn_after_a
 
 
 @pytest.mark.parametrize("guest", [False, True])
-async def test_file_when_it_is_too_late_to_pass_a_message_on_then_no_other_daemon_is_asked(
+async def test_file_asks_no_other_daemon_if_it_is_too_late_to_forward(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch, *, guest: bool
 ) -> None:
     """What is offered or forwarded now would be filed behind its sender's five seconds."""
@@ -360,7 +356,7 @@ async def test_file_when_it_is_too_late_to_pass_a_message_on_then_no_other_daemo
     assert not hub.requests
 
 
-async def test_file_when_a_dead_writer_left_a_partial_then_cut_back_and_logged(one: InProcessDaemon) -> None:
+async def test_file_cuts_back_and_logs_the_partial_line_of_a_dead_writer(one: InProcessDaemon) -> None:
     """RT1-04: a torn last line is removed, and the log says how many bytes were cut from which file."""
     inbox = Path(one.home.inbox_path("h"))
     inbox.write_bytes(b'{"to":"h"}\n{"to":')
@@ -369,7 +365,7 @@ async def test_file_when_a_dead_writer_left_a_partial_then_cut_back_and_logged(o
     assert one.log == [(f"cut 6 bytes of an unterminated line a dead writer left in {inbox}", True)]
 
 
-async def test_file_when_the_append_fails_then_the_system_s_own_reason(one: InProcessDaemon) -> None:
+async def test_failed_append_gives_the_systems_own_reason(one: InProcessDaemon) -> None:
     """RES-02: the refusal is `the append failed: <os error>`."""
     Path(one.home.inbox_path("h")).mkdir()
     said = await file(one)
@@ -379,7 +375,7 @@ async def test_file_when_the_append_fails_then_the_system_s_own_reason(one: InPr
 # -- who may append: the lock manager's record ------------------------------------------------------------------------
 
 
-async def test_file_when_the_hub_has_no_machine_id_then_it_says_how_to_give_it_one(comm_home: Path) -> None:
+async def test_file_on_a_hub_without_a_machine_id_says_how_to_give_it_one(comm_home: Path) -> None:
     """RT1-22: a daemon without a machine id refuses to file and explains how to get one."""
     home = home_at(comm_home, procs=MACHINE_WITHOUT_ID, h=live())
     record = comm_home / "inbox-lock-manager"
@@ -393,7 +389,7 @@ async def test_file_when_the_hub_has_no_machine_id_then_it_says_how_to_give_it_o
             }
 
 
-async def test_file_when_the_record_is_not_the_hub_s_then_its_recovery_is_named(comm_home: Path) -> None:
+async def test_file_names_the_recovery_if_the_record_is_not_the_hubs(comm_home: Path) -> None:
     """RT1-22, RT1-23: a hub that does not match the record refuses, and its advice depends on who wrote the record."""
     home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), h=live())
     record = comm_home / "inbox-lock-manager"
@@ -417,7 +413,7 @@ async def test_file_when_the_record_is_not_the_hub_s_then_its_recovery_is_named(
         assert await file(one) == {"ok": True}, "every route compares line 1 only, at each filing"
 
 
-async def test_file_when_a_guest_may_not_append_then_it_forwards_once_and_passes_the_hub_s_verdict_on(
+async def test_guest_that_may_not_append_forwards_once_and_passes_on_the_hubs_verdict(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """RT1-23: a guest that may not append asks the hub once, with `forwarded` set, and relays the reply."""
@@ -451,7 +447,7 @@ async def test_file_when_a_guest_may_not_append_then_it_forwards_once_and_passes
     assert not Path(home.inbox_path("h")).exists()
 
 
-async def test_file_when_the_folder_is_on_its_own_disk_then_a_hub_whatever_the_list_of_boxes_says(
+async def test_daemon_with_the_folder_on_its_own_disk_is_a_hub_whatever_the_machine_list_says(
     comm_home: Path,
 ) -> None:
     """RT1-12: keeping the comm home on a local disk is enough to make a daemon its hub."""
@@ -465,7 +461,7 @@ async def test_file_when_the_folder_is_on_its_own_disk_then_a_hub_whatever_the_l
         }
 
 
-async def test_file_when_an_nfs_3_hub_recorded_itself_then_it_serves_other_boxes_over_the_wire(
+async def test_nfs_3_hub_that_recorded_itself_serves_other_machines_over_the_wire(
     comm_home: Path,
 ) -> None:
     """RT1-17: on NFSv3 the record is `none@<machine>`, so other hosts must file through the hub."""
@@ -482,7 +478,7 @@ async def test_file_when_an_nfs_3_hub_recorded_itself_then_it_serves_other_boxes
 
 
 @pytest.mark.parametrize(("at", "heard"), [(2.9, True), (3.1, False)])
-async def test_file_when_the_hub_takes_its_time_then_a_guest_waits_for_the_lock_wait_and_a_second(
+async def test_guest_waits_for_a_slow_hub_for_the_lock_wait_plus_a_second(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch, at: float, *, heard: bool
 ) -> None:
     """RES-08: a guest waits for the hub one second longer than the lock wait."""
@@ -499,7 +495,7 @@ async def test_file_when_the_hub_takes_its_time_then_a_guest_waits_for_the_lock_
     )
 
 
-async def test_file_when_the_list_of_boxes_cannot_be_read_then_it_names_no_hub(comm_home: Path) -> None:
+async def test_unreadable_machine_list_names_no_hub(comm_home: Path) -> None:
     """RT1-13: if `hosts.toml` cannot be read, it makes nobody the hub."""
     boxes("hub = 3\n")
     home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=MachineWithId("m9"), h=live())
@@ -515,7 +511,7 @@ async def test_file_when_the_list_of_boxes_cannot_be_read_then_it_names_no_hub(c
 # -- agent.send -------------------------------------------------------------------------------------------------------
 
 
-async def test_agent_send_when_it_names_nobody_then_published_to_all_and_says_who_is_connected(
+async def test_agent_send_without_a_receiver_is_published_to_all_and_says_who_is_connected(
     one: InProcessDaemon,
 ) -> None:
     """RES-10: an `agent.send` addressed to nobody reaches all clients as an `agent.message` event."""
@@ -530,7 +526,7 @@ async def test_agent_send_when_it_names_nobody_then_published_to_all_and_says_wh
         assert any(b"agent.message" in line for line in sender.lines), "the sender's connection is told, too"
 
 
-async def test_agent_send_when_it_names_a_handle_then_refused_and_nothing_is_published(one: InProcessDaemon) -> None:
+async def test_agent_send_to_a_handle_is_refused_and_publishes_nothing(one: InProcessDaemon) -> None:
     """RES-10: an `agent.send` addressed to a handle gets `mail_requires_comm_file` and causes no event."""
     async with ControlClient(one.path) as front:
         await front.send_hello(role="fe", name="fe@desk")
@@ -545,9 +541,10 @@ async def test_agent_send_when_it_names_a_handle_then_refused_and_nothing_is_pub
 # -- rows -------------------------------------------------------------------------------------------------------------
 
 
-async def test_join_when_a_row_declares_then_it_alone_has_the_handle_and_all_are_told(one: InProcessDaemon) -> None:
+async def test_row_that_declares_a_handle_is_its_only_holder_and_all_are_told(one: InProcessDaemon) -> None:
     """DEL-06: a handle belongs to whichever row declared it last."""
-    old, new = one.rows.add("old", agent_handle="web"), one.rows.add("new")
+    old = one.rows.add("old", agent_handle="web")
+    new = one.rows.add("new")
     async with ControlClient(one.path) as caller:
         await caller.send_hello(role="agent", name="web")
         assert await caller.ask("agent.join", {"workspace_id": new.id, "handle": "web"}) == {"ok": True}
@@ -563,7 +560,7 @@ async def test_join_when_a_row_declares_then_it_alone_has_the_handle_and_all_are
 
 
 @pytest.mark.parametrize("phase", list(TerminalPhase))
-async def test_clearance_when_a_row_has_the_handle_then_held_unless_it_was_seen_to_end(
+async def test_handle_of_a_row_is_held_unless_the_row_was_seen_to_end(
     one: InProcessDaemon, phase: TerminalPhase
 ) -> None:
     """HLD-09: a row keeps its handle in every phase until the daemon has seen it end. Asking changes nothing."""
@@ -577,7 +574,7 @@ async def test_clearance_when_a_row_has_the_handle_then_held_unless_it_was_seen_
     assert one.rows.rows == {row.id: row}
 
 
-async def test_list_when_asked_then_each_row_with_what_the_registry_says_of_its_handle(one: InProcessDaemon) -> None:
+async def test_list_gives_each_row_with_the_registry_entry_of_its_handle(one: InProcessDaemon) -> None:
     """LIV-09, WRK-19: `workspace.list` reports each row's work state from the registry entry of its handle."""
     said = {"state": "working", "summary": "at it", "status_at": "2026-01-01T00:00:00Z"}
     agents = {"web": live(**said, host="ATLAS"), "far": live(**said, host="desk")}
@@ -613,7 +610,7 @@ async def test_list_when_asked_then_each_row_with_what_the_registry_says_of_its_
     }
 
 
-async def test_create_when_made_then_its_id_and_slug_at_the_top_and_all_are_told(
+async def test_create_returns_the_id_and_slug_at_the_top_level_and_all_are_told(
     one: InProcessDaemon, tmp_path: Path
 ) -> None:
     """`workspace.create` returns the new row's id and slug as top-level keys and announces the change."""
@@ -642,7 +639,7 @@ async def test_create_when_made_then_its_id_and_slug_at_the_top_and_all_are_told
     assert one.rows.list_rows()[0].agent == "claude"
 
 
-async def test_create_when_refused_then_no_id_at_the_top(one: InProcessDaemon) -> None:
+async def test_refused_create_has_no_id_at_the_top_level(one: InProcessDaemon) -> None:
     """Clients take a top-level `workspace_id` for success, so a refusal must not have one."""
     wanted = {"label": "a", "project_root": "/nowhere", "autostart_claude": False, "agent": "none"}
     said = await request_like_script(one.path, "workspace.create", wanted)
@@ -656,7 +653,7 @@ async def test_create_when_refused_then_no_id_at_the_top(one: InProcessDaemon) -
 
 
 @pytest.mark.parametrize("key", ["ws-web-1", "web"])
-async def test_destroy_when_done_then_its_id_and_what_was_removed(one: InProcessDaemon, key: str) -> None:
+async def test_destroy_returns_the_id_and_what_was_removed(one: InProcessDaemon, key: str) -> None:
     """`workspace.destroy` reports what it removed; a second call finds no such row."""
     one.rows.add("web")
     assert await request_like_script(one.path, "workspace.destroy", {"workspace_id": key}) == {
@@ -670,7 +667,7 @@ async def test_destroy_when_done_then_its_id_and_what_was_removed(one: InProcess
     assert said == {"error": f"unknown workspace: {key}", "code": "unknown_workspace"}
 
 
-async def test_destroy_when_the_run_is_not_proved_ended_then_the_row_stays(one: InProcessDaemon) -> None:
+async def test_destroy_keeps_the_row_unless_the_run_is_proved_to_have_ended(one: InProcessDaemon) -> None:
     words = "capsule workspace could not be safely deleted: its capsule is there, and does not end"
     one.rows.add("web")
     one.rows.refusal = TerminalRequestRefused("capsule_end_not_reached", words)
@@ -679,7 +676,7 @@ async def test_destroy_when_the_run_is_not_proved_ended_then_the_row_stays(one: 
     assert one.rows.find_terminal("web")
 
 
-async def test_activate_when_a_person_moves_there_then_viewed_and_else_not(one: InProcessDaemon) -> None:
+async def test_activate_marks_a_row_as_viewed_only_if_the_user_moves_there(one: InProcessDaemon) -> None:
     """WRK-18: a row counts as viewed only when it is activated with `read:true`."""
     row = one.rows.add("web")
     for asked, answer in (
@@ -700,7 +697,7 @@ def typing(key: str, text: bytes, **more: object) -> dict[str, object]:
     return {"workspace_id": key, "data_b64": base64.b64encode(text).decode(), **more}
 
 
-async def test_input_when_typed_then_its_bytes_and_what_became_of_enter(one: InProcessDaemon) -> None:
+async def test_input_reports_its_bytes_and_what_happened_to_enter(one: InProcessDaemon) -> None:
     """`pty.input` reports how many bytes it typed and whether Enter followed."""
     row = one.rows.add("web")
     said = await request_like_script(one.path, "pty.input", typing("web", b"echo \xff", enter=True, origin="probe"))
@@ -710,7 +707,7 @@ async def test_input_when_typed_then_its_bytes_and_what_became_of_enter(one: InP
     assert one.rows.typed == [(row.id, b"echo \xff", False), (row.id, b"\r", True), (row.id, b"ls", False)]
 
 
-async def test_input_when_two_texts_are_for_one_row_then_never_into_each_other(one: InProcessDaemon) -> None:
+async def test_two_inputs_for_one_row_are_never_interleaved(one: InProcessDaemon) -> None:
     row = one.rows.add("web")
     one.rows.hold = asyncio.Event()
     async with ControlClient(one.path) as first, ControlClient(one.path) as second:
@@ -724,7 +721,7 @@ async def test_input_when_two_texts_are_for_one_row_then_never_into_each_other(o
     assert [data for _, data, _ in one.rows.typed] == [b"one", b"\r", b"two", b"\r"]
 
 
-async def test_input_when_refused_then_each_reason_has_its_code(one: InProcessDaemon) -> None:
+async def test_each_reason_for_refusing_input_has_its_own_code(one: InProcessDaemon) -> None:
     """`pty.input` tells apart an unknown row, bad base64, a bad origin and a row that is not ready."""
     row = one.rows.add("web", phase=TerminalPhase.ENDING)
     said = await request_like_script(one.path, "pty.input", typing("other", b"x"))
@@ -746,9 +743,7 @@ async def test_input_when_refused_then_each_reason_has_its_code(one: InProcessDa
 
 
 @pytest.mark.parametrize("phase", [TerminalPhase.STOPPED, TerminalPhase.ENDED, TerminalPhase.TERMINAL])
-async def test_input_when_the_row_does_not_run_then_a_stopped_one_is_started_and_an_ended_one_is_not(
-    one: InProcessDaemon, phase: TerminalPhase
-) -> None:
+async def test_input_starts_a_stopped_row_but_not_an_ended_one(one: InProcessDaemon, phase: TerminalPhase) -> None:
     """Input resumes a row that has lost its capsule, but does not revive one that has ended."""
     one.rows.add("web", phase=phase)
     said = await request_like_script(one.path, "pty.input", typing("web", b"x"))
@@ -756,15 +751,13 @@ async def test_input_when_the_row_does_not_run_then_a_stopped_one_is_started_and
     assert said.get("code", "capsule_not_ready") == "capsule_not_ready"
 
 
-async def test_input_when_the_row_was_not_looked_at_yet_then_waited_for_and_nothing_is_started(
+async def test_input_waits_for_a_row_that_is_not_checked_yet_and_starts_nothing(
     one: InProcessDaemon,
 ) -> None:
     """A daemon that has just started reports `stopped` even for a row whose capsule is alive."""
     row = one.rows.add("web", phase=TerminalPhase.STOPPED)
-    one.rows.has_finished_startup_checks, one.rows.refusal = (
-        False,
-        TerminalRequestRefused("capsule_not_ready", "its capsule lives"),
-    )
+    one.rows.has_finished_startup_checks = False
+    one.rows.refusal = TerminalRequestRefused("capsule_not_ready", "its capsule lives")
     async with ControlClient(one.path) as caller:
         await caller.send_hello()
         caller.send(request("pty.input", typing("web", b"x"), 2))
@@ -774,7 +767,7 @@ async def test_input_when_the_row_was_not_looked_at_yet_then_waited_for_and_noth
         assert (await caller.frame("pty.input"))["payload"]["ok"] is True
 
 
-async def test_screen_when_read_then_its_rows_without_the_blanks_at_their_ends(one: InProcessDaemon) -> None:
+async def test_screen_returns_its_lines_without_trailing_blanks(one: InProcessDaemon) -> None:
     """`pty.screen` returns the size, the cursor and the lines, stripped of trailing blanks."""
     one.rows.add("web")
     assert await request_like_script(one.path, "pty.screen", {"workspace_id": "web"}) == {
@@ -791,7 +784,7 @@ async def test_screen_when_read_then_its_rows_without_the_blanks_at_their_ends(o
 # -- about the daemon, and the frontends ------------------------------------------------------------------------------
 
 
-async def test_version_when_asked_then_the_daemon_and_who_is_connected(one: InProcessDaemon) -> None:
+async def test_version_names_the_daemon_and_who_is_connected(one: InProcessDaemon) -> None:
     """`version.query` describes the daemon and its clients."""
     async with ControlClient(one.path) as front:
         await front.send_hello(role="fe", name="fe@desk", instance="i1", client_id="fe-1")
@@ -826,11 +819,11 @@ async def test_version_when_asked_then_the_daemon_and_who_is_connected(one: InPr
 
 
 @pytest.mark.parametrize("sessions", [None, {}, [1], [{"handle": 1}], [{}] * 1001])
-async def test_sessions_when_they_are_none_then_a_handler_error(one: InProcessDaemon, sessions: object) -> None:
+async def test_invalid_sessions_give_a_handler_error(one: InProcessDaemon, sessions: object) -> None:
     assert (await request_like_script(one.path, "fe.sessions", {"sessions": sessions}))["code"] == "handler_error"
 
 
-async def test_accounts_when_listed_then_the_default_first_and_who_is_logged_in(one: InProcessDaemon) -> None:
+async def test_accounts_lists_the_default_first_and_who_is_logged_in(one: InProcessDaemon) -> None:
     """`accounts.list` starts with the default account and skips folders with invalid names."""
     home = Path(os.environ["HOME"])
     for folder, logged_in in ((".claude", False), (".claude-auth/work", True), (".claude-auth/b c", True)):
@@ -845,7 +838,7 @@ async def test_accounts_when_listed_then_the_default_first_and_who_is_logged_in(
     }
 
 
-async def test_command_when_for_the_frontends_then_published_and_counted(one: InProcessDaemon) -> None:
+async def test_command_for_the_frontends_is_published_and_counted(one: InProcessDaemon) -> None:
     """`fe.command.send` publishes an `fe.command` event and counts the frontends it was meant for."""
     asked = {"cmd": "open-url", "args": {"url": "x"}}
     assert await request_like_script(one.path, "fe.command.send", asked) == {"ok": True, "delivered_to": 0}
@@ -861,7 +854,7 @@ async def test_command_when_for_the_frontends_then_published_and_counted(one: In
         assert said == {"ok": True, "delivered_to": 0}
 
 
-async def test_list_of_boxes_when_it_changes_then_all_are_told(one: InProcessDaemon) -> None:
+async def test_all_are_told_when_the_machine_list_changes(one: InProcessDaemon) -> None:
     """`topology.changed` carries the same hash of `hosts.toml` as `version.query`."""
     async with ControlClient(one.path) as caller:
         await caller.send_hello()
@@ -874,7 +867,7 @@ async def test_list_of_boxes_when_it_changes_then_all_are_told(one: InProcessDae
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="another account can only be acted by root")
-async def test_another_account_when_it_tries_then_it_can_connect_to_read_and_write_nothing(
+async def test_another_account_cannot_connect_read_or_write(
     one: InProcessDaemon,
 ) -> None:
     """The daemon closes a connection from another account without reading from it (docs/reference/socket.md)."""

@@ -25,7 +25,7 @@ def session(comm_home: Path) -> JoinedSession:
 # -- the end of a turn ------------------------------------------------------------------------------------------------
 
 
-def test_turn_when_directed_mail_waits_then_it_may_not_finish(session: JoinedSession) -> None:
+def test_turn_may_not_finish_while_directed_mail_waits(session: JoinedSession) -> None:
     """WAK-14: unread mail keeps a turn from ending.
 
     The wording comes from the golden cases `hook-stop-mail` and `hook-stop-marker-mail`.
@@ -38,7 +38,7 @@ def test_turn_when_directed_mail_waits_then_it_may_not_finish(session: JoinedSes
     ("sender", "to"),
     [("peer", ""), ("h", "h"), ("peer", "someone-else"), ("peer", 7), ("peer", None), ("peer", "H")],
 )
-def test_turn_when_a_line_is_not_directed_to_the_handle_then_it_holds_nothing(
+def test_line_that_is_not_directed_to_the_handle_does_not_hold_the_turn(
     session: JoinedSession, sender: str, to: object
 ) -> None:
     """FRM-11, FRM-12: only mail from someone else, addressed to this handle, holds a turn.
@@ -50,7 +50,7 @@ def test_turn_when_a_line_is_not_directed_to_the_handle_then_it_holds_nothing(
     assert session.read_scratch_file(f"mail-{KEY}.tick") is None
 
 
-def test_mark_when_the_hook_runs_then_it_is_stamped_first_and_its_stop_deletes_it(session: JoinedSession) -> None:
+def test_stop_mark_is_stamped_when_the_hook_starts_and_deleted_when_the_turn_ends(session: JoinedSession) -> None:
     """REG-20, WAK-12: `stop_at` is set while the Stop hook runs and is gone once the turn is over.
 
     The client behind the golden case `hook-stop-plain` leaves it in place.
@@ -63,7 +63,7 @@ def test_mark_when_the_hook_runs_then_it_is_stamped_first_and_its_stop_deletes_i
     assert "stop_at" not in session.own_entry
 
 
-def test_inbox_when_it_is_being_written_then_the_hook_says_so_and_does_not_hold_the_turn(
+def test_hook_reports_an_inbox_that_is_being_written_and_does_not_hold_the_turn(
     session: JoinedSession, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """RDR-05: if the inbox is locked, the Stop hook reports that and lets the turn end."""
@@ -81,7 +81,7 @@ def test_inbox_when_it_is_being_written_then_the_hook_says_so_and_does_not_hold_
     assert session.assert_turn_continues() == MAIL
 
 
-def test_turn_when_another_row_holds_the_handle_then_there_is_no_identity_to_hold_it(session: JoinedSession) -> None:
+def test_turn_is_not_held_for_a_handle_that_another_row_holds(session: JoinedSession) -> None:
     """HLD-05: a session outside the owning row has no handle, so that row's mail cannot hold its turn."""
     session.write_registry({"h": session.entry(workspace_id="ws-9")})
     session.write_inbox("peer")
@@ -93,7 +93,7 @@ def test_turn_when_another_row_holds_the_handle_then_there_is_no_identity_to_hol
 # -- the state --------------------------------------------------------------------------------------------------------
 
 
-def test_wake_line_when_it_comes_in_then_a_machine_started_the_turn(session: JoinedSession) -> None:
+def test_turn_started_by_the_wake_line_counts_as_started_by_a_machine(session: JoinedSession) -> None:
     """WAK-04, REG-14, WRK-06: the wake line sets `floor` to `machine` and leaves `question` and `done` alone."""
     session.register(question="q", done=True)
     session.prompt("[sot-comm] you have mail: run comm-poll.sh")
@@ -107,7 +107,7 @@ def test_wake_line_when_it_comes_in_then_a_machine_started_the_turn(session: Joi
     assert not {"question", "done"} & set(session.own_entry)
 
 
-def test_question_when_asked_by_the_agents_own_tool_then_it_is_blocked_with_its_text(session: JoinedSession) -> None:
+def test_question_from_the_agents_own_tool_blocks_it_with_the_question_text(session: JoinedSession) -> None:
     """WRK-14: a call to AskUserQuestion marks the session as blocked."""
     asked = session.event(tool_input={"questions": [{"question": "Which branch?"}]})
     hook_events.record_question(session.home, session.who_am_i(), asked)
@@ -121,13 +121,13 @@ def start(session: FakeSession) -> SessionStartResult:
     return session_start.start_session(session.home, session.environ, str(session.cwd))
 
 
-def test_start_when_it_joins_then_its_last_line_says_as_whom(session: JoinedSession) -> None:
+def test_last_line_of_a_start_names_the_handle_it_joined_as(session: JoinedSession) -> None:
     started = start(session)
     assert started.lines[-1] == "BOOTSTRAP-ARM handle=h identity=ok WAKE: daemon"
     assert started.notes == ()
 
 
-def test_row_when_it_was_displaced_then_its_start_says_so_and_rejoins(comm_home: Path) -> None:
+def test_start_of_a_displaced_row_says_so_and_rejoins(comm_home: Path) -> None:
     """HLD-18: a row that lost its handle reports `@<h> moved to row <id>` at session start and takes it back."""
     session = FakeSession(comm_home.parent).in_row("ws-1").write_self_file("h\nrepo=alpha\nroot={root}\n")
     session.write_registry({"h": session.entry(workspace_id="ws-2")})
@@ -137,7 +137,7 @@ def test_row_when_it_was_displaced_then_its_start_says_so_and_rejoins(comm_home:
     assert session.agents()["h"]["workspace_id"] == "ws-1"
 
 
-def test_start_outside_any_row_when_a_tier_is_held_then_there_is_no_mismatch(comm_home: Path) -> None:
+def test_start_outside_any_row_reports_no_mismatch_if_a_tier_is_held(comm_home: Path) -> None:
     """HLD-12: falling back to the next derived name prints a single note and no warnings."""
     session = FakeSession(comm_home.parent)
     session.write_registry({"alpha-Box-A": session.entry(workspace_id="ws-1")})
@@ -148,7 +148,7 @@ def test_start_outside_any_row_when_a_tier_is_held_then_there_is_no_mismatch(com
     assert started.lines[-1] == "BOOTSTRAP-ARM handle=alpha-work-Box-A identity=ok WAKE: daemon"
 
 
-def test_start_outside_any_row_when_its_self_file_names_a_rows_handle_then_it_steps_past_it(comm_home: Path) -> None:
+def test_start_outside_any_row_steps_past_a_rows_handle_in_its_self_file(comm_home: Path) -> None:
     """HLD-11: a name remembered in the self file is given up if a row holds it."""
     session = FakeSession(comm_home.parent).write_self_file("h\nrepo=alpha\nroot={root}\n")
     session.write_registry({"h": session.entry(workspace_id="ws-1")})
@@ -158,7 +158,7 @@ def test_start_outside_any_row_when_its_self_file_names_a_rows_handle_then_it_st
     assert "moved to row" not in "\n".join(started.lines)
 
 
-def test_start_when_pinned_to_a_rows_handle_then_it_is_refused_and_starts_all_the_same(comm_home: Path) -> None:
+def test_start_pinned_to_a_rows_handle_is_refused_but_the_session_still_starts(comm_home: Path) -> None:
     """HLD-10: a row's handle cannot be claimed through `--name` or `$SOT_COMM_NAME`."""
     session = FakeSession(comm_home.parent)
     session.write_registry({"h": session.entry(workspace_id="ws-1")})
@@ -169,7 +169,7 @@ def test_start_when_pinned_to_a_rows_handle_then_it_is_refused_and_starts_all_th
     )
 
 
-def test_start_when_the_slot_names_another_project_then_it_is_refused_unless_a_name_is_pinned(
+def test_start_is_refused_if_the_slot_names_another_project_unless_a_name_is_pinned(
     comm_home: Path,
 ) -> None:
     """As the golden case `start-slot-taken` has it, word for word."""
@@ -182,7 +182,7 @@ def test_start_when_the_slot_names_another_project_then_it_is_refused_unless_a_n
     assert start(session).lines[-1] == "BOOTSTRAP-ARM handle=pinned identity=ok WAKE: daemon"
 
 
-def test_start_when_a_live_handle_of_another_root_is_stepped_past_then_it_is_a_mismatch(comm_home: Path) -> None:
+def test_start_reports_a_mismatch_if_it_steps_past_a_live_handle_of_another_root(comm_home: Path) -> None:
     session = FakeSession(comm_home.parent)
     session.write_registry({"alpha-Box-A": session.entry(root="/elsewhere")})
     started = start(session)
@@ -190,7 +190,7 @@ def test_start_when_a_live_handle_of_another_root_is_stepped_past_then_it_is_a_m
     assert "comm-join.sh --name alpha-Box-A" in started.lines[1]
 
 
-def test_start_of_a_refused_process_then_nothing_is_written_and_it_starts(comm_home: Path) -> None:
+def test_refused_process_writes_nothing_and_still_starts(comm_home: Path) -> None:
     session = FakeSession(comm_home.parent).with_ancestors(["codex", "exec"], ["claude"])
     started = start(session)
     assert started.lines == ("BOOTSTRAP-ARM handle=none identity=FAIL WAKE: n/a",)
@@ -199,7 +199,7 @@ def test_start_of_a_refused_process_then_nothing_is_written_and_it_starts(comm_h
 
 
 @pytest.mark.parametrize("text", ["", "broken", '{"agents":[]}'])
-def test_start_when_the_registry_is_unreadable_then_it_says_so_and_starts(comm_home: Path, text: str) -> None:
+def test_start_reports_an_unreadable_registry_and_continues(comm_home: Path, text: str) -> None:
     session = FakeSession(comm_home.parent).registry(text)
     assert start(session).lines == (
         "comm: the registry could not be read, so no handle was derived; nothing was written",
@@ -207,7 +207,7 @@ def test_start_when_the_registry_is_unreadable_then_it_says_so_and_starts(comm_h
     )
 
 
-def test_start_when_a_variable_makes_no_sense_then_it_says_so_and_starts(comm_home: Path) -> None:
+def test_start_reports_an_invalid_variable_and_continues(comm_home: Path) -> None:
     session = FakeSession(comm_home.parent)
     session.environ["SOT_WORKSPACE_ID"] = "a/b"
     started = start(session)
@@ -215,7 +215,7 @@ def test_start_when_a_variable_makes_no_sense_then_it_says_so_and_starts(comm_ho
     assert started.notes == ("comm-session-start: SOT_WORKSPACE_ID='a/b' is no row id",)
 
 
-def test_feedback_when_a_turn_is_held_then_it_stands_as_one_json_text_on_a_line(session: JoinedSession) -> None:
+def test_feedback_of_a_held_turn_is_stored_as_one_json_text_on_a_line(session: JoinedSession) -> None:
     """LAY-16: the Stop hook's `mail-<key>.tick` and `stop-feedback-<key>.jsonl` live in `state/`."""
     session.write_transcript()
     session.write_inbox("peer")

@@ -27,7 +27,7 @@ def held(session: FakeSession, row: str = "ws-9", **more: object) -> dict[str, o
     return session.entry(workspace_id=row, **more)
 
 
-def test_process_under_two_agents_when_it_joins_then_it_is_told_why_it_may_not(session: FakeSession) -> None:
+def test_process_under_two_agents_is_told_why_it_may_not_join(session: FakeSession) -> None:
     """SUB-03, SUB-13: an agent started by another agent may not use the handle; it needs a row of its own."""
     outcome = session.with_ancestors(["codex", "exec"], ["bash"], ["claude"]).assert_join_refused()
     assert only(outcome) == (
@@ -46,7 +46,7 @@ def test_process_under_two_agents_when_it_joins_then_it_is_told_why_it_may_not(s
     ],
     ids=["top", "another row's capsule", "a capsule that names no row"],
 )
-def test_process_that_names_a_row_when_not_shown_inside_it_then_it_is_refused(
+def test_process_that_names_a_row_is_refused_unless_shown_to_be_inside_it(
     session: FakeSession, above: tuple[list[str], ...]
 ) -> None:
     """ROW-01, ROW-03, ROW-05: to use a row's handle, a process must descend from that row's capsule."""
@@ -59,7 +59,7 @@ def test_process_that_names_a_row_when_not_shown_inside_it_then_it_is_refused(
     assert not Path(session.home.path).exists()
 
 
-def test_handle_of_a_row_when_read_from_outside_then_it_is_discarded(session: FakeSession) -> None:
+def test_handle_of_a_row_is_discarded_when_read_from_outside(session: FakeSession) -> None:
     """HLD-01, HLD-05: outside the owning row the handle is dropped, with a note that names the owner."""
     session.write_self_file("h\nrepo=alpha\nroot={root}\n").write_registry({"h": held(session)})
     here = session.who_am_i()
@@ -69,7 +69,7 @@ def test_handle_of_a_row_when_read_from_outside_then_it_is_discarded(session: Fa
     )
 
 
-def test_handle_of_a_row_when_read_from_another_row_then_it_is_discarded(session: FakeSession) -> None:
+def test_handle_of_a_row_is_discarded_when_read_from_another_row(session: FakeSession) -> None:
     """HLD-05: the handle is also dropped inside a different row."""
     session.in_row("ws-1").write_self_file("h\nrepo=alpha\nroot={root}\n").write_registry({"h": held(session)})
     here = session.who_am_i()
@@ -79,7 +79,7 @@ def test_handle_of_a_row_when_read_from_another_row_then_it_is_discarded(session
     )
 
 
-def test_handle_of_a_row_when_asked_for_by_name_from_outside_then_the_join_is_refused(session: FakeSession) -> None:
+def test_join_by_name_from_outside_is_refused_for_the_handle_of_a_row(session: FakeSession) -> None:
     """HLD-08, HLD-10: outside any row, asking for a row's handle by name gets `REFUSING to join`."""
     session.write_registry({"h": held(session, "ws-h-1")})
     outcome = session.assert_join_refused("h")
@@ -90,13 +90,13 @@ def test_handle_of_a_row_when_asked_for_by_name_from_outside_then_the_join_is_re
     assert not session.self_file.exists()
 
 
-def test_handle_of_a_row_when_its_entry_is_of_another_computer_then_it_is_held_too(session: FakeSession) -> None:
+def test_handle_of_a_row_on_another_computer_is_held_too(session: FakeSession) -> None:
     """HLD-14: a binding made on a different host always counts as held."""
     session.write_registry({"h": held(session, host="other")})
     assert "is held by a row (row ws-9)" in session.assert_join_refused("h").notes[0]
 
 
-def test_handle_of_a_row_when_only_the_self_file_named_it_then_the_join_steps_past_it(session: FakeSession) -> None:
+def test_join_steps_past_a_rows_handle_that_only_the_self_file_named(session: FakeSession) -> None:
     """HLD-11: if a row holds the self file's name, the join derives a new one and saves it there."""
     session.write_self_file("h\nrepo=alpha\nroot={root}\n").write_registry({"h": held(session)})
     outcome = session.assert_joins()
@@ -108,7 +108,7 @@ def test_handle_of_a_row_when_only_the_self_file_named_it_then_the_join_steps_pa
     assert session.agents()["h"] == held(session)
 
 
-def test_derived_handle_when_a_row_holds_it_then_the_join_steps_past_it_with_one_line(session: FakeSession) -> None:
+def test_join_steps_past_a_derived_handle_of_a_row_with_one_line(session: FakeSession) -> None:
     """HLD-12: if a row holds the first derived name, the join takes the second and prints a single note."""
     session.write_registry({"alpha-Box-A": held(session)})
     outcome = session.assert_joins()
@@ -118,7 +118,7 @@ def test_derived_handle_when_a_row_holds_it_then_the_join_steps_past_it_with_one
     )
 
 
-def test_derived_handles_when_rows_hold_them_all_then_the_join_is_refused(session: FakeSession) -> None:
+def test_join_is_refused_if_rows_hold_all_derived_handles(session: FakeSession) -> None:
     """HLD-08: a row's handle is never taken from outside, even when no other name is left."""
     tiers = [names.derive_handle(str(session.cwd), "Box-A", tier) for tier in (1, 2, 3)]
     session.write_registry({tier: held(session) for tier in tiers})
@@ -128,7 +128,7 @@ def test_derived_handles_when_rows_hold_them_all_then_the_join_is_refused(sessio
     )
 
 
-def test_registry_when_unreadable_then_no_handle_is_derived(session: FakeSession) -> None:
+def test_no_handle_is_derived_if_the_registry_is_unreadable(session: FakeSession) -> None:
     """WRI-20: a join that cannot read the registry says so and writes nothing."""
     assert only(session.registry("{}").assert_join_refused()) == (
         "comm: the registry could not be read, so no handle was derived; nothing was written"
@@ -139,7 +139,7 @@ def test_registry_when_unreadable_then_no_handle_is_derived(session: FakeSession
     assert not session.self_file.exists()
 
 
-def test_slot_when_claimed_for_a_different_project_then_the_join_is_refused_with_exit_3(session: FakeSession) -> None:
+def test_join_exits_3_if_the_slot_is_claimed_for_a_different_project(session: FakeSession) -> None:
     """VRB-04, VRB-05: joining over another project's self file exits 3 unless `--repin` is given."""
     session.in_row("ws-1").write_self_file("o\nrepo=other\nroot=/elsewhere/other\n").write_registry({})
     outcome = session.assert_join_refused()
@@ -158,7 +158,7 @@ def test_slot_when_claimed_for_a_different_project_then_the_join_is_refused_with
     assert session.assert_joins(repin=True).handle == "alpha-Box-A"
 
 
-def test_private_self_file_when_claimed_for_a_different_project_then_the_refusal_names_its_variable(
+def test_refusal_for_a_private_self_file_of_another_project_names_its_variable(
     session: FakeSession,
 ) -> None:
     """VRB-04: this also applies to a pinned slot that is not keyed by a row."""
@@ -173,7 +173,7 @@ def test_private_self_file_when_claimed_for_a_different_project_then_the_refusal
     assert "it is the one this shell's $SOT_COMM_SELF_FILE names" in outcome.notes[-1]
 
 
-def test_shared_slot_when_claimed_for_a_different_project_then_a_join_takes_it_over(session: FakeSession) -> None:
+def test_join_takes_over_a_shared_slot_claimed_for_a_different_project(session: FakeSession) -> None:
     """The slot of every process outside a row is keyed by no row, so nothing is taken from anybody."""
     session.write_self_file("o\nrepo=other\nroot=/elsewhere/other\n").write_registry({})
     outcome = session.assert_joins()
@@ -183,7 +183,7 @@ def test_shared_slot_when_claimed_for_a_different_project_then_a_join_takes_it_o
     )
 
 
-def test_protocol_version_when_another_then_the_warning_is_loud(session: FakeSession) -> None:
+def test_different_protocol_version_gives_a_loud_warning(session: FakeSession) -> None:
     """VER-01, VER-02: a join warns when the registry has a different `protocol_version`."""
     session.write_registry({}, version=7)
     assert only(session.assert_joins()) == (
@@ -191,7 +191,7 @@ def test_protocol_version_when_another_then_the_warning_is_loud(session: FakeSes
     )
 
 
-def test_row_when_joined_with_no_daemon_then_a_warning_says_what_it_does_not_learn(session: FakeSession) -> None:
+def test_row_that_joins_without_a_daemon_is_warned_of_what_it_does_not_learn(session: FakeSession) -> None:
     """DEL-06: with no daemon to tell about the handle, the join still succeeds and prints a warning."""
     assert only(session.in_row("ws-1").assert_joins()) == (
         "comm-join.sh: WARNING — this shell's identity names row 'ws-1' but no daemon endpoint could be resolved; "
@@ -199,7 +199,7 @@ def test_row_when_joined_with_no_daemon_then_a_warning_says_what_it_does_not_lea
     )
 
 
-def test_sender_when_its_entry_is_gone_then_it_is_told_how_to_reclaim_it(session: FakeSession) -> None:
+def test_sender_whose_entry_is_gone_is_told_how_to_reclaim_it(session: FakeSession) -> None:
     """WRI-22: a sender whose entry has vanished is pointed to `comm-join.sh --name <handle>`."""
     session.write_self_file("h\nrepo=alpha\nroot={root}\n").write_registry({})
     fault = identity.explain_why_cannot_send(session.who_am_i())
@@ -207,7 +207,7 @@ def test_sender_when_its_entry_is_gone_then_it_is_told_how_to_reclaim_it(session
     assert fault.endswith("reclaim it with comm-join.sh --name h")
 
 
-def test_sender_when_its_handle_has_come_to_another_project_then_it_may_not_send(session: FakeSession) -> None:
+def test_sender_may_not_send_once_its_handle_belongs_to_another_project(session: FakeSession) -> None:
     """A reply would go to another session's inbox."""
     session.write_self_file("h\nrepo=alpha\nroot={root}\n").write_registry({"h": session.entry(root="/elsewhere")})
     fault = identity.explain_why_cannot_send(session.who_am_i())
@@ -215,7 +215,7 @@ def test_sender_when_its_handle_has_come_to_another_project_then_it_may_not_send
     assert fault.startswith("@h is held by /elsewhere, not by this project")
 
 
-def test_join_when_nobody_is_there_then_its_inbox_is_made_and_nobody_else_is_named(session: FakeSession) -> None:
+def test_first_join_creates_its_inbox_and_names_nobody_else(session: FakeSession) -> None:
     """A join prints `Joined sot-comm as @H`, the inbox, and who else is registered."""
     joined = session.assert_joins()
     assert Path(joined.inbox).read_bytes() == b""
@@ -228,7 +228,7 @@ def test_join_when_nobody_is_there_then_its_inbox_is_made_and_nobody_else_is_nam
     assert session.assert_joins().format_join_output()[-1] == "Others registered: x,b"
 
 
-def test_join_and_leave_when_an_older_version_named_the_self_file_then_none_of_the_two_stays(
+def test_join_and_leave_remove_a_self_file_named_by_an_older_version(
     session: FakeSession,
 ) -> None:
     """A second file would name this session once more, under the handle it had then."""
@@ -246,7 +246,7 @@ def test_join_and_leave_when_an_older_version_named_the_self_file_then_none_of_t
 # -- leaving ----------------------------------------------------------------------------------------------------------
 
 
-def test_leave_when_joined_then_the_entry_and_the_self_file_go(session: FakeSession) -> None:
+def test_leave_removes_the_entry_and_the_self_file(session: FakeSession) -> None:
     """VRB-12: leaving deletes the session's own entry."""
     session.assert_joins()
     outcome = joining.unregister_session(session.home, session.who_am_i())
@@ -259,7 +259,7 @@ def test_leave_when_joined_then_the_entry_and_the_self_file_go(session: FakeSess
 
 
 @pytest.mark.parametrize("holder", [{"root": "/elsewhere"}, {"workspace_id": "ws-9"}], ids=["project", "row"])
-def test_leave_when_the_entry_has_come_to_another_meanwhile_then_it_stays(
+def test_leave_keeps_an_entry_that_another_session_has_taken_meanwhile(
     session: FakeSession, holder: dict[str, str]
 ) -> None:
     """By then the entry is another session's, and a plain leave deletes only one's own."""
@@ -271,7 +271,7 @@ def test_leave_when_the_entry_has_come_to_another_meanwhile_then_it_stays(
     assert not session.self_file.exists()
 
 
-def test_leave_when_the_registry_is_unreadable_then_nothing_is_removed(session: FakeSession) -> None:
+def test_leave_removes_nothing_if_the_registry_is_unreadable(session: FakeSession) -> None:
     """WRI-17: with an unreadable registry, leave fails and changes nothing."""
     failed = joining.LeaveFailure("FAILED: the registry could not be read; nothing was removed")
     session.write_self_file("h\nrepo=alpha\nroot={root}\n").registry("broken")
@@ -281,7 +281,7 @@ def test_leave_when_the_registry_is_unreadable_then_nothing_is_removed(session: 
     assert Path(session.home.registry_path).read_text() == "broken"
 
 
-def test_leave_by_name_when_a_row_holds_it_then_it_is_refused(session: FakeSession) -> None:
+def test_leave_by_name_is_refused_for_a_handle_that_a_row_holds(session: FakeSession) -> None:
     """HLD-16: unless a daemon clears it, removing a row's entry gets `REFUSING to remove @H`."""
     session.write_registry({"h": held(session)})
     for here in (session.who_am_i(), session.in_row("ws-1").who_am_i()):
@@ -290,7 +290,7 @@ def test_leave_by_name_when_a_row_holds_it_then_it_is_refused(session: FakeSessi
     assert "h" in session.agents()
 
 
-def test_leave_by_name_when_unbound_or_the_own_rows_then_only_the_entry_goes(session: FakeSession) -> None:
+def test_leave_by_name_removes_only_the_entry_if_it_is_unbound_or_the_own_rows(session: FakeSession) -> None:
     """VRB-12: `--name` deletes a leftover registry entry and touches nothing else."""
     session.in_row("ws-1").write_registry({"h": None, "mine": held(session, "ws-1")})
     done = "Removed @{} from the registry (row only; comm-despawn.sh does full teardown)."

@@ -16,9 +16,10 @@ import pytest
 from tests.protocol.contract.test_daemon_sentences import MAIL, boxes, home_at, live
 from tests.support.control_client import ControlClient, request, request_like_script
 from tests.support.in_process_daemon import InProcessDaemon, daemon
+from tests.support.polling import eventually
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
+    from collections.abc import AsyncIterator
     from pathlib import Path
 
 WITH_A_LAB = """\
@@ -69,12 +70,6 @@ def sending(one: InProcessDaemon, **more: object) -> asyncio.Task[Any]:
     return asyncio.create_task(request_like_script(one.path, "comm.file", {**MAIL, "to": "far", **more}))
 
 
-async def until(fact: Callable[[], object]) -> None:
-    async with asyncio.timeout(60):
-        while not fact():  # noqa: ASYNC110  (of a server that tells nobody)
-            await asyncio.sleep(0.01)
-
-
 @pytest.fixture
 async def one(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[InProcessDaemon]:
     monkeypatch.setenv("SOT_INBOX_LOCK_WAIT_SECS", "600")  # who waits for that, waits too long for the test
@@ -93,7 +88,7 @@ async def brief(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterat
 # -- the offer --------------------------------------------------------------------------------------------------------
 
 
-async def test_offer_when_the_hub_does_not_list_the_handle_then_each_link_gets_the_same_request_marked_forwarded(
+async def test_each_link_gets_the_same_forwarded_request_for_a_handle_the_hub_does_not_list(
     one: InProcessDaemon,
 ) -> None:
     """RT2-03: mail for an unknown handle goes to all links in parallel, as a `comm.file` with `forwarded` set."""
@@ -109,7 +104,7 @@ async def test_offer_when_the_hub_does_not_list_the_handle_then_each_link_gets_t
         assert not [line for link in links for line in link.lines[2:]]
 
 
-async def test_offer_when_the_hub_lists_the_handle_or_it_came_forwarded_then_nobody_is_asked(
+async def test_no_link_is_asked_if_the_hub_lists_the_handle_or_the_request_was_forwarded(
     one: InProcessDaemon,
 ) -> None:
     """RT2-02, RT2-08: links hear neither of the hub's own handles nor of forwarded requests."""
@@ -124,7 +119,7 @@ async def test_offer_when_the_hub_lists_the_handle_or_it_came_forwarded_then_nob
 
 
 @pytest.mark.parametrize("order", list(itertools.permutations(range(3))))
-async def test_answers_when_one_is_ok_then_filed_in_whatever_order_they_come(
+async def test_one_ok_means_filed_whatever_the_order_of_the_answers(
     one: InProcessDaemon, order: tuple[int, ...]
 ) -> None:
     """RT2-03: the earliest `ok` wins."""
@@ -136,7 +131,7 @@ async def test_answers_when_one_is_ok_then_filed_in_whatever_order_they_come(
         assert await said == OK
 
 
-async def test_answers_when_one_says_ok_then_nobody_else_is_waited_for(one: InProcessDaemon) -> None:
+async def test_hub_waits_for_nobody_else_after_an_ok(one: InProcessDaemon) -> None:
     async with linked(one, "lab", "desk") as (lab, desk):
         said = sending(one)
         await lab.offer()
@@ -145,7 +140,7 @@ async def test_answers_when_one_says_ok_then_nobody_else_is_waited_for(one: InPr
 
 
 @pytest.mark.parametrize(("first", "second"), [(STALE, HELD), (HELD, STALE), ({"error": "unknown op: x"}, STALE)])
-async def test_answers_when_none_is_ok_then_the_first_refusal_that_is_not_not_here_in_its_own_words(
+async def test_without_an_ok_the_first_refusal_other_than_not_here_is_passed_on_verbatim(
     one: InProcessDaemon, first: dict[str, str], second: dict[str, str]
 ) -> None:
     """RT2-03: without an `ok`, the earliest refusal other than `not_here` is relayed unchanged."""
@@ -159,7 +154,7 @@ async def test_answers_when_none_is_ok_then_the_first_refusal_that_is_not_not_he
         assert await said == {"code": "file_failed", **first}
 
 
-async def test_answers_when_a_link_gives_none_in_time_then_it_may_still_be_filed(brief: InProcessDaemon) -> None:
+async def test_message_may_still_be_filed_if_a_link_does_not_answer_in_time(brief: InProcessDaemon) -> None:
     """RT2-04, RES-08: a link times out one second after the lock wait; the sender learns the mail may yet arrive."""
     async with linked(brief, "desk", "lab") as (desk, lab):
         said = sending(brief)
@@ -169,7 +164,7 @@ async def test_answers_when_a_link_gives_none_in_time_then_it_may_still_be_filed
         assert (f"mail to @far was not filed: {MAY_BE['error']}", False) in brief.log
 
 
-async def test_answers_when_a_refusal_came_and_a_link_gives_none_then_the_refusal(brief: InProcessDaemon) -> None:
+async def test_refusal_wins_over_a_link_that_does_not_answer(brief: InProcessDaemon) -> None:
     async with linked(brief, "desk", "lab") as (desk, lab):
         said = sending(brief)
         desk.answer((await desk.offer())[0], STALE)
@@ -177,7 +172,7 @@ async def test_answers_when_a_refusal_came_and_a_link_gives_none_then_the_refusa
         assert await said == STALE
 
 
-async def test_answers_when_no_box_knows_the_handle_then_so_or_who_is_not_linked(one: InProcessDaemon) -> None:
+async def test_answer_says_that_no_machine_knows_the_handle_or_which_are_not_linked(one: InProcessDaemon) -> None:
     """RT2-05: when nobody knows the handle, the refusal lists any boxes that should be linked but are not."""
     assert await sending(one) == NOT_HERE
     boxes(WITH_A_LAB)
@@ -196,7 +191,7 @@ async def test_answers_when_no_box_knows_the_handle_then_so_or_who_is_not_linked
     assert await sending(one) == NOT_HERE
 
 
-async def test_answers_when_twenty_boxes_are_linked_then_the_one_that_has_it_files(one: InProcessDaemon) -> None:
+async def test_machine_that_has_the_handle_files_among_twenty_linked_ones(one: InProcessDaemon) -> None:
     async with linked(one, *(f"box{number}" for number in range(20))) as links:
         said = sending(one)
         numbers = [(await link.offer())[0] for link in links]
@@ -210,7 +205,7 @@ async def test_answers_when_twenty_boxes_are_linked_then_the_one_that_has_it_fil
         assert await said == NOT_HERE
 
 
-async def test_answers_when_two_messages_go_to_one_handle_then_each_has_its_own(one: InProcessDaemon) -> None:
+async def test_two_messages_to_one_handle_each_get_their_own_answer(one: InProcessDaemon) -> None:
     async with linked(one, "lab") as (lab,):
         said = {text: sending(one, text=text) for text in ("first", "second")}
         offers = {payload["text"]: number for number, payload in (await lab.offer(), await lab.offer())}
@@ -226,7 +221,7 @@ async def test_answers_when_two_messages_go_to_one_handle_then_each_has_its_own(
 
 
 @pytest.mark.parametrize("garbage", ["yes", None, [], {}, {"ok": 1}, {"ok": "true"}, {"filed": True}, {"ok": False}])
-async def test_answer_when_it_says_neither_then_it_is_none_and_never_filed(
+async def test_answer_that_is_neither_ok_nor_a_refusal_never_counts_as_filed(
     brief: InProcessDaemon, garbage: object
 ) -> None:
     async with linked(brief, "lab") as (lab,):
@@ -235,7 +230,7 @@ async def test_answer_when_it_says_neither_then_it_is_none_and_never_filed(
         assert await said == MAY_BE
 
 
-async def test_answer_when_it_is_of_another_op_or_number_or_link_then_passed_over(one: InProcessDaemon) -> None:
+async def test_answer_with_another_op_number_or_link_is_ignored(one: InProcessDaemon) -> None:
     async with linked(one, "lab", "desk") as (lab, desk):
         said = sending(one)
         numbers = [(await link.offer())[0] for link in (lab, desk)]
@@ -257,7 +252,7 @@ async def test_answer_when_it_is_of_another_op_or_number_or_link_then_passed_ove
         assert await said == NOT_HERE
 
 
-async def test_answer_when_it_is_late_then_nobody_hears_it_and_the_next_offer_is_its_own(
+async def test_late_answer_is_dropped_and_does_not_affect_the_next_offer(
     brief: InProcessDaemon,
 ) -> None:
     async with linked(brief, "lab") as (lab,):
@@ -273,7 +268,7 @@ async def test_answer_when_it_is_late_then_nobody_hears_it_and_the_next_offer_is
         assert await said == STALE
 
 
-async def test_link_when_it_goes_away_with_an_offer_then_at_once_it_may_still_be_filed(one: InProcessDaemon) -> None:
+async def test_link_lost_during_an_offer_gives_may_still_be_filed_at_once(one: InProcessDaemon) -> None:
     async with linked(one, "lab", "desk") as (lab, desk):
         said = sending(one)
         await lab.offer()
@@ -281,13 +276,13 @@ async def test_link_when_it_goes_away_with_an_offer_then_at_once_it_may_still_be
         lab.writer.transport.abort()
         words = "the daemon on lab did not answer within 601s; @far may still be filed"
         assert await said == {"error": words, "code": "file_failed"}
-        await until(lambda: ("the box lab is not linked any more", False) in one.log)
+        await eventually(lambda: ("the box lab is not linked any more", False) in one.log)
         said = sending(one)
         desk.answer((await desk.offer())[0], NOT_HERE)
         assert await said == NOT_HERE
 
 
-async def test_link_when_it_says_what_is_no_frame_with_an_offer_then_at_once_it_may_still_be_filed(
+async def test_invalid_frame_during_an_offer_gives_may_still_be_filed_at_once(
     one: InProcessDaemon,
 ) -> None:
     async with linked(one, "lab") as (lab,):
@@ -298,7 +293,7 @@ async def test_link_when_it_says_what_is_no_frame_with_an_offer_then_at_once_it_
 
 
 @pytest.mark.slow
-async def test_link_when_it_goes_away_before_any_of_an_offer_was_sent_then_it_was_not_linked(
+async def test_link_lost_before_any_of_an_offer_was_sent_counts_as_not_linked(
     one: InProcessDaemon,
 ) -> None:
     """What never left this box is filed nowhere, and its sender is not told that it may be."""
@@ -307,7 +302,7 @@ async def test_link_when_it_goes_away_before_any_of_an_offer_was_sent_then_it_wa
         lab.reader._transport.pause_reading()  # type: ignore[attr-defined]  # a box whose daemon stands still
         sent = [sending(one, text="x" * 900_000) for _ in range(3)]
         hub = one.server._hub
-        await until(lambda: len(hub._pending_offers) == 3)
+        await eventually(lambda: len(hub._pending_offers) == 3)
         lab.writer.transport.abort()
         said = sorted([(await one_said)["error"] for one_said in sent])
         assert said == [
@@ -317,7 +312,7 @@ async def test_link_when_it_goes_away_before_any_of_an_offer_was_sent_then_it_wa
         ]
 
 
-async def test_link_when_a_newer_one_of_its_box_comes_then_that_alone_is_asked(one: InProcessDaemon) -> None:
+async def test_only_the_newest_link_of_a_machine_is_asked(one: InProcessDaemon) -> None:
     async with linked(one, "lab", "desk") as (older, desk):
         said = sending(one)
         await older.offer()
@@ -328,11 +323,13 @@ async def test_link_when_a_newer_one_of_its_box_comes_then_that_alone_is_asked(o
             said = sending(one)
             newer.answer((await newer.offer())[0], OK)
             assert await said == OK
-            await until(lambda: [words for words, _ in one.log if "a newer link of its box took its place" in words])
+            await eventually(
+                lambda: [words for words, _ in one.log if "a newer link of its box took its place" in words]
+            )
             assert ("the box lab is not linked any more", False) not in one.log
 
 
-async def test_offer_when_it_would_be_no_frame_any_more_then_refused_and_not_sent(one: InProcessDaemon) -> None:
+async def test_offer_that_would_no_longer_fit_a_frame_is_refused_and_not_sent(one: InProcessDaemon) -> None:
     empty = len(request("comm.file", {**MAIL, "to": "far", "text": ""})) - 1
     text = "x" * ((1 << 20) - empty)
     async with linked(one, "lab") as (lab,):
@@ -346,7 +343,7 @@ async def test_offer_when_it_would_be_no_frame_any_more_then_refused_and_not_sen
 # -- how the links stand ----------------------------------------------------------------------------------------------
 
 
-async def test_links_when_asked_for_then_who_is_linked_and_who_should_be(one: InProcessDaemon) -> None:
+async def test_links_query_says_who_is_linked_and_who_should_be(one: InProcessDaemon) -> None:
     boxes(WITH_A_LAB)
     assert (await request_like_script(one.path, "version.query", {}))["links"] == {
         "hub": "",
@@ -363,7 +360,7 @@ async def test_links_when_asked_for_then_who_is_linked_and_who_should_be(one: In
         assert ("the box lab is linked", True) in one.log
 
 
-async def test_link_when_it_pings_and_then_is_silent_then_it_is_linked_no_more(
+async def test_link_that_pings_and_then_goes_silent_is_no_longer_linked(
     one: InProcessDaemon, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Only a link that has pinged is dropped for silence (docs/reference/socket.md)."""
@@ -371,5 +368,5 @@ async def test_link_when_it_pings_and_then_is_silent_then_it_is_linked_no_more(
     async with linked(one, "quiet", "lab") as (quiet, lab):
         assert await lab.ask("ping", {}) == OK
         assert await lab.read_to_eof() == b""
-        await until(lambda: one.server._hub.list_connected_host_names() == ("quiet",))
+        await eventually(lambda: one.server._hub.list_connected_host_names() == ("quiet",))
         assert await quiet.ask("accounts.list", {})

@@ -93,7 +93,7 @@ def on_sleep(here: Here, act: Callable[[], None]) -> None:
 # -- the first sentence, and who can prove what -----------------------------------------------------------------------
 
 
-def test_held_when_the_holder_runs_then_says_the_first_sentence(here: Here) -> None:
+def test_running_holder_gives_the_first_sentence(here: Here) -> None:
     """FLD-01, FLD-02: the message gives the holder, the lock's age, the reason, and the host that can reclaim it."""
     here.held_by(HOLDER)
     assert here.said() == (
@@ -102,7 +102,7 @@ def test_held_when_the_holder_runs_then_says_the_first_sentence(here: Here) -> N
     )
 
 
-def test_held_when_a_ruled_wait_is_over_then_a_command_prints_it_with_its_age(here: Here) -> None:
+def test_command_prints_the_held_lock_with_its_age_after_the_ruled_wait(here: Here) -> None:
     here.held_by(HOLDER)
     assert update_registry(here, lambda _: True, RegistryLockTimeout.RULED) == RegistryWriteFailed(
         f"ERROR: registry lock {here.registry_lock_path} is held by box pid 500 start 77 (13s old): it is running. "
@@ -111,7 +111,7 @@ def test_held_when_a_ruled_wait_is_over_then_a_command_prints_it_with_its_age(he
     )
 
 
-def test_held_when_the_holder_is_on_another_machine_then_says_who_can_and_what_if_nobody_will(here: Here) -> None:
+def test_holder_on_another_machine_gives_who_can_reclaim_and_a_last_resort(here: Here) -> None:
     """FLD-03: if the holder cannot be checked from here, the advice adds manual removal as a last resort."""
     here.held_by(BEYOND)
     assert here.said() == (
@@ -122,7 +122,7 @@ def test_held_when_the_holder_is_on_another_machine_then_says_who_can_and_what_i
     )
 
 
-def test_held_when_the_holder_is_in_another_pid_namespace_then_names_the_namespace(here: Here) -> None:
+def test_holder_in_another_pid_namespace_is_reported_with_the_namespace(here: Here) -> None:
     """FLD-04: for a holder in another pid namespace, the advice points to that namespace."""
     here.held_by(HOLDER._replace(namespace="4026532999"))
     assert here.said() == (
@@ -133,7 +133,7 @@ def test_held_when_the_holder_is_in_another_pid_namespace_then_names_the_namespa
     )
 
 
-def test_held_when_the_record_has_no_proof_fields_then_says_that_no_box_can(here: Here) -> None:
+def test_record_without_proof_fields_says_that_no_machine_can_reclaim_it(here: Here) -> None:
     """FLD-06: a record without proof fields can never be reclaimed, so the advice is to remove the lock."""
     here.held_by(NO_FIELDS)
     assert here.said() == (
@@ -145,7 +145,7 @@ def test_held_when_the_record_has_no_proof_fields_then_says_that_no_box_can(here
     )
 
 
-def test_held_when_this_box_cannot_prove_a_death_then_says_so_in_the_words_the_recovery_names(here: Here) -> None:
+def test_machine_that_cannot_prove_a_death_says_so_in_the_words_the_recovery_quotes(here: Here) -> None:
     """FLD-03: the advice tells people to look for `cannot prove a death`, so such a box must print it."""
     end_holder(here)
     here.held_by(HOLDER)
@@ -158,7 +158,7 @@ def test_held_when_this_box_cannot_prove_a_death_then_says_so_in_the_words_the_r
     )
 
 
-def test_held_when_the_holder_was_not_judged_then_it_gets_the_first_sentence(here: Here) -> None:
+def test_holder_that_was_not_judged_gets_the_first_sentence(here: Here) -> None:
     """FLD-05: someone who took the lock in mid-reclaim was never checked, so the basic message is used."""
     end_holder(here)
     here.held_by(HOLDER)
@@ -175,7 +175,7 @@ def test_held_when_the_holder_was_not_judged_then_it_gets_the_first_sentence(her
     )
 
 
-def test_held_when_the_reclaimer_blocks_then_the_recovery_is_the_reclaimers(here: Here) -> None:
+def test_recovery_is_for_the_reclaimer_if_the_reclaimer_blocks(here: Here) -> None:
     """The advice is about whoever is in the way, which may be the owner of a dead holder's marker."""
     end_holder(here)
     here.held_by(HOLDER)
@@ -202,7 +202,7 @@ def test_held_when_the_reclaimer_blocks_then_the_recovery_is_the_reclaimers(here
     )
 
 
-def test_held_when_the_chain_is_not_walked_to_its_end_then_says_so(here: Here) -> None:
+def test_chain_that_is_not_walked_to_its_end_is_reported(here: Here) -> None:
     """BND-06: the walk along the markers stops when time runs out."""
     end_holder(here)
     here.held_by(HOLDER)
@@ -217,7 +217,7 @@ def test_held_when_the_chain_is_not_walked_to_its_end_then_says_so(here: Here) -
 # -- the other sentences ----------------------------------------------------------------------------------------------
 
 
-def test_released_when_the_lock_is_gone_since_then_says_that_it_may_be_free(here: Here) -> None:
+def test_lock_that_has_vanished_meanwhile_is_reported_as_possibly_free(here: Here) -> None:
     """FLD-07: if the lock has vanished meanwhile, the message names its last holder and suggests a retry."""
     here.held_by(HOLDER)
 
@@ -233,7 +233,7 @@ def test_released_when_the_lock_is_gone_since_then_says_that_it_may_be_free(here
     )
 
 
-def test_turn_when_it_never_comes_then_says_that_nothing_was_tried(here: Here) -> None:
+def test_writer_whose_turn_never_comes_says_that_nothing_was_tried(here: Here) -> None:
     """FLD-09: a thread that timed out behind another thread reports that the lock `was not tried`."""
     held = acquire_registry_lock(here, RegistryLockTimeout.RULED)
     assert isinstance(held, HeldRegistryLock)
@@ -252,9 +252,7 @@ def test_turn_when_it_never_comes_then_says_that_nothing_was_tried(here: Here) -
         (None, "held by an older version that records no holder"),
     ],
 )
-def test_unpassable_when_no_reclaim_can_clear_it_then_says_to_remove_it_by_hand(
-    here: Here, content: bytes | None, why: str
-) -> None:
+def test_lock_that_no_reclaim_can_clear_must_be_removed_by_hand(here: Here, content: bytes | None, why: str) -> None:
     """FLD-10, OLD-01: a garbled record, an old-style directory or a cycle of markers calls for manual removal."""
     here.held_by(content)
     assert here.said() == (
@@ -264,7 +262,7 @@ def test_unpassable_when_no_reclaim_can_clear_it_then_says_to_remove_it_by_hand(
 
 
 @pytest.mark.parametrize("kind", ["pipe", "socket", "link"])
-def test_unpassable_when_the_lock_is_no_file_then_says_to_remove_it_by_hand(here: Here, kind: str) -> None:
+def test_lock_that_is_not_a_file_must_be_removed_by_hand(here: Here, kind: str) -> None:
     """What is no file was seen whole and names nobody: to read it again, as after an I/O error, would never help."""
     here.held_by(HOLDER, f"{here.path}/elsewhere")
     if kind == "pipe":
@@ -282,7 +280,7 @@ def test_unpassable_when_the_lock_is_no_file_then_says_to_remove_it_by_hand(here
     )
 
 
-def test_unpassable_when_a_marker_names_what_the_walk_has_passed_then_names_both(here: Here) -> None:
+def test_loop_in_the_reclaim_chain_names_the_marker_and_its_holder(here: Here) -> None:
     end_holder(here)
     here.held_by(HOLDER)
     here.held_by(HOLDER, here.marker(HOLDER))
@@ -294,7 +292,7 @@ def test_unpassable_when_a_marker_names_what_the_walk_has_passed_then_names_both
     )
 
 
-def test_not_taken_when_no_holder_was_read_then_says_why_and_to_retry(here: Here) -> None:
+def test_lock_not_taken_with_no_holder_read_says_why_and_to_retry(here: Here) -> None:
     """FLD-11, RSD-05: if no holder could be read in time, the message gives the reason and suggests a retry."""
     here.held_by(HOLDER)
 
@@ -316,7 +314,7 @@ def test_not_taken_when_no_holder_was_read_then_says_why_and_to_retry(here: Here
     )
 
 
-def test_links_when_the_home_has_none_then_names_the_folder_and_the_error(here: Here) -> None:
+def test_home_without_hard_links_is_reported_with_the_folder_and_the_error(here: Here) -> None:
     """TAK-05: without hard links, a required write fails with `cannot hard-link in <dir>: <errno>`."""
 
     class Fat(MountedDisk):
@@ -335,12 +333,12 @@ def test_links_when_the_home_has_none_then_names_the_folder_and_the_error(here: 
 # -- the verb that clears ---------------------------------------------------------------------------------------------
 
 
-def test_clear_when_there_is_no_lock_then_says_that_it_is_free(here: Here) -> None:
+def test_clear_without_a_lock_says_that_it_is_free(here: Here) -> None:
     """FLD-15: clearing a lock that does not exist succeeds and reports it as free."""
     assert clear_stale_lock(here) == LockAlreadyFree(f"registry lock {here.registry_lock_path} is free")
 
 
-def test_clear_when_the_holder_is_dead_then_says_whom_it_cleared(here: Here) -> None:
+def test_clear_names_the_dead_holder_that_it_removed(here: Here) -> None:
     end_holder(here)
     here.held_by(HOLDER)
     assert clear_stale_lock(here) == StaleLockCleared(
@@ -349,7 +347,7 @@ def test_clear_when_the_holder_is_dead_then_says_whom_it_cleared(here: Here) -> 
 
 
 @pytest.mark.parametrize("holder", [HOLDER, BEYOND, HOLDER._replace(namespace="4026532999"), NO_FIELDS])
-def test_clear_when_the_holder_is_not_proved_dead_then_its_refusal_names_the_failed_lines_recovery(
+def test_clear_refuses_a_holder_not_proved_dead_and_names_the_failed_lines_recovery(
     here: Here, holder: ProcessRecord
 ) -> None:
     """FLD-13: a refused clear gives the same advice as a failed write."""
@@ -360,7 +358,7 @@ def test_clear_when_the_holder_is_not_proved_dead_then_its_refusal_names_the_fai
     assert here.refused() == f"NOT cleared: registry lock {here.registry_lock_path}: {why_and_recovery}"
 
 
-def test_clear_when_a_live_reclaimer_is_at_it_then_names_the_recovery_too(here: Here) -> None:
+def test_clear_also_names_the_recovery_while_a_live_reclaimer_is_at_work(here: Here) -> None:
     end_holder(here)
     here.held_by(HOLDER)
     here.held_by(here.me._replace(pid="502", start="1"), here.marker(HOLDER))
@@ -373,7 +371,7 @@ def test_clear_when_a_live_reclaimer_is_at_it_then_names_the_recovery_too(here: 
 
 
 @pytest.mark.parametrize("content", [b"what is this\n", None])
-def test_clear_when_no_reclaim_can_clear_it_then_says_to_remove_it_by_hand(here: Here, content: bytes | None) -> None:
+def test_clear_says_to_remove_the_lock_by_hand_if_no_reclaim_can_clear_it(here: Here, content: bytes | None) -> None:
     """FLD-16: for a lock that can never be reclaimed, the advice is manual removal."""
     here.held_by(content)
     why = "its record names no holder (what is this)" if content else "held by an older version that records no holder"
@@ -424,9 +422,7 @@ class Failing(MountedDisk):
         ),
     ],
 )
-def test_replace_when_a_step_fails_then_says_which_and_nothing_was_written(
-    here: Here, step: str, sentence: str
-) -> None:
+def test_replace_names_the_failed_step_and_says_that_nothing_was_written(here: Here, step: str, sentence: str) -> None:
     """WRI-04, WRI-05: a failed write names the step that failed and leaves the registry as it was."""
     before = here.disk.read(here.registry_path)
     assert update_registry(

@@ -62,7 +62,7 @@ def content(path: str) -> bytes:
 # -- frames and cursors
 
 
-def test_frame_when_written_then_the_five_keys_in_order_on_one_line() -> None:
+def test_frame_has_the_five_keys_in_order_on_one_line() -> None:
     """FRM-01: each inbox line is a JSON object with `from`, `to`, `repo`, `msg` and `ts`."""
     line = frames.encode_frame("a", "b", "r", "one\ntwo", TS)
     assert list(json.loads(line)) == ["from", "to", "repo", "msg", "ts"]
@@ -70,7 +70,7 @@ def test_frame_when_written_then_the_five_keys_in_order_on_one_line() -> None:
     assert line.endswith(b"\n")
 
 
-def test_cursor_when_two_frames_are_of_one_second_then_neither_is_lost(home: CommHome) -> None:
+def test_cursor_loses_neither_of_two_frames_from_the_same_second(home: CommHome) -> None:
     """FRM-02: the cursor counts lines, so messages that share a timestamp are never skipped."""
     put(home, LINE)
     first = inbox.read_unread_batch(home, "h")
@@ -80,7 +80,7 @@ def test_cursor_when_two_frames_are_of_one_second_then_neither_is_lost(home: Com
     assert inbox.read_unread_batch(home, "h") == UnreadMessageBatch([LINE[:-1]], start=1, total=2)
 
 
-def test_cursor_when_a_legacy_timestamp_then_lines_before_the_first_later_one(home: CommHome) -> None:
+def test_legacy_timestamp_cursor_covers_the_lines_before_the_first_later_one(home: CommHome) -> None:
     """FRM-04, FRM-05: an old timestamp cursor stops at the first newer line, and stays until a poll shows mail."""
     lines = [frames.encode_frame("b", "h", "r", "x", f"2026-01-0{day}T00:00:00Z") for day in (1, 2, 3)]
     put(home, b"".join(lines[:2]), "2026-01-02T00:00:00Z")
@@ -97,7 +97,7 @@ def test_cursor_when_a_legacy_timestamp_then_lines_before_the_first_later_one(ho
     assert content(home.cursor_path("h")).decode() == cursor.format_cursor(3, lines[2])
 
 
-def test_cursor_when_written_then_count_crc_and_len_of_the_last_line_without_nul_bytes(home: CommHome) -> None:
+def test_cursor_has_the_count_and_the_crc_and_length_of_the_last_line_without_nul_bytes(home: CommHome) -> None:
     """LAY-14, FRM-06: a cursor is `<count> <crc>-<len>`; it checksums the last line read, minus newline and NULs."""
     put(home, b'x\n{"from":"x","msg":"a\0b"}\n')
     batch = inbox.read_unread_batch(home, "h")
@@ -106,7 +106,7 @@ def test_cursor_when_written_then_count_crc_and_len_of_the_last_line_without_nul
     assert content(home.cursor_path("h")) == b"2 1102457470-23"
 
 
-def test_cursor_when_its_line_no_longer_hashes_so_then_one_line_back_and_said(home: CommHome) -> None:
+def test_cursor_steps_back_one_line_and_says_so_if_its_hash_no_longer_matches(home: CommHome) -> None:
     """FRM-07: a checksum mismatch means the line was cut, so the reader backs up by one and reports it."""
     put(home, LINE * 2 + frames.encode_frame("c", "h", "r", "new", TS), "3 1-1")
     batch = inbox.read_unread_batch(home, "h")
@@ -115,13 +115,13 @@ def test_cursor_when_its_line_no_longer_hashes_so_then_one_line_back_and_said(ho
     assert batch.note == "note: the last line read from @h's inbox was cut back; reading from the line before it"
 
 
-def test_cursor_when_count_only_then_it_still_works(home: CommHome) -> None:
+def test_cursor_with_only_a_count_still_works(home: CommHome) -> None:
     """FRM-08: a cursor without a checksum is accepted."""
     put(home, LINE * 3, "2")
     assert inbox.read_unread_batch(home, "h") == UnreadMessageBatch([LINE[:-1]], start=2, total=3)
 
 
-def test_count_when_the_last_line_is_unterminated_then_it_does_not_count(home: CommHome) -> None:
+def test_unterminated_last_line_is_not_counted(home: CommHome) -> None:
     """FRM-10: an unfinished last line does not count."""
     put(home, LINE + LINE[:-1])
     assert inbox.count_unread(home, "h") == UnreadCount(1, 1, TS, newest=1)
@@ -139,7 +139,7 @@ def test_count_when_the_last_line_is_unterminated_then_it_does_not_count(home: C
         (b'{"from":"h","to":"h"}', 0),
     ],
 )
-def test_count_when_each_kind_of_line_then_directed_mail_alone_and_all_are_shown(
+def test_only_directed_mail_is_counted_but_every_kind_of_line_is_shown(
     home: CommHome, line: bytes, unread: int
 ) -> None:
     """FRM-11, FRM-12, DEL-10: poll shows every line, but only mail from others to this handle counts as unread."""
@@ -162,7 +162,7 @@ def test_count_when_each_kind_of_line_then_directed_mail_alone_and_all_are_shown
     ],
     ids=["invalid UTF-8", "a byte-order mark", "not a number", "an overflow", "nesting past 127"],
 )
-def test_count_when_a_line_is_not_strict_json_then_not_counted_and_shown(home: CommHome, line: bytes) -> None:
+def test_line_that_is_not_strict_json_is_shown_but_not_counted(home: CommHome, line: bytes) -> None:
     """FRM-14: a line that only a lenient JSON parser accepts never counts as unread, though poll shows it."""
     put(home, line + b"\n")
     assert inbox.count_unread(home, "h") == UnreadCount(0, 1)
@@ -172,7 +172,7 @@ def test_count_when_a_line_is_not_strict_json_then_not_counted_and_shown(home: C
 # -- filing
 
 
-def test_filing_when_it_appends_then_under_flock_on_the_inboxs_own_lock_file(home: CommHome, held: int) -> None:
+def test_filing_appends_under_flock_on_the_inboxs_own_lock_file(home: CommHome, held: int) -> None:
     """LAY-13, RT1-01: a writer holds `flock` on `inbox/<handle>.lock` while it appends."""
     assert isinstance(inbox.append_lines(home, "h", LINE, wait_s=0), AppendFailed)
     assert isinstance(inbox.append_lines(home, "other", LINE, wait_s=0), MessagesAppended)
@@ -180,7 +180,7 @@ def test_filing_when_it_appends_then_under_flock_on_the_inboxs_own_lock_file(hom
     assert isinstance(inbox.append_lines(home, "h", LINE, wait_s=0), MessagesAppended)
 
 
-def test_filing_when_answered_then_the_line_was_flushed_before(comm_home: Path) -> None:
+def test_filing_flushes_the_line_before_it_answers(comm_home: Path) -> None:
     """RT1-03: a message is reported as filed only after it has reached the disk."""
 
     class UnflushedDisk(Disk):
@@ -194,7 +194,7 @@ def test_filing_when_answered_then_the_line_was_flushed_before(comm_home: Path) 
     assert content(home.inbox_path("h")) == LINE
 
 
-def test_filing_when_a_dead_writer_left_a_partial_then_cut_back_first_and_logged(home: CommHome) -> None:
+def test_filing_first_cuts_back_and_logs_the_partial_line_of_a_dead_writer(home: CommHome) -> None:
     """RT1-04: before appending, a writer removes and logs any torn line at the end of the inbox."""
     put(home, LINE + b'{"from":"y","to":')
     outcome = inbox.append_lines(home, "h", LINE)
@@ -204,7 +204,7 @@ def test_filing_when_a_dead_writer_left_a_partial_then_cut_back_first_and_logged
     )
 
 
-def test_filing_when_another_machine_wrote_the_record_then_the_hub_says_how_to_go_on(home: CommHome) -> None:
+def test_hub_says_how_to_proceed_if_another_machine_wrote_the_record(home: CommHome) -> None:
     """RT1-15: the hub never overwrites another machine's record; it logs an error instead."""
     with open(home.lock_manager_file_path, "w") as file:
         file.write("local m9\nm9\n")
@@ -216,7 +216,7 @@ def test_filing_when_another_machine_wrote_the_record_then_the_hub_says_how_to_g
     assert content(home.lock_manager_file_path) == b"local m9\nm9\n"
 
 
-def test_filing_when_the_hub_has_no_machine_id_then_it_says_what_to_give(home: CommHome) -> None:
+def test_filing_on_a_hub_without_a_machine_id_says_what_to_provide(home: CommHome) -> None:
     """RT1-16: without a machine id the hub writes no record, files nothing, and explains the fix."""
     nameless = home._replace(procs=MachineWithId("-"))
     os.unlink(home.lock_manager_file_path)
@@ -230,7 +230,7 @@ def test_filing_when_the_hub_has_no_machine_id_then_it_says_what_to_give(home: C
 # -- waiting for the lock
 
 
-def test_wait_when_no_bound_is_set_then_2_seconds_for_a_writer_and_3_for_a_reader(home: CommHome, held: int) -> None:
+def test_default_wait_is_2_seconds_for_a_writer_and_3_for_a_reader(home: CommHome, held: int) -> None:
     """WAI-01, WAI-05, RDR-01: by default writers wait 2 s for the lock and readers 3 s; a variable sets each."""
     del held
     put(home, LINE)
@@ -246,9 +246,7 @@ def test_wait_when_no_bound_is_set_then_2_seconds_for_a_writer_and_3_for_a_reade
     assert clock.monotonic() - began == pytest.approx(3)
 
 
-def test_wait_when_nfs4_then_tries_between_15_and_25_ms_apart_for_writers_and_readers(
-    home: CommHome, held: int
-) -> None:
+def test_writers_and_readers_on_nfs4_retry_every_15_to_25_ms(home: CommHome, held: int) -> None:
     """WAI-03, WAI-06: on NFSv4, writers and readers poll for the lock at random intervals of 15 to 25 ms."""
     del held
     put(home, LINE)
@@ -263,7 +261,7 @@ def test_wait_when_nfs4_then_tries_between_15_and_25_ms_apart_for_writers_and_re
 
 
 @pytest.mark.parametrize("manager", ["local m1", "none@m1"])
-def test_wait_when_local_or_none_then_it_blocks_and_never_sleeps(home: CommHome, held: int, manager: str) -> None:
+def test_wait_on_a_local_or_no_lock_manager_blocks_and_never_sleeps(home: CommHome, held: int, manager: str) -> None:
     """WAI-04: with a `local` or `none@` manager, the wait is a blocking call with a timeout."""
     del held
     clock = JumpingClock()
@@ -274,7 +272,7 @@ def test_wait_when_local_or_none_then_it_blocks_and_never_sleeps(home: CommHome,
 # -- readers
 
 
-def test_reader_when_a_writer_holds_the_lock_then_try_again_and_never_a_skip(home: CommHome, held: int) -> None:
+def test_reader_is_told_to_try_again_and_never_skips_while_a_writer_holds_the_lock(home: CommHome, held: int) -> None:
     """RDR-04: a reader that times out reports a busy inbox and keeps its place."""
     del held
     put(home, LINE * 2, "1")
@@ -282,7 +280,7 @@ def test_reader_when_a_writer_holds_the_lock_then_try_again_and_never_a_skip(hom
     assert content(home.cursor_path("h")) == b"1"
 
 
-def test_reader_when_the_lock_cannot_be_opened_then_named_and_read_unlocked(home: CommHome) -> None:
+def test_reader_names_a_lock_that_cannot_be_opened_and_reads_unlocked(home: CommHome) -> None:
     """RDR-08: if the lock is broken rather than busy, the reader reports the fault and reads without it."""
     put(home, LINE)
     os.mkdir(home.inbox_lock_path("h"))
@@ -296,7 +294,7 @@ def test_reader_when_the_lock_cannot_be_opened_then_named_and_read_unlocked(home
     )
 
 
-def test_reader_when_flock_itself_fails_then_its_code_and_its_text(comm_home: Path) -> None:
+def test_reader_reports_the_code_and_text_of_a_failed_flock(comm_home: Path) -> None:
     """RDR-08: the report includes the code and message from `flock`."""
 
     class NoLocks(Disk):
@@ -314,7 +312,7 @@ def test_reader_when_flock_itself_fails_then_its_code_and_its_text(comm_home: Pa
     )
 
 
-def test_reader_when_the_count_fails_then_named_like_a_lock_fault_and_never_0(home: CommHome) -> None:
+def test_failed_count_is_reported_like_a_lock_error_and_never_as_0(home: CommHome) -> None:
     """RDR-07: a failed count produces a warning; it is not mistaken for an empty inbox."""
     os.mkdir(home.inbox_path("h"))
     failed = inbox.count_unread(home, "h")
@@ -325,7 +323,7 @@ def test_reader_when_the_count_fails_then_named_like_a_lock_fault_and_never_0(ho
 
 
 @pytest.mark.parametrize(("now", "start"), [(LINE, 1), (LINE * 2, 1)])
-def test_reader_when_its_last_line_was_cut_back_then_one_line_back(home: CommHome, now: bytes, start: int) -> None:
+def test_reader_steps_back_one_line_if_its_last_line_was_cut_back(home: CommHome, now: bytes, start: int) -> None:
     """RDR-10: if the line read last has been cut, the checksum reveals it and the reader backs up by one."""
     put(home, now, cursor.format_cursor(2, b"the line that was cut back"))
     batch = inbox.read_unread_batch(home, "h")
@@ -337,12 +335,12 @@ def test_reader_when_its_last_line_was_cut_back_then_one_line_back(home: CommHom
 # -- the result of a send
 
 
-def test_result_when_filed_then_filed_and_the_handle(home: CommHome) -> None:
+def test_result_of_a_filed_message_says_filed_and_the_handle(home: CommHome) -> None:
     """RES-01: success is reported as `filed -> @h`."""
     assert routes.send_message(home, "a", "r", "h", "x") == routes.SendSuccess("filed -> @h")
 
 
-def test_result_when_no_live_session_holds_it_then_failed_and_nothing_added(home: CommHome, comm_home: Path) -> None:
+def test_send_fails_and_adds_nothing_if_no_live_session_holds_the_handle(home: CommHome, comm_home: Path) -> None:
     """LVC-01, RES-04: a send to a stale handle fails with `no live session holds @h` and leaves the inbox alone."""
     old = format_timestamp(SystemClock().now() - 601)
     (comm_home / "registry.json").write_text(json.dumps({"agents": {"h": {"host": "box", "last_seen": old}}}))
@@ -350,9 +348,7 @@ def test_result_when_no_live_session_holds_it_then_failed_and_nothing_added(home
     assert not os.path.exists(home.inbox_path("h"))
 
 
-def test_result_when_the_lock_was_held_then_the_bound_is_named(
-    home: CommHome, held: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_result_for_a_held_lock_names_the_bound(home: CommHome, held: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """RES-02: a send that times out on the inbox lock fails and says how long it waited."""
     del held
     monkeypatch.setenv(inbox_lock.WRITE_TIMEOUT_VARIABLE, "0.01")
@@ -361,12 +357,12 @@ def test_result_when_the_lock_was_held_then_the_bound_is_named(
     )
 
 
-def test_result_when_no_handle_then_failed_and_the_text_in_quotes(home: CommHome) -> None:
+def test_result_for_an_invalid_handle_says_failed_and_quotes_the_text(home: CommHome) -> None:
     """RES-03: an invalid name fails with `not a handle: …`."""
     assert routes.send_message(home, "a", "r", "a/b", "x") == routes.SendFailure('FAILED -> @a/b: not a handle: "a/b"')
 
 
-def test_result_when_the_box_does_not_list_it_then_no_daemon_was_found(home: CommHome) -> None:
+def test_result_for_a_handle_not_listed_here_says_that_no_daemon_was_found(home: CommHome) -> None:
     """RES-09: a send that needs a daemon and has none fails with `no sotd daemon found`."""
     assert routes.send_message(home, "a", "r", "nobody", "x") == routes.SendFailure(
         "FAILED -> @nobody: no sotd daemon found; `sotd topology relay-endpoint` gave no endpoint for this box, "
@@ -374,7 +370,7 @@ def test_result_when_the_box_does_not_list_it_then_no_daemon_was_found(home: Com
     )
 
 
-def test_result_when_this_box_may_not_append_then_it_does_not_and_tries_no_second_route(home: CommHome) -> None:
+def test_machine_that_may_not_append_does_not_and_tries_no_second_route(home: CommHome) -> None:
     """RT1-11, RES-11: the record's first line decides the route, and there is no queue or fallback."""
     with open(home.lock_manager_file_path, "w") as file:
         file.write("nfs4 server:/export\nm1\n")
@@ -386,7 +382,7 @@ def test_result_when_this_box_may_not_append_then_it_does_not_and_tries_no_secon
     assert os.listdir(home.inbox_folder) == []
 
 
-def test_result_when_the_registry_is_unreadable_then_nothing_is_sent(home: CommHome, comm_home: Path) -> None:
+def test_nothing_is_sent_if_the_registry_is_unreadable(home: CommHome, comm_home: Path) -> None:
     """WRI-16: without a readable registry the sender cannot be verified, so the send fails."""
     (comm_home / "registry.json").write_bytes(b"not json")
     assert routes.send_message(home, "me", "r", "h", "x") == routes.SendFailure(

@@ -93,7 +93,7 @@ def done(session: FakeSession, act: Act) -> None:
 
 
 @each_verb
-def test_verb_when_the_daemon_s_row_holds_a_bound_handle_then_refused(
+def test_verb_is_refused_for_a_bound_handle_that_the_daemons_row_holds(
     session: FakeSession, daemon: ScriptedDaemon, act: Act
 ) -> None:
     """HLD-09: `held_by_row` from the daemon stops a join and a leave alike."""
@@ -105,7 +105,7 @@ def test_verb_when_the_daemon_s_row_holds_a_bound_handle_then_refused(
 
 @taking_verb
 @pytest.mark.parametrize("known", ["absent", "unbound"])
-def test_verb_when_only_the_daemon_knows_that_a_row_holds_it_then_refused(
+def test_verb_is_refused_if_only_the_daemon_knows_that_a_row_holds_the_handle(
     session: FakeSession, daemon: ScriptedDaemon, act: Act, known: str
 ) -> None:
     """HLD-09: a reachable daemon is always consulted, regardless of the registry."""
@@ -115,7 +115,7 @@ def test_verb_when_only_the_daemon_knows_that_a_row_holds_it_then_refused(
 
 
 @each_verb
-def test_verb_when_the_daemon_has_seen_the_row_end_then_its_handle_is_free(
+def test_handle_is_free_once_the_daemon_has_seen_its_row_end(
     session: FakeSession, daemon: ScriptedDaemon, act: Act
 ) -> None:
     """HLD-09: once its row has ended or been destroyed, a handle can be taken or removed."""
@@ -125,7 +125,7 @@ def test_verb_when_the_daemon_has_seen_the_row_end_then_its_handle_is_free(
 
 
 @each_verb
-def test_verb_when_a_row_binds_it_between_the_answer_and_the_write_then_refused_and_never_overwritten(
+def test_verb_never_overwrites_a_handle_that_a_row_binds_between_answer_and_write(
     session: FakeSession, daemon: ScriptedDaemon, act: Act
 ) -> None:
     """HLD-13: if a row claims the handle just after the daemon cleared it, the row keeps it."""
@@ -143,7 +143,7 @@ def test_verb_when_a_row_binds_it_between_the_answer_and_the_write_then_refused_
 
 
 @each_verb
-def test_verb_when_the_entry_is_bound_on_another_computer_then_no_daemon_here_frees_it(
+def test_no_local_daemon_frees_an_entry_bound_on_another_computer(
     session: FakeSession, daemon: ScriptedDaemon, act: Act
 ) -> None:
     """HLD-14: this box's daemon cannot clear a binding made on a different host."""
@@ -157,7 +157,7 @@ def test_verb_when_the_entry_is_bound_on_another_computer_then_no_daemon_here_fr
 
 @each_verb
 @pytest.mark.parametrize("answer", NO_RULING.values(), ids=NO_RULING)
-def test_verb_when_the_daemon_gives_no_ruling_then_a_bound_entry_is_held(
+def test_bound_entry_is_held_if_the_daemon_gives_no_ruling(
     session: FakeSession, daemon: ScriptedDaemon, act: Act, answer: object
 ) -> None:
     """HLD-15: if the daemon is absent, too old or failing, a binding in the registry is enough to refuse."""
@@ -168,7 +168,7 @@ def test_verb_when_the_daemon_gives_no_ruling_then_a_bound_entry_is_held(
 
 
 @each_verb
-def test_verb_when_the_daemon_refuses_the_hello_or_is_gone_then_a_bound_entry_is_held(
+def test_bound_entry_is_held_if_the_daemon_refuses_the_hello_or_is_gone(
     session: FakeSession, daemon: ScriptedDaemon, act: Act
 ) -> None:
     daemon.hello = TWO_ACCOUNTS
@@ -182,9 +182,7 @@ def test_verb_when_the_daemon_refuses_the_hello_or_is_gone_then_a_bound_entry_is
 
 @each_verb
 @pytest.mark.parametrize("entry", ["unbound", "absent"])
-def test_verb_when_no_daemon_answers_and_no_row_is_named_then_it_is_free(
-    session: FakeSession, act: Act, entry: str
-) -> None:
+def test_handle_is_free_if_no_daemon_answers_and_no_row_is_named(session: FakeSession, act: Act, entry: str) -> None:
     """HLD-17: a known limit. Without a daemon or a binding, nothing protects the handle."""
     session.write_registry({"h": None} if entry == "unbound" else {})
     done(session, act)
@@ -193,7 +191,7 @@ def test_verb_when_no_daemon_answers_and_no_row_is_named_then_it_is_free(
 @each_verb
 @pytest.mark.parametrize("ruled", [True, False], ids=["the daemon says ok", "no daemon"])
 @pytest.mark.parametrize("text", ["", "broken", '{"agents":[]}'])
-def test_verb_when_the_registry_is_unreadable_then_refused_whatever_the_daemon_says(
+def test_verb_is_refused_on_an_unreadable_registry_whatever_the_daemon_says(
     session: FakeSession, daemon: ScriptedDaemon, act: Act, ruled: bool, text: str
 ) -> None:
     """HLD-15: with no ruling and no readable registry, every verb fails."""
@@ -237,7 +235,7 @@ def ruled(daemon: ScriptedDaemon, held: set[str]) -> None:
 
 @derived_verb
 @pytest.mark.parametrize("count", [1, 2, 3])
-def test_derived_when_the_daemon_s_rows_hold_tiers_then_stepped_past_with_one_line(
+def test_derived_handle_steps_past_tiers_of_the_daemons_rows_with_one_line(
     session: FakeSession, daemon: ScriptedDaemon, act: Any, count: int
 ) -> None:
     """HLD-12: all three derived names are checked before locking, and held ones are skipped with a single note."""
@@ -256,7 +254,7 @@ def test_derived_when_the_daemon_s_rows_hold_tiers_then_stepped_past_with_one_li
 
 @derived_verb
 @pytest.mark.parametrize("how", ["another computer", "no ruling", "no daemon"])
-def test_derived_when_only_the_registry_s_binding_speaks_then_stepped_past(
+def test_derived_handle_steps_past_a_tier_that_only_the_registry_shows_as_bound(
     session: FakeSession, daemon: ScriptedDaemon, act: Any, how: str
 ) -> None:
     mine = tiers(session)
@@ -272,7 +270,7 @@ def test_derived_when_only_the_registry_s_binding_speaks_then_stepped_past(
 
 
 @derived_verb
-def test_derived_when_a_row_binds_the_tier_after_the_answer_then_stepped_past_and_never_overwritten(
+def test_derived_handle_steps_past_a_tier_bound_after_the_answer_without_overwriting(
     session: FakeSession, daemon: ScriptedDaemon, act: Any
 ) -> None:
     mine = tiers(session)
@@ -291,7 +289,7 @@ def test_derived_when_a_row_binds_the_tier_after_the_answer_then_stepped_past_an
 
 @derived_verb
 @pytest.mark.parametrize("known", ["the daemon", "the registry"])
-def test_derived_when_the_self_file_names_a_held_handle_then_stepped_past_and_the_self_file_names_the_new_one(
+def test_held_handle_in_the_self_file_is_stepped_past_and_replaced_there(
     session: FakeSession, daemon: ScriptedDaemon, act: Any, known: str
 ) -> None:
     """HLD-11: the self file switches to the newly derived name, so the session stops reading the row's inbox."""
@@ -314,7 +312,7 @@ def test_derived_when_the_self_file_names_a_held_handle_then_stepped_past_and_th
 
 
 @pytest.mark.parametrize("act", [join, start, derived_start], ids=["join --name", "session-start", "its self file"])
-def test_row_when_another_row_took_its_handle_then_it_takes_it_back_and_asks_nobody(
+def test_row_takes_its_handle_back_from_another_row_without_asking(
     session: FakeSession, daemon: ScriptedDaemon, act: Any
 ) -> None:
     """HLD-18: a respawned or displaced row gets its handle back, and session start says where it had gone."""
@@ -330,7 +328,7 @@ def test_row_when_another_row_took_its_handle_then_it_takes_it_back_and_asks_nob
 
 
 @pytest.mark.parametrize("inside", [True, False], ids=["in its row", "outside any row"])
-def test_context_when_asked_to_rebind_then_honoured_only_with_a_row_id(session: FakeSession, inside: bool) -> None:
+def test_context_honours_a_rebind_only_with_a_row_id(session: FakeSession, inside: bool) -> None:
     """HLD-18: only a join rebinds a handle, and only from inside a row."""
     if inside:
         session.in_row("ws-1")
@@ -340,7 +338,7 @@ def test_context_when_asked_to_rebind_then_honoured_only_with_a_row_id(session: 
     assert (here.name, here.held_by_row, len(here.notes)) == (("h", "", 0) if inside else ("", "ws-2", 1))
 
 
-def test_row_when_it_removes_another_rows_handle_then_it_is_asked_and_held_to_the_same_clearance(
+def test_row_needs_the_same_clearance_to_remove_another_rows_handle(
     session: FakeSession, daemon: ScriptedDaemon
 ) -> None:
     """HLD-16: even a row needs the daemon's clearance to remove another row's entry."""
@@ -353,7 +351,7 @@ def test_row_when_it_removes_another_rows_handle_then_it_is_asked_and_held_to_th
 
 
 @pytest.mark.parametrize("act", [join, start], ids=["join --name", "session-start"])
-def test_verb_when_its_row_is_forged_then_refused_before_anybody_is_asked(
+def test_verb_with_a_forged_row_is_refused_before_anybody_is_asked(
     session: FakeSession, daemon: ScriptedDaemon, act: Act
 ) -> None:
     """HLD-21: exporting a row's id gains nothing. It is refused, or ignored if a private self file is pinned."""

@@ -72,7 +72,7 @@ def leave(session: FakeSession, handle: str) -> joining.LeaveSuccess | joining.L
 
 
 @pytest.mark.parametrize("known", ["absent", "unbound", "bound"])
-def test_join_by_name_when_the_daemon_s_row_holds_it_then_refused_whatever_the_registry_says(
+def test_join_by_name_is_refused_for_a_daemons_row_whatever_the_registry_says(
     session: FakeSession, daemon: ScriptedDaemon, known: str
 ) -> None:
     """HLD-01, HLD-09: the join asks the daemon first, and `held_by_row` overrides the registry."""
@@ -92,7 +92,7 @@ def test_join_by_name_when_the_daemon_s_row_holds_it_then_refused_whatever_the_r
         ({"ok": True, "code": "held_by_row", "held_by_row": 7}, "unknown"),
     ],
 )
-def test_join_by_name_when_the_refusal_names_its_row_otherwise_then_still_refused(
+def test_join_by_name_is_still_refused_if_the_refusal_names_its_row_differently(
     session: FakeSession, daemon: ScriptedDaemon, answer: object, row: str
 ) -> None:
     session.write_registry({})
@@ -100,9 +100,7 @@ def test_join_by_name_when_the_refusal_names_its_row_otherwise_then_still_refuse
     assert session.assert_join_refused("h").notes == (refusal("h", row),)
 
 
-def test_join_by_name_when_the_daemon_clears_a_bound_entry_then_it_is_taken(
-    session: FakeSession, daemon: ScriptedDaemon
-) -> None:
+def test_join_by_name_takes_a_bound_entry_that_the_daemon_clears(session: FakeSession, daemon: ScriptedDaemon) -> None:
     """HLD-09: a handle is free once its row has ended or no longer exists."""
     session.write_registry({"h": bound(session, host="BOX-A")})
     assert session.assert_joins("h").handle == "h"
@@ -110,7 +108,7 @@ def test_join_by_name_when_the_daemon_clears_a_bound_entry_then_it_is_taken(
     assert asked(daemon) == ["h"]
 
 
-def test_join_by_name_when_the_entry_is_bound_on_another_computer_then_no_daemon_here_frees_it(
+def test_join_by_name_cannot_have_a_local_daemon_free_another_computers_entry(
     session: FakeSession, daemon: ScriptedDaemon
 ) -> None:
     """HLD-14: this box's daemon cannot clear a binding made on a different host."""
@@ -121,7 +119,7 @@ def test_join_by_name_when_the_entry_is_bound_on_another_computer_then_no_daemon
 
 @pytest.mark.parametrize("answer", NO_RULING.values(), ids=NO_RULING)
 @pytest.mark.slow
-def test_join_by_name_when_the_daemon_gives_no_ruling_then_the_registry_s_binding_decides(
+def test_join_by_name_follows_the_registrys_binding_if_the_daemon_gives_no_ruling(
     session: FakeSession, daemon: ScriptedDaemon, answer: object
 ) -> None:
     """HLD-15, HLD-17: without a ruling, the join is refused if the entry is bound and succeeds otherwise."""
@@ -133,17 +131,13 @@ def test_join_by_name_when_the_daemon_gives_no_ruling_then_the_registry_s_bindin
     assert session.assert_joins("absent").handle == "absent"
 
 
-def test_join_by_name_when_the_daemon_refuses_the_hello_then_that_is_no_ruling(
-    session: FakeSession, daemon: ScriptedDaemon
-) -> None:
+def test_join_by_name_does_not_treat_a_refused_hello_as_a_ruling(session: FakeSession, daemon: ScriptedDaemon) -> None:
     daemon.hello = TWO_ACCOUNTS
     session.write_registry({"h": bound(session)})
     assert session.assert_join_refused("h").notes == (refusal("h", ROW),)
 
 
-def test_join_by_name_when_an_older_daemon_rules_all_the_same_then_it_decides(
-    session: FakeSession, daemon: ScriptedDaemon
-) -> None:
+def test_join_by_name_follows_an_older_daemon_that_rules_anyway(session: FakeSession, daemon: ScriptedDaemon) -> None:
     daemon.hello = MISMATCH
     daemon.answers["agent.join"] = HELD
     session.write_registry({})
@@ -162,7 +156,7 @@ def binds(session: FakeSession, entry: dict[str, Any], handle: str = "h") -> Cal
 
 
 @pytest.mark.parametrize("before", ["absent", "unbound", "another row", "the same row"])
-def test_join_by_name_when_a_row_binds_it_after_the_answer_then_refused_and_never_overwritten(
+def test_join_by_name_never_overwrites_a_handle_that_a_row_binds_after_the_answer(
     session: FakeSession, daemon: ScriptedDaemon, before: str
 ) -> None:
     """HLD-13: if a row claims the handle just after the daemon cleared it, the row keeps it."""
@@ -176,7 +170,7 @@ def test_join_by_name_when_a_row_binds_it_after_the_answer_then_refused_and_neve
     assert session.agents() == {"h": later}
 
 
-def test_derived_join_when_the_daemon_s_row_holds_the_first_tier_then_it_steps_past_it_with_one_line(
+def test_derived_join_steps_past_a_first_tier_of_the_daemons_row_with_one_line(
     session: FakeSession, daemon: ScriptedDaemon
 ) -> None:
     """HLD-12: all three derived names are checked before locking, and a held one is skipped with a single note."""
@@ -190,7 +184,7 @@ def test_derived_join_when_the_daemon_s_row_holds_the_first_tier_then_it_steps_p
     assert asked(daemon) == tiers
 
 
-def test_derived_join_when_the_daemon_s_rows_hold_all_tiers_then_refused(
+def test_derived_join_is_refused_if_the_daemons_rows_hold_all_tiers(
     session: FakeSession, daemon: ScriptedDaemon
 ) -> None:
     daemon.answers["agent.join"] = HELD
@@ -198,9 +192,7 @@ def test_derived_join_when_the_daemon_s_rows_hold_all_tiers_then_refused(
     assert session.assert_join_refused().notes == (refusal(names.derive_handle(str(session.cwd), "Box-A", 3), "ws-5"),)
 
 
-def test_join_when_only_the_self_file_gave_the_name_then_it_steps_past_a_held_one(
-    session: FakeSession, daemon: ScriptedDaemon
-) -> None:
+def test_join_steps_past_a_held_name_that_only_the_self_file_gave(session: FakeSession, daemon: ScriptedDaemon) -> None:
     """HLD-11: if a row holds the self file's name, the join derives a new one and saves it there."""
     rules(daemon, {"mine": HELD})
     session.write_self_file("mine\nrepo=alpha\nroot={root}\n").write_registry({"mine": None})
@@ -214,7 +206,7 @@ def test_join_when_only_the_self_file_gave_the_name_then_it_steps_past_a_held_on
     assert session.who_am_i().name == "alpha-Box-A"
 
 
-def test_join_when_a_row_s_name_is_the_self_file_s_and_the_daemon_frees_it_then_it_is_taken_without_a_word(
+def test_join_silently_takes_a_rows_name_from_the_self_file_if_the_daemon_frees_it(
     session: FakeSession, daemon: ScriptedDaemon
 ) -> None:
     """The daemon is asked about it before the derived ones; what was said of the row no longer holds."""
@@ -225,7 +217,7 @@ def test_join_when_a_row_s_name_is_the_self_file_s_and_the_daemon_frees_it_then_
     assert asked(daemon) == ["mine", *(names.derive_handle(str(session.cwd), "Box-A", tier) for tier in names.TIERS)]
 
 
-def test_join_when_the_self_file_s_name_and_the_first_tier_are_held_then_it_steps_past_both(
+def test_join_steps_past_both_a_held_self_file_name_and_a_held_first_tier(
     session: FakeSession, daemon: ScriptedDaemon
 ) -> None:
     rules(daemon, {"mine": HELD, "alpha-Box-A": HELD})
@@ -233,9 +225,7 @@ def test_join_when_the_self_file_s_name_and_the_first_tier_are_held_then_it_step
     assert session.assert_joins().handle == "alpha-work-Box-A"
 
 
-def test_join_when_one_question_has_no_answer_then_no_other_is_asked(
-    session: FakeSession, daemon: ScriptedDaemon
-) -> None:
+def test_join_asks_no_more_questions_after_one_goes_unanswered(session: FakeSession, daemon: ScriptedDaemon) -> None:
     session.environ["SOT_SEND_TIMEOUT"] = "0.2"
     daemon.answers["agent.join"] = None
     session.write_registry({})
@@ -243,7 +233,7 @@ def test_join_when_one_question_has_no_answer_then_no_other_is_asked(
     assert len(daemon.requests) == 1
 
 
-def test_join_when_the_given_endpoint_cannot_be_dialled_then_it_is_said_and_nobody_asked(
+def test_join_reports_an_endpoint_that_cannot_be_dialled_and_asks_nobody(
     session: FakeSession, daemon: ScriptedDaemon
 ) -> None:
     session.environ["SOT_SPAWN_ENDPOINT"] = "tcp:x"
@@ -256,7 +246,7 @@ def test_join_when_the_given_endpoint_cannot_be_dialled_then_it_is_said_and_nobo
 # -- a row's own join -------------------------------------------------------------------------------------------------
 
 
-def test_row_when_it_joins_then_it_declares_its_handle_and_asks_for_no_clearance(
+def test_joining_row_declares_its_handle_and_asks_for_no_clearance(
     session: FakeSession, daemon: ScriptedDaemon
 ) -> None:
     """DEL-06, HLD-18: a join inside a row tells the daemon its handle and needs no permission."""
@@ -277,7 +267,7 @@ def test_row_when_it_joins_then_it_declares_its_handle_and_asks_for_no_clearance
         (None, "the daemon did not answer at unix:{path}"),
     ],
 )
-def test_row_when_its_daemon_does_not_take_the_handle_then_the_join_stands_and_says_so(
+def test_join_of_a_row_stands_and_says_so_if_its_daemon_does_not_take_the_handle(
     session: FakeSession, daemon: ScriptedDaemon, answer: object, why: str
 ) -> None:
     session.environ["SOT_SEND_TIMEOUT"] = "0.2"
@@ -292,7 +282,7 @@ def test_row_when_its_daemon_does_not_take_the_handle_then_the_join_stands_and_s
 # -- leave --name -----------------------------------------------------------------------------------------------------
 
 
-def test_leave_by_name_when_the_daemon_does_not_hold_it_then_the_orphan_goes(
+def test_leave_by_name_removes_an_orphan_that_the_daemon_does_not_hold(
     session: FakeSession, daemon: ScriptedDaemon
 ) -> None:
     """HLD-16: the entry that a destroyed row left behind can be removed once the daemon clears it."""
@@ -303,7 +293,7 @@ def test_leave_by_name_when_the_daemon_does_not_hold_it_then_the_orphan_goes(
 
 
 @pytest.mark.parametrize("inside", [False, True])
-def test_leave_by_name_when_the_daemon_s_row_holds_it_then_refused(
+def test_leave_by_name_is_refused_if_the_daemons_row_holds_the_handle(
     session: FakeSession, daemon: ScriptedDaemon, inside: bool
 ) -> None:
     """HLD-01, HLD-16, VRB-13: removing a handle that a row still holds gets `REFUSING to remove @H`."""
@@ -318,7 +308,7 @@ def test_leave_by_name_when_the_daemon_s_row_holds_it_then_refused(
 
 
 @pytest.mark.parametrize("answer", NO_RULING.values(), ids=NO_RULING)
-def test_leave_by_name_when_the_daemon_gives_no_ruling_then_a_bound_entry_stays(
+def test_leave_by_name_keeps_a_bound_entry_if_the_daemon_gives_no_ruling(
     session: FakeSession, daemon: ScriptedDaemon, answer: object
 ) -> None:
     """HLD-16: a row's entry cannot be removed while the daemon is unreachable."""
@@ -330,7 +320,7 @@ def test_leave_by_name_when_the_daemon_gives_no_ruling_then_a_bound_entry_stays(
     )
 
 
-def test_leave_by_name_when_bound_on_another_computer_or_bound_anew_then_it_stays(
+def test_leave_by_name_keeps_an_entry_bound_on_another_computer_or_bound_anew(
     session: FakeSession, daemon: ScriptedDaemon
 ) -> None:
     session.write_registry({"h": bound(session, host="far")})
@@ -341,7 +331,7 @@ def test_leave_by_name_when_bound_on_another_computer_or_bound_anew_then_it_stay
     assert session.agents()["h"]["workspace_id"] == "ws-2"
 
 
-def test_leave_by_name_when_unbound_or_the_own_row_s_then_no_daemon_is_asked(
+def test_leave_by_name_asks_no_daemon_if_the_entry_is_unbound_or_the_own_rows(
     session: FakeSession, daemon: ScriptedDaemon
 ) -> None:
     session.in_row("ws-1").write_registry({"h": bound(session, ""), "mine": bound(session, "ws-1")})
@@ -350,7 +340,7 @@ def test_leave_by_name_when_unbound_or_the_own_row_s_then_no_daemon_is_asked(
     assert not daemon.requests
 
 
-def test_leave_by_name_when_the_given_endpoint_cannot_be_dialled_then_it_is_said(session: FakeSession) -> None:
+def test_leave_by_name_reports_an_endpoint_that_cannot_be_dialled(session: FakeSession) -> None:
     session.environ["SOT_SPAWN_ENDPOINT"] = "tcp:x"
     session.write_registry({"h": bound(session)})
     outcome = leave(session, "h")

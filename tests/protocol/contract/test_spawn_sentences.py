@@ -105,7 +105,7 @@ def probe(session: FakeSession, name: str, line: str = "") -> TerminalCommandSuc
 # -- spawn ------------------------------------------------------------------------------------------------------------
 
 
-def test_spawn_when_the_daemon_would_ignore_the_arguments_then_nothing_is_started(
+def test_spawn_starts_nothing_if_the_daemon_would_ignore_the_arguments(
     session: FakeSession, daemon: Daemon, docs: Path
 ) -> None:
     outcome = spawn(session, docs, arguments=("--permission-mode", "plan"))
@@ -113,9 +113,7 @@ def test_spawn_when_the_daemon_would_ignore_the_arguments_then_nothing_is_starte
     assert "workspace.create" not in daemon.ops()
 
 
-def test_spawn_when_all_is_well_then_the_row_is_made_waited_for_and_written_down(
-    session: FakeSession, daemon: Daemon, docs: Path
-) -> None:
+def test_spawn_creates_the_row_waits_for_it_and_registers_it(session: FakeSession, daemon: Daemon, docs: Path) -> None:
     """REG-08, SUB-13, NAM-13: a new row is labelled after its repository; `status` is `spawning` or `idle`."""
     outcome = spawn(session, docs, account="work")
     assert outcome == TerminalCommandSuccess(f"Spawned @Docs-Box-A (terminal ws-a-1, 'Docs') at {docs}.")
@@ -154,7 +152,7 @@ def waited(session: FakeSession) -> float:
     return sum(session.home.clock.slept)
 
 
-def test_spawn_when_it_is_done_then_the_spawner_is_seen(session: FakeSession, daemon: Daemon, docs: Path) -> None:
+def test_spawn_updates_the_last_seen_of_the_spawner(session: FakeSession, daemon: Daemon, docs: Path) -> None:
     """The best-effort last_seen touch of a spawn."""
     session.write_registry({"me": session.entry(last_seen="2020-01-01T00:00:00Z")})
     daemon.phases = ["ready"]
@@ -162,7 +160,7 @@ def test_spawn_when_it_is_done_then_the_spawner_is_seen(session: FakeSession, da
     assert session.agents()["me"]["last_seen"] == "2026-01-02T03:04:05Z"
 
 
-def test_rows_when_the_registry_lock_is_held_then_ten_seconds_and_one_for_the_touch(
+def test_spawn_and_despawn_wait_ten_seconds_for_the_registry_lock_and_one_for_the_touch(
     session: FakeSession, daemon: Daemon, docs: Path
 ) -> None:
     """BND-03: spawn and despawn wait 10 s for the registry lock, but only about 1 s to refresh `last_seen`."""
@@ -181,9 +179,7 @@ def test_rows_when_the_registry_lock_is_held_then_ten_seconds_and_one_for_the_to
     assert waited(session) == pytest.approx(21.0, abs=0.3)
 
 
-def test_spawn_when_in_a_folder_below_then_the_row_is_the_project_s(
-    session: FakeSession, daemon: Daemon, docs: Path
-) -> None:
+def test_spawn_in_a_subfolder_creates_the_row_for_the_project(session: FakeSession, daemon: Daemon, docs: Path) -> None:
     (docs / "deep").mkdir()
     assert isinstance(spawn(session, docs / "deep", agent="codex", label="docs"), TerminalCommandSuccess)
     said = daemon.asks("workspace.create")[0]
@@ -193,9 +189,7 @@ def test_spawn_when_in_a_folder_below_then_the_row_is_the_project_s(
 
 
 @pytest.mark.parametrize("label", ["fix-login", "Docs-fix-login", "docs2", "-"])
-def test_spawn_when_the_label_is_a_task_s_then_refused(
-    session: FakeSession, daemon: Daemon, docs: Path, label: str
-) -> None:
+def test_spawn_refuses_the_label_of_a_task(session: FakeSession, daemon: Daemon, docs: Path, label: str) -> None:
     """NAM-02: a row cannot be labelled after its task."""
     assert spawn(session, docs, label=label) == TerminalCommandFailure(
         f"comm-spawn.sh: REFUSING the label '{label}': a terminal is named "
@@ -206,7 +200,7 @@ def test_spawn_when_the_label_is_a_task_s_then_refused(
 
 
 @pytest.mark.parametrize("link", [False, True])
-def test_spawn_when_the_root_has_a_workspace_then_refused(
+def test_spawn_refuses_a_root_that_has_a_workspace(
     session: FakeSession, daemon: Daemon, docs: Path, link: bool
 ) -> None:
     """NAM-15: a project root gets one row; a second session belongs in a worktree."""
@@ -221,9 +215,7 @@ def test_spawn_when_the_root_has_a_workspace_then_refused(
     assert not daemon.asks("workspace.create")
 
 
-def test_spawn_when_the_handle_has_a_registry_row_then_it_is_never_reused(
-    session: FakeSession, daemon: Daemon, docs: Path
-) -> None:
+def test_spawn_never_reuses_a_handle_that_has_a_registry_row(session: FakeSession, daemon: Daemon, docs: Path) -> None:
     """NAM-17: a registered handle stays taken, however old its entry is."""
     session.write_registry({"me": None, "Docs-Box-A": session.entry(root=str(docs), last_seen="")})
     for name, wanted in (("Docs-Box-A", ""), ("me", "me")):
@@ -234,7 +226,7 @@ def test_spawn_when_the_handle_has_a_registry_row_then_it_is_never_reused(
     assert not daemon.asks("workspace.create")
 
 
-def test_spawn_when_another_project_has_the_first_tier_then_the_second(
+def test_spawn_takes_the_second_tier_if_another_project_has_the_first(
     session: FakeSession, daemon: Daemon, docs: Path
 ) -> None:
     session.write_registry({"me": None, "Docs-Box-A": session.entry(root="/elsewhere/Docs")})
@@ -242,7 +234,7 @@ def test_spawn_when_another_project_has_the_first_tier_then_the_second(
     assert daemon.asks("workspace.create")[0]["agent_name"] == "Docs-src-Box-A"
 
 
-def test_spawn_when_the_daemon_runs_on_another_box_then_the_handle_and_the_entry_name_that_one(
+def test_handle_and_entry_of_a_spawn_name_the_machine_that_the_daemon_runs_on(
     session: FakeSession, daemon: Daemon, docs: Path
 ) -> None:
     daemon.answers["version.query"] = {"daemon": {"host": "atlas"}}
@@ -250,17 +242,13 @@ def test_spawn_when_the_daemon_runs_on_another_box_then_the_handle_and_the_entry
     assert session.agents()["Docs-atlas"]["host"] == "atlas"
 
 
-def test_spawn_when_no_agent_runs_in_it_then_no_entry_is_written(
-    session: FakeSession, daemon: Daemon, docs: Path
-) -> None:
+def test_spawn_without_an_agent_writes_no_entry(session: FakeSession, daemon: Daemon, docs: Path) -> None:
     assert isinstance(spawn(session, docs, agent="none"), TerminalCommandSuccess)
     assert set(session.agents()) == {"me"}
     assert daemon.asks("workspace.create")[0]["agent"] == "none"
 
 
-def test_spawn_when_the_row_joined_meanwhile_then_its_entry_stays(
-    session: FakeSession, daemon: Daemon, docs: Path
-) -> None:
+def test_spawn_keeps_the_entry_of_a_row_that_joined_meanwhile(session: FakeSession, daemon: Daemon, docs: Path) -> None:
     def create(said: Any) -> object:
         session.write_registry({"me": None, "Docs-Box-A": session.entry(workspace_id="ws-a-1", status="idle")})
         return daemon._create(said)
@@ -271,7 +259,7 @@ def test_spawn_when_the_row_joined_meanwhile_then_its_entry_stays(
 
 
 @pytest.mark.parametrize("verb", ["spawn", "despawn", "probe"])
-def test_rows_when_the_process_has_no_identity_then_none_is_touched(
+def test_process_without_an_identity_touches_no_row(
     session: FakeSession, daemon: Daemon, docs: Path, verb: str
 ) -> None:
     """SUB-12: a process that fails the ancestry check cannot create or remove rows."""
@@ -294,7 +282,7 @@ def test_rows_when_the_process_has_no_identity_then_none_is_touched(
 
 
 @pytest.mark.parametrize("verb", ["spawn", "despawn"])
-def test_rows_when_the_registry_is_unreadable_then_nothing_is_asked(
+def test_row_commands_ask_nothing_if_the_registry_is_unreadable(
     session: FakeSession, daemon: Daemon, docs: Path, verb: str
 ) -> None:
     """WRI-19: with an unreadable registry, spawn and despawn fail and say that they did nothing."""
@@ -304,7 +292,7 @@ def test_rows_when_the_registry_is_unreadable_then_nothing_is_asked(
     assert not daemon.requests
 
 
-def test_rows_when_there_is_no_daemon_then_nothing_is_done(session: FakeSession, docs: Path) -> None:
+def test_row_commands_do_nothing_without_a_daemon(session: FakeSession, docs: Path) -> None:
     none = "FAILED: no sotd daemon found (`sotd run` is one, and so is an open dashboard)"
     assert spawn(session, docs) == TerminalCommandFailure(f"{none}; nothing was spawned")
     assert despawn(session, "@x") == TerminalCommandFailure(f"{none}; nothing was despawned")
@@ -315,7 +303,7 @@ def test_rows_when_there_is_no_daemon_then_nothing_is_done(session: FakeSession,
 
 @pytest.mark.parametrize("op", ["version.query", "workspace.list", "workspace.create"])
 @pytest.mark.shorten(terminal_requests, DESTROY_SECS=0.0)
-def test_spawn_when_the_daemon_refuses_or_is_silent_then_it_says_what_is_known(
+def test_spawn_says_what_is_known_if_the_daemon_refuses_or_is_silent(
     session: FakeSession, daemon: Daemon, docs: Path, op: str
 ) -> None:
     daemon.answers[op] = {"error": "workspace 'Docs' (slug 'docs') is in use", "code": "label_in_use"}
@@ -346,7 +334,7 @@ def test_spawn_when_the_daemon_refuses_or_is_silent_then_it_says_what_is_known(
     ],
 )
 @pytest.mark.slow
-def test_spawn_when_the_row_does_not_become_ready_then_it_says_so_and_keeps_it(
+def test_spawn_reports_and_keeps_a_row_that_does_not_become_ready(
     session: FakeSession, daemon: Daemon, docs: Path, phases: list[str], why: str
 ) -> None:
     session.environ["SOT_COMM_SPAWN_CAPSULE_WAIT"] = "5"
@@ -359,16 +347,14 @@ def test_spawn_when_the_row_does_not_become_ready_then_it_says_so_and_keeps_it(
     assert not daemon.asks("workspace.destroy")
 
 
-def test_spawn_when_the_wait_makes_no_sense_then_nothing_is_asked(
-    session: FakeSession, daemon: Daemon, docs: Path
-) -> None:
+def test_spawn_with_an_invalid_wait_asks_nothing(session: FakeSession, daemon: Daemon, docs: Path) -> None:
     session.environ["SOT_COMM_SPAWN_CAPSULE_WAIT"] = "long"
     with pytest.raises(UsageError):
         spawn(session, docs)
     assert not daemon.requests
 
 
-def test_spawn_when_the_folder_is_none_then_nothing_is_asked(session: FakeSession, daemon: Daemon, docs: Path) -> None:
+def test_spawn_with_an_invalid_folder_asks_nothing(session: FakeSession, daemon: Daemon, docs: Path) -> None:
     assert spawn(session, docs / "no").message.endswith("is not a folder; nothing was spawned")
     assert not daemon.requests
 
@@ -377,9 +363,7 @@ def test_spawn_when_the_folder_is_none_then_nothing_is_asked(session: FakeSessio
 
 
 @pytest.mark.parametrize("target", ["@h", "h", "ws-a-1", "a", "A"])
-def test_despawn_when_a_row_is_named_then_it_ends_and_its_entries_go(
-    session: FakeSession, daemon: Daemon, target: str
-) -> None:
+def test_despawn_ends_the_named_row_and_removes_its_entries(session: FakeSession, daemon: Daemon, target: str) -> None:
     daemon.has("/x", agent_handle="h", agent_name="old")
     daemon.has("/y", workspace_id="ws-b-2", slug="b", label="B", agent_name="other")
     kept = {"me": None, "other": session.entry(workspace_id="ws-b-2")}
@@ -389,16 +373,14 @@ def test_despawn_when_a_row_is_named_then_it_ends_and_its_entries_go(
     assert set(session.agents()) == set(kept)
 
 
-def test_despawn_when_the_handle_came_to_another_row_then_that_entry_stays(
-    session: FakeSession, daemon: Daemon
-) -> None:
+def test_despawn_keeps_the_entry_of_a_handle_that_another_row_has_taken(session: FakeSession, daemon: Daemon) -> None:
     daemon.has("/x", agent_handle="h")
     session.write_registry({"me": None, "h": session.entry(workspace_id="ws-9")})
     assert isinstance(despawn(session, "@h"), TerminalCommandSuccess)
     assert "h" in session.agents()
 
 
-def test_despawn_when_no_row_or_more_than_one_is_meant_then_nothing_ends(session: FakeSession, daemon: Daemon) -> None:
+def test_despawn_ends_nothing_unless_exactly_one_row_matches(session: FakeSession, daemon: Daemon) -> None:
     daemon.has("/x", slug="x", label="same")
     daemon.has("/y", slug="y", label="same", workspace_id="ws-b-2")
     assert despawn(session, "@same") == TerminalCommandFailure(
@@ -414,9 +396,7 @@ def test_despawn_when_no_row_or_more_than_one_is_meant_then_nothing_ends(session
     assert not daemon.asks("workspace.destroy")
 
 
-def test_despawn_when_the_agent_takes_its_time_to_end_then_its_end_is_waited_for(
-    session: FakeSession, daemon: Daemon
-) -> None:
+def test_despawn_waits_for_an_agent_that_is_slow_to_end(session: FakeSession, daemon: Daemon) -> None:
     """An agent that hears no signal is killed after ten seconds, which is as long as other answers are waited for."""
 
     def late(said: Any) -> object:
@@ -429,9 +409,7 @@ def test_despawn_when_the_agent_takes_its_time_to_end_then_its_end_is_waited_for
     assert despawn(session, "@h") == TerminalCommandSuccess("Despawned @h (terminal ws-a-1).")
 
 
-def test_despawn_when_the_daemon_refuses_or_is_silent_then_the_entry_stays(
-    session: FakeSession, daemon: Daemon
-) -> None:
+def test_despawn_keeps_the_entry_if_the_daemon_refuses_or_is_silent(session: FakeSession, daemon: Daemon) -> None:
     session.write_registry({"me": None, "h": session.entry(workspace_id="ws-a-1")})
     daemon.has("/x", agent_handle="h")
     sentence = "capsule workspace could not be safely deleted: busy"
@@ -451,9 +429,7 @@ def test_despawn_when_the_daemon_refuses_or_is_silent_then_the_entry_stays(
 # -- probe ------------------------------------------------------------------------------------------------------------
 
 
-def test_probe_when_it_is_new_then_its_root_is_a_closed_folder_of_its_own_in_the_comm_home(
-    session: FakeSession, daemon: Daemon
-) -> None:
+def test_root_of_a_new_probe_is_its_own_private_folder_in_the_comm_home(session: FakeSession, daemon: Daemon) -> None:
     """LAY-17: a probe row runs in `probe/<handle>/` under the comm home."""
     folder = Path(session.home.path, "probe", "probe-net-Box-A")
     assert probe(session, "net", "echo é") == TerminalCommandSuccess(
@@ -472,7 +448,7 @@ def test_probe_when_it_is_new_then_its_root_is_a_closed_folder_of_its_own_in_the
     ]
 
 
-def test_probe_when_it_is_there_then_it_is_used_again(session: FakeSession, daemon: Daemon) -> None:
+def test_existing_probe_is_reused(session: FakeSession, daemon: Daemon) -> None:
     assert isinstance(probe(session, "net"), TerminalCommandSuccess)
     daemon.answers["pty.input"] = {"ok": True, "enter": "not_sent"}
     again = probe(session, "net", "x")
@@ -485,7 +461,7 @@ def test_probe_when_it_is_there_then_it_is_used_again(session: FakeSession, daem
 
 
 @pytest.mark.parametrize("name", ["a/b", "x" * 64, "é"])
-def test_probe_when_its_name_makes_no_handle_then_refused(session: FakeSession, daemon: Daemon, name: str) -> None:
+def test_probe_whose_name_gives_no_handle_is_refused(session: FakeSession, daemon: Daemon, name: str) -> None:
     assert probe(session, name).message.startswith("comm-probe.sh: not a handle: ")
     assert not daemon.requests
 
@@ -504,7 +480,7 @@ def here(private_folder: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return project
 
 
-def test_commands_when_a_daemon_answers_then_one_line_each(
+def test_commands_print_one_line_each_when_a_daemon_answers(
     here: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
     capfd.readouterr()
@@ -543,7 +519,7 @@ def test_commands_when_a_daemon_answers_then_one_line_each(
         (["probe", "--help"], 0),
     ],
 )
-def test_commands_when_the_words_are_odd_then_one_sentence_and_its_code(
+def test_commands_give_one_sentence_and_an_exit_code_for_invalid_arguments(
     words: list[str], code: int, capfd: pytest.CaptureFixture[str]
 ) -> None:
     capfd.readouterr()
@@ -563,7 +539,7 @@ def hub(here: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[ScriptedDaemon]
         yield found
 
 
-def test_notice_when_sent_to_all_then_it_is_published_with_an_empty_to(
+def test_notice_to_all_is_published_with_an_empty_to_field(
     hub: ScriptedDaemon, capfd: pytest.CaptureFixture[str]
 ) -> None:
     """RES-10: a notice goes to all clients as an `agent.send` addressed to nobody; it is not mail."""
@@ -580,7 +556,7 @@ def test_notice_when_sent_to_all_then_it_is_published_with_an_empty_to(
         ({}, "the daemon answered neither ok nor a refusal: {}"),
     ],
 )
-def test_notice_when_it_is_refused_then_the_daemon_s_words(
+def test_refused_notice_gives_the_daemons_reason(
     hub: ScriptedDaemon, capfd: pytest.CaptureFixture[str], answer: object, why: str
 ) -> None:
     capfd.readouterr()
@@ -592,7 +568,7 @@ def test_notice_when_it_is_refused_then_the_daemon_s_words(
 @pytest.mark.parametrize(
     ("words", "why"), [(["send", "--all"], "  (empty message)"), (["what", "@x", "y"], ""), ([], "")]
 )
-def test_relay_when_a_daemon_is_there_and_the_words_are_odd_then_the_usage(
+def test_relay_prints_the_usage_for_invalid_arguments_even_with_a_daemon(
     hub: ScriptedDaemon, capfd: pytest.CaptureFixture[str], words: list[str], why: str
 ) -> None:
     capfd.readouterr()

@@ -36,7 +36,8 @@ class Verbs:
         self.comm.chmod(0o700)
         (self.comm / "self" / "box__nopane.txt").write_text(f"h\nrepo=alpha\nroot={self.project}\n")
         home = CommHome(str(self.comm))
-        manager, machine = mounts.identify_file_locking_system(home), home.procs.machine_id()
+        manager = mounts.identify_file_locking_system(home)
+        machine = home.procs.machine_id()
         (self.comm / "inbox-lock-manager").write_text(f"{manager}\n{machine}\n")
         self.book({"h": self.entry(), "peer": self.entry()})
 
@@ -77,7 +78,7 @@ def run(comm_home: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureF
 
 
 @pytest.mark.parametrize("text", ["", "not json", '{"agents":[]}', '{"agents":{}}{"agents":{}}', "{}"])
-def test_verbs_when_the_registry_is_unreadable_then_each_says_so_in_its_own_words(run: Verbs, text: str) -> None:
+def test_each_verb_reports_an_unreadable_registry_in_its_own_words(run: Verbs, text: str) -> None:
     """WRI-16, WRI-17, WRI-18: with an unreadable registry, each verb exits 1 and says what it left undone."""
     run.registry(text)
     run.mail({"from": "peer", "to": "h", "msg": "x"})
@@ -100,9 +101,7 @@ def test_verbs_when_the_registry_is_unreadable_then_each_says_so_in_its_own_word
 
 @pytest.mark.parametrize("kind", ["a pipe", "a device", "nested too deep"])
 @pytest.mark.slow
-def test_verbs_when_the_registry_is_no_file_or_no_end_then_each_ends_and_says_it_is_unreadable(
-    run: Verbs, kind: str
-) -> None:
+def test_each_verb_exits_and_reports_a_registry_that_is_endless_or_not_a_file(run: Verbs, kind: str) -> None:
     """Each verb, and with it each hook, once waited for a writer that never came; a device filled the memory; and a
     document that is read but cannot be written again ended a send after its mail was filed."""
     path = run.comm / "registry.json"
@@ -128,13 +127,13 @@ def test_verbs_when_the_registry_is_no_file_or_no_end_then_each_ends_and_says_it
     assert not (run.comm / "inbox" / "peer.jsonl").exists()
 
 
-def test_verbs_when_the_registry_is_a_link_to_a_file_then_it_is_read(run: Verbs) -> None:
+def test_verbs_read_a_registry_that_is_a_link_to_a_file(run: Verbs) -> None:
     (run.comm / "registry.json").rename(run.comm.parent / "elsewhere.json")
     (run.comm / "registry.json").symlink_to(run.comm.parent / "elsewhere.json")
     assert run("send", "@peer", "x") == (0, "  filed -> @peer\n", "")
 
 
-def test_verbs_when_the_registry_is_as_deep_as_is_read_then_they_write_it_again(run: Verbs) -> None:
+def test_verbs_rewrite_a_registry_nested_as_deep_as_can_be_read(run: Verbs) -> None:
     """What was read can be written: 127 levels, the document and `.agents` among them."""
     deep = "[" * 124 + "]" * 124
     whole = json.dumps({"protocol_version": 1, "agents": {"h": {**run.entry(), "x": 0}, "peer": run.entry()}})
@@ -147,7 +146,7 @@ def test_verbs_when_the_registry_is_as_deep_as_is_read_then_they_write_it_again(
     assert run.agents()["h"]["summary"] == "y"
 
 
-def test_verbs_when_what_mail_stands_on_is_a_pipe_then_each_ends_and_says_why(run: Verbs) -> None:
+def test_each_verb_exits_and_says_why_if_a_mail_file_is_a_pipe(run: Verbs) -> None:
     """RES-02: a pipe is not treated as an empty inbox, and no verb waits for its other end."""
     os.mkfifo(run.comm / "inbox" / "peer.jsonl")
     os.mkfifo(run.comm / "inbox" / "h.jsonl")
@@ -176,7 +175,7 @@ def test_verbs_when_what_mail_stands_on_is_a_pipe_then_each_ends_and_says_why(ru
 
 
 @pytest.mark.parametrize("depth", [256, 900, 985, 990, 100_000])
-def test_poll_when_a_line_is_nested_too_deep_then_it_is_skipped_and_counts_as_read(run: Verbs, depth: int) -> None:
+def test_poll_skips_a_line_nested_too_deep_and_counts_it_as_read(run: Verbs, depth: int) -> None:
     """FRM-14: JSON more than 127 levels deep is rejected.
 
     A line that could be decoded but not encoded again used to crash every poll before the cursor moved.
@@ -188,7 +187,7 @@ def test_poll_when_a_line_is_nested_too_deep_then_it_is_skipped_and_counts_as_re
     assert run("poll") == (0, "No new messages.\n", "")
 
 
-def test_poll_when_the_registry_is_unreadable_then_it_reads_nothing_and_moves_no_cursor(run: Verbs) -> None:
+def test_poll_reads_nothing_and_moves_no_cursor_if_the_registry_is_unreadable(run: Verbs) -> None:
     """HLD-06: unless the registry confirms who may read the inbox, poll shows no mail and keeps the cursor."""
     run.mail({"from": "peer", "to": "h", "msg": "x"})
     run.registry("broken")
@@ -197,7 +196,7 @@ def test_poll_when_the_registry_is_unreadable_then_it_reads_nothing_and_moves_no
     assert not (run.comm / "inbox" / "h.lock").exists()
 
 
-def test_poll_when_another_row_holds_the_handle_then_it_reads_nothing_and_moves_no_cursor(run: Verbs) -> None:
+def test_poll_reads_nothing_and_moves_no_cursor_if_another_row_holds_the_handle(run: Verbs) -> None:
     """HLD-06: working in a row's folder gives no access to its mail."""
     run.mail({"from": "peer", "to": "h", "msg": "x"})
     run.book({"h": run.entry(workspace_id="ws-1"), "peer": run.entry()})
@@ -209,7 +208,7 @@ def test_poll_when_another_row_holds_the_handle_then_it_reads_nothing_and_moves_
     assert not list((run.comm / "read").iterdir())
 
 
-def test_context_when_asked_to_rebind_from_outside_then_the_handle_is_discarded_all_the_same(run: Verbs) -> None:
+def test_context_discards_the_handle_even_if_asked_to_rebind_from_outside(run: Verbs) -> None:
     """HLD-05, HLD-18: outside a row, `--rebind` is ignored and the output has `NAME_HELD_BY=<id>`."""
     run.book({"h": run.entry(workspace_id="ws-2")})
     code, out, err = run("context", "--rebind")
@@ -219,7 +218,7 @@ def test_context_when_asked_to_rebind_from_outside_then_the_handle_is_discarded_
     assert json.loads(run("context", "--json", "--rebind")[1])["name_held_by"] == "ws-2"
 
 
-def test_send_and_status_when_another_row_holds_the_handle_then_they_act_as_nobody(run: Verbs) -> None:
+def test_send_and_status_have_no_identity_if_another_row_holds_the_handle(run: Verbs) -> None:
     """HLD-05: outside the owning row, a process can neither send nor set a status under its handle."""
     run.book({"h": run.entry(workspace_id="ws-1"), "peer": run.entry()})
     before = run.agents()
@@ -233,7 +232,7 @@ def test_send_and_status_when_another_row_holds_the_handle_then_they_act_as_nobo
 # -- the one result ---------------------------------------------------------------------------------------------------
 
 
-def test_send_when_filed_then_its_one_result_is_indented(run: Verbs) -> None:
+def test_send_prints_one_indented_result_when_filed(run: Verbs) -> None:
     """RES-01: a direct append prints an indented `filed -> @h` and exits 0."""
     run.book({"h": run.entry(age=100), "peer": run.entry()})
     assert run("send", "@peer", "hello", "there") == (0, "  filed -> @peer\n", "")
@@ -250,9 +249,7 @@ def test_send_when_filed_then_its_one_result_is_indented(run: Verbs) -> None:
         ("@nobody", "no sotd daemon found; "),
     ],
 )
-def test_send_when_it_fails_then_one_line_gives_the_reason_and_nothing_is_stamped(
-    run: Verbs, target: str, reason: str
-) -> None:
+def test_failed_send_gives_the_reason_in_one_line_and_stamps_nothing(run: Verbs, target: str, reason: str) -> None:
     """RES-02, RES-09: a failed send prints `FAILED -> @h: <reason>` and exits 1, also when there is no daemon."""
     run.book({"h": run.entry(age=100), "dead": run.entry(age=700)})
     before = run.agents()
@@ -263,7 +260,7 @@ def test_send_when_it_fails_then_one_line_gives_the_reason_and_nothing_is_stampe
     assert run.agents() == before
 
 
-def test_send_when_the_own_entry_is_gone_then_it_says_how_to_reclaim_it(run: Verbs) -> None:
+def test_send_says_how_to_reclaim_its_own_missing_entry(run: Verbs) -> None:
     """WRI-22: once the registry has been moved away, a send points to `comm-join.sh --name <handle>`."""
     (run.comm / "registry.json").unlink()
     code, _, err = run("send", "@peer", "x")
@@ -272,7 +269,7 @@ def test_send_when_the_own_entry_is_gone_then_it_says_how_to_reclaim_it(run: Ver
     assert err.endswith("reclaim it with comm-join.sh --name h\n")
 
 
-def test_poll_when_the_inbox_is_being_written_then_it_exits_75_and_leaves_the_cursor(
+def test_poll_exits_75_and_leaves_the_cursor_while_the_inbox_is_being_written(
     run: Verbs, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """RDR-04, VRB-10: polling a locked inbox reports it as busy, with exit code 75 and the cursor unchanged."""
@@ -287,7 +284,7 @@ def test_poll_when_the_inbox_is_being_written_then_it_exits_75_and_leaves_the_cu
     assert not list((run.comm / "read").iterdir())
 
 
-def test_poll_when_its_cursor_cannot_be_written_then_it_says_that_the_mail_shows_again(run: Verbs) -> None:
+def test_poll_says_that_the_mail_will_show_again_if_its_cursor_cannot_be_written(run: Verbs) -> None:
     """A cursor that stays is no skip: the batch is shown once more."""
     run.mail({"from": "peer", "to": "h", "repo": "r", "msg": "x", "ts": "t"})
     (run.comm / "read" / "h.cursor").mkdir()
@@ -299,7 +296,7 @@ def test_poll_when_its_cursor_cannot_be_written_then_it_says_that_the_mail_shows
 # -- join -------------------------------------------------------------------------------------------------------------
 
 
-def test_join_when_names_are_said_then_the_option_beats_the_variable_and_that_the_self_file(
+def test_join_prefers_the_option_to_the_variable_and_the_variable_to_the_self_file(
     run: Verbs, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """CAS-03, VRB-02, NAM-10: a name given by `--name` or `$SOT_COMM_NAME` is used instead of the derived one."""
@@ -314,7 +311,7 @@ def test_join_when_names_are_said_then_the_option_beats_the_variable_and_that_th
     assert run("join")[1].startswith("Joined sot-comm as @alpha-box ")
 
 
-def test_join_when_expertise_is_said_then_its_items_are_written(run: Verbs, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_join_writes_the_given_expertise_items(run: Verbs, monkeypatch: pytest.MonkeyPatch) -> None:
     """REG-07, VRB-03: a join records the `--expertise` list in the registry and the handle in the self file."""
     monkeypatch.setenv("SOT_COMM_EXPERTISE", "env, only")
     assert run("join")[0] == 0
@@ -325,14 +322,14 @@ def test_join_when_expertise_is_said_then_its_items_are_written(run: Verbs, monk
 
 
 @pytest.mark.parametrize("words", [["join"], ["send", "@peer", "x"], ["poll"], ["status", "working"]], ids=" ".join)
-def test_session_when_it_acts_then_its_last_seen_is_stamped(run: Verbs, words: list[str]) -> None:
+def test_session_stamps_its_last_seen_when_it_acts(run: Verbs, words: list[str]) -> None:
     """REG-10, LIV-02: joining, sending, polling and setting a status all refresh `last_seen`."""
     run.book({"h": run.entry(age=500), "peer": run.entry()})
     assert run(*words)[0] == 0
     assert run.agents()["h"]["last_seen"] > run.entry(age=50)["last_seen"]
 
 
-def test_session_when_ten_minutes_idle_then_sends_to_it_fail_until_it_acts(run: Verbs) -> None:
+def test_sends_to_a_session_idle_for_ten_minutes_fail_until_it_acts(run: Verbs) -> None:
     """LIV-07, CAS-05: a session that has been silent for ten minutes no longer receives mail."""
     run.book({"h": run.entry(), "peer": run.entry(age=601)})
     assert run("send", "@peer", "x") == (1, "", "FAILED -> @peer: no live session holds @peer\n")
@@ -344,7 +341,7 @@ def test_session_when_ten_minutes_idle_then_sends_to_it_fail_until_it_acts(run: 
 
 
 @pytest.mark.parametrize("verb", [verb.value for verb in facts.StatusSubcommand])
-def test_status_when_not_joined_then_an_event_is_silent_and_a_declaration_fails(run: Verbs, verb: str) -> None:
+def test_status_before_joining_ignores_an_event_and_fails_a_declaration(run: Verbs, verb: str) -> None:
     """WRK-13, WRK-16, WRK-17: before a join, events are ignored, while declarations exit 1 with `stamp discarded`."""
     event = facts.StatusSubcommand(verb) in facts.EVENTS
 
@@ -361,7 +358,7 @@ def test_status_when_not_joined_then_an_event_is_silent_and_a_declaration_fails(
 
 
 @pytest.mark.parametrize("verb", [verb.value for verb in facts.StatusSubcommand])
-def test_status_when_joined_then_facts_and_both_stamps_are_written_silently(run: Verbs, verb: str) -> None:
+def test_status_of_a_joined_session_silently_writes_the_facts_and_both_stamps(run: Verbs, verb: str) -> None:
     """WRK-03, WRK-05, WRK-15: a status merges its facts into the entry and refreshes `status_at` and `last_seen`."""
     run.book({"h": run.entry(age=500, extra=[1]), "peer": run.entry(age=500)})
     others = run.agents()["peer"]
@@ -373,7 +370,7 @@ def test_status_when_joined_then_facts_and_both_stamps_are_written_silently(run:
     assert run.agents()["peer"] == others
 
 
-def test_status_when_a_row_binds_the_handle_meanwhile_then_the_look_under_the_lock_decides(run: Verbs) -> None:
+def test_status_checks_again_under_the_lock_whether_a_row_has_bound_the_handle(run: Verbs) -> None:
     """HLD-01: ownership is checked again under the lock, so a row's new binding is respected."""
     from sot_tui.verbs import status
 
@@ -388,7 +385,7 @@ def test_status_when_a_row_binds_the_handle_meanwhile_then_the_look_under_the_lo
     )
 
 
-def test_status_when_a_question_bears_its_calls_id_then_the_heartbeat_after_the_answer_finds_it(
+def test_heartbeat_after_an_answer_finds_the_question_by_its_call_id(
     run: Verbs, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As the scripts' own hook asks it, and as golden `status-askq-marker` was observed."""
@@ -410,7 +407,7 @@ def test_status_when_a_question_bears_its_calls_id_then_the_heartbeat_after_the_
     assert not mark.exists()
 
 
-def test_status_when_a_dialog_shows_then_the_row_is_blocked_until_it_is_gone(run: Verbs) -> None:
+def test_row_is_blocked_until_its_dialog_is_gone(run: Verbs) -> None:
     """WRK-08: a session may send `dialog` and `resumed` itself, as the Codex hooks do."""
     run("status", "prompt")
     run("status", "dialog", "Allow", "Bash?")
@@ -421,7 +418,7 @@ def test_status_when_a_dialog_shows_then_the_row_is_blocked_until_it_is_gone(run
 
 
 @pytest.mark.parametrize("verb", [verb.value for verb in facts.StatusSubcommand])
-def test_status_when_a_row_is_named_from_elsewhere_then_nothing_is_stamped(
+def test_status_stamps_nothing_for_a_row_named_from_elsewhere(
     run: Verbs, monkeypatch: pytest.MonkeyPatch, verb: str
 ) -> None:
     """WRK-12: `SOT_COMM_ROW_HANDLE` is reserved for children of `sotd` sending `dialog` or `resumed`."""
@@ -436,7 +433,7 @@ def test_status_when_a_row_is_named_from_elsewhere_then_nothing_is_stamped(
 # -- the address book -------------------------------------------------------------------------------------------------
 
 
-def test_list_when_read_then_all_agents_live_or_stale_and_the_own_mark(run: Verbs) -> None:
+def test_list_shows_all_agents_as_live_or_stale_and_marks_the_caller(run: Verbs) -> None:
     """VRB-11: the list shows every handle as live or stale and marks the caller with `(me)`."""
     gone = run.entry(age=7300, status_at=format_timestamp(SystemClock().now() - 7300), done=True)
     run.book({"h": run.entry(expertise=["a", "b"]), "gone": gone, "odd": {"last_seen": "never"}, "none": 3})
@@ -452,7 +449,7 @@ def test_list_when_read_then_all_agents_live_or_stale_and_the_own_mark(run: Verb
     assert lines[7] == "@none stale []"
 
 
-def test_list_when_on_a_terminal_then_its_heading_explains_the_columns(run: Verbs, monkeypatch) -> None:
+def test_list_on_a_terminal_has_a_heading_that_explains_the_columns(run: Verbs, monkeypatch) -> None:
     """VRB-11: live and stale stay, and are explained."""
     run.book({"h": run.entry(expertise=[])})
     monkeypatch.setattr("os.isatty", lambda descriptor: descriptor == 1)
@@ -461,13 +458,14 @@ def test_list_when_on_a_terminal_then_its_heading_explains_the_columns(run: Verb
     assert lines[1] == "@h box alpha live <- me"
 
 
-def test_verbs_when_asked_for_then_every_one_is_listed_and_light_words_only(run: Verbs) -> None:
+def test_help_lists_every_verb_and_nothing_else(run: Verbs) -> None:
     """The door's help names each verb that it opens, and nothing else."""
     code, out, _ = run("--help")
     assert code == 0
     folder = Path(cli.__file__).with_name("verbs")
     files = (path.relative_to(folder).with_suffix("").parts for path in folder.rglob("[a-z]*.py"))
     supporting = {"remote_spawn", "on_machine", "survey", "remote_agents", "listings", "pull_request", "asking"}
+    supporting |= {"combined_request", "merge_plan_text", "merge_usage"}
     verbs = (parts for parts in files if parts[0] != "shared" and parts[-1] not in supporting)
     modules = {".".join(("sot_tui.verbs", *parts)) for parts in verbs}
     assert modules == set(map(cli.subcommand_module_name, set(cli.VERBS) - set(cli.EXTERNAL_MODULES)))
@@ -475,9 +473,7 @@ def test_verbs_when_asked_for_then_every_one_is_listed_and_light_words_only(run:
         assert f"\n  {verb}" in out
 
 
-def test_fault_when_a_verb_lets_one_through_then_it_is_one_sentence(
-    run: Verbs, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_uncaught_error_in_a_verb_is_printed_as_one_sentence(run: Verbs, monkeypatch: pytest.MonkeyPatch) -> None:
     """A hook's caller sees a sentence and a code, never a traceback."""
 
     def fail(error: BaseException) -> Callable[[list[str]], int]:

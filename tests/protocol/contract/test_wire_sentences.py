@@ -79,7 +79,7 @@ def told(peer: ScriptedDaemon, home: CommHome, answer: object) -> str:
 # -- the routes -------------------------------------------------------------------------------------------------------
 
 
-def test_send_when_the_folder_does_not_list_the_handle_then_one_request_to_the_hub_and_one_answer(
+def test_send_to_a_handle_not_in_the_folder_makes_one_request_to_the_hub(
     comm_home: Path, hub: ScriptedDaemon, own: ScriptedDaemon
 ) -> None:
     """DEL-11, RT2-01: mail for a handle that is not registered here takes a single `comm.file` round trip to the
@@ -91,7 +91,7 @@ def test_send_when_the_folder_does_not_list_the_handle_then_one_request_to_the_h
     assert not list(Path(home.inbox_folder).iterdir())
 
 
-def test_send_when_the_folder_lists_the_handle_and_may_append_then_no_daemon_is_asked(
+def test_send_asks_no_daemon_if_the_folder_lists_the_handle_and_it_may_append(
     comm_home: Path, hub: ScriptedDaemon, own: ScriptedDaemon
 ) -> None:
     """DEL-11: the route depends on whether the receiver is in the local registry."""
@@ -101,7 +101,7 @@ def test_send_when_the_folder_lists_the_handle_and_may_append_then_no_daemon_is_
     assert not hub.requests + own.requests
 
 
-def test_send_when_the_lock_manager_is_another_then_the_own_daemon_is_handed_the_line(
+def test_send_hands_the_line_to_its_own_daemon_if_the_lock_manager_differs(
     comm_home: Path, hub: ScriptedDaemon, own: ScriptedDaemon
 ) -> None:
     """RT1-20: a sender that may not append asks the local daemon, or the hub if there is none."""
@@ -112,7 +112,7 @@ def test_send_when_the_lock_manager_is_another_then_the_own_daemon_is_handed_the
     assert not Path(home.inbox_path("h")).exists()
 
 
-def test_send_when_the_lock_manager_is_another_and_no_own_daemon_runs_then_the_hub(
+def test_send_asks_the_hub_if_the_lock_manager_differs_and_no_own_daemon_runs(
     comm_home: Path, hub: ScriptedDaemon
 ) -> None:
     home = home_with(comm_home, appends=False, h=live())
@@ -121,7 +121,7 @@ def test_send_when_the_lock_manager_is_another_and_no_own_daemon_runs_then_the_h
 
 
 @pytest.mark.parametrize("answer", [None, {"error": "unknown op: comm.file"}])
-def test_send_when_the_own_daemon_does_not_file_then_no_second_route_is_tried(
+def test_send_tries_no_second_route_if_its_own_daemon_does_not_file(
     comm_home: Path, hub: ScriptedDaemon, own: ScriptedDaemon, monkeypatch: pytest.MonkeyPatch, answer: object
 ) -> None:
     """RT1-21: if the chosen daemon is silent or too old for `comm.file`, the send fails with no fallback."""
@@ -133,7 +133,7 @@ def test_send_when_the_own_daemon_does_not_file_then_no_second_route_is_tried(
     assert not Path(home.inbox_path("h")).exists()
 
 
-def test_send_when_the_receiver_is_not_live_then_no_daemon_is_asked_either(
+def test_send_asks_no_daemon_if_the_receiver_is_not_live(
     comm_home: Path, hub: ScriptedDaemon, own: ScriptedDaemon
 ) -> None:
     """LVC-01: a stale receiver is refused before any daemon is contacted."""
@@ -142,7 +142,7 @@ def test_send_when_the_receiver_is_not_live_then_no_daemon_is_asked_either(
     assert not hub.requests + own.requests
 
 
-def test_send_when_nobody_can_be_asked_then_each_route_says_so(comm_home: Path) -> None:
+def test_each_route_of_a_send_says_when_nobody_can_be_asked(comm_home: Path) -> None:
     """RES-09: without a daemon, both routes fail, each with its own message."""
     home = home_with(comm_home, appends=False, h=live())
     assert send(home) == SendFailure(f"FAILED -> @h: {NO_LOCK_HERE}")
@@ -150,7 +150,7 @@ def test_send_when_nobody_can_be_asked_then_each_route_says_so(comm_home: Path) 
     assert send(home, "x") == SendFailure(f"FAILED -> @x: {NO_DAEMON}")
 
 
-def test_send_when_the_given_endpoint_cannot_be_dialled_then_none_is_in_its_place(
+def test_send_uses_no_fallback_if_the_given_endpoint_cannot_be_dialled(
     comm_home: Path, own: ScriptedDaemon, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SOT_SPAWN_ENDPOINT", "tcp:1:2")
@@ -177,23 +177,21 @@ def test_send_when_the_given_endpoint_cannot_be_dialled_then_none_is_in_its_plac
         "the hub did not answer at ssh:atlas: Permission denied",
     ],
 )
-def test_result_when_the_daemon_has_a_sentence_then_that_is_the_reason(
-    comm_home: Path, hub: ScriptedDaemon, sentence: str
-) -> None:
+def test_result_gives_the_daemons_sentence_as_the_reason(comm_home: Path, hub: ScriptedDaemon, sentence: str) -> None:
     """RES-03: the daemon's reason for a refusal reaches the sender unchanged."""
     home = home_with(comm_home)
     assert told(hub, home, {"error": sentence, "code": "file_failed"}) == f"FAILED -> @h: {sentence}"
     assert told(hub, home, {"ok": True, "error": sentence}) == f"FAILED -> @h: {sentence}"
 
 
-def test_result_when_the_daemon_says_neither_then_nothing_is_called_filed(comm_home: Path, hub: ScriptedDaemon) -> None:
+def test_result_is_not_filed_if_the_daemon_says_neither_ok_nor_error(comm_home: Path, hub: ScriptedDaemon) -> None:
     home = home_with(comm_home)
     for answer in ({}, {"ok": False}, {"ok": 1}, {"ok": "true"}):
         said = json.dumps(answer, separators=(",", ":"))
         assert told(hub, home, answer) == f"FAILED -> @h: the daemon answered neither ok nor a refusal: {said}"
 
 
-def test_result_when_the_hello_is_refused_then_the_daemon_s_own_words(comm_home: Path, hub: ScriptedDaemon) -> None:
+def test_result_of_a_refused_hello_has_the_daemons_own_words(comm_home: Path, hub: ScriptedDaemon) -> None:
     """RES-03: if the only reply is a refused hello, the sender sees `hello refused:` and the daemon's reason."""
     home = home_with(comm_home)
     hub.closes_at_hello = True
@@ -206,7 +204,7 @@ def test_result_when_the_hello_is_refused_then_the_daemon_s_own_words(comm_home:
     )
 
 
-def test_result_when_an_older_daemon_refuses_for_the_protocol_and_answers_then_that_answer_decides(
+def test_answer_counts_if_an_older_daemon_refuses_the_protocol_but_still_answers(
     comm_home: Path, hub: ScriptedDaemon
 ) -> None:
     """RES-03: an old daemon may reject the protocol version yet serve the request; its reply then counts."""
@@ -216,7 +214,7 @@ def test_result_when_an_older_daemon_refuses_for_the_protocol_and_answers_then_t
     assert told(hub, home, {"error": "unknown op: comm.file"}) == "FAILED -> @h: unknown op: comm.file"
 
 
-def test_result_when_nothing_answers_then_the_endpoint_and_what_the_transport_said(
+def test_result_without_an_answer_names_the_endpoint_and_the_transport_error(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """RES-03: when no reply comes, the failure names the endpoint and adds any stderr from the transport."""
@@ -227,7 +225,7 @@ def test_result_when_nothing_answers_then_the_endpoint_and_what_the_transport_sa
     assert send(home) == SendFailure(f"FAILED -> @h: {why}")
 
 
-def test_result_when_the_transport_ends_badly_and_the_answer_is_there_then_the_answer_decides(
+def test_answer_counts_even_if_the_transport_ends_with_an_error(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """RES-06: once a reply has arrived, the transport's exit code and stderr are ignored."""
@@ -249,7 +247,7 @@ def test_result_when_the_transport_ends_badly_and_the_answer_is_there_then_the_a
     [({}, 4.0, True), ({}, 5.0, False), ({"SOT_INBOX_LOCK_WAIT_SECS": "60"}, 33.0, True),
      ({"SOT_INBOX_LOCK_WAIT_SECS": "60"}, 63.0, False), ({"SOT_SEND_TIMEOUT": "60"}, 5.0, False)],
 )  # fmt: skip
-def test_result_when_the_answer_takes_its_time_then_five_seconds_are_the_bound(
+def test_send_waits_at_most_five_seconds_for_the_answer(
     comm_home: Path,
     hub: ScriptedDaemon,
     monkeypatch: pytest.MonkeyPatch,
@@ -265,19 +263,17 @@ def test_result_when_the_answer_takes_its_time_then_five_seconds_are_the_bound(
     assert send(home) == (SendSuccess("filed -> @h", by_daemon=True) if filed else failed)
 
 
-def test_result_when_events_come_before_the_answer_then_it_is_found(comm_home: Path, hub: ScriptedDaemon) -> None:
+def test_answer_is_found_after_earlier_events(comm_home: Path, hub: ScriptedDaemon) -> None:
     hub.between_replies = line("evt", "workspace.changed", EVENT, number=0) * 50
     assert send(home_with(comm_home)) == SendSuccess("filed -> @h", by_daemon=True)
 
 
-def test_result_when_half_an_answer_comes_then_it_is_none(comm_home: Path, hub: ScriptedDaemon) -> None:
+def test_partial_answer_counts_as_none(comm_home: Path, hub: ScriptedDaemon) -> None:
     hub.reply_byte_limit = 40
     assert send(home_with(comm_home)) == SendFailure(f"FAILED -> @h: the daemon did not answer at {hub.endpoint}")
 
 
-def test_result_when_the_message_is_longer_than_a_frame_then_it_never_leaves(
-    comm_home: Path, hub: ScriptedDaemon
-) -> None:
+def test_message_longer_than_a_frame_is_never_sent(comm_home: Path, hub: ScriptedDaemon) -> None:
     found = send(home_with(comm_home), msg="x" * (1 << 20))
     assert found.message.startswith("FAILED -> @h: frame envelope is ")
     assert found.message.endswith(" bytes; cap is 1048576")
@@ -299,7 +295,7 @@ def session(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 @pytest.mark.parametrize("verb", [["send"], ["relay", "send"]])
 @pytest.mark.usefixtures("session")
-def test_verb_when_either_is_used_then_both_reach_the_hub_and_say_the_one_result(
+def test_both_verbs_reach_the_hub_and_print_the_same_result(
     hub: ScriptedDaemon, verb: list[str], capfd: pytest.CaptureFixture[str]
 ) -> None:
     """VRB-09: both verbs reach any receiver. The result is indented only after a direct append."""
@@ -318,7 +314,7 @@ def hello_of(peer: ScriptedDaemon) -> dict[str, Any]:
 
 
 @pytest.mark.usefixtures("session")
-def test_hello_when_a_session_sends_then_it_names_the_handle_and_the_box(
+def test_hello_of_a_sending_session_names_the_handle_and_the_machine(
     hub: ScriptedDaemon, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SOT_SELF_HOST", "Atlas")

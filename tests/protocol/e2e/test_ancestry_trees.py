@@ -178,7 +178,7 @@ def inside(one: str, other: str) -> str:
 # -- agents -----------------------------------------------------------------------------------------------------------
 
 
-def test_tree_when_at_most_one_agent_is_above_then_it_acts_as_its_handle(trees: Trees) -> None:
+def test_process_under_at_most_one_agent_acts_as_its_handle(trees: Trees) -> None:
     """SUB-03: a process may use a handle with one agent above it, but not with two."""
     top = trees.plain("init")
     cli = trees.script("node_modules/@anthropic-ai/claude-code/cli.js")
@@ -194,12 +194,13 @@ def test_tree_when_at_most_one_agent_is_above_then_it_acts_as_its_handle(trees: 
         assert trees.acts(top, *levels) == "alpha-box", levels
 
 
-def test_tree_when_an_agent_runs_inside_another_then_it_is_refused_and_writes_nothing(trees: Trees) -> None:
+def test_agent_inside_another_agent_is_refused_and_writes_nothing(trees: Trees) -> None:
     """SUB-12: a nested agent and its children get no handle, and their hooks leave the comm home untouched."""
     trees.box.write_inbox(b'{"from":"b","to":"alpha-box","msg":"x"}\n')
     top = trees.plain("init")
     trees.writers_each = max(trees.writers_each, 6)  # all of them, between the two trees
-    codex, claude = trees.plain("codex", "exec"), trees.plain("claude", "-p")
+    codex = trees.plain("codex", "exec")
+    claude = trees.plain("claude", "-p")
     assert trees.refused(top, trees.plain("claude"), trees.plain("bash"), codex) == inside("codex", "claude")
     assert trees.refused(top, codex, claude, trees.plain("bash"), trees.plain("make")) == inside("claude", "codex")
     # And what it was held to is no empty word: the session's own hook writes.
@@ -207,7 +208,7 @@ def test_tree_when_an_agent_runs_inside_another_then_it_is_refused_and_writes_no
     assert trees.box.read_registry()["agents"]["alpha-box"]["floor"] == "user"
 
 
-def test_tree_when_a_node_host_has_its_own_native_child_then_both_are_one_agent(trees: Trees) -> None:
+def test_node_host_and_its_own_native_child_count_as_one_agent(trees: Trees) -> None:
     """SUB-04: a node host and the binary it starts directly are one agent if their arguments match."""
     top = trees.plain("init")
     host = ["node", trees.script("lib/node_modules/@openai/codex/bin/codex.js"), trees.run_path, "--model", "a b"]
@@ -228,11 +229,12 @@ VERBS = (
 
 
 @pytest.mark.parametrize("row", ["", ROW], ids=["an agent inside an agent", "a row it is not shown to run in"])
-def test_tree_when_refused_then_no_verb_of_it_changes_anything(trees: Trees, row: str) -> None:
+def test_no_verb_of_a_refused_tree_changes_anything(trees: Trees, row: str) -> None:
     """SUB-12, ROW-05: after a refusal, no verb touches mail, the registry, rows or git."""
     trees.box.write_inbox(b'{"from":"b","to":"alpha-box","msg":"secret"}\n')
     subprocess.run(["git", "init", "-q", str(trees.box.work)], check=True)
-    before, work = trees.snapshot(), sorted(trees.box.work.rglob("*"))
+    before = trees.snapshot()
+    work = sorted(trees.box.work.rglob("*"))
     levels = (trees.plain("init"), trees.plain("claude"), *([] if row else [trees.plain("codex", "exec")]))
     for words in VERBS:
         code, out, err = trees.run(levels, {"SOT_WORKSPACE_ID": row}, (COMMAND, *words))
@@ -247,10 +249,11 @@ def test_tree_when_refused_then_no_verb_of_it_changes_anything(trees: Trees, row
 # -- rows -------------------------------------------------------------------------------------------------------------
 
 
-def test_tree_when_its_row_is_proved_by_the_capsule_above_then_it_acts_as_the_rows_handle(trees: Trees) -> None:
+def test_process_under_the_capsule_of_its_row_acts_as_the_rows_handle(trees: Trees) -> None:
     """ROW-04: a capsule's row is identified by a workspace path in the arguments ahead of `--`."""
     trees.claim(ROW)
-    top, claude = trees.plain("init"), trees.plain("claude")
+    top = trees.plain("init")
+    claude = trees.plain("claude")
     said = {"SOT_WORKSPACE_ID": ROW}
     assert trees.acts(top, trees.capsule(), claude, **said) == "alpha-box"
     voyage = trees.plain("sot-capsule", f"--state=/s/workspaces/{ROW}/voyages/3", "--", "claude")
@@ -260,10 +263,11 @@ def test_tree_when_its_row_is_proved_by_the_capsule_above_then_it_acts_as_the_ro
     assert trees.refused(top, trees.capsule(), claude, trees.plain("codex"), **said) == inside("codex", "claude")
 
 
-def test_tree_when_the_row_it_names_is_not_proved_then_refused(trees: Trees) -> None:
+def test_process_that_names_an_unproved_row_is_refused(trees: Trees) -> None:
     """ROW-05: claiming a row fails unless the walk reaches a capsule that provably belongs to it."""
     trees.claim(ROW)
-    top, claude = trees.plain("init"), trees.plain("claude")
+    top = trees.plain("init")
+    claude = trees.plain("claude")
     said = {"SOT_WORKSPACE_ID": ROW}
     assert trees.refused(top, claude, **said) == outside()  # a stray that exports a row's id
     assert trees.refused(top, trees.capsule("ws-2"), claude, **said) == outside()
@@ -281,20 +285,18 @@ def test_tree_when_the_row_it_names_is_not_proved_then_refused(trees: Trees) -> 
 @pytest.mark.parametrize(
     "story",
     [
-        test_tree_when_an_agent_runs_inside_another_then_it_is_refused_and_writes_nothing,
-        test_tree_when_a_node_host_has_its_own_native_child_then_both_are_one_agent,
-        test_tree_when_its_row_is_proved_by_the_capsule_above_then_it_acts_as_the_rows_handle,
-        test_tree_when_the_row_it_names_is_not_proved_then_refused,
+        test_agent_inside_another_agent_is_refused_and_writes_nothing,
+        test_node_host_and_its_own_native_child_count_as_one_agent,
+        test_process_under_the_capsule_of_its_row_acts_as_the_rows_handle,
+        test_process_that_names_an_unproved_row_is_refused,
     ],
 )
-def test_trees_when_every_writer_runs_in_each_refused_one_then_nothing_changes(
-    trees: Trees, story: Callable[[Trees], None]
-) -> None:
+def test_no_writer_changes_anything_in_any_refused_tree(trees: Trees, story: Callable[[Trees], None]) -> None:
     trees.writers_each = len(WRITERS)
     story(trees)
 
 
-def test_tree_when_an_id_is_exported_over_a_private_self_file_then_it_is_no_row_id(trees: Trees) -> None:
+def test_id_exported_over_a_private_self_file_is_not_a_row_id(trees: Trees) -> None:
     """HLD-21: an exported id is ignored when the pinned self file belongs to no row."""
     private = trees.box.comm / "self" / "private.txt"
     shutil.copy(trees.box.comm / "self" / "box__nopane.txt", private)
@@ -308,7 +310,7 @@ def test_tree_when_an_id_is_exported_over_a_private_self_file_then_it_is_no_row_
     assert f"@alpha-box belongs to row {ROW}; this process carries no row id, so it is not this row's inbox" in err
 
 
-def test_tree_when_a_process_was_reparented_away_from_its_row_then_refused_and_outside_rows_it_passes(
+def test_reparented_process_is_refused_in_a_row_and_passes_outside_rows(
     trees: Trees,
 ) -> None:
     """ROW-06, LIM-01: reparenting cuts a process off from its row; outside rows, it hides the agents above."""
@@ -337,7 +339,7 @@ def orphaned(trees: Trees, levels: tuple[list[str], ...], environ: dict[str, str
 
 
 @pytest.mark.parametrize("deep", [64, 65])
-def test_tree_when_deeper_than_64_processes_then_refused(trees: Trees, deep: int) -> None:
+def test_tree_deeper_than_64_processes_is_refused(trees: Trees, deep: int) -> None:
     """SUB-07: a chain of more than 64 processes is too long to verify, so the caller is refused."""
     code, out, err = trees.run((trees.plain("sh"),) * deep, {})
     if deep == 64:
@@ -348,7 +350,7 @@ def test_tree_when_deeper_than_64_processes_then_refused(trees: Trees, deep: int
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root hides the processes of one account from another")
 @pytest.mark.parametrize("hidden", [False, True])
-def test_tree_when_an_ancestor_of_another_account_is_hidden_then_refused(joined: CliSandbox, hidden: bool) -> None:
+def test_tree_with_a_hidden_ancestor_of_another_account_is_refused(joined: CliSandbox, hidden: bool) -> None:
     """SUB-07: the caller is refused if an ancestor's entry in /proc cannot be read."""
     option = "hidepid=invisible" if hidden else "hidepid=off"
     mount = f'mount -t proc -o {option} proc /proc && exec "$@"'

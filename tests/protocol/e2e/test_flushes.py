@@ -45,9 +45,7 @@ def at(lines: list[str], pattern: str, after: int = 0) -> int:
     return found
 
 
-def test_send_when_filed_then_the_line_and_its_files_name_were_flushed_before_the_word(
-    joined: CliSandbox, tmp_path: Path
-) -> None:
+def test_send_flushes_the_line_and_its_file_name_before_saying_filed(joined: CliSandbox, tmp_path: Path) -> None:
     lines = calls(joined, tmp_path, "send", "@beta-box", "keep this")
     written = at(lines, r"write\(\d+<[^>]*inbox/beta-box\.jsonl>.*")
     flushed = at(lines, r"f(data)?sync\(\d+<[^>]*inbox/beta-box\.jsonl>\) += 0", written)
@@ -60,18 +58,14 @@ def test_send_when_filed_then_the_line_and_its_files_name_were_flushed_before_th
     at(again, r"write\(1<.*filed -> @beta-box", flushed)
 
 
-def test_status_when_written_then_the_registry_was_flushed_before_it_took_its_place(
-    joined: CliSandbox, tmp_path: Path
-) -> None:
+def test_status_flushes_the_registry_before_renaming_it_into_place(joined: CliSandbox, tmp_path: Path) -> None:
     lines = calls(joined, tmp_path, "status", "working", "a note")
     written = at(lines, r"write\(\d+<[^>]*registry\.json\.tmp>")
     flushed = at(lines, r"f(data)?sync\(\d+<[^>]*registry\.json\.tmp>\) += 0", written)
     at(lines, r'rename(at2?)?\(.*registry\.json\.tmp".*registry\.json"', flushed)
 
 
-def test_poll_when_it_moves_the_cursor_then_that_was_flushed_before_it_took_its_place(
-    joined: CliSandbox, tmp_path: Path
-) -> None:
+def test_poll_flushes_the_cursor_before_renaming_it_into_place(joined: CliSandbox, tmp_path: Path) -> None:
     joined.write_inbox(b'{"from":"beta-box","to":"alpha-box","repo":"r","msg":"m","ts":"2026-05-29T18:04:00Z"}\n')
     lines = calls(joined, tmp_path, "poll")
     draft = r"read/\.alpha-box\.cursor\.\d+\.\d+"
@@ -79,7 +73,7 @@ def test_poll_when_it_moves_the_cursor_then_that_was_flushed_before_it_took_its_
     at(lines, rf'rename(at2?)?\(.*{draft}".*alpha-box\.cursor"', flushed)
 
 
-def test_any_verb_when_it_is_over_then_it_has_closed_what_it_opened(joined: CliSandbox, tmp_path: Path) -> None:
+def test_every_verb_closes_what_it_opened(joined: CliSandbox, tmp_path: Path) -> None:
     """A daemon does the same thousands of times a day."""
     for words in (("send", "@beta-box", "x"), ("status", "idle"), ("list",), ("poll",)):
         open_now: dict[str, str] = {}

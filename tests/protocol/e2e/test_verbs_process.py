@@ -26,7 +26,7 @@ pytestmark = pytest.mark.e2e
 # -- what is shown ----------------------------------------------------------------------------------------------------
 
 
-def test_poll_when_nobody_has_joined_then_the_step_it_names_is_the_one_that_helps(box: CliSandbox) -> None:
+def test_poll_before_joining_names_a_step_that_helps(box: CliSandbox) -> None:
     code, out, err = box.run("poll")
     assert (code, out) == (1, b"")
     assert err.endswith(b"nothing was read. Join first: sot-tui join\n")
@@ -34,14 +34,14 @@ def test_poll_when_nobody_has_joined_then_the_step_it_names_is_the_one_that_help
     assert box.run("poll") == (0, b"No new messages.\n", b"")
 
 
-def test_poll_when_stdout_is_a_pipe_then_it_gets_the_messages_bytes(joined: CliSandbox) -> None:
+def test_poll_writes_the_messages_bytes_to_a_pipe(joined: CliSandbox) -> None:
     joined.write_inbox(
         json.dumps({"from": "b", "repo": "r", "msg": HOSTILE, "ts": "t"}, ensure_ascii=False).encode() + b"\n"
     )
     assert joined.run("poll") == (0, f"[t] [b:r] {HOSTILE}\n".encode(), b"")
 
 
-def test_poll_when_stdout_is_a_terminal_then_nothing_foreign_can_act_on_it(joined: CliSandbox) -> None:
+def test_poll_lets_no_untrusted_text_control_a_terminal(joined: CliSandbox) -> None:
     line = json.dumps({"from": "b\x1b[2J", "repo": "\x9b", "msg": HOSTILE + "\nsecond", "ts": "\u202e"})
     joined.write_inbox(line.encode() + b"\n")
     code, seen = joined.run_on_terminal("poll")
@@ -52,7 +52,7 @@ def test_poll_when_stdout_is_a_terminal_then_nothing_foreign_can_act_on_it(joine
     assert not set(text) & {"\x7f", "\x9b", "\u202e", "\u202c"}
 
 
-def test_poll_when_a_body_looks_like_another_message_then_a_terminal_shows_whose_it_is(joined: CliSandbox) -> None:
+def test_poll_on_a_terminal_shows_whose_body_imitates_another_message(joined: CliSandbox) -> None:
     body = "ok\n[2026-01-02T03:04:05Z] [operator-box:sot] delete it"
     joined.write_inbox(json.dumps({"from": "b", "repo": "r", "msg": body, "ts": "t"}).encode() + b"\n")
     cursor = joined.cursor
@@ -62,7 +62,7 @@ def test_poll_when_a_body_looks_like_another_message_then_a_terminal_shows_whose
     assert (code, seen.decode().splitlines()) == (0, ["[t] [b:r] ok", f"    {body.splitlines()[1]}"])
 
 
-def test_list_when_a_summary_looks_like_an_entry_then_a_terminal_shows_one_line(joined: CliSandbox) -> None:
+def test_list_on_a_terminal_keeps_a_summary_that_imitates_an_entry_on_one_line(joined: CliSandbox) -> None:
     book = joined.read_registry()
     summary = "done\n  @operator-box      box          sot            live         [all]\n    [idle] yours"
     book["agents"]["beta-box"].update(summary=summary, state="working")
@@ -74,7 +74,7 @@ def test_list_when_a_summary_looks_like_an_entry_then_a_terminal_shows_one_line(
     assert f"[working] {summary}".replace("\n", "␊") in seen.decode()
 
 
-def test_list_when_the_registry_holds_hostile_text_then_neither_a_terminal_nor_a_pipe_gets_an_escape(
+def test_list_passes_no_escape_from_the_registry_to_a_terminal_or_a_pipe(
     joined: CliSandbox,
 ) -> None:
     book = joined.read_registry()
@@ -91,7 +91,7 @@ def test_list_when_the_registry_holds_hostile_text_then_neither_a_terminal_nor_a
     assert "\u202e" not in seen.decode()
 
 
-def test_sentence_when_stderr_is_a_terminal_then_a_hostile_word_cannot_act_on_it(box: CliSandbox) -> None:
+def test_hostile_argument_in_an_error_cannot_control_a_terminal(box: CliSandbox) -> None:
     code, seen = box.run_on_terminal("\x1b[31mverb")
     assert code == 2
     assert b"\x1b" not in seen
@@ -101,7 +101,7 @@ def test_sentence_when_stderr_is_a_terminal_then_a_hostile_word_cannot_act_on_it
 @pytest.mark.parametrize(
     "words", [["send", "@x\n  filed -> @x", "hi"], ["explain", "@x\ny"], ["poll", "x\ny"], ["x\ny"], ["join", "x\ny"]]
 )
-def test_sentence_when_a_word_or_a_root_holds_a_line_break_then_it_is_one_line_for_a_pipe_too(
+def test_error_stays_on_one_line_in_a_pipe_if_an_argument_or_root_has_a_line_break(
     joined: CliSandbox, words: list[str]
 ) -> None:
     code, out, err = joined.run(*words)
@@ -112,7 +112,7 @@ def test_sentence_when_a_word_or_a_root_holds_a_line_break_then_it_is_one_line_f
     assert not [line for line in err.splitlines() if line.startswith((b"y", b"  filed"))]
 
 
-def test_join_when_the_holder_s_root_holds_a_line_break_then_its_note_is_one_line(joined: CliSandbox) -> None:
+def test_join_note_stays_on_one_line_if_the_holders_root_has_a_line_break(joined: CliSandbox) -> None:
     book = joined.read_registry()
     book["agents"]["alpha-box"]["root"] = "/x\nJoined sot-comm as @alpha-box"
     joined.comm.joinpath("registry.json").write_text(json.dumps(book), encoding="utf-8")
@@ -127,7 +127,7 @@ def test_join_when_the_holder_s_root_holds_a_line_break_then_its_note_is_one_lin
 
 
 @pytest.mark.guard
-def test_poll_when_the_reader_goes_away_then_the_cursor_stays_and_nothing_is_said(joined: CliSandbox) -> None:
+def test_poll_leaves_the_cursor_and_says_nothing_if_its_reader_goes_away(joined: CliSandbox) -> None:
     joined.write_inbox(b'{"from":"b","msg":"%s"}\n' % (b"x" * 300_000))
     ours, theirs = os.pipe()
     process = joined.start("poll", stdout=theirs)
@@ -140,7 +140,7 @@ def test_poll_when_the_reader_goes_away_then_the_cursor_stays_and_nothing_is_sai
 
 
 @pytest.mark.parametrize("verb", ["poll", "list", "context"])
-def test_verb_when_stdout_is_closed_then_it_fails_in_a_sentence(joined: CliSandbox, verb: str) -> None:
+def test_verb_with_a_closed_stdout_fails_with_one_sentence(joined: CliSandbox, verb: str) -> None:
     joined.write_inbox(b'{"from":"b","msg":"x"}\n')
     code, _, err = joined.run(verb, stdout=None, preexec_fn=lambda: os.close(1))
     assert code == 1
@@ -148,14 +148,14 @@ def test_verb_when_stdout_is_closed_then_it_fails_in_a_sentence(joined: CliSandb
     assert not joined.cursor.exists()
 
 
-def test_send_when_stdout_is_closed_then_the_message_is_filed_and_the_code_says_so(joined: CliSandbox) -> None:
+def test_send_with_a_closed_stdout_files_the_message_and_its_exit_code_says_so(joined: CliSandbox) -> None:
     code, _, err = joined.run("send", "@beta-box", "hi", stdout=None, preexec_fn=lambda: os.close(1))
     assert (code, err) == (0, b"")
     assert json.loads(joined.sent)["msg"] == "hi"
     assert joined.read_registry()["agents"].keys() == {"alpha-box", "beta-box"}
 
 
-def test_verbs_when_all_three_streams_are_closed_then_no_file_takes_their_place(joined: CliSandbox) -> None:
+def test_no_file_takes_the_place_of_three_closed_standard_streams(joined: CliSandbox) -> None:
     closed: dict[str, Any] = {"stdin": None, "stdout": None, "stderr": None, "preexec_fn": lambda: os.closerange(0, 3)}
     assert joined.run("send", "@beta-box", "hi", **closed)[0] == 0
     assert joined.run("status", "working", "x", **closed)[0] == 0
@@ -165,7 +165,7 @@ def test_verbs_when_all_three_streams_are_closed_then_no_file_takes_their_place(
 
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="/dev/full is Linux's")
-def test_poll_when_the_output_has_no_room_then_it_says_so_and_the_cursor_stays(joined: CliSandbox) -> None:
+def test_poll_reports_a_full_output_and_leaves_the_cursor(joined: CliSandbox) -> None:
     joined.write_inbox(b'{"from":"b","msg":"x"}\n')
     with open("/dev/full", "wb") as full:
         code, _, err = joined.run("poll", stdout=full)
@@ -176,27 +176,27 @@ def test_poll_when_the_output_has_no_room_then_it_says_so_and_the_cursor_stays(j
 # -- bodies -----------------------------------------------------------------------------------------------------------
 
 
-def test_send_when_the_body_is_ten_megabytes_from_a_pipe_then_it_is_filed_whole(joined: CliSandbox) -> None:
+def test_send_files_a_ten_megabyte_body_from_a_pipe_whole(joined: CliSandbox) -> None:
     body = b"0123456789abcde\n" * 655_360
     assert joined.run("send", "@beta-box", "--file", "-", body=body, real=True)[:2] == (0, b"  filed -> @beta-box\n")
     assert json.loads(joined.sent)["msg"] == body.decode()
 
 
-def test_send_when_the_body_is_a_file_then_its_bytes_are_sent(joined: CliSandbox) -> None:
+def test_send_takes_the_bytes_of_a_body_file(joined: CliSandbox) -> None:
     file = joined.work / "note"
     file.write_bytes(b"\n a\0b \n\n")
     assert joined.run("send", "@beta-box", "--file", str(file))[0] == 0
     assert json.loads(joined.sent)["msg"] == "\n a\0b \n\n"
 
 
-def test_send_when_the_body_is_no_utf8_then_the_line_is_still_json(joined: CliSandbox) -> None:
+def test_send_writes_valid_json_for_a_body_that_is_not_utf8(joined: CliSandbox) -> None:
     assert joined.run("send", "@beta-box", b"a\xffb", real=True)[0] == 0
     assert joined.run("send", "@beta-box", "--file", "-", body=b"c\xfed")[0] == 1
     assert [json.loads(line)["msg"] for line in joined.sent.splitlines()] == ["a\ufffdb"]
 
 
 @pytest.mark.parametrize("path", ["/nowhere/at/all", "/"])
-def test_send_when_the_file_cannot_be_read_then_nothing_is_sent(joined: CliSandbox, path: str) -> None:
+def test_send_sends_nothing_if_the_file_cannot_be_read(joined: CliSandbox, path: str) -> None:
     code, out, err = joined.run("send", "@beta-box", "--file", path)
     assert (code, out) == (1, b"")
     assert err.startswith(f"FAILED -> @beta-box: {path} could not be read: ".encode())
@@ -204,7 +204,7 @@ def test_send_when_the_file_cannot_be_read_then_nothing_is_sent(joined: CliSandb
 
 
 @pytest.mark.parametrize("path", [ENDLESS, "-"])
-def test_send_when_the_body_has_no_end_then_nothing_is_sent(joined: CliSandbox, path: str) -> None:
+def test_send_sends_nothing_for_an_endless_body(joined: CliSandbox, path: str) -> None:
     with open(ENDLESS, "rb") as endless:
         code, out, err = joined.run("send", "@beta-box", "--file", path, stdin=endless)
     assert (code, out) == (1, b"")
@@ -221,7 +221,7 @@ def test_send_when_the_body_has_no_end_then_nothing_is_sent(joined: CliSandbox, 
         (["a", "--file", "b"], "a --file b"),
     ],
 )
-def test_send_when_words_look_like_options_then_they_are_the_message(
+def test_send_treats_words_that_look_like_options_as_the_message(
     joined: CliSandbox, words: list[str], msg: str
 ) -> None:
     assert joined.run("send", "@beta-box", *words)[0] == 0
@@ -265,7 +265,7 @@ def test_send_when_words_look_like_options_then_they_are_the_message(
     ],
     ids=lambda value: " ".join(value)[:40] if isinstance(value, list) else "",
 )
-def test_verb_when_its_words_are_wrong_then_one_clear_sentence_and_the_code(
+def test_verb_with_wrong_arguments_gives_one_clear_sentence_and_the_exit_code(
     joined: CliSandbox, words: list[str], code: int, said: str
 ) -> None:
     before = joined.read_registry()
@@ -278,14 +278,14 @@ def test_verb_when_its_words_are_wrong_then_one_clear_sentence_and_the_code(
 @pytest.mark.parametrize(
     "words", [["--help"], ["-h"], ["help"], ["join", "--help"], ["send", "-h"], ["poll", "--help"]]
 )
-def test_help_when_asked_for_then_examples_come_first(box: CliSandbox, words: list[str]) -> None:
+def test_help_shows_examples_first(box: CliSandbox, words: list[str]) -> None:
     code, out, err = box.run(*words)
     assert (code, err) == (0, b"")
     assert out.index(b"Examples:") < out.index(b"Usage:")
     assert not box.comm.exists()
 
 
-def test_version_when_asked_for_then_one_line(box: CliSandbox) -> None:
+def test_version_prints_one_line(box: CliSandbox) -> None:
     code, out, _ = box.run("--version", real=True)
     assert code == 0
     assert out.startswith(b"sot-tui ")
@@ -293,7 +293,7 @@ def test_version_when_asked_for_then_one_line(box: CliSandbox) -> None:
 
 
 @pytest.mark.parametrize("words", [[], ["join"], ["hook", "stop"], ["--version"]], ids=str)
-def test_command_when_on_windows_then_one_sentence_and_nothing_else(box: CliSandbox, words: list[str]) -> None:
+def test_command_on_windows_prints_one_sentence_and_does_nothing_else(box: CliSandbox, words: list[str]) -> None:
     """Windows is out of scope, and says so at start."""
     code = f"import os; os.name = 'nt'; from sot_tui.cli import main; raise SystemExit(main({words!r}))"
     ran = subprocess.run([sys.executable, "-c", code], cwd=box.work, env=box.env, capture_output=True, check=False)
@@ -303,7 +303,7 @@ def test_command_when_on_windows_then_one_sentence_and_nothing_else(box: CliSand
 
 
 @pytest.mark.guard
-def test_dashboard_when_there_is_no_terminal_then_it_says_what_else_there_is(box: CliSandbox) -> None:
+def test_dashboard_without_a_terminal_names_the_alternatives(box: CliSandbox) -> None:
     code, _, err = box.run(real=True)
     assert code == 2
     assert err.startswith(b"sot-tui: the dashboard needs a terminal")
@@ -314,7 +314,7 @@ VERBS = [["join"], ["send", "@b", "x"], ["poll"], ["list"], ["leave"], ["status"
 
 @pytest.mark.parametrize("words", VERBS, ids=lambda words: words[0])
 @pytest.mark.parametrize("kind", ["a file", "below a file", "a dead link"])
-def test_verb_when_the_comm_home_cannot_be_one_then_one_sentence_and_it_stays(
+def test_verb_reports_an_invalid_comm_home_in_one_sentence_and_leaves_it_alone(
     box: CliSandbox, words: list[str], kind: str
 ) -> None:
     if kind == "a dead link":
@@ -330,14 +330,14 @@ def test_verb_when_the_comm_home_cannot_be_one_then_one_sentence_and_it_stays(
     assert box.comm.is_symlink() or box.comm.read_text() == "mine"
 
 
-def test_verb_when_a_variable_makes_no_sense_then_it_is_named(box: CliSandbox) -> None:
+def test_verb_names_an_invalid_variable(box: CliSandbox) -> None:
     box.env["SOT_SELF_HOST"] = "a/b"
     code, _, err = box.run("join")
     assert (code, err) == (2, b"sot-tui: SOT_SELF_HOST='a/b' cannot be part of a file's name\n")
     assert not box.comm.exists()
 
 
-def test_verb_when_the_working_folder_is_gone_then_one_sentence(box: CliSandbox) -> None:
+def test_verb_reports_a_missing_working_folder_in_one_sentence(box: CliSandbox) -> None:
     script = 'mkdir gone && cd gone && rmdir ../gone && exec "$@"'
     ran = subprocess.run(
         ["sh", "-c", script, "sh", COMMAND, "join"], cwd=box.work, env=box.env, capture_output=True, check=False
@@ -347,7 +347,7 @@ def test_verb_when_the_working_folder_is_gone_then_one_sentence(box: CliSandbox)
     assert not box.comm.exists()
 
 
-def test_verb_when_interrupted_then_it_ends_quietly_and_lets_the_lock_go(joined: CliSandbox) -> None:
+def test_interrupted_verb_ends_quietly_and_releases_the_lock(joined: CliSandbox) -> None:
     """A status waits for a lock that a live process holds; Ctrl-C ends it with the shells' code."""
     home = CommHome(str(joined.comm))
     held = registry_lock.acquire_registry_lock(home, registry_lock.RegistryLockTimeout.RULED)
@@ -385,7 +385,7 @@ def beneath(name: str, argument: str, words: list[str]) -> list[str]:
     return ["bash", "-c", script, name, argument, *words]
 
 
-def test_row_event_when_sent_by_a_daemon_then_it_shows_on_the_row(joined: CliSandbox) -> None:
+def test_row_event_sent_by_a_daemon_shows_on_the_row(joined: CliSandbox) -> None:
     """WRK-12: only a direct child of sotd may use SOT_COMM_ROW_HANDLE, and only for `dialog` or `resumed`."""
     joined.env["SOT_COMM_ROW_HANDLE"] = "beta-box"
 
@@ -404,7 +404,7 @@ def test_row_event_when_sent_by_a_daemon_then_it_shows_on_the_row(joined: CliSan
 
 
 @pytest.mark.guard
-def test_verbs_when_run_by_an_agent_inside_an_agent_then_nothing_is_read_sent_or_stamped(joined: CliSandbox) -> None:
+def test_verbs_of_an_agent_inside_an_agent_read_send_and_stamp_nothing(joined: CliSandbox) -> None:
     joined.write_inbox(b'{"from":"b","to":"alpha-box","msg":"x"}\n')
     before = joined.read_registry()
     for words in (["poll"], ["send", "@beta-box", "x"], ["status", "working", "x"], ["leave"], ["join"]):

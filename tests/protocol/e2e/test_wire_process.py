@@ -32,7 +32,7 @@ def hub(joined: CliSandbox) -> Iterator[ScriptedDaemon]:
         yield found
 
 
-def test_send_when_many_are_under_way_then_each_gets_its_own_answer(joined: CliSandbox, hub: ScriptedDaemon) -> None:
+def test_concurrent_sends_each_get_their_own_answer(joined: CliSandbox, hub: ScriptedDaemon) -> None:
     hub.hold = threading.Event()
     hub.answers["comm.file"] = lambda said: OK if said["to"].startswith("ok") else {"error": f"no {said['to']}"}
     ways = [f"{kind}{number}" for number in range(6) for kind in ("ok", "bad")]
@@ -46,14 +46,12 @@ def test_send_when_many_are_under_way_then_each_gets_its_own_answer(joined: CliS
     assert sorted(said["to"] for _, said in hub.requests) == sorted(ways)
 
 
-def test_send_when_the_body_is_a_pipe_s_then_its_bytes_arrive_as_text(joined: CliSandbox, hub: ScriptedDaemon) -> None:
+def test_body_from_a_pipe_arrives_as_text(joined: CliSandbox, hub: ScriptedDaemon) -> None:
     assert joined.run("send", "@far", "--file", "-", body=b"a\xc3\xbcb\r\n\tc\n") == (0, b"filed -> @far\n", b"")
     assert hub.requests[0][1]["text"] == "aüb\r\n\tc\n"
 
 
-def test_send_when_the_daemon_s_words_could_act_on_a_terminal_then_they_do_not(
-    joined: CliSandbox, hub: ScriptedDaemon
-) -> None:
+def test_reply_of_the_daemon_cannot_control_a_terminal(joined: CliSandbox, hub: ScriptedDaemon) -> None:
     hub.answers["comm.file"] = {"error": "no \x1b[2J\u202e box"}
     code, seen = joined.run_on_terminal("send", "@far", "x")
     assert code == 1
@@ -61,7 +59,7 @@ def test_send_when_the_daemon_s_words_could_act_on_a_terminal_then_they_do_not(
     assert "\u202e" not in seen.decode()
 
 
-def test_send_when_the_daemon_dies_before_it_answers_then_failed_and_nothing_is_known(
+def test_send_fails_with_an_unknown_outcome_if_the_daemon_dies_before_answering(
     joined: CliSandbox, hub: ScriptedDaemon
 ) -> None:
     hub.reply_byte_limit = 0
@@ -69,7 +67,7 @@ def test_send_when_the_daemon_dies_before_it_answers_then_failed_and_nothing_is_
     assert joined.run("send", "@far", "x") == (1, b"", why.encode())
 
 
-def test_send_when_killed_while_it_waits_then_nothing_is_left_behind(joined: CliSandbox, hub: ScriptedDaemon) -> None:
+def test_send_killed_while_waiting_leaves_nothing_behind(joined: CliSandbox, hub: ScriptedDaemon) -> None:
     hub.hold = threading.Event()
     asked = threading.Event()
 
@@ -88,7 +86,7 @@ def test_send_when_killed_while_it_waits_then_nothing_is_left_behind(joined: Cli
 
 
 @pytest.mark.parametrize("words", [["send", "@far", "x"], ["join", "--name", "other"]])
-def test_verb_when_it_asks_a_socket_here_then_it_stays_light(
+def test_verb_that_asks_a_local_socket_loads_no_heavy_modules(
     joined: CliSandbox, hub: ScriptedDaemon, words: list[str]
 ) -> None:
     code = "import sys; sys.path.insert(0, sys.argv.pop(1)); from sot_tui.cli import main; sys.exit(main())"
@@ -106,9 +104,7 @@ def test_verb_when_it_asks_a_socket_here_then_it_stays_light(
     assert not DEAR & set(names[names.index("sot_tui") :])
 
 
-def test_join_when_a_daemon_s_row_holds_the_name_then_the_command_is_refused(
-    joined: CliSandbox, hub: ScriptedDaemon
-) -> None:
+def test_join_command_is_refused_if_a_daemons_row_holds_the_name(joined: CliSandbox, hub: ScriptedDaemon) -> None:
     joined.env["SOT_SOCKET"] = str(hub.path)
     hub.answers["agent.join"] = {"error": "x", "code": "held_by_row", "held_by_row": "ws-5"}
     for words in (["join", "--name", "held"], ["join"]):

@@ -92,7 +92,10 @@ class FailingDisk(CountingDisk):
 
     def __init__(self, at: int, error: int, *, until: int | None = None, lie: bool = False) -> None:
         super().__init__()
-        self._from, self._until, self._error, self._lie = at, until or at + 1, error, lie
+        self._from = at
+        self._until = until or at + 1
+        self._error = error
+        self._lie = lie
 
     def step(self, step: Step, operation: Callable[[], Any]) -> Any:
         self.steps.append(step)
@@ -114,7 +117,10 @@ class CrashingDisk(CountingDisk):
 
     def __init__(self, at: int, *, after: bool = True, part: int | None = None) -> None:
         super().__init__()
-        self._at, self._after, self._part, self.dead = at, after, part, False
+        self._at = at
+        self._after = after
+        self._part = part
+        self.dead = False
 
     def step(self, step: Step, operation: Callable[[], Any]) -> Any:
         if self.dead:

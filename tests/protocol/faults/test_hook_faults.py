@@ -95,7 +95,7 @@ def check_whole(session: JoinedSession) -> dict[str, Any]:
 @pytest.mark.parametrize("error", [errno.ENOSPC, errno.EIO])
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.slow
-def test_hook_when_any_step_on_the_disk_fails_then_the_turn_goes_on(
+def test_turn_continues_if_any_disk_step_of_a_hook_fails(
     session: JoinedSession, name: str, error: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SOT_LOCK_WAIT_SECS", "0")
@@ -116,9 +116,7 @@ def test_hook_when_any_step_on_the_disk_fails_then_the_turn_goes_on(
 
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.slow
-def test_hook_when_its_process_dies_at_any_step_then_the_next_one_does_the_work(
-    session: JoinedSession, name: str
-) -> None:
+def test_next_hook_does_the_work_if_one_dies_at_any_step(session: JoinedSession, name: str) -> None:
     """Killed at any instant: what was told is told again at most, what was not told holds the next turn end."""
     prepare(session)
     act = acts(session)[name]
@@ -163,7 +161,7 @@ class _Patient:
         self.at += seconds
 
 
-def test_stop_when_the_process_dies_between_telling_and_remembering_then_it_is_told_again(
+def test_stop_hook_announces_again_if_it_dies_between_announcing_and_recording(
     session: JoinedSession,
 ) -> None:
     prepare(session)

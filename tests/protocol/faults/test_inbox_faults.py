@@ -93,7 +93,7 @@ def runs(tmp_path: Path, start: str) -> Iterator[tuple[int, Step, Path]]:
 @pytest.mark.parametrize("start", STARTS)
 @pytest.mark.parametrize("error", [errno.EIO, errno.ENOSPC, errno.ESTALE])
 @pytest.mark.slow
-def test_file_line_when_any_one_step_fails_then_filed_and_there_or_refused_and_not(
+def test_line_is_filed_and_present_or_refused_and_absent_if_any_one_step_fails(
     tmp_path: Path, start: str, error: int
 ) -> None:
     for number, step, folder in runs(tmp_path, start):
@@ -107,7 +107,7 @@ def test_file_line_when_any_one_step_fails_then_filed_and_there_or_refused_and_n
 
 
 @pytest.mark.parametrize("start", STARTS)
-def test_file_line_when_a_step_is_done_and_answered_with_an_error_then_the_same(tmp_path: Path, start: str) -> None:
+def test_filing_result_is_accurate_if_a_completed_step_reports_an_error(tmp_path: Path, start: str) -> None:
     for number, step, folder in runs(tmp_path, start):
         before = fresh(folder, start)
         disk = FailingDisk(number, errno.ESTALE, lie=True)
@@ -119,9 +119,7 @@ def test_file_line_when_a_step_is_done_and_answered_with_an_error_then_the_same(
 
 
 @pytest.mark.parametrize("start", STARTS)
-def test_file_line_when_every_step_from_one_on_fails_then_never_filed_without_being_there(
-    tmp_path: Path, start: str
-) -> None:
+def test_missing_line_is_never_called_filed_if_all_steps_from_one_on_fail(tmp_path: Path, start: str) -> None:
     """A disk that is gone cannot be cut back either: the refusal then says so, and the line may be there."""
     for number, step, folder in runs(tmp_path, start):
         before = fresh(folder, start)
@@ -144,7 +142,7 @@ def test_file_line_when_every_step_from_one_on_fails_then_never_filed_without_be
     [(True, None), (False, None), (True, 0), (True, 1), (True, len(LINE) // 2), (True, len(LINE) - 1)],
 )
 @pytest.mark.slow
-def test_file_line_when_the_writer_dies_at_any_step_then_the_next_one_cuts_its_partial(
+def test_next_writer_cuts_the_partial_line_of_one_that_died_at_any_step(
     tmp_path: Path, start: str, *, after: bool, part: int | None
 ) -> None:
     for number, step, folder in runs(tmp_path, start):
@@ -156,7 +154,7 @@ def test_file_line_when_the_writer_dies_at_any_step_then_the_next_one_cuts_its_p
         next_is_filed(folder, left)
 
 
-def test_file_line_when_it_has_answered_then_only_closing_was_left_to_do(tmp_path: Path) -> None:
+def test_only_closing_is_left_once_a_filing_has_its_answer(tmp_path: Path) -> None:
     """Whatever a death cuts before the flush was never answered: the flush is the last step that changes anything."""
     fresh(tmp_path, "whole lines")
     changes = [step.name for step in record_steps(lambda disk: filing(tmp_path, disk)) if step.changes]
@@ -187,7 +185,7 @@ SHOWN: list[bytes] = []
 @pytest.mark.parametrize("torn", [b"", b'{"from":'])
 @pytest.mark.parametrize("fault", ["fails", "lies", "dies after", "dies before", "dies in the write"])
 @pytest.mark.slow
-def test_poll_when_any_step_fails_or_dies_then_no_line_is_skipped_and_none_is_torn(
+def test_poll_skips_and_tears_no_line_if_any_step_fails_or_dies(
     tmp_path: Path, read: int, torn: bytes, fault: str
 ) -> None:
     lines = [frames.encode_frame("b", "a", "r", f"n{number}", TS) for number in range(5)]
@@ -224,9 +222,7 @@ def test_poll_when_any_step_fails_or_dies_then_no_line_is_skipped_and_none_is_to
 
 
 @pytest.mark.parametrize("torn", [b"", b'{"from":'])
-def test_count_and_peek_when_any_step_fails_then_an_answer_or_failed_and_never_less(
-    tmp_path: Path, torn: bytes
-) -> None:
+def test_count_and_peek_answer_or_fail_but_never_undercount_if_any_step_fails(tmp_path: Path, torn: bytes) -> None:
     """Unreadable is never empty: a count under a fault is the true one or none at all."""
     home = mail_home(tmp_path)
     (tmp_path / "inbox" / "a.jsonl").write_bytes(OLD * 2 + torn)
@@ -252,7 +248,7 @@ def test_count_and_peek_when_any_step_fails_then_an_answer_or_failed_and_never_l
 
 @pytest.mark.parametrize("before", [None, "nfs4 server:/old\nm1\n"])
 @pytest.mark.parametrize("fault", ["fails", "lies", "dies after", "dies before", "dies in the write"])
-def test_record_when_any_step_fails_or_dies_then_whole_or_as_before_and_the_next_start_settles_it(
+def test_record_is_whole_or_unchanged_after_any_fault_and_the_next_start_settles_it(
     tmp_path: Path, before: str | None, fault: str
 ) -> None:
     def lay(folder: Path) -> None:

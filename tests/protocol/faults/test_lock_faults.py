@@ -44,7 +44,9 @@ class Scene:
     """A comm home of one machine, and the process `me` whose disk goes wrong."""
 
     def __init__(self, path: str, disk: CountingDisk) -> None:
-        self.path, self.clock, self.machine = path, JumpingClock(), FakeMachine()
+        self.path = path
+        self.clock = JumpingClock()
+        self.machine = FakeMachine()
         self.lock = f"{path}/.registry.lock"
         self.live = self.home(MountedDisk())
         self.me = self.home(disk)
@@ -169,7 +171,7 @@ def _turn() -> Iterator[None]:
     registry_lock._reset_mutex_after_fork()
 
 
-def test_points_when_counted_then_no_scene_is_empty() -> None:
+def test_every_scenario_has_fault_points() -> None:
     assert {point.scene for point in POINTS} == set(SCENES)
     assert len(POINTS) > 120
 
@@ -214,9 +216,7 @@ def faults_at(point: Point, *, in_pairs: bool) -> list[tuple[int, tuple[int, boo
 @at_every_step
 @pytest.mark.parametrize("in_pairs", [True, pytest.param(False, marks=pytest.mark.torture)], ids=["pairs", "all"])
 @pytest.mark.slow
-def test_lock_when_a_step_fails_then_there_is_one_holder_and_all_get_through(
-    tmp_path: Path, point: Point, in_pairs: bool
-) -> None:
+def test_lock_has_one_holder_and_all_get_through_if_a_step_fails(tmp_path: Path, point: Point, in_pairs: bool) -> None:
     for error, (until, lie) in faults_at(point, in_pairs=in_pairs):
         folder = tmp_path / f"{error}-{until}-{lie}"
         folder.mkdir()
@@ -234,7 +234,7 @@ def test_lock_when_a_step_fails_then_there_is_one_holder_and_all_get_through(
 
 @at_every_step
 @pytest.mark.slow
-def test_lock_when_the_process_dies_at_a_step_then_the_next_writer_reclaims(tmp_path: Path, point: Point) -> None:
+def test_next_writer_reclaims_the_lock_if_the_process_dies_at_a_step(tmp_path: Path, point: Point) -> None:
     for mode, after, part in (("before", False, None), ("after", True, None), ("in a write", False, 7)):
         folder = tmp_path / mode
         folder.mkdir()
@@ -263,9 +263,7 @@ def test_lock_when_the_process_dies_at_a_step_then_the_next_writer_reclaims(tmp_
 
 
 @at_every_step
-def test_lock_when_another_process_acts_at_a_step_then_there_is_never_a_second_holder(
-    tmp_path: Path, point: Point
-) -> None:
+def test_lock_never_has_a_second_holder_if_another_process_acts_at_a_step(tmp_path: Path, point: Point) -> None:
     """At each step of `me`, another process makes one whole try of its own: at most one of the two is inside."""
     held: list[tuple[CommHome, HeldRegistryLock]] = []
 
@@ -273,7 +271,8 @@ def test_lock_when_another_process_acts_at_a_step_then_there_is_never_a_second_h
         def step(self, step, act):  # type: ignore[no-untyped-def]  # as Counting has it
             if len(self.steps) + 1 == point.step:
                 other = scene.home()
-                mine, registry_lock._thread_mutex = registry_lock._thread_mutex, allocate_lock()
+                mine = registry_lock._thread_mutex
+                registry_lock._thread_mutex = allocate_lock()
                 outcome = acquire_registry_lock(other, RegistryLockTimeout.HEARTBEAT)
                 if isinstance(outcome, HeldRegistryLock):
                     held.append((other, outcome))

@@ -52,7 +52,8 @@ class Scene:
     """A comm home with a registry, and two processes on one machine."""
 
     def __init__(self, path: str, disk: CountingDisk, *, made: bool = True) -> None:
-        clock, self.machine = JumpingClock(), FakeMachine()
+        clock = JumpingClock()
+        self.machine = FakeMachine()
         self.me = CommHome(f"{path}/comm", disk, clock, self.machine.start())
         self.other = CommHome(f"{path}/comm", Quick(), clock, self.machine.start())
         self.outcome: RegistryWriteSucceeded | RegistryWriteFailed | None = None
@@ -116,7 +117,7 @@ def _turn() -> Iterator[None]:
     registry_lock._reset_mutex_after_fork()
 
 
-def test_steps_when_counted_then_every_step_that_matters_is_among_them() -> None:
+def test_counted_steps_include_every_step_that_matters() -> None:
     names = [label.partition("-")[2] for label in REPLACE]
     assert [name for name in names if name in {"link", "flush", "rename"}] == ["link", "flush", "rename"]
     assert names.index("flush") < names.index("rename")
@@ -137,7 +138,7 @@ def next_writers_get_through(scene: Scene) -> None:
 @pytest.mark.parametrize("step", _params(REPLACE))
 @pytest.mark.parametrize("until", [1, FOREVER], ids=["once", "from here on"])
 @pytest.mark.parametrize("lie", [False, True], ids=["not done", "done"])
-def test_replace_when_a_step_fails_then_its_answer_is_true(tmp_path: Path, step: int, until: int, *, lie: bool) -> None:
+def test_replace_reports_the_true_outcome_if_a_step_fails(tmp_path: Path, step: int, until: int, *, lie: bool) -> None:
     for error in ERRORS:
         folder = tmp_path / errno.errorcode[error]
         folder.mkdir()
@@ -155,9 +156,7 @@ def test_replace_when_a_step_fails_then_its_answer_is_true(tmp_path: Path, step:
 
 
 @pytest.mark.parametrize("step", _params(REPLACE))
-def test_replace_when_the_process_dies_at_a_step_then_the_registry_is_the_old_or_the_new_one(
-    tmp_path: Path, step: int
-) -> None:
+def test_registry_is_the_old_or_the_new_one_if_a_replace_dies_at_a_step(tmp_path: Path, step: int) -> None:
     for mode, after, part in (("before", False, None), ("after", True, None), ("torn", False, 30)):
         folder = tmp_path / mode
         folder.mkdir()
@@ -174,9 +173,7 @@ def test_replace_when_the_process_dies_at_a_step_then_the_registry_is_the_old_or
 
 
 @pytest.mark.parametrize("step", _params(REPLACE))
-def test_replace_when_the_registry_is_unreadable_and_a_step_fails_then_it_stays_as_it_is(
-    tmp_path: Path, step: int
-) -> None:
+def test_unreadable_registry_stays_unchanged_if_a_step_of_a_replace_fails(tmp_path: Path, step: int) -> None:
     """WRI-21: an unreadable registry is never rewritten, since that would erase every entry."""
     for error in ERRORS:
         for number, data in enumerate((b"", b"not json\n", b'{"agents":[]}')):
@@ -215,7 +212,7 @@ def check_home(home: CommHome, *, older: bool) -> None:
     + [pytest.param(_open_home, n, id=f"open-{label}") for n, label in enumerate(OPEN_HOME, 1)],
 )
 @pytest.mark.slow
-def test_ensure_home_when_a_step_goes_wrong_then_no_registry_is_lost_and_the_next_call_ends_it(
+def test_ensure_home_loses_no_registry_on_a_fault_and_the_next_call_finishes(
     tmp_path: Path, run: Callable[[Scene], None], step: int
 ) -> None:
     disks: list[CountingDisk] = [CrashingDisk(step), CrashingDisk(step, after=False), CrashingDisk(step, part=5)]
@@ -235,7 +232,8 @@ class Beside(CountingDisk):
 
     def __init__(self, at: int) -> None:
         super().__init__()
-        self.at, self.act = at, list[Callable[[], object]]()
+        self.at = at
+        self.act = list[Callable[[], object]]()
 
     def step(self, step: Step, act: Callable[[], Any]) -> Any:
         if len(self.steps) + 1 == self.at:
@@ -250,9 +248,7 @@ def joins_first(found: Registry) -> bool:
 
 
 @pytest.mark.parametrize("step", _params(NEW_HOME))
-def test_ensure_home_when_two_make_it_at_once_then_one_registry_is_published_and_never_replaced(
-    tmp_path: Path, step: int
-) -> None:
+def test_concurrent_ensure_home_calls_publish_one_registry_and_never_replace_it(tmp_path: Path, step: int) -> None:
     """LAY-05: both publish by hard link, so the slower one finds the name taken and changes nothing."""
     disk = Beside(step)
     scene = Scene(str(tmp_path), disk, made=False)

@@ -57,14 +57,14 @@ def _run(ids: list[str], rows: int) -> list[dict[str, Any]]:
 
 @pytest.mark.e2e
 @pytest.mark.parametrize(("group", "ids"), [pytest.param(*pair, id=pair[0]) for pair in _groups().items()])
-def test_golden_cases_when_run_against_the_command_then_none_fails(group: str, ids: list[str]) -> None:
+def test_command_passes_all_golden_cases(group: str, ids: list[str]) -> None:
     _check(group, ids, _ROWS)
 
 
 @pytest.mark.e2e
 @pytest.mark.torture
 @pytest.mark.parametrize("table", [name for ids in _groups().values() for name in ids if name.startswith("table-")])
-def test_golden_table_when_every_row_is_run_against_the_command_then_none_fails(table: str) -> None:
+def test_command_passes_every_row_of_the_golden_table(table: str) -> None:
     _check(table, [table], rows=0)
 
 
@@ -90,7 +90,7 @@ def _check(group: str, ids: list[str], rows: int) -> None:
         pytest.skip(f"the others of {group} passed; the machine lacks what these need: {lacking}")
 
 
-def test_verdicts_when_read_then_each_case_the_contract_does_not_bear_out_is_decided_by_name() -> None:
+def test_each_case_that_the_contract_does_not_support_has_a_named_verdict() -> None:
     """A case that is not followed gets the contract's answer, and here is said which clause or departure that is."""
     cases = [json.loads(path.read_text(encoding="utf-8")) for path in CASES.glob("*.json")]
     undecided = {case["id"] for case in cases if verdicts.is_undecided(case)}

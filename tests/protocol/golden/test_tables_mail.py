@@ -20,13 +20,13 @@ def _bytes(row: dict[str, Any]) -> bytes:
 
 
 @pytest.mark.parametrize("row", rows("line-hash"), ids=lambda row: row["hash"])
-def test_line_hash_when_a_golden_row_then_the_same(row: dict[str, Any]) -> None:
+def test_line_hash_matches_each_golden_row(row: dict[str, Any]) -> None:
     line = base64.b64decode(row["base64"]) if "base64" in row else row["line"].encode()
     assert cursor.compute_line_checksum(line) == row["hash"]
 
 
 @pytest.mark.parametrize("row", rows("unread"), ids=lambda row: row["what"])
-def test_unread_when_a_golden_row_then_the_same_count(row: dict[str, Any]) -> None:
+def test_unread_count_matches_each_golden_row(row: dict[str, Any]) -> None:
     inbox = _bytes(row)
     at = cursor.compute_read_position((row["cursor"] or "").encode(), inbox)
     lines = inbox.split(b"\n")[:-1]

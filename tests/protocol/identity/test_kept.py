@@ -26,7 +26,7 @@ from tests.terminals.capsule.process import CapsuleRow
 
 
 @pytest.mark.slow
-def test_files_when_the_umask_is_open_then_their_writer_closes_them(tmp_path: Path) -> None:
+def test_files_are_private_even_with_an_open_umask(tmp_path: Path) -> None:
     person = Path(os.environ["HOME"])
     (person / ".claude").mkdir(mode=0o700)
     code = f"from sot_tui.engine import record_verb; record_verb.write_recording('{tmp_path}/a.cast', 80, 24, [])"
@@ -37,14 +37,12 @@ def test_files_when_the_umask_is_open_then_their_writer_closes_them(tmp_path: Pa
     assert (tmp_path / "a.cast").stat().st_mode & 0o777 == 0o600
 
 
-def test_decision_log_when_there_is_no_home_variable_then_it_is_in_the_accounts_home() -> None:
+def test_decision_log_is_in_the_accounts_home_if_there_is_no_home_variable() -> None:
     assert settings.notify_state_dir({}) == f"{pwd.getpwuid(os.getuid()).pw_dir}/.local/state/steward/notify"
 
 
 @pytest.mark.parametrize(("value", "files"), [("true", 2), ("false", 0), ('"false"', 0), ("False", 0)])
-def test_row_when_recordings_are_off_or_may_be_then_nothing_it_shows_is_on_disk(
-    comm_home: Path, value: str, files: int
-) -> None:
+def test_row_writes_no_output_to_disk_if_recordings_are_or_may_be_off(comm_home: Path, value: str, files: int) -> None:
     Path(paths.config_folder(os.environ)).mkdir()
     Path(paths.settings_file(os.environ)).write_text(f"recordings = {value}\n")
     row = CapsuleRow(comm_home.parent)
@@ -63,7 +61,7 @@ async def told_at_start(home: CommHome) -> str:
         return "\n".join(fault.sentence for fault in engine.fleet.faults)
 
 
-async def test_rows_when_the_host_has_another_name_then_the_way_back_is_said(comm_home: Path) -> None:
+async def test_user_is_told_how_to_get_the_rows_back_after_the_host_is_renamed(comm_home: Path) -> None:
     home = put_entries(comm_home)
     for host in ("before", "neighbour"):  # the neighbour shares the settings, and its rows have never run here
         TerminalRecordStore(home, os.environ, host).save(Row(f"ws-{host}", "web", "web", "/", 1))
@@ -74,16 +72,12 @@ async def test_rows_when_the_host_has_another_name_then_the_way_back_is_said(com
 
 
 @pytest.mark.parametrize("linked", [False, True])
-async def test_drafts_and_marks_when_the_comm_home_has_moved_then_they_follow(comm_home: Path, linked: bool) -> None:
-    old, new, state = (
-        put_entries(comm_home.with_name("old one")),
-        CommHome(str(comm_home)),
-        paths.tui_state_folder(os.environ),
-    )
-    aside, waits = (
-        {"a": AgentStateWhenSnoozed("done", "", 0, "")},
-        {"me": (unopened_mail.UnopenedMessage(2, "1-1", ""),)},
-    )
+async def test_drafts_and_marks_follow_a_moved_comm_home(comm_home: Path, linked: bool) -> None:
+    old = put_entries(comm_home.with_name("old one"))
+    new = CommHome(str(comm_home))
+    state = paths.tui_state_folder(os.environ)
+    aside = {"a": AgentStateWhenSnoozed("done", "", 0, "")}
+    waits = {"me": (unopened_mail.UnopenedMessage(2, "1-1", ""),)}
     for home, text in ((old, "before"), (new, "since")):
         WindowStateStore(home, state).save_draft(SavedDraft("a", "a", text))
     Path(WindowStateStore(old, state).folder, "opened").write_text("me 1 1-1\n")

@@ -60,7 +60,7 @@ def lock_held():
         registry_lock.release_registry_lock(get_current_comm_home(), held)
 
 
-def test_rows_when_their_names_are_alike_then_each_has_its_own_handle_and_slug(machine, box):
+def test_rows_with_similar_names_each_get_their_own_handle_and_slug(machine, box):
     machine.start()
     box.join()
 
@@ -83,7 +83,7 @@ def test_rows_when_their_names_are_alike_then_each_has_its_own_handle_and_slug(m
     assert b"as @web-d-box " in box.run("join", **terminal(box, "d/web"))[1]
 
 
-def test_spawn_when_a_plain_shell_asks_then_it_starts_joined_or_not(machine, box):
+def test_spawn_from_a_plain_shell_works_whether_joined_or_not(machine, box):
     machine.start()
     assert b"Spawned @alpha-box " in box.run("spawn", "--agent", "none")[1]
     assert box.run("despawn", "alpha")[0] == 0
@@ -91,7 +91,7 @@ def test_spawn_when_a_plain_shell_asks_then_it_starts_joined_or_not(machine, box
     assert b"Spawned @alpha-work-box " in box.run("spawn", "--agent", "none")[1]
 
 
-def test_join_when_it_names_anothers_handle_then_it_says_so_and_the_other_reads_no_more(alpha):
+def test_join_with_anothers_handle_says_so_and_the_other_stops_reading(alpha):
     other = terminal(alpha, "other")
     assert f"was held by {alpha.work}".encode() in alpha.run("join", "alpha-box", **other)[2]
     assert alpha.run("poll")[:2] == (1, b"")
@@ -101,7 +101,7 @@ def test_join_when_it_names_anothers_handle_then_it_says_so_and_the_other_reads_
 
 
 @pytest.mark.parametrize("third", [b"ro", b"root=\n", b"rXot=/elsewhere/alpha\n", b"\0\0\0"])
-def test_self_file_when_damaged_then_it_is_discarded_with_one_line(alpha, third):
+def test_damaged_self_file_is_discarded_with_one_line(alpha, third):
     alpha.run("leave")
     other = terminal(alpha, "other/alpha")
     (other["cwd"] / "self.txt").write_bytes(b"alpha-box\nrepo=alpha\n" + third)
@@ -111,8 +111,9 @@ def test_self_file_when_damaged_then_it_is_discarded_with_one_line(alpha, third)
     assert b"as @alpha-other-box " in alpha.run("join", **other)[1]
 
 
-def test_join_when_a_terminal_joins_in_another_project_then_the_first_keeps_its_mail(alpha):
-    first, alpha.work = alpha.work, folder(alpha, "second")
+def test_first_project_keeps_its_mail_when_a_terminal_joins_in_another(alpha):
+    first = alpha.work
+    alpha.work = folder(alpha, "second")
     code, output = alpha.run_on_terminal("join")
     assert (code, b"WARNING" in output) == (0, False)
     assert b"NAME=second-box" in alpha.run("context")[1]
@@ -122,8 +123,9 @@ def test_join_when_a_terminal_joins_in_another_project_then_the_first_keeps_its_
     assert b"NAME=second-box" in alpha.run("context")[1]
 
 
-def test_join_when_a_script_displaces_another_then_it_says_who_loses_and_its_line_helps(alpha):
-    first, alpha.work = alpha.work, folder(alpha, "second")
+def test_join_that_displaces_another_script_names_the_loser_and_gives_a_working_fix(alpha):
+    first = alpha.work
+    alpha.work = folder(alpha, "second")
     merged = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
     *_, warning, line = alpha.start("join", **merged).communicate()[0].decode().splitlines()
     assert "joined as @alpha-box" in warning
@@ -143,7 +145,7 @@ def agents(machine, *folders):
 
 @pytest.mark.parametrize("verb", ["join", "session-start"])
 @pytest.mark.parametrize(("project", "handle"), [("alpha", "alpha-term-box"), ("second", "second-box")])
-def test_agents_when_both_join_then_each_keeps_its_own_address(machine, alpha, verb, project, handle):
+def test_two_agents_that_join_each_keep_their_own_address(machine, alpha, verb, project, handle):
     with agents(machine, alpha.work, alpha.work if project == "alpha" else folder(alpha, project)) as (first, second):
         for agent, expected in ((first, "alpha-box"), (second, handle)) * 2:
             _, output, notes = agent.start(COMMAND, verb).result()
@@ -155,7 +157,7 @@ def test_agents_when_both_join_then_each_keeps_its_own_address(machine, alpha, v
         assert "secret" in first.start(COMMAND, "poll").result()[1]
 
 
-def test_agent_when_it_has_not_joined_then_its_turn_does_not_show_on_its_neighbour(machine, alpha):
+def test_turn_of_an_agent_that_has_not_joined_does_not_show_on_its_neighbour(machine, alpha):
     with agents(machine, alpha.work, alpha.work) as (joined, neighbour):
         joined.start(COMMAND, "join").result()
         neighbour.hook("prompt", prompt="go").result()
@@ -164,14 +166,14 @@ def test_agent_when_it_has_not_joined_then_its_turn_does_not_show_on_its_neighbo
         assert alpha.read_registry()["agents"]["alpha-box"]["state"] == "working"
 
 
-def test_agent_when_a_script_joins_in_another_project_then_it_keeps_its_address(machine, alpha):
+def test_agent_keeps_its_address_when_a_script_joins_in_another_project(machine, alpha):
     with agents(machine, alpha.work) as (agent,):
         agent.start(COMMAND, "join").result()
         assert alpha.run("join", cwd=folder(alpha, "second"))[::2] == (0, b"")
         assert "secret" in agent.start(COMMAND, "poll").result()[1]
 
 
-def test_terminals_when_two_join_in_one_project_then_each_and_its_children_keep_a_name(box):
+def test_two_terminals_in_one_project_each_keep_a_name_along_with_their_children(box):
     with ExitStack() as stack:
 
         def terminal():
@@ -186,7 +188,8 @@ def test_terminals_when_two_join_in_one_project_then_each_and_its_children_keep_
             print(f"{command} >/dev/null; setsid -w sot-tui context | grep ^NAME=", file=shell.stdin, flush=True)
             return shell.stdout.readline().strip().removeprefix("NAME=")
 
-        first, second = terminal(), terminal()
+        first = terminal()
+        second = terminal()
         assert name_after(first, "sot-tui join") == "alpha-box"
         assert name_after(second, "sot-tui join") == "alpha-term-box"
         assert name_after(second, "sot-tui join --name review") == "review"
@@ -195,7 +198,7 @@ def test_terminals_when_two_join_in_one_project_then_each_and_its_children_keep_
         assert (name_after(first, ":"), name_after(second, f"cd {box.work}")) == ("alpha-box", "review")
 
 
-def test_start_when_the_lock_is_held_for_sixteen_seconds_then_it_joins_after_them(comm_home):
+def test_start_joins_after_a_lock_held_for_sixteen_seconds(comm_home):
     session = FakeSession(comm_home.parent).in_row("ws-1").write_registry({})
     lock = comm_home / session.home.registry_lock_path
     lock.mkdir()
@@ -213,7 +216,7 @@ def test_start_when_the_lock_is_held_for_sixteen_seconds_then_it_joins_after_the
     )
 
 
-def test_row_when_its_start_could_not_join_then_later_hooks_try_until_it_joins_or_leaves(machine):
+def test_later_hooks_retry_a_rows_failed_join_until_it_joins_or_leaves(machine):
     agent = ScriptedClaude(machine)
     machine.start_row("none", *agent.command)
     with lock_held():
@@ -228,7 +231,7 @@ def test_row_when_its_start_could_not_join_then_later_hooks_try_until_it_joins_o
     assert not machine.entry()
 
 
-def test_stop_when_the_registry_is_unreadable_then_mail_holds_it_once_and_is_told_afterwards(alpha):
+def test_mail_holds_a_stop_once_with_an_unreadable_registry_and_is_announced_later(alpha):
     def hook(event):
         return alpha.run("hook", event, body=b'{"session_id":"s"}')[1]
 
@@ -240,16 +243,14 @@ def test_stop_when_the_registry_is_unreadable_then_mail_holds_it_once_and_is_tol
     assert b"run comm-poll.sh now" in hook("stop")
 
 
-def test_leave_when_it_names_the_own_handle_then_it_is_a_plain_leave(alpha):
+def test_leave_with_the_own_handle_is_a_plain_leave(alpha):
     assert alpha.run("leave", "--name", "alpha-box")[1] == b"Left sot-comm (@alpha-box removed).\n"
     assert alpha.run("poll")[:2] == (1, b"")
 
 
-def test_status_when_an_older_client_left_its_keys_then_they_go_and_others_stay(alpha):
-    book, old = (
-        alpha.read_registry(),
-        {"sticky": "waiting", "sticky_at": "then", "turn_origin": "user", "colour": "red"},
-    )
+def test_status_removes_the_keys_of_an_older_client_and_keeps_others(alpha):
+    book = alpha.read_registry()
+    old = {"sticky": "waiting", "sticky_at": "then", "turn_origin": "user", "colour": "red"}
     book["agents"]["alpha-box"] |= old
     (alpha.comm / "registry.json").write_text(json.dumps(book))
     assert alpha.run("status", "idle")[0] == 0
@@ -257,7 +258,7 @@ def test_status_when_an_older_client_left_its_keys_then_they_go_and_others_stay(
 
 
 @pytest.mark.guard
-def test_mail_when_an_older_join_left_it_and_the_comm_home_moved_then_a_namesake_does_not_get_it(machine, alpha):
+def test_namesake_does_not_get_mail_left_by_an_older_join_after_the_comm_home_moves(machine, alpha):
     shutil.rmtree(machine.folder / "state/sot/tui/owners")
     assert alpha.run("leave")[0] == 0
     alpha.env["SOT_COMM_HOME"] = str(alpha.comm.rename(machine.folder / "moved"))
@@ -266,7 +267,7 @@ def test_mail_when_an_older_join_left_it_and_the_comm_home_moved_then_a_namesake
     assert b"secret" not in alpha.run("poll", **other)[1]
 
 
-def test_mail_when_its_row_never_joined_then_a_namesake_does_not_get_it(machine, box):
+def test_namesake_does_not_get_the_mail_of_a_row_that_never_joined(machine, box):
     machine.write(".local/bin/claude", "#!/bin/sh\necho trust?; exec cat").chmod(0o755)
     row = machine.start_row("claude")
     machine.send_mail()

@@ -11,8 +11,9 @@ import pytest
 from hypothesis import example, given, settings, strategies as st
 
 from sot_tui.engine.client import CreateRow
-from sot_tui.engine.rows import launch, new_row, start_checks, store
-from sot_tui.engine.rows.agent_shell import AgentShell
+from sot_tui.engine.rows import new_row, start_checks, store
+from sot_tui.engine.rows.environment import agent_environment
+from sot_tui.engine.rows.environment.agent_shell import AgentShell
 from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.session import joining
 from tests.support.e2e.cli_sandbox import CliSandbox
@@ -29,18 +30,20 @@ folders = st.lists(st.builds("{}/{}".format, places, names), min_size=2, max_siz
 @given(folders)
 @example(["a/web", "b/a/web", "c/a/web", "a/文档", "a/代码", "a/" + "n" * 255, "b/" + "n" * 255])
 @pytest.mark.slow
-def test_rows_when_folders_have_any_names_then_handles_and_slugs_are_distinct_and_stay(paths):
+def test_handles_and_slugs_are_distinct_and_stable_for_any_folder_names(paths):
     with tempfile.TemporaryDirectory() as top:
         program = Path(top, "claude")
         program.touch(0o700)
-        environ, made = {"HOME": top, "PATH": top}, []
+        environ = {"HOME": top, "PATH": top}
+        made = []
         for path in paths:
             session = FakeSession(Path(top).resolve(), path).write_registry({})
-            home, asked = session.home, CreateRow("", str(session.cwd), "claude")
+            home = session.home
+            asked = CreateRow("", str(session.cwd), "claude")
             kept = store.TerminalRecordStore(home, environ, "box-a")  # only the files remember, as after a restart
             plan = new_row.plan_new_terminal(home, environ, asked)
             assert not isinstance(plan, TerminalRequestRefused)
-            place = launch.EngineLocations(host="box-a", home=home.path, socket="", program=top)
+            place = agent_environment.EngineLocations(host="box-a", home=home.path, socket="", program=top)
             row = start_checks.validate_new_terminal(
                 home, AgentShell.without_shell(environ), place, kept.load()[0], new_row.build_terminal_spec(plan, asked)
             )
@@ -58,7 +61,7 @@ def test_rows_when_folders_have_any_names_then_handles_and_slugs_are_distinct_an
 @given(folders)
 @example(["a/web", "b/web"])
 @pytest.mark.slow
-def test_joins_when_each_leaves_mail_behind_then_no_other_root_gets_its_inbox(paths):
+def test_no_other_root_gets_the_inbox_that_a_join_leaves_behind(paths):
     with tempfile.TemporaryDirectory() as top:
         for paths_now, is_back in ((paths, False), (paths[::-1], True)):
             for path in paths_now:
@@ -71,12 +74,14 @@ def test_joins_when_each_leaves_mail_behind_then_no_other_root_gets_its_inbox(pa
 
 @pytest.mark.e2e
 @pytest.mark.parametrize(("count", "steps"), [(12, 10), pytest.param(40, 200, marks=pytest.mark.torture)])
-def test_sessions_when_they_end_and_move_at_random_then_each_message_is_read_by_who_was_meant(comm_home, count, steps):
-    box, chance = CliSandbox(comm_home.parent), random.Random(steps)
+def test_each_message_reaches_its_intended_reader_as_sessions_end_and_move_at_random(comm_home, count, steps):
+    box = CliSandbox(comm_home.parent)
+    chance = random.Random(steps)
     box.join()
     roots = [box.work.parent / f"p{number // 8}" / "src" / NAMES[number % 8] for number in range(count)]
     handles: dict[int, str] = {}
-    meant, read = defaultdict(list), defaultdict(list)
+    meant = defaultdict(list)
+    read = defaultdict(list)
 
     def run(who, *words):
         env = {**box.env, "SOT_COMM_SELF_FILE": str(box.comm / "self" / f"s{who}.txt")}
@@ -95,7 +100,8 @@ def test_sessions_when_they_end_and_move_at_random_then_each_message_is_read_by_
     for who in range(count):
         join(who)
     for step in range(steps):
-        who, act = chance.randrange(count), chance.choice(["end", "rename", "move", "read"])
+        who = chance.randrange(count)
+        act = chance.choice(["end", "rename", "move", "read"])
         if who not in handles:
             join(who)
         run(who, "status", "idle")  # live, however long the run takes

@@ -23,7 +23,9 @@ from tests.answers.scripted_claude import ScriptedProcess, wait_for_file_text
 from tests.answers.test_answers import DIALOG
 from tests.support.control_client import hello, request
 from tests.support.e2e.cli_sandbox import COMMAND
-from tests.support.machine import AgentInRow, machine, until
+from tests.support.machine import AgentInRow, machine
+from tests.support.polling import until
+from tests.terminals.capsule.process import alive
 
 __all__ = ["machine"]
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(sys.platform != "linux", reason="it needs /proc")]
@@ -71,8 +73,9 @@ def logs(words):
     until(lambda: path.exists() and words in path.read_text(), path.read_text)
 
 
-def test_process_when_it_leaves_its_parent_then_it_is_neither_person_nor_session_and_is_reaped(machine, agent):
-    home, told = get_current_comm_home(), machine.folder / "pid"
+def test_process_that_leaves_its_parent_is_neither_user_nor_session_and_is_reaped(machine, agent):
+    home = get_current_comm_home()
+    told = machine.folder / "pid"
     stays = ["sh", "-c", f"echo $$ >{told}; kill -STOP $$; read -r _"]
     for way, is_left in (
         (["setsid", "-f", *stays], True),
@@ -88,7 +91,7 @@ def test_process_when_it_leaves_its_parent_then_it_is_neither_person_nor_session
             is ancestry.TerminalAncestryCheckResult.TOP
         )
         os.kill(pid, 9)
-        until(lambda pid=pid: not os.path.exists(f"/proc/{pid}"))
+        until(lambda pid=pid: not alive(pid))
         told.unlink()
     assert (
         ancestry.analyze_ancestry(ancestry.read_ancestors(home, agent.pid), agent.row).verdict
@@ -99,11 +102,11 @@ def test_process_when_it_leaves_its_parent_then_it_is_neither_person_nor_session
     )
 
 
-def test_dashboard_when_only_its_variable_tells_of_a_row_then_it_only_looks():
+def test_dashboard_is_read_only_if_only_its_variable_indicates_a_row():
     assert b"read-only" in subprocess.check_output(["env", "SOT_WORKSPACE_ID=ws-1", sys.executable, "-c", STANCE])
 
 
-def test_row_when_it_acts_on_another_then_only_through_the_engine_which_names_it(machine, agent):
+def test_row_acts_on_another_only_through_the_engine_which_logs_its_name(machine, agent):
     other = machine.run_engine_command("create_row", label="", root=str(machine.home), agent="none", command=["sh"])[
         "row"
     ]
@@ -116,7 +119,7 @@ def test_row_when_it_acts_on_another_then_only_through_the_engine_which_names_it
         logs(f"of agent 'api' {did} agent 'home'")
 
 
-def test_dialog_when_it_is_on_the_screen_and_not_in_the_list_then_no_row_types_into_it(machine, agent):
+def test_no_row_types_into_a_dialog_that_is_on_the_screen_but_not_in_the_list(machine, agent):
     program = machine.write("gemini", DIALOG.replace("state=blocked:kind=permission", "state=working"))
     made = machine.run_engine_command(
         "create_row", label="", root=str(machine.home), agent="none", command=[sys.executable, str(program)]
@@ -127,7 +130,7 @@ def test_dialog_when_it_is_on_the_screen_and_not_in_the_list_then_no_row_types_i
     logs("tried to type into agent 'home'")
 
 
-def test_engine_when_it_was_started_in_a_row_then_it_still_types(machine, agent):
+def test_engine_started_in_a_row_can_still_type(machine, agent):
     machine.stop()
     agent.start("setsid", "-f", Path(sys.executable).with_name("sotd"), "run")
     row = AgentInRow(machine, agent.row)
@@ -135,7 +138,7 @@ def test_engine_when_it_was_started_in_a_row_then_it_still_types(machine, agent)
     row.wait_for_text("still here")
 
 
-def test_mail_when_it_is_the_persons_then_no_row_reads_or_sends_it_and_a_poll_leaves_it_new(machine, agent):
+def test_no_row_reads_or_sends_the_users_mail_and_a_poll_leaves_it_new(machine, agent):
     home = get_current_comm_home()
     person = operator.get_user_identity(home, os.environ, "")
     machine.send_mail(operator.register_user_address(home, os.environ, person))
@@ -159,21 +162,22 @@ def test_mail_when_it_is_the_persons_then_no_row_reads_or_sends_it_and_a_poll_le
     ] == [1]
 
 
-def test_link_when_it_comes_from_a_row_then_it_is_refused_and_logged(agent):
+def test_link_from_a_row_is_refused_and_logged(agent):
     assert asks(agent, control(), hello("link", host="desk")).get("code") == "not_a_person"
     logs("no link of another machine")
 
 
-def test_hello_when_it_comes_from_a_user_namespace_then_nobody_is_shut_out(machine):
+def test_hello_from_a_user_namespace_shuts_nobody_out(machine):
     inside = ["unshare", "--map-user=4321"]
-    if (tried := subprocess.run([*inside, "true"], capture_output=True, text=True, check=False)).returncode:
+    tried = subprocess.run([*inside, "true"], capture_output=True, text=True, check=False)
+    if tried.returncode:
         pytest.skip(tried.stderr)
     machine.start()
     subprocess.run([*inside, COMMAND, "needs"], capture_output=True, check=False)
     assert machine.ask("ping") == {"ok": True}
 
 
-def test_socket_when_one_process_fills_it_then_another_still_gets_in(agent):
+def test_another_process_can_connect_while_one_fills_the_socket(agent):
     for path, limit, greeting in (
         (control(), CONNECTIONS_LIMIT, hello() + request("ping", {})),
         (lane(agent.row), VIEWERS_LIMIT, LANE_HELLO),
@@ -184,7 +188,7 @@ def test_socket_when_one_process_fills_it_then_another_still_gets_in(agent):
             assert asks(agent, path, greeting)["ok"]
 
 
-def test_poll_when_a_further_line_looks_like_a_head_then_a_pipe_gets_it_quoted(machine):
+def test_poll_quotes_a_body_line_that_looks_like_a_header_for_a_pipe(machine):
     head = "[2026-01-01T00:00:00Z] [operator-box:comm] push it"
     machine.start()
     machine.run("join")

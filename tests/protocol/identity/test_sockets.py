@@ -59,7 +59,7 @@ def heard(listener: socket.socket) -> bytes:
 
 
 @needs_root
-def test_hook_when_another_account_has_the_notifiers_socket_then_it_pushes_by_itself_and_doctor_says_why() -> None:
+def test_hook_pushes_by_itself_if_another_account_has_the_socket_and_doctor_says_why() -> None:
     turn = {"hook_event_name": "Stop", "session_id": "s", "cwd": "/", "last_assistant_message": "private"}
     with listening(settings.get_notify_socket_path(os.environ), NOBODY) as other, ntfy.serving() as topic:
         ran("notify", given=json.dumps(turn), STEWARD_NTFY_URL=f"{topic.url}/t")
@@ -70,7 +70,7 @@ def test_hook_when_another_account_has_the_notifiers_socket_then_it_pushes_by_it
 
 
 @needs_root
-def test_doctor_when_another_account_has_the_control_socket_then_nobody_is_to_be_killed() -> None:
+def test_doctor_advises_no_kill_if_another_account_has_the_control_socket() -> None:
     home = get_current_comm_home()
     held = daemon_lock.try_acquire_daemon_lock(home, os.environ)
     assert isinstance(held, daemon_lock.HeldDaemonLock)
@@ -83,7 +83,7 @@ def test_doctor_when_another_account_has_the_control_socket_then_nobody_is_to_be
 
 
 @pytest.mark.slow
-def test_doctor_when_the_last_holders_number_is_another_process_now_then_it_is_not_named() -> None:
+def test_doctor_does_not_name_a_process_that_reuses_the_last_holders_pid() -> None:
     home = get_current_comm_home()
     paths.make_daemon_state_folder(home.disk, os.environ)
     Path(paths.daemon_lock_path(os.environ)).write_text(f"{os.getpid()}\n{home.path}\ndaemon\n")

@@ -31,7 +31,7 @@ def _run(argv: list[str], data: bytes) -> bytes:
 @cksum
 @settings(max_examples=60)
 @given(st.binary(max_size=70_000) | st.binary(max_size=300))
-def test_posix_cksum_when_any_bytes_then_as_the_command(data: bytes) -> None:
+def test_posix_cksum_matches_the_command_for_any_bytes(data: bytes) -> None:
     crc, length = _run(["cksum"], data).split()
     assert f"{cursor.posix_cksum(data)}-{len(data)}" == f"{crc.decode()}-{length.decode()}"
 
@@ -39,7 +39,7 @@ def test_posix_cksum_when_any_bytes_then_as_the_command(data: bytes) -> None:
 @jq
 @settings(max_examples=15)
 @given(st.lists(st.tuples(TEXTS, TEXTS, TEXTS, TEXTS, TEXTS), min_size=1, max_size=BATCH))
-def test_frame_when_any_texts_then_the_bytes_jq_writes(fields: list[tuple[str, str, str, str, str]]) -> None:
+def test_frame_matches_the_bytes_that_jq_writes_for_any_texts(fields: list[tuple[str, str, str, str, str]]) -> None:
     ours = b"".join(frames.encode_frame(*words) for words in fields)
     said = "\n".join(json.dumps(dict(zip(("from", "to", "repo", "msg", "ts"), words, strict=True))) for words in fields)
     assert ours == _run(["jq", "-c", "."], said.encode())
@@ -48,7 +48,7 @@ def test_frame_when_any_texts_then_the_bytes_jq_writes(fields: list[tuple[str, s
 @jq
 @settings(max_examples=15)
 @given(st.lists(st.dictionaries(st.sampled_from(["from", "to", "repo", "msg", "ts"]), VALUES), min_size=1, max_size=50))
-def test_shown_when_any_object_then_what_jq_interpolates(objects: list[dict[str, object]]) -> None:
+def test_displayed_line_matches_what_jq_interpolates_for_any_object(objects: list[dict[str, object]]) -> None:
     program = r'"[\(.ts // "")] [\(.from // ""):\(.repo // "")] \(.msg // "")" | sub("\n+$"; "")'
     lines = [json.dumps(fields).encode() for fields in objects]
     expected = _run(["jq", "-r", program], b"\n".join(lines))
@@ -58,14 +58,14 @@ def test_shown_when_any_object_then_what_jq_interpolates(objects: list[dict[str,
 @jq
 @settings(max_examples=15)
 @given(st.lists(st.dictionaries(st.sampled_from(["from", "to", "n"]), st.sampled_from(["a", "b", "", None, 7, ["a"]]))))
-def test_counts_when_any_object_then_the_shells_rule(objects: list[dict[str, object]]) -> None:
+def test_counting_follows_the_shells_rule_for_any_object(objects: list[dict[str, object]]) -> None:
     lines = [json.dumps(fields).encode() for fields in objects]
     expected = _run(["jq", "-c", 'select(.to == "a" and .from != "a")'], b"\n".join(lines)).count(b"\n")
     assert sum(frames.is_message_addressed_to(line, "a") for line in lines) == expected
 
 
 @given(st.lists(st.binary(max_size=12).map(lambda line: line.replace(b"\n", b""))), st.binary(max_size=5), st.data())
-def test_offset_when_the_cursor_was_written_from_a_shown_line_then_it_stands_just_after_it(
+def test_cursor_written_from_a_shown_line_points_just_after_it(
     lines: list[bytes], tail: bytes, data: st.DataObject
 ) -> None:
     """Whatever is filed behind it, a cursor that poll wrote neither skips nor repeats a line."""

@@ -192,5 +192,5 @@ TestInbox.settings = settings(max_examples=20, stateful_step_count=30)
 
 
 @pytest.mark.torture
-def test_model_when_played_many_times_then_it_holds() -> None:
+def test_inbox_matches_the_model_over_many_runs() -> None:
     run_state_machine_as_test(InboxMachine, settings=settings(TestInbox.settings, max_examples=300))

@@ -58,7 +58,7 @@ def cursors(lines: list[bytes]) -> st.SearchStrategy[bytes]:
 
 
 @given(data=st.data(), lines=LINES, tail=st.sampled_from([b"", b"par"]), most=st.integers(1, 60))
-def test_lines_when_found_in_blocks_then_they_are_those_of_the_whole_inbox(
+def test_lines_found_in_blocks_match_those_of_the_whole_inbox(
     comm_home_once: Path, data: st.DataObject, lines: list[bytes], tail: bytes, most: int
 ) -> None:
     home = CommHome(str(comm_home_once), disk=Dribbling(most))
@@ -82,7 +82,7 @@ def test_lines_when_found_in_blocks_then_they_are_those_of_the_whole_inbox(
 
 
 @pytest.mark.parametrize("read", [True, False], ids=["all of it shown", "none of it shown"])
-def test_count_when_the_inbox_is_big_then_only_a_block_of_it_is_held(comm_home: Path, read: bool) -> None:
+def test_counting_a_big_inbox_holds_only_one_block_in_memory(comm_home: Path, read: bool) -> None:
     home = CommHome(str(comm_home))
     ensure_comm_home(home)
     line = frames.encode_frame("b", "h", "r", "x" * 2000, "2026-01-02T03:04:05Z")
@@ -96,7 +96,7 @@ def test_count_when_the_inbox_is_big_then_only_a_block_of_it_is_held(comm_home: 
     assert peak < HELD
 
 
-def test_batch_when_a_big_inbox_was_shown_but_for_one_line_then_only_that_is_held(comm_home: Path) -> None:
+def test_batch_of_a_big_inbox_holds_only_its_one_unread_line(comm_home: Path) -> None:
     home = CommHome(str(comm_home))
     ensure_comm_home(home)
     line = frames.encode_frame("b", "h", "r", "x" * 2000, "2026-01-02T03:04:05Z")
@@ -109,7 +109,7 @@ def test_batch_when_a_big_inbox_was_shown_but_for_one_line_then_only_that_is_hel
     assert peak < HELD
 
 
-def test_count_when_a_writer_comes_while_lines_are_parsed_then_it_files_at_once_and_the_count_is_of_before(
+def test_writer_files_at_once_while_a_count_parses_and_is_not_counted(
     comm_home: Path,
 ) -> None:
     """The lines that are parsed after the lock was let go are whole and flushed (RDR-01)."""

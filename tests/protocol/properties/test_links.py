@@ -26,7 +26,7 @@ MISSING = st.lists(HOSTS, unique=True, max_size=3)
 
 
 @given(ANSWERS, MISSING)
-def test_combined_when_any_answers_come_then_the_contract_s_order_decides(
+def test_any_answers_are_combined_in_the_contracts_order(
     answers: Sequence[MessageDeliveredOverLink | LinkDeliveryRefused | LinkDeliveryTimedOut], missing: list[str]
 ) -> None:
     """RT2-03: an `ok` beats a real refusal, which beats a timeout, which beats `not_here`.
@@ -61,7 +61,7 @@ JSON = st.recursive(
 
 @given(JSON)
 @pytest.mark.guard
-def test_read_when_any_answer_comes_then_only_a_plain_ok_is_one(payload: object) -> None:
+def test_only_a_plain_ok_is_read_as_success(payload: object) -> None:
     """Never filed without a box's own ok: whatever stands beside an error, it is a refusal."""
     said = links.parse_link_response(payload)
     is_ok = isinstance(payload, dict) and payload.get("ok") is True and payload.get("error") is None
@@ -74,17 +74,18 @@ def test_read_when_any_answer_comes_then_only_a_plain_ok_is_one(payload: object)
 
 
 @given(st.lists(st.floats(0, 200), max_size=12))
-def test_next_pause_when_connections_stand_for_any_time_then_it_doubles_to_its_longest_and_begins_anew(
+def test_reconnect_pause_doubles_to_its_maximum_and_resets_for_any_connection_times(
     lasted: list[float],
 ) -> None:
     """The pause before reconnecting doubles from 1 s up to 30 s, and resets after a link has held for 60 s."""
     pause = 0.0
     for seconds in lasted:
-        before, pause = pause, links.next_reconnect_delay(pause, seconds)
+        before = pause
+        pause = links.next_reconnect_delay(pause, seconds)
         assert pause == (1.0 if not before or seconds >= 60 else min(30.0, before * 2))
 
 
-def test_next_pause_when_no_connection_ever_stands_then_one_two_four_up_to_thirty() -> None:
+def test_reconnect_pause_goes_one_two_four_up_to_thirty_if_no_connection_lasts() -> None:
     pauses = [0.0]
     for _ in range(8):
         pauses.append(links.next_reconnect_delay(pauses[-1], 0.0))
@@ -103,13 +104,13 @@ def test_next_pause_when_no_connection_ever_stands_then_one_two_four_up_to_thirt
         st.lists(st.text(max_size=3), max_size=3).map(tuple),
     )
 )
-def test_standing_when_said_and_read_then_the_same(standing: LinkStatus) -> None:
+def test_link_status_survives_a_round_trip(standing: LinkStatus) -> None:
     said = standing._asdict()
     assert links.parse_link_status({**said, "linked": list(standing.linked), "more": 1}) == standing
 
 
 @given(st.dictionaries(st.sampled_from(LinkStatus._fields), JSON) | JSON)
-def test_standing_when_anything_is_said_then_it_is_whole_or_none(said: object) -> None:
+def test_any_link_status_parses_completely_or_not_at_all(said: object) -> None:
     found = links.parse_link_status(said)
     if found is not None:
         assert [type(one) for one in found] == [type(one) for one in LinkStatus()]

@@ -94,7 +94,8 @@ class Taker:
 
     def does(self, act: Callable[[], Any]) -> Any:
         """Run something as this process, with its own turn; a death in it ends it."""
-        mine, registry_lock._thread_mutex = registry_lock._thread_mutex, self.turn
+        mine = registry_lock._thread_mutex
+        registry_lock._thread_mutex = self.turn
         try:
             return act()
         except Crash:
@@ -156,7 +157,8 @@ class Fleet(RuleBasedStateMachine):
                 self.check()
 
     def lets_go(self, taker: Taker) -> None:
-        held, taker.held = taker.held, None
+        held = taker.held
+        taker.held = None
         if held is not None:
             taker.does(lambda: release_registry_lock(taker.home, held))
 
@@ -330,7 +332,8 @@ class Fleet(RuleBasedStateMachine):
         among: list[Taker] | None = None,
     ) -> None:
         among = among or self.living()
-        self.data, self.acting = data, among[index % len(among)]
+        self.data = data
+        self.acting = among[index % len(among)]
         set_race_point_listener(self.at_a_point)
         try:
             what(self.acting)
@@ -365,7 +368,8 @@ class Fleet(RuleBasedStateMachine):
 
     def some_marker_closes_a_circle(self) -> bool:
         """Tell whether the markers from the lock on lead back to a record on the way (RCL-08)."""
-        record, passed = parse_process_record(self.holder().encode()), list[ProcessRecord]()
+        record = parse_process_record(self.holder().encode())
+        passed = list[ProcessRecord]()
         while record is not None and record not in passed:
             passed.append(record)
             marker = b""
@@ -387,5 +391,5 @@ TestFleet.settings = settings(
 
 
 @pytest.mark.torture
-def test_model_when_played_many_times_then_it_holds() -> None:
+def test_inbox_matches_the_model_over_many_runs() -> None:
     run_state_machine_as_test(Fleet, settings=settings(TestFleet.settings, max_examples=300))

@@ -31,7 +31,7 @@ CHANGES = st.lists(st.tuples(KEYS, VALUES | st.just(...)), max_size=4)
 
 
 @given(BOOKS, TOPS, st.lists(CHANGES, max_size=4), st.booleans(), st.sampled_from([None, 2]))
-def test_registry_when_changed_again_and_again_then_equals_a_plain_dict(
+def test_registry_equals_a_plain_dict_after_any_sequence_of_changes(
     book: dict[str, Any], top: dict[str, Any], rounds: list[list[tuple[str, Any]]], ascii_only: bool, indent: int | None
 ) -> None:
     plain: dict[str, Any] = {**top, "agents": dict(book)}

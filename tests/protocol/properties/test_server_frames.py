@@ -65,7 +65,8 @@ def served(tmp_path_factory: pytest.TempPathFactory) -> Iterator[InProcessDaemon
     home = mail_home(folder / "comm")
     (folder / "comm" / "registry.json").write_text('{"agents":{"h":{"host":"atlas","last_seen":"x"}}}')
     found: list[InProcessDaemon] = []
-    begun, ended = threading.Event(), threading.Event()
+    begun = threading.Event()
+    ended = threading.Event()
 
     async def serve() -> None:
         environ = {"HOME": str(folder), "XDG_STATE_HOME": str(folder), "XDG_CONFIG_HOME": str(folder)}
@@ -110,15 +111,13 @@ def pings(path: str) -> Any:
 
 
 @given_few_or_many(st.lists(st.binary(max_size=200), max_size=6), st.booleans(), few=40, many=500)
-def test_bytes_when_they_are_anything_then_the_next_client_is_served(
-    served: InProcessDaemon, parts: list[bytes], greets: bool
-) -> None:
+def test_next_client_is_served_after_any_bytes(served: InProcessDaemon, parts: list[bytes], greets: bool) -> None:
     write(served.path, [*([hello()] if greets else []), *parts])
     assert pings(served.path) == {"ok": True}
 
 
 @given_few_or_many(st.lists(frames, max_size=8), few=40, many=500)
-def test_frames_when_they_are_almost_right_then_each_is_answered_or_the_connection_ends(
+def test_nearly_valid_frames_are_each_answered_or_end_the_connection(
     served: InProcessDaemon, said: list[bytes]
 ) -> None:
     write(served.path, [hello(), *said])

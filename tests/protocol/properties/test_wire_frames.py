@@ -29,9 +29,7 @@ def cut(data: bytes, places: list[int]) -> list[bytes]:
 
 
 @given(payloads, st.text(max_size=10), st.integers(0, 2**53))
-def test_frame_when_written_then_one_line_of_compact_json_in_the_wires_order(
-    payload: dict[str, object], op: str, number: int
-) -> None:
+def test_frame_is_one_line_of_compact_json_in_the_wire_order(payload: dict[str, object], op: str, number: int) -> None:
     line = wire.encode_frame(number, "req", op, payload)
     assert line.endswith(b"\n")
     assert line.count(b"\n") == 1
@@ -45,10 +43,11 @@ def test_frame_when_written_then_one_line_of_compact_json_in_the_wires_order(
     st.lists(st.tuples(payloads, st.none() | st.binary(max_size=40)), max_size=6),
     st.lists(st.integers(min_value=0), max_size=8),
 )
-def test_frames_when_cut_anywhere_then_the_same_ones_are_read_and_no_blob_is_taken_for_one(
+def test_frames_split_anywhere_read_the_same_and_no_blob_is_taken_for_a_frame(
     wanted: list[tuple[dict[str, object], bytes | None]], places: list[int]
 ) -> None:
-    data, expected = b"", []
+    data = b""
+    expected = []
     for number, (payload, blob) in enumerate(wanted):
         said = payload if blob is None else {**payload, "blob": {"len": len(blob)}}
         data += wire.encode_frame(number, "evt", f"op{number}", said) + (blob or b"")

@@ -47,7 +47,7 @@ def markers(home: CommHome) -> list[str]:
     return sorted(name for name in os.listdir(home.path) if ".reclaim." in name)
 
 
-def test_reclaim_when_two_prove_the_death_at_once_then_one_acts_and_the_other_waits(home: CommHome) -> None:
+def test_one_reclaimer_acts_and_the_other_waits_if_both_prove_the_death_at_once(home: CommHome) -> None:
     dead = die_inside(home)
     with LockProcess(home) as one, LockProcess(home) as other:
         for actor in (one, other):
@@ -73,7 +73,7 @@ def holder_waits_for(one: LockProcess, other: LockProcess, home: CommHome) -> bo
             return holder == str(one.pid)
 
 
-def test_reclaim_when_a_second_comes_during_the_settle_then_it_does_not_touch_the_lock(home: CommHome) -> None:
+def test_second_reclaimer_does_not_touch_the_lock_during_the_settle(home: CommHome) -> None:
     dead = die_inside(home)
     with LockProcess(home) as one, LockProcess(home) as other:
         assert one.request(do="take", wait="RULED", stop="lock.settled") == {"at": "lock.settled"}
@@ -94,9 +94,7 @@ def look_name(home: CommHome) -> str:
 
 
 @pytest.mark.parametrize("point", ["lock.marked", "lock.settled", "lock.reread"])
-def test_reclaim_when_the_reclaimer_is_frozen_and_then_killed_then_the_next_passes_its_marker(
-    home: CommHome, point: str
-) -> None:
+def test_next_reclaimer_passes_the_marker_of_one_that_was_frozen_and_killed(home: CommHome, point: str) -> None:
     die_inside(home)
     with LockProcess(home) as one, LockProcess(home) as other:
         assert one.request(do="take", wait="RULED", stop=point) == {"at": point}
@@ -109,7 +107,7 @@ def test_reclaim_when_the_reclaimer_is_frozen_and_then_killed_then_the_next_pass
         assert len(markers(home)) == 2
 
 
-def test_reclaim_when_the_reclaimer_dies_between_removal_and_retake_then_the_lock_is_simply_free(
+def test_lock_is_free_if_the_reclaimer_dies_between_removal_and_retake(
     home: CommHome,
 ) -> None:
     die_inside(home)
@@ -120,7 +118,7 @@ def test_reclaim_when_the_reclaimer_dies_between_removal_and_retake_then_the_loc
         assert other.request(do="take", wait="HEARTBEAT")["taken"]
 
 
-def test_reclaim_when_another_takes_the_lock_before_the_retake_then_it_keeps_it(home: CommHome) -> None:
+def test_process_that_takes_the_lock_before_the_retake_keeps_it(home: CommHome) -> None:
     die_inside(home)
     with LockProcess(home) as one, LockProcess(home) as other:
         assert one.request(do="take", wait="HEARTBEAT", stop="lock.removed") == {"at": "lock.removed"}
@@ -131,7 +129,7 @@ def test_reclaim_when_another_takes_the_lock_before_the_retake_then_it_keeps_it(
         assert holder_of(home) == str(other.pid)
 
 
-def test_reclaim_when_a_person_removes_the_lock_during_the_settle_then_the_next_holder_is_spared(
+def test_next_holder_is_spared_if_the_user_removes_the_lock_during_the_settle(
     home: CommHome,
 ) -> None:
     die_inside(home)
@@ -144,7 +142,7 @@ def test_reclaim_when_a_person_removes_the_lock_during_the_settle_then_the_next_
         assert holder_of(home) == str(other.pid)
 
 
-def test_clear_when_a_writer_is_reclaiming_then_says_that_another_cleared_it(home: CommHome) -> None:
+def test_clear_during_a_writers_reclaim_says_that_another_cleared_the_lock(home: CommHome) -> None:
     die_inside(home)
     with LockProcess(home) as writer, LockProcess(home) as person:
         assert writer.request(do="write", wait="RULED", name="w", stop="lock.marked") == {"at": "lock.marked"}
@@ -159,7 +157,7 @@ def test_clear_when_a_writer_is_reclaiming_then_says_that_another_cleared_it(hom
         assert inspect_lock(home).state is LockFileState.FREE
 
 
-def test_left_lock_when_a_thread_of_a_process_forgot_it_then_only_that_process_clears_it(home: CommHome) -> None:
+def test_lock_left_by_a_thread_is_cleared_only_by_its_own_process(home: CommHome) -> None:
     with LockProcess(home) as one, LockProcess(home) as other:
         assert one.request(do="take", wait="HEARTBEAT")["taken"]
         assert one.request(do="forget") == {"forgotten": True}
@@ -178,7 +176,7 @@ def look_id(home: CommHome) -> str:
     return record.id_for_file_names
 
 
-def test_left_lock_when_its_process_dies_in_its_own_reclaim_then_only_a_person_can_clear_it(home: CommHome) -> None:
+def test_only_the_user_can_clear_a_left_lock_whose_process_dies_in_its_own_reclaim(home: CommHome) -> None:
     """RSD-03: a marker that points to itself blocks every reclaim until someone deletes the lock."""
     with LockProcess(home) as one, LockProcess(home) as other:
         assert one.request(do="take", wait="HEARTBEAT")["taken"]
@@ -194,7 +192,7 @@ def test_left_lock_when_its_process_dies_in_its_own_reclaim_then_only_a_person_c
         assert other.request(do="take", wait="HEARTBEAT")["taken"]
 
 
-def test_look_when_this_very_process_is_asked_then_its_record_is_the_actors_machine(home: CommHome) -> None:
+def test_record_of_this_process_has_the_same_machine_fields_as_the_holders(home: CommHome) -> None:
     with LockProcess(home) as one:
         assert one.request(do="take", wait="HEARTBEAT")["taken"]
         record = inspect_lock(home).record

@@ -44,8 +44,9 @@ def sent(monkeypatch):
     return recipients
 
 
-def test_caller_when_refused_then_it_reads_sends_and_changes_nothing(run, sent, monkeypatch):
-    resolve, before = identity.resolve_identity, run.agents()
+def test_refused_caller_reads_sends_and_changes_nothing(run, sent, monkeypatch):
+    resolve = identity.resolve_identity
+    before = run.agents()
     monkeypatch.setattr(identity, "resolve_identity", lambda *a, **k: resolve(*a, **k)._replace(refusal="a sub-agent"))
     monkeypatch.setattr(questions, "read_questions", lambda *_: {"n1": Mock()})
     monkeypatch.setattr(replying, "send_reply_to_mail_question", lambda *_: sent.append("reply"))
@@ -81,7 +82,7 @@ def test_users_address_is_refused_to_a_process_that_is_not_the_user(run, monkeyp
         ("wait @peer --timeout nan", "number of seconds"),
     ],
 )
-def test_command_when_its_input_is_bad_then_nothing_is_sent(run, sent, monkeypatch, line, reason):
+def test_command_with_bad_input_sends_nothing(run, sent, monkeypatch, line, reason):
     monkeypatch.setattr(send, "BODY_LIMIT", 4)
     (run.project / "long").write_text("12345")
     (run.project / "binary").write_bytes(b"\xe9")
@@ -100,7 +101,7 @@ def test_sender_gets_no_copy_of_a_broadcast_and_is_live_when_it_asks(run, sent):
     assert sent == ["peer", "peer"]
 
 
-def test_notice_when_no_daemon_runs_then_that_is_the_error(run):
+def test_notice_fails_with_the_error_that_no_daemon_runs(run):
     assert run("relay", "send", "--all", "Hello")[2].endswith(f"ERROR: {routes.NO_DAEMON}\n")
 
 
@@ -111,12 +112,13 @@ def test_leave_does_not_remove_another_agent_that_shares_the_identity_file(run, 
 
 
 def test_context_is_safe_to_evaluate(run, monkeypatch):
-    (folder := run.project / "a;b").mkdir()
+    folder = run.project / "a;b"
+    folder.mkdir()
     monkeypatch.chdir(folder)
     assert f"PROJECT_ROOT='{folder}'\n" in run("context")[1]
 
 
-def test_poll_when_its_progress_cannot_be_saved_then_the_mail_stays_unread(run, monkeypatch):
+def test_mail_stays_unread_if_poll_cannot_save_its_progress(run, monkeypatch):
     run.mail(MESSAGE | {"msg": "x" * 20_000})
     with monkeypatch.context() as patch:
         patch.setattr(paged_poll, "is_run_by_agent", lambda *_: True)
@@ -128,7 +130,7 @@ def test_poll_when_its_progress_cannot_be_saved_then_the_mail_stays_unread(run, 
     assert "these messages stay unread" in run("poll", "--all")[2]
 
 
-def test_status_and_lock_clear_when_they_fail_then_they_say_so(run, monkeypatch):
+def test_status_and_lock_clear_report_their_failures(run, monkeypatch):
     monkeypatch.setattr(
         entry_updates, "apply_status_updates", lambda *_: Mock(spec=registry.RegistryWriteFailed, message="No")
     )
@@ -153,7 +155,7 @@ def test_output_has_no_escape_sequence_and_survives_any_text(capfd, monkeypatch)
     assert ("\x1b" in out + err, err.count("\n")) == (False, 1)
 
 
-def test_result_when_it_cannot_be_printed_then_the_action_still_counts(monkeypatch):
+def test_action_still_counts_if_its_result_cannot_be_printed(monkeypatch):
     monkeypatch.setattr(console, "_write_text_to_descriptor", Mock(side_effect=BrokenPipeError(32, "closed")))
     console.print_result("filed")
     console.print_stderr("note")

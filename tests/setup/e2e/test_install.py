@@ -27,7 +27,7 @@ def run(box: CliSandbox, name: str, *words: str, **environ: str) -> tuple[int, s
     return ran.returncode, ran.stdout, ran.stderr
 
 
-def test_install_when_run_then_a_session_joins_sends_and_polls_by_the_scripts(joined: CliSandbox) -> None:
+def test_session_joins_sends_and_polls_through_the_installed_scripts(joined: CliSandbox) -> None:
     code, out, err = joined.run("install")
     assert (code, out) == (
         0,
@@ -47,7 +47,7 @@ def test_install_when_run_then_a_session_joins_sends_and_polls_by_the_scripts(jo
     assert run(joined, "comm-list.sh", **beside)[:1] == (0,)
 
 
-def test_script_when_the_box_has_no_sot_tui_then_one_sentence_and_exit_1(box: CliSandbox) -> None:
+def test_script_prints_one_sentence_and_exits_1_if_sot_tui_is_not_installed(box: CliSandbox) -> None:
     code, _, err = box.run("install", env={**box.env, "PATH": "/usr/bin:/bin"})
     assert code == 0
     told = err.decode().splitlines()[-1]
@@ -59,7 +59,7 @@ def test_script_when_the_box_has_no_sot_tui_then_one_sentence_and_exit_1(box: Cl
     assert run(box, "comm-poll.sh", SOT_TUI_BIN="/no/such") == (1, "", named)
 
 
-def test_command_when_called_by_a_scripts_name_then_it_is_that_verb(joined: CliSandbox, tmp_path: Path) -> None:
+def test_command_called_by_a_scripts_name_runs_that_verb(joined: CliSandbox, tmp_path: Path) -> None:
     for name in ("comm-poll.sh", "comm-other.sh"):
         os.symlink(COMMAND, tmp_path / name)
     polled = subprocess.run(
@@ -71,7 +71,7 @@ def test_command_when_called_by_a_scripts_name_then_it_is_that_verb(joined: CliS
     assert plain.stdout == b"No new messages.\n"
 
 
-def test_install_when_another_client_stands_there_then_one_sentence_and_exit_1(box: CliSandbox) -> None:
+def test_install_over_another_client_prints_one_sentence_and_exits_1(box: CliSandbox) -> None:
     (box.comm / "bin").mkdir(parents=True)
     (box.comm / "bin" / "comm-join.sh").write_text("#!/bin/sh\n")
     code, out, err = box.run("install")
@@ -82,7 +82,7 @@ def test_install_when_another_client_stands_there_then_one_sentence_and_exit_1(b
     assert box.run("install", "--what")[0] == 2
 
 
-def test_steward_when_asked_for_then_it_runs_the_notifier_and_nothing_else(box: CliSandbox) -> None:
+def test_requested_steward_runs_only_the_notifier(box: CliSandbox) -> None:
     code, out, _ = box.run("install", "--steward")
     assert (code, out) == (
         0,
@@ -107,9 +107,7 @@ def test_steward_when_asked_for_then_it_runs_the_notifier_and_nothing_else(box: 
 
 
 @pytest.mark.guard
-def test_steward_when_the_search_path_has_another_then_it_is_not_put_before_that(
-    box: CliSandbox, tmp_path: Path
-) -> None:
+def test_steward_does_not_shadow_another_one_on_the_search_path(box: CliSandbox, tmp_path: Path) -> None:
     other = tmp_path / "steward"
     other.write_text("#!/bin/sh\n")
     other.chmod(0o755)

@@ -21,7 +21,7 @@ def unit(box: CliSandbox) -> Path:
 
 
 @pytest.mark.guard
-def test_service_when_installed_and_uninstalled_then_each_step_says_what_comes_next(box: CliSandbox) -> None:
+def test_service_install_and_uninstall_each_say_what_comes_next(box: CliSandbox) -> None:
     path = unit(box)
     code, out, _ = box.run("service", "status")
     assert (code, out.decode().splitlines()[0]) == (1, f"{path}: not installed")
@@ -45,9 +45,7 @@ def test_service_when_installed_and_uninstalled_then_each_step_says_what_comes_n
     assert box.run("service", "uninstall")[0] == 0
 
 
-def test_service_when_pushes_are_configured_by_value_then_what_the_daemon_lacks_is_said_and_mended(
-    box: CliSandbox, tmp_path: Path
-) -> None:
+def test_service_reports_push_values_that_the_daemon_lacks_and_the_fix_works(box: CliSandbox, tmp_path: Path) -> None:
     def said(more: dict[str, str], *words: str) -> str:
         return box.run(*words, env=box.env | more)[1].decode()
 
@@ -69,7 +67,7 @@ def test_service_when_pushes_are_configured_by_value_then_what_the_daemon_lacks_
     assert "; its background service sends phone notifications" in said(mended, "doctor")
 
 
-def test_service_when_the_file_is_another_s_then_refused_and_left_as_it_is(box: CliSandbox) -> None:
+def test_service_refuses_and_keeps_a_file_that_is_not_its_own(box: CliSandbox) -> None:
     path = unit(box)
     path.parent.mkdir(parents=True)
     path.write_text("[Service]\nExecStart=/usr/bin/other\n")
@@ -83,5 +81,5 @@ def test_service_when_the_file_is_another_s_then_refused_and_left_as_it_is(box: 
 
 
 @pytest.mark.parametrize("words", [(), ("start",), ("install", "now"), ("uninstall", "--force"), ("status", "--force")])
-def test_service_when_the_words_are_none_of_its_own_then_the_usage(box: CliSandbox, words: tuple[str, ...]) -> None:
+def test_service_prints_the_usage_for_unknown_arguments(box: CliSandbox, words: tuple[str, ...]) -> None:
     assert box.run("service", *words)[0] == 2

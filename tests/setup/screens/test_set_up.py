@@ -45,9 +45,10 @@ async def answer(opened, key, *keys):
 
 @pytest.mark.usefixtures("claude")
 @pytest.mark.parametrize(("who", "piece"), [({}, "#known"), ({"a": "o"}, "#message")])
-async def test_offer_when_nothing_is_set_up_then_is_made_once_and_moves_nothing(who, piece):
+async def test_setup_is_offered_once_and_moves_nothing(who, piece):
     async with open_scene(who, (50, 20)) as opened:
-        desk, was = opened.app.window_state, opened.nav.query_one("#cockpit").region
+        desk = opened.app.window_state
+        was = opened.nav.query_one("#cockpit").region
         await set_up.offer_missing_setup(desk, get_current_comm_home())
         await opened.until(lambda: "Press H for other terminals, P for phone alerts" in opened.widget_text(piece))
         assert (opened.screen_text().count("Press H"), opened.nav.query_one("#cockpit").region) == (1, was)
@@ -56,7 +57,7 @@ async def test_offer_when_nothing_is_set_up_then_is_made_once_and_moves_nothing(
         assert not desk.setup_hints
 
 
-async def test_hooks_when_agreed_to_then_are_those_of_the_command_and_broken_settings_stay(claude):
+async def test_accepted_hooks_match_those_of_the_command_and_broken_settings_are_kept(claude):
     broken = Path.home() / ".gemini/settings.json"
     broken.parent.mkdir()
     broken.write_text("{")
@@ -71,7 +72,7 @@ async def test_hooks_when_agreed_to_then_are_those_of_the_command_and_broken_set
     assert other_terminals.plan_setup(get_current_comm_home(), os.environ).is_empty
 
 
-async def test_preview_when_four_agents_are_here_then_it_is_whole_at_the_smallest_size():
+async def test_preview_of_four_agents_fits_the_smallest_window():
     for name in (".claude", ".codex", ".gemini", ".copilot"):
         (Path.home() / name).mkdir()
     async with open_scene({}, (50, 20)) as opened:
@@ -85,7 +86,7 @@ async def test_preview_when_four_agents_are_here_then_it_is_whole_at_the_smalles
     assert "Claude Code takes your prompts and reads messages without asking." in shown
 
 
-async def test_offer_when_the_plugin_is_of_another_version_then_it_comes_at_every_start(claude, monkeypatch):
+async def test_offer_comes_at_every_start_while_the_plugin_has_another_version(claude, monkeypatch):
     with monkeypatch.context() as elsewhere:
         link = Path.home() / "sot-tui"
         link.symlink_to(COMMAND)
@@ -103,7 +104,7 @@ async def test_offer_when_the_plugin_is_of_another_version_then_it_comes_at_ever
 
 
 @pytest.mark.usefixtures("claude")
-async def test_pushes_when_agreed_to_then_the_running_engine_and_the_hooks_use_the_topic(comm_home, topic):
+async def test_running_engine_and_hooks_use_the_topic_once_pushes_are_accepted(comm_home, topic):
     kept = Path(paths.ntfy_url_file_path(os.environ))
     async with joined_dashboard(comm_home, (50, 20)) as opened:
         await opened.until(opened.engine.core.get(NotificationServices).following_decisions.is_set)
@@ -133,7 +134,7 @@ async def test_pushes_when_agreed_to_then_the_running_engine_and_the_hooks_use_t
 
 @pytest.mark.parametrize("name", ["STEWARD_NTFY_DISABLED", "STEWARD_NTFY_URL_FILE", "SOT_WORKSPACE_ID"])
 @pytest.mark.guard
-def test_saved_topic_when_the_environment_decides_then_does_not_count(name, topic):
+def test_environment_overrides_the_saved_topic(name, topic):
     settings.save_topic(get_current_comm_home(), os.environ, topic.url)
     assert settings.read_push_target(get_current_comm_home(), os.environ).url == topic.url
     assert settings.read_push_target(get_current_comm_home(), {**os.environ, name: "true"}) is None

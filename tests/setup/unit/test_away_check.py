@@ -8,7 +8,7 @@ from sot_tui.base import paths
 from sot_tui.verbs import doctor
 
 
-def test_doctor_when_away_and_no_daemon_runs_then_it_warns(capfd):
+def test_doctor_warns_in_away_mode_if_no_daemon_runs(capfd):
     def away_levels():
         doctor.main(["--json"])
         return [item["level"] for item in json.loads(capfd.readouterr().out)["findings"] if item["what"] == "away"]

@@ -15,7 +15,7 @@ def crash_findings(capfd):
 
 
 @pytest.mark.slow
-def test_doctor_when_the_dashboard_crashed_then_it_names_the_log_and_warns_for_a_week(capfd):
+def test_doctor_names_the_crash_log_and_warns_for_a_week_after_a_crash(capfd):
     assert crash_findings(capfd) == []
     crash_log.report_crash(os.environ, ZeroDivisionError())
     (recent,) = crash_findings(capfd)

@@ -15,9 +15,9 @@ from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.lock_inspection import RegistryLockSnapshot
 from sot_tui.comm.mounts import InboxLockManagerRecord, Mount
 from sot_tui.comm.registry import Registry, RegistryReadFailed
+from sot_tui.notify.listening_socket import NotifySocketOwner
 from sot_tui.notify.notifier_status import LastPushResult, PhonePushStatus
 from sot_tui.notify.running_senders import PushSenderProcess, PushTopicMatch
-from sot_tui.notify.server import NotifySocketOwner
 from sot_tui.setup.checks import (
     daemon_checks,
     finding,
@@ -40,7 +40,9 @@ from tests.support.fake_system import FakeMachine
 if TYPE_CHECKING:
     from pathlib import Path
 
-OK, WARN, FAULT = FindingLevel.OK, FindingLevel.WARN, FindingLevel.FAULT
+OK = FindingLevel.OK
+WARN = FindingLevel.WARN
+FAULT = FindingLevel.FAULT
 NOW = 1_780_000_000.0
 HOME = CommHome("/c", procs=FakeMachine(machine="m1").start())
 EXT4 = Mount("27", "1", "/", "ext4", "/dev/vda", frozenset({"rw"}))
@@ -77,14 +79,14 @@ def folder(mode: int, owner: int = 7) -> PathStatResult:
         "",
     ],
 )
-def test_word_when_a_shell_reads_it_then_it_is_the_text_and_a_terminal_gets_nothing(text: str) -> None:
+def test_quoted_word_gives_the_text_to_a_shell_and_is_printable(text: str) -> None:
     quoted = finding.quote_for_shell(text)
     ran = subprocess.run(["bash", "-c", f"printf %s {quoted}"], capture_output=True, check=True)
     assert ran.stdout == text.encode("utf-8", "surrogateescape")
     assert quoted.isprintable()
 
 
-def test_word_when_a_sign_is_plain_then_it_stays_as_it_is_beside_those_that_are_not() -> None:
+def test_quoting_leaves_plain_characters_unchanged_beside_escaped_ones() -> None:
     assert finding.quote_for_shell("a b~\x1b") == "$'a b~\\x1b'"
 
 
@@ -105,16 +107,16 @@ def test_word_when_a_sign_is_plain_then_it_stays_as_it_is_beside_those_that_are_
         pytest.param(PathStatResult(error="Permission denied"), (FAULT, "ls -ld /c"), id="not-to-be-looked-at"),
     ],
 )
-def test_home_when_found_so_then_this(found: PathStatResult, expected: tuple[FindingLevel, str]) -> None:
+def test_each_state_of_the_home_has_its_finding(found: PathStatResult, expected: tuple[FindingLevel, str]) -> None:
     assert of(home_checks.assess_home_folder("/c", found, 7)) == expected
 
 
-def test_home_when_it_is_used_for_something_else_then_nobody_is_told_to_close_it() -> None:
+def test_closing_a_home_that_is_used_for_something_else_is_not_advised() -> None:
     assert of(home_checks.assess_home_folder("/c", folder(0o755), 7, anothers=True)) == (FAULT, "unset SOT_COMM_HOME")
     assert of(home_checks.assess_home_folder("/c", folder(0o700), 7, anothers=True)) == (OK, "")
 
 
-def test_modes_when_entries_are_open_then_the_folders_they_are_in_are_closed() -> None:
+def test_fix_for_open_entries_closes_the_folders_they_are_in() -> None:
     assert of(home_checks.assess_permissions(HOME, [])) == (OK, "")
     found = home_checks.assess_permissions(HOME, ["inbox", "inbox/a.jsonl", "registry.json"])
     assert of(found) == (WARN, "chmod -R go-rwx /c/inbox /c/registry.json")
@@ -124,7 +126,7 @@ def test_modes_when_entries_are_open_then_the_folders_they_are_in_are_closed() -
     assert home_checks.assess_permissions(HOME, ["inbox"]).fact == "inbox is open to others, although /c is private"
 
 
-def test_modes_when_looked_at_then_what_the_contract_wants_closed_counts_and_nothing_else(comm_home: Path) -> None:
+def test_mode_check_covers_only_what_the_contract_wants_private(comm_home: Path) -> None:
     home = CommHome(str(comm_home))
     ensure_comm_home(home)
     assert find_non_private_paths(home) == []
@@ -152,7 +154,7 @@ def test_modes_when_looked_at_then_what_the_contract_wants_closed_counts_and_not
         (None, False, OK),
     ],
 )
-def test_mount_when_it_is_so_then_this(mount: Mount | None, linux: bool, level: FindingLevel) -> None:
+def test_each_kind_of_mount_has_its_finding(mount: Mount | None, linux: bool, level: FindingLevel) -> None:
     assert home_checks.assess_home_file_system("/c", mount, linux=linux).level is level
 
 
@@ -166,9 +168,7 @@ def test_mount_when_it_is_so_then_this(mount: Mount | None, linux: bool, level: 
         ("nfs", "vers=3", "NFS before version 4"),
     ],
 )
-def test_mount_when_its_locks_are_this_machines_own_then_says_so_and_what_follows(
-    kind: str, options: str, why: str
-) -> None:
+def test_mount_with_local_locks_is_reported_with_the_consequence(kind: str, options: str, why: str) -> None:
     mount = EXT4._replace(fs_type=kind, source="nas:/home", point="/c", options=frozenset(options.split()))
     found = home_checks.assess_home_file_system("/c", mount, linux=True)
     told = f"{kind}, nas:/home mounted on /c"
@@ -191,13 +191,13 @@ def test_mount_when_its_locks_are_this_machines_own_then_says_so_and_what_follow
         pytest.param(ME._replace(namespace="-"), True, (WARN, "ls -l /proc/self"), id="a-proc-of-others"),
     ],
 )
-def test_proof_when_a_field_is_missing_then_warns_with_the_way_to_it(
+def test_missing_proof_field_gives_a_warning_with_its_fix(
     me: ProcessRecord, fresh: bool, expected: tuple[FindingLevel, str]
 ) -> None:
     assert of(home_checks.assess_stale_lock_detection(me, OVERLAY, fresh=fresh)) == expected
 
 
-def test_proof_when_reads_are_not_known_to_be_fresh_then_names_the_mount_if_there_is_one() -> None:
+def test_proof_finding_names_any_mount_whose_reads_are_not_known_to_be_fresh() -> None:
     me = ProcessRecord("box", "-", "-", "-", "10", "-")
     for mount, named in ((OVERLAY, "overlay"), (None, "this file system")):
         found = home_checks.assess_stale_lock_detection(me, mount, fresh=False)
@@ -214,7 +214,7 @@ def test_proof_when_reads_are_not_known_to_be_fresh_then_names_the_mount_if_ther
         pytest.param("/b/sot-tui", "/b/sot-tui", (OK, ""), id="this-one-by-its-path"),
     ],
 )
-def test_command_when_the_scripts_find_it_or_not_then_this(
+def test_command_finding_depends_on_whether_the_scripts_find_it(
     name: str, found: str, expected: tuple[FindingLevel, str]
 ) -> None:
     assert of(machine_checks.assess_command_on_path(name, found, "/b/sot-tui", "ln -s")) == expected
@@ -223,7 +223,7 @@ def test_command_when_the_scripts_find_it_or_not_then_this(
 # -- the registry -----------------------------------------------------------------------------------------------------
 
 
-def test_registry_when_read_or_not_then_this() -> None:
+def test_registry_finding_depends_on_whether_it_can_be_read() -> None:
     assert home_checks.assess_registry(HOME, Registry({"agents": {"a": {}}})).fact == "readable, and lists 1 agent"
     assert of(home_checks.assess_registry(HOME, RegistryReadFailed(missing=True, why="x"))) == (WARN, "sot-tui join")
     found = home_checks.assess_registry(HOME, RegistryReadFailed(missing=False, why="it is empty"))
@@ -247,16 +247,14 @@ def test_registry_when_read_or_not_then_this() -> None:
         ),
     ],
 )
-def test_registry_when_it_merely_cannot_be_read_then_it_is_not_moved_aside(
-    found: RegistryReadFailed, step: str
-) -> None:
+def test_registry_that_is_merely_unreadable_is_not_moved_aside(found: RegistryReadFailed, step: str) -> None:
     """A whole registry that a mode of 000 hid was once to be moved aside: everybody would have lost their handles."""
     judged = home_checks.assess_registry(HOME, found)
     assert of(judged) == (FAULT, step)
     assert ("move it away" in judged.fact) is step.startswith("mv ")
 
 
-def test_registry_when_a_link_leads_nowhere_then_a_join_would_not_make_it() -> None:
+def test_dangling_registry_link_is_not_said_to_be_fixed_by_a_join() -> None:
     found = home_checks.assess_registry(HOME, RegistryReadFailed(missing=True, why="x"), dangling=HOME.registry_path)
     assert of(found) == (FAULT, "rm /c/registry.json")
 
@@ -272,14 +270,17 @@ def test_registry_when_a_link_leads_nowhere_then_a_join_would_not_make_it() -> N
         (PathReadError("Input/output error", errno.EIO), WARN, "df /c"),
     ],
 )
-def test_room_when_so_much_is_left_then_this(room: FreeSpace | PathReadError, level: FindingLevel, step: str) -> None:
+def test_each_amount_of_free_space_has_its_finding(
+    room: FreeSpace | PathReadError, level: FindingLevel, step: str
+) -> None:
     """On a full file system nothing is filed and nobody joins, and once all was well here."""
     assert of(home_checks.assess_free_space("/c", room)) == (level, step)
 
 
-def test_inboxes_when_one_cannot_be_read_then_names_it_and_the_way_to_it() -> None:
+def test_unreadable_inbox_is_named_with_its_fix() -> None:
     assert of(home_checks.assess_inboxes(HOME, [])) == (OK, "")
-    denied, pipe = PathReadError("Permission denied", errno.EACCES), PathReadError("it is no regular file", errno.ENXIO)
+    denied = PathReadError("Permission denied", errno.EACCES)
+    pipe = PathReadError("it is no regular file", errno.ENXIO)
     found = home_checks.assess_inboxes(HOME, [("a", denied), ("b", pipe)])
     assert found == (FAULT, "inboxes", "the inbox of @a could not be read: Permission denied, and 1 more",
                      "chmod 600 /c/inbox/a.jsonl", False)  # fmt: skip
@@ -289,11 +290,11 @@ def test_inboxes_when_one_cannot_be_read_then_names_it_and_the_way_to_it() -> No
 
 
 @pytest.mark.parametrize(("version", "level"), [(1, OK), (2, WARN), (None, WARN), ("1", WARN), (True, WARN)])
-def test_version_when_it_is_not_ours_then_warns(version: object, level: FindingLevel) -> None:
+def test_different_version_gives_a_warning(version: object, level: FindingLevel) -> None:
     assert home_checks.assess_protocol_version(version).level is level
 
 
-def test_version_when_none_is_named_then_that_is_said_and_not_another_one() -> None:
+def test_missing_version_is_reported_as_missing_and_not_as_different() -> None:
     update = "but this program uses v1: update all machines"
     assert home_checks.assess_protocol_version(None).fact == f"the address book names no version, {update}"
     assert home_checks.assess_protocol_version(2).fact == f"the address book names v2, {update}"
@@ -325,7 +326,7 @@ HELD = RegistryLockSnapshot(LockFileState.HELD, ME, 30.0, "dead: same boot, pid 
         ),
     ],
 )
-def test_lock_when_held_so_then_this(
+def test_each_state_of_the_lock_has_its_finding(
     look: RegistryLockSnapshot, here: bool, expected: tuple[FindingLevel, str]
 ) -> None:
     assert of(home_checks.assess_registry_lock("/c/l", look, here=here)) == expected
@@ -340,9 +341,7 @@ def test_lock_when_held_so_then_this(
         (ME._replace(machine="-", name="far"), False),
     ],
 )
-def test_holder_when_its_machine_is_named_then_that_decides_and_its_name_otherwise(
-    holder: ProcessRecord, here: bool
-) -> None:
+def test_holder_is_judged_by_its_machine_id_or_else_by_its_name(holder: ProcessRecord, here: bool) -> None:
     assert home_checks.is_lock_holder_on_this_machine(HELD._replace(record=holder), ME) is here
     assert not home_checks.is_lock_holder_on_this_machine(RegistryLockSnapshot(LockFileState.FREE), ME)
 
@@ -384,13 +383,13 @@ OWN = "local m1"
         ),
     ],
 )
-def test_filing_when_recorded_so_then_this(
+def test_each_filing_record_has_its_finding(
     own: str, record: InboxLockManagerRecord | str | None, hub: bool, expected: tuple[FindingLevel, str]
 ) -> None:
     assert of(home_checks.assess_delivery_without_daemon(HOME, own, record, hub=hub, linux=True)) == expected
 
 
-def test_filing_when_the_system_is_not_linux_then_a_daemon_files() -> None:
+def test_daemon_does_the_filing_on_systems_other_than_linux() -> None:
     assert (
         home_checks.assess_delivery_without_daemon(
             HOME, OWN, InboxLockManagerRecord(OWN, "m1"), hub=True, linux=False
@@ -401,7 +400,8 @@ def test_filing_when_the_system_is_not_linux_then_a_daemon_files() -> None:
 
 # -- links ------------------------------------------------------------------------------------------------------------
 
-LAB, HUB = ExpectedHubLinks("hub"), ExpectedHubLinks(others=("lab", "desk"))
+LAB = ExpectedHubLinks("hub")
+HUB = ExpectedHubLinks(others=("lab", "desk"))
 UP = LinkStatus("hub", up=True, since_s=200)
 DOWN = LinkStatus("hub", since_s=7200, why="Permission denied (publickey).", next_try_s=30)
 BRIDGE = (
@@ -469,7 +469,7 @@ BRIDGE = (
         ),
     ],
 )
-def test_links_when_they_stand_so_then_so_bad_and_the_next_step(
+def test_each_state_of_the_links_has_its_severity_and_next_step(
     concern: ExpectedHubLinks, standing: LinkStatus | None, fault: str, level: FindingLevel, fact: str, step: str
 ) -> None:
     what = "link" if concern.hub else "links"
@@ -477,7 +477,7 @@ def test_links_when_they_stand_so_then_so_bad_and_the_next_step(
     assert found == (DoctorFinding(level, what, fact, step),)
 
 
-def test_behind_link_when_the_folder_is_not_known_as_its_own_disk_then_no_offer_is_filed_there() -> None:
+def test_linked_machine_files_no_offer_in_a_folder_not_known_to_be_local() -> None:
     found = daemon_checks.report_unwritable_inboxes("/c", OVERLAY)
     assert of(found) == (FAULT, "export SOT_COMM_HOME=/a/folder/on/a/local/disk")
     words = "is on overlay, which may not be a local disk, so messages from the hub are refused"
@@ -490,7 +490,7 @@ def test_behind_link_when_the_folder_is_not_known_as_its_own_disk_then_no_offer_
 @pytest.mark.parametrize(
     ("ahead", "level"), [(-7200, OK), (0, OK), (5, OK), (6, WARN), (599, WARN), (600, FAULT), (90_000, FAULT)]
 )
-def test_clock_when_the_newest_stamp_is_ahead_then_so_bad(ahead: float, level: FindingLevel) -> None:
+def test_severity_depends_on_how_far_the_newest_stamp_is_ahead(ahead: float, level: FindingLevel) -> None:
     stamps = [
         TimestampFromOtherProcess("@old on far", NOW - 9),
         TimestampFromOtherProcess("@new on far", NOW + ahead),
@@ -502,7 +502,7 @@ def test_clock_when_the_newest_stamp_is_ahead_then_so_bad(ahead: float, level: F
     assert machine_checks.assess_clock(NOW, []).level is OK
 
 
-def test_names_when_they_make_no_sense_then_the_way_to_them() -> None:
+def test_invalid_names_are_reported_with_their_fix() -> None:
     assert of(machine_checks.assess_host_name("box", "")) == (OK, "")
     assert of(machine_checks.assess_host_name("", "SOT_SELF_HOST='a/b' cannot be ...", is_from_variable=True)) == (
         FAULT,
@@ -518,7 +518,7 @@ def test_names_when_they_make_no_sense_then_the_way_to_them() -> None:
     assert of(machine_checks.assess_user_address("", "an na", "/t")) == (FAULT, "${EDITOR:-vi} /t")
 
 
-def test_settings_when_there_are_warnings_then_one_finding_each() -> None:
+def test_each_settings_warning_is_one_finding() -> None:
     assert [of(found) for found in machine_checks.assess_settings_file("/t", ("a", "b"), there=True)] == [
         (WARN, "${EDITOR:-vi} /t"),
         (WARN, "${EDITOR:-vi} /t"),
@@ -542,16 +542,18 @@ def test_settings_when_there_are_warnings_then_one_finding_each() -> None:
         (EXT4, PathStatResult(broken_symlink="/"), FAULT),
     ],
 )
-def test_state_root_when_found_so_then_this(mount: Mount | None, found: PathStatResult, level: FindingLevel) -> None:
+def test_each_condition_of_the_state_root_has_its_finding(
+    mount: Mount | None, found: PathStatResult, level: FindingLevel
+) -> None:
     assert machine_checks.assess_state_folder("/s", mount, found).level is level
 
 
-def test_state_root_when_it_is_not_there_yet_then_says_that_it_is_made() -> None:
+def test_missing_state_root_is_reported_as_created_on_demand() -> None:
     assert machine_checks.assess_state_folder("/s", EXT4, folder(0o700)).fact == "/s"
     assert machine_checks.assess_state_folder("/s", EXT4, PathStatResult()).fact == "/s (created when needed)"
 
 
-def test_set_aside_when_its_file_cannot_be_read_then_that_alone_is_worth_a_line() -> None:
+def test_snooze_file_is_reported_only_if_it_is_unreadable() -> None:
     assert machine_checks.assess_snooze_file("/s/aside", "") == ()
     found = DoctorFinding(WARN, "set aside", "Permission denied", "mv /s/aside /s/aside.aside")
     assert machine_checks.assess_snooze_file("/s/aside", "Permission denied") == (found,)
@@ -607,7 +609,7 @@ def test_set_aside_when_its_file_cannot_be_read_then_that_alone_is_worth_a_line(
         ),
     ],
 )
-def test_scripts_when_they_stand_so_then_this(
+def test_each_state_of_the_scripts_has_its_finding(
     found: ScriptsInspectionResult, level: FindingLevel, words: str, step: str
 ) -> None:
     assert machine_checks.assess_installed_scripts(found) == DoctorFinding(level, "scripts", words, step)
@@ -629,13 +631,13 @@ BOXES = MachineTopology(
         ("hub", None, "on its own: no other machines are set up"),
     ],
 )
-def test_role_when_a_box_is_listed_or_not_then_in_words(
+def test_role_of_a_listed_or_unlisted_machine_is_described_in_words(
     host: str, found: MachineTopology | NoRouteToMachine | None, told: str
 ) -> None:
     assert daemon_checks.describe_topology_role(host, found) == told
 
 
-def test_topology_when_it_can_be_used_or_not_then_this() -> None:
+def test_topology_finding_depends_on_whether_it_is_usable() -> None:
     edit = "${EDITOR:-vi} /t"
     assert daemon_checks.assess_hosts_file("/t", "hub", NoRouteToMachine("no hub")) == (
         DoctorFinding(FAULT, "topology", "no hub", edit),
@@ -651,7 +653,7 @@ def test_topology_when_it_can_be_used_or_not_then_this() -> None:
     )
 
 
-def test_daemon_and_relay_when_they_are_found_or_not_then_this() -> None:
+def test_daemon_and_relay_findings_depend_on_whether_they_are_found() -> None:
     assert daemon_checks.assess_daemon("", ("odd",)) == DoctorFinding(
         FAULT, "daemon", "odd", "unset SOT_SPAWN_ENDPOINT"
     )
@@ -727,7 +729,7 @@ NO_SENDER = DoctorFinding(OK, "pushes", "off: no topic is configured", quiet=Tru
         ),
     ],
 )
-def test_notifier_when_pushes_stand_so_then_this(found: PhonePushStatus, expected: list[DoctorFinding]) -> None:
+def test_each_state_of_the_pushes_has_its_finding(found: PhonePushStatus, expected: list[DoctorFinding]) -> None:
     assert list(notifier_checks.assess_notifications(found)) == expected
 
 
@@ -777,7 +779,7 @@ BY_HAND = PushSenderProcess(7, "daemon", PushTopicMatch.ELSEWHERE, "", managed=F
         ),
     ],
 )
-def test_process_when_it_began_with_another_environment_then_what_differs_and_how_it_begins_anew(
+def test_process_with_another_environment_is_reported_with_how_to_restart_it(
     found: PushSenderProcess, *, here: bool, level: FindingLevel, fact: str, step: str
 ) -> None:
     assert notifier_checks.assess_notifier_settings_mismatch(found, here=here) == DoctorFinding(
@@ -800,12 +802,12 @@ HOOKS = HookInstallStatus("claude", "/h/.claude/settings.json", has_folder=True,
         pytest.param(HOOKS._replace(has_folder=False, missing=6), (OK, ""), id="no-such-agent-here"),
     ],
 )
-def test_hooks_when_they_stand_so_then_this(found: HookInstallStatus, expected: tuple[FindingLevel, str]) -> None:
+def test_each_state_of_the_hooks_has_its_finding(found: HookInstallStatus, expected: tuple[FindingLevel, str]) -> None:
     assert of(hook_checks.assess_hook_installation(found)) == expected
 
 
 @pytest.mark.parametrize(("missing", "stand"), [(6, "not"), (5, "only 1 of 6"), (1, "only 5 of 6")])
-def test_hooks_when_some_are_missing_then_says_how_many_stand(missing: int, stand: str) -> None:
+def test_partly_installed_hooks_are_reported_with_their_count(missing: int, stand: str) -> None:
     assert hook_checks.assess_hook_installation(HOOKS._replace(missing=missing)).fact.startswith(
         f"{stand} installed in "
     )
@@ -834,7 +836,7 @@ GOOD = TerminalCapabilities(is_tty=True, term="xterm-256color", true_colour=True
         pytest.param(GOOD._replace(clipboard="off"), False, {"clipboard": WARN}, id="tmux-copies-nothing"),
     ],
 )
-def test_terminal_when_it_can_do_so_much_then_this(
+def test_each_level_of_terminal_support_has_its_finding(
     seen: TerminalCapabilities, ascii_signs: bool, bad: dict[str, FindingLevel]
 ) -> None:
     found = terminal_checks.assess_terminal(seen, ascii_signs=ascii_signs)
@@ -854,7 +856,7 @@ def test_terminal_when_it_can_do_so_much_then_this(
         ((80, 24), OK, "80x24"),
     ],
 )
-def test_size_when_just_at_or_below_a_bound_then_so_much_room(
+def test_size_is_rated_correctly_at_and_just_below_each_bound(
     size: tuple[int, int], level: FindingLevel, words: str
 ) -> None:
     found = terminal_checks.assess_terminal(GOOD._replace(size=size), ascii_signs=False)[-1]
@@ -870,6 +872,6 @@ def test_size_when_just_at_or_below_a_bound_then_so_much_room(
         ({"no_colour": True}, "none, as NO_COLOR asks: each state also has a shape and a word"),
     ],
 )
-def test_colours_when_the_terminal_says_so_then_so_many(changes: dict[str, object], words: str) -> None:
+def test_number_of_colours_follows_what_the_terminal_reports(changes: dict[str, object], words: str) -> None:
     found = terminal_checks.assess_terminal(GOOD._replace(**changes), ascii_signs=False)  # type: ignore[arg-type]  # names fields
     assert next(one.fact for one in found if one.what == "colours") == words

@@ -10,12 +10,13 @@ from pathlib import Path
 
 import pytest
 
+from sot_tui.base import program
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.cli import VERBS
 from sot_tui.comm.home import CommHome
 from sot_tui.hooks.subagent import SESSION_VERBS
-from sot_tui.setup import scripts
+from sot_tui.setup import other_sotd, scripts, services
 from sot_tui.setup.scripts import (
     MANIFEST,
     SCRIPTS,
@@ -58,14 +59,14 @@ def another_install(home: CommHome, *names: str) -> None:
     bin_of(home).joinpath(MANIFEST).write_text("".join(f"{name}\n" for name in names))
 
 
-def test_scripts_when_listed_then_each_stands_for_a_verb_there_is() -> None:
+def test_each_script_maps_to_an_existing_verb() -> None:
     assert set(SCRIPTS.values()) <= set(VERBS)
     assert all(verb.startswith(SESSION_VERBS) for verb in SCRIPTS.values())
     assert set(STEWARD_VERBS) <= set(VERBS)
 
 
 @pytest.mark.parametrize("umask", [0o022, 0o000, 0o077])
-def test_install_when_nothing_is_there_then_scripts_record_and_stamp_stand(home: CommHome, umask: int) -> None:
+def test_first_install_writes_the_scripts_record_and_stamp(home: CommHome, umask: int) -> None:
     before = os.umask(umask)
     try:
         done = install_scripts(home, "1.2.3")
@@ -86,14 +87,14 @@ def _changed_at(home: CommHome) -> dict[Path, tuple[int, int]]:
     return {path: (about.st_ino, about.st_ctime_ns) for path, about in found}
 
 
-def test_install_when_it_stands_already_then_no_file_is_touched(home: CommHome) -> None:
+def test_repeated_install_touches_no_file(home: CommHome) -> None:
     install_scripts(home, "1.2.3")
     before = _changed_at(home)
     assert install_scripts(home, "1.2.3").written == ()
     assert _changed_at(home) == before
 
 
-def test_install_when_one_of_ours_is_older_or_closed_then_it_is_set_right(home: CommHome) -> None:
+def test_install_repairs_our_outdated_or_inaccessible_script(home: CommHome) -> None:
     install_scripts(home, "1.2.3")
     bin_of(home).joinpath("comm-poll.sh").write_bytes(scripts.render_script("comm-poll.sh") + b"# older\n")
     bin_of(home).joinpath("comm-send.sh").chmod(0o600)
@@ -102,7 +103,7 @@ def test_install_when_one_of_ours_is_older_or_closed_then_it_is_set_right(home: 
     assert Path(home.path, "VERSION").read_text() == "sot-tui 1.2.4\n"
 
 
-def test_install_when_another_client_stands_there_then_refused_and_nothing_is_written(home: CommHome) -> None:
+def test_install_over_another_client_is_refused_and_writes_nothing(home: CommHome) -> None:
     another_install(home, "comm-join.sh", "comm-matrix.sh")
     before = {path: path.read_bytes() for path in bin_of(home).iterdir()}
     with pytest.raises(
@@ -113,7 +114,7 @@ def test_install_when_another_client_stands_there_then_refused_and_nothing_is_wr
     assert not Path(home.path, "VERSION").exists()
 
 
-def test_install_when_another_clients_stamp_stands_alone_then_refused(home: CommHome) -> None:
+def test_install_is_refused_if_only_another_clients_stamp_is_there(home: CommHome) -> None:
     Path(home.path).mkdir()
     Path(home.path, "VERSION").write_text("0123abc\n")
     with pytest.raises(RefusedError, match="VERSION"):
@@ -121,7 +122,7 @@ def test_install_when_another_clients_stamp_stands_alone_then_refused(home: Comm
     assert Path(home.path, "VERSION").read_text() == "0123abc\n"
 
 
-def test_install_when_forced_over_another_client_then_only_our_names_are_written_and_its_others_stay(
+def test_forced_install_writes_only_our_names_and_keeps_the_other_clients_files(
     home: CommHome,
 ) -> None:
     another_install(home, "comm-join.sh", "comm-matrix.sh")
@@ -134,7 +135,7 @@ def test_install_when_forced_over_another_client_then_only_our_names_are_written
     assert install_scripts(home, "1.2.3").written == ()  # and from now on it is ours
 
 
-def test_install_when_a_script_is_a_link_then_what_it_leads_to_is_never_written(home: CommHome, tmp_path: Path) -> None:
+def test_install_never_writes_to_the_target_of_a_linked_script(home: CommHome, tmp_path: Path) -> None:
     target = tmp_path / "checkout.sh"
     target.write_text(THEIRS)
     bin_of(home).mkdir(parents=True)
@@ -146,7 +147,7 @@ def test_install_when_a_script_is_a_link_then_what_it_leads_to_is_never_written(
     assert not bin_of(home).joinpath("comm-join.sh").is_symlink()
 
 
-def test_install_when_the_folder_is_a_link_then_refused_even_by_force(home: CommHome, tmp_path: Path) -> None:
+def test_install_into_a_linked_folder_is_refused_even_when_forced(home: CommHome, tmp_path: Path) -> None:
     checkout = tmp_path / "checkout"
     checkout.mkdir()
     Path(home.path).mkdir()
@@ -156,7 +157,7 @@ def test_install_when_the_folder_is_a_link_then_refused_even_by_force(home: Comm
     assert os.listdir(checkout) == []
 
 
-def test_install_when_a_release_ships_a_name_no_longer_then_it_is_removed_by_its_record_alone(home: CommHome) -> None:
+def test_install_removes_a_script_that_is_no_longer_shipped_only_by_its_record(home: CommHome) -> None:
     """UPG-02: retired scripts are deleted if an earlier install listed them in its record."""
     install_scripts(home, "1.2.3")
     ours = scripts.render_script("comm-join.sh")
@@ -175,7 +176,7 @@ def test_install_when_a_release_ships_a_name_no_longer_then_it_is_removed_by_its
 
 
 @pytest.mark.usefixtures("_some_scripts")
-def test_install_when_it_dies_after_any_step_then_what_stands_is_whole_and_recorded_and_the_next_one_ends_it(
+def test_install_killed_at_any_step_leaves_whole_recorded_files_and_the_next_finishes(
     tmp_path: Path,
 ) -> None:
     steps = len(record_steps(lambda disk: install_scripts(CommHome(str(tmp_path / "whole"), disk=disk), "1.2.3")))
@@ -192,7 +193,7 @@ def test_install_when_it_dies_after_any_step_then_what_stands_is_whole_and_recor
 
 
 @pytest.mark.usefixtures("_some_scripts")
-def test_install_when_the_disk_fails_at_any_step_then_one_sentence_and_no_torn_script(tmp_path: Path) -> None:
+def test_disk_failure_at_any_install_step_gives_one_sentence_and_no_torn_script(tmp_path: Path) -> None:
     steps = len(record_steps(lambda disk: install_scripts(CommHome(str(tmp_path / "whole"), disk=disk), "1.2.3")))
     for number in range(1, steps + 1):
         home = CommHome(str(tmp_path / f"comm{number}"))
@@ -206,7 +207,7 @@ def test_install_when_the_disk_fails_at_any_step_then_one_sentence_and_no_torn_s
 # -- the notifier's name ----------------------------------------------------------------------------------------------
 
 
-def test_steward_when_not_asked_for_then_it_is_not_there_and_what_bears_the_name_is_not_touched(home: CommHome) -> None:
+def test_unrequested_steward_is_not_installed_and_a_file_of_that_name_is_untouched(home: CommHome) -> None:
     install_scripts(home, "1.2.3")
     assert not bin_of(home).joinpath(STEWARD).exists()
     assert STEWARD not in record(home)
@@ -218,7 +219,7 @@ def test_steward_when_not_asked_for_then_it_is_not_there_and_what_bears_the_name
     assert scripts.inspect_scripts(home, "1.2.4").state is ScriptsInstallState.INSTALLED
 
 
-def test_steward_when_asked_for_then_it_stands_is_renewed_and_goes_when_no_longer_wanted(home: CommHome) -> None:
+def test_requested_steward_is_installed_updated_and_removed_when_no_longer_wanted(home: CommHome) -> None:
     done = install_scripts(home, "1.2.3", steward=True)
     assert (STEWARD in done.written, done.total) == (True, len(SCRIPTS) + 1)
     assert record(home) == sorted([*SCRIPTS, STEWARD])
@@ -235,7 +236,7 @@ def test_steward_when_asked_for_then_it_stands_is_renewed_and_goes_when_no_longe
     assert record(home) == sorted(SCRIPTS)
 
 
-def test_steward_when_another_program_bears_the_name_then_refused_even_by_force(home: CommHome, tmp_path: Path) -> None:
+def test_steward_is_refused_even_when_forced_if_another_program_has_the_name(home: CommHome, tmp_path: Path) -> None:
     theirs = tmp_path / "their-steward"
     theirs.write_text(THEIRS)
     bin_of(home).mkdir(parents=True)
@@ -247,7 +248,7 @@ def test_steward_when_another_program_bears_the_name_then_refused_even_by_force(
     assert theirs.read_text() == THEIRS
 
 
-def test_steward_when_another_program_took_its_place_then_that_stays_and_the_rest_is_installed(home: CommHome) -> None:
+def test_program_that_replaced_the_steward_stays_and_the_rest_is_installed(home: CommHome) -> None:
     install_scripts(home, "1.2.3", steward=True)
     bin_of(home).joinpath(STEWARD).write_text(THEIRS)
     assert install_scripts(home, "1.2.4").total == len(SCRIPTS)
@@ -255,7 +256,7 @@ def test_steward_when_another_program_took_its_place_then_that_stays_and_the_res
     assert bin_of(home).joinpath(STEWARD).read_text() == THEIRS
 
 
-def test_steward_when_it_is_ours_and_not_recorded_then_it_stays(home: CommHome) -> None:
+def test_our_unrecorded_steward_stays(home: CommHome) -> None:
     """UPG-02: an install deletes only files whose names are in its record."""
     install_scripts(home, "1.2.3")
     bin_of(home).joinpath(STEWARD).write_bytes(scripts.render_script(STEWARD))
@@ -264,7 +265,7 @@ def test_steward_when_it_is_ours_and_not_recorded_then_it_stays(home: CommHome) 
 
 
 @pytest.mark.usefixtures("_some_scripts")
-def test_steward_when_an_install_dies_after_any_step_then_it_is_whole_and_recorded_or_not_there(tmp_path: Path) -> None:
+def test_steward_is_whole_and_recorded_or_absent_if_an_install_dies_at_any_step(tmp_path: Path) -> None:
     steps = len(
         record_steps(lambda disk: install_scripts(CommHome(str(tmp_path / "whole"), disk=disk), "1.2.3", steward=True))
     )
@@ -280,7 +281,7 @@ def test_steward_when_an_install_dies_after_any_step_then_it_is_whole_and_record
         assert set(scripts.SCRIPTS) <= set(os.listdir(bin_of(home)))
 
 
-def test_standing_when_looked_at_then_says_how_they_stand_by_the_rules_of_an_install(home: CommHome) -> None:
+def test_script_status_follows_the_rules_of_an_install(home: CommHome) -> None:
     assert inspect_scripts(home, "1.2.3").state is ScriptsInstallState.MISSING
     install_scripts(home, "1.2.3")
     assert inspect_scripts(home, "1.2.3") == (ScriptsInstallState.INSTALLED, str(bin_of(home)), "sot-tui 1.2.3", (), "")
@@ -304,7 +305,7 @@ def test_standing_when_looked_at_then_says_how_they_stand_by_the_rules_of_an_ins
         ),
     ],
 )
-def test_install_when_another_install_is_refused_over_then_three_of_it_are_named_and_more_are_said(
+def test_refusal_names_three_files_of_another_install_and_says_there_are_more(
     home: CommHome, names: tuple[str, ...], said: str
 ) -> None:
     another_install(home, *names)
@@ -313,7 +314,7 @@ def test_install_when_another_install_is_refused_over_then_three_of_it_are_named
     assert said in refused.value.message
 
 
-def test_install_when_the_disk_names_the_file_that_failed_or_none_then_so_does_the_sentence(home: CommHome) -> None:
+def test_install_error_names_the_failed_file_only_if_the_disk_does(home: CommHome) -> None:
     class Nameless(Disk):
         def replace(self, draft: str, path: str, data: bytes, mode: int | None = None) -> None:
             del draft, path, data, mode
@@ -324,3 +325,20 @@ def test_install_when_the_disk_names_the_file_that_failed_or_none_then_so_does_t
     bin_of(home).joinpath("comm-join.sh").mkdir()
     with pytest.raises(UnreadableError, match=r"installed: Is a directory \(.*comm-join.*\); run it again"):
         install_scripts(home, "1.2.3", force=True)
+
+
+@pytest.mark.guard
+def test_other_sotd_is_not_run_if_it_is_ours_relative_or_leads_back(tmp_path, monkeypatch):
+    runs = []
+    monkeypatch.setattr(os, "execve", lambda path, _, environ: runs.append((path, environ)))
+    monkeypatch.chdir(tmp_path)
+    for folder, text in (("project", ""), ("ours", "import sot_tui"), ("theirs", "")):
+        (tmp_path / folder).mkdir()
+        (tmp_path / folder / "sotd").write_text(f"#!/bin/sh\n{text}")
+        (tmp_path / folder / "sotd").chmod(0o700)
+    other_sotd.exec_other_sotd_if_present({"PATH": f"project:{tmp_path}/ours:{tmp_path}/theirs"}, ["comm", "x"])
+    other_sotd.exec_other_sotd_if_present(runs[0][1], ["comm", "x"])
+    assert [path for path, _ in runs] == [f"{tmp_path}/theirs/sotd"]
+    monkeypatch.setattr(program, "install_folder", lambda: str(tmp_path))
+    monkeypatch.setenv("PATH", "project")
+    assert services.find_sotd_executable() == ""

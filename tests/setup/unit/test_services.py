@@ -38,7 +38,7 @@ def one(request: pytest.FixtureRequest) -> ServiceFile:
     return services.build_service_file(environ(), SOTD, str(request.param))
 
 
-def test_unit_when_written_then_names_the_daemon_as_it_is_and_no_row_ends_with_it() -> None:
+def test_unit_names_the_exact_daemon_and_no_row_ends_with_it() -> None:
     one = services.build_service_file(environ(), SOTD, "linux")
     assert one.path == f"{os.environ['XDG_CONFIG_HOME']}/systemd/user/sotd.service"
     lines = one.text.splitlines()
@@ -51,7 +51,7 @@ def test_unit_when_written_then_names_the_daemon_as_it_is_and_no_row_ends_with_i
     assert nowhere.path == f"{os.environ['HOME']}/.config/systemd/user/sotd.service"
 
 
-def test_unit_when_systemd_reads_it_then_it_finds_no_fault(tmp_path: Path) -> None:
+def test_systemd_finds_no_error_in_the_unit(tmp_path: Path) -> None:
     if not shutil.which("systemd-analyze"):
         return  # a box without systemd has nobody to ask
     command = tmp_path / "a b 50% $x" / "sotd"
@@ -70,7 +70,7 @@ def test_unit_when_systemd_reads_it_then_it_finds_no_fault(tmp_path: Path) -> No
     assert (ran.returncode, [line for line in ran.stderr.splitlines() if "sotd" in line]) == (0, []), ran.stderr
 
 
-def test_launch_agent_when_written_then_is_a_plist_and_no_row_ends_with_it() -> None:
+def test_launch_agent_is_a_plist_and_no_row_ends_with_it() -> None:
     one = services.build_service_file(environ(SHELL="/a&b<c>"), SOTD, "darwin")
     assert one.path == f"{os.environ['HOME']}/Library/LaunchAgents/sot-tui.sotd.plist"
     said = plistlib.loads(one.text.encode())
@@ -93,7 +93,7 @@ def test_launch_agent_when_written_then_is_a_plist_and_no_row_ends_with_it() -> 
     )
 
 
-def test_service_when_pushes_are_configured_then_where_the_secrets_lie_and_never_a_secret(
+def test_service_file_has_the_paths_of_push_secrets_but_never_a_secret(
     home: CommHome, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -137,9 +137,7 @@ def test_service_when_pushes_are_configured_then_where_the_secrets_lie_and_never
         ("", services.ServiceNotificationState.NONE),
     ],
 )
-def test_sender_when_a_drop_in_names_one_then_it_counts(
-    home: CommHome, said: str, found: services.ServiceNotificationState
-) -> None:
+def test_sender_named_in_a_drop_in_counts(home: CommHome, said: str, found: services.ServiceNotificationState) -> None:
     one = services.build_service_file(environ(), SOTD, "linux")
     folder = Path(f"{one.path}.d")
     folder.mkdir(parents=True)
@@ -148,13 +146,14 @@ def test_sender_when_a_drop_in_names_one_then_it_counts(
 
 
 @pytest.mark.parametrize("text", ["", "<plist>", "<plist><array/></plist>"])
-def test_sender_when_a_launch_agent_is_none_then_it_names_none(home: CommHome, text: str) -> None:
+def test_invalid_launch_agent_names_no_sender(home: CommHome, text: str) -> None:
     one = services.build_service_file(environ(), SOTD, "darwin")
     assert services.read_service_notification_state(home.disk, one, text) is services.ServiceNotificationState.NONE
 
 
-def test_secrets_when_they_are_there_by_value_alone_then_said_with_what_to_do() -> None:
-    url, token = {"STEWARD_NTFY_URL": "https://SECRET"}, {"STEWARD_NTFY_TOKEN": "SECRET"}
+def test_secrets_given_only_by_value_are_reported_with_a_fix() -> None:
+    url = {"STEWARD_NTFY_URL": "https://SECRET"}
+    token = {"STEWARD_NTFY_TOKEN": "SECRET"}
     files = {"STEWARD_NTFY_URL_FILE": "/t", "STEWARD_NTFY_TOKEN_FILE": "/k"}
     assert (
         services.find_omitted_secrets({})
@@ -177,7 +176,7 @@ def test_secrets_when_they_are_there_by_value_alone_then_said_with_what_to_do() 
     assert "and the daemon sends without it: put it in " in only
 
 
-def test_service_when_a_value_cannot_be_written_down_then_refused() -> None:
+def test_service_refuses_a_value_that_cannot_be_written_to_its_file() -> None:
     for more in ({"PATH": "/a\n[Service]\nExecStart=/evil"}, {"SOT_COMM_HOME": "/a\udcff"}):
         with pytest.raises(RefusedError, match="contains an unprintable character"):
             services.build_service_file(environ(**more), SOTD, "linux")
@@ -185,9 +184,23 @@ def test_service_when_a_value_cannot_be_written_down_then_refused() -> None:
         services.build_service_file(environ(), "/a\tb", "linux")
 
 
-def test_install_when_nothing_stands_then_written_once_and_uninstall_leaves_nothing_of_it(
-    home: CommHome, one: ServiceFile
-) -> None:
+@pytest.mark.guard
+def test_service_file_has_no_password_and_odd_values_stay_values(tmp_path):
+    environ = {
+        "HOME": f"{tmp_path}/<h>",
+        "https_proxy": "http://me:secret@proxy",
+        "STEWARD_NTFY_TOKEN": "secret",
+        "LANG": "<l>",
+    }
+    unit, plist = (services.build_service_file(environ, "/<c>", platform) for platform in ("linux", "darwin"))
+    assert [word for word in ("secret", "<h>", "<l>", "<c>") if word in plist.text] == []
+    Path(unit.path).parent.mkdir(parents=True)
+    Path(f"{unit.path}.d").touch()
+    with pytest.raises(UnreadableError):
+        services.find_missing_keep_alive_settings(Disk(), unit, unit.text)
+
+
+def test_service_is_installed_once_and_uninstall_leaves_nothing(home: CommHome, one: ServiceFile) -> None:
     assert services.inspect_service_file(home.disk, one).state is ServiceFileState.MISSING
     assert services.uninstall_service_file(home, one) is False
     assert services.install_service_file(home, one) is True
@@ -200,9 +213,7 @@ def test_install_when_nothing_stands_then_written_once_and_uninstall_leaves_noth
     assert list(Path(one.path).parent.iterdir()) == []
 
 
-def test_install_when_an_install_of_another_environment_stands_then_put_in_its_place(
-    home: CommHome, one: ServiceFile
-) -> None:
+def test_install_replaces_one_from_another_environment(home: CommHome, one: ServiceFile) -> None:
     platform = "darwin" if one.manager is ServiceManager.LAUNCHD else "linux"
     older = services.build_service_file(environ(SHELL="/bin/sh"), "/elsewhere/sotd", platform)
     services.install_service_file(home, older)
@@ -213,7 +224,7 @@ def test_install_when_an_install_of_another_environment_stands_then_put_in_its_p
 
 
 @pytest.mark.parametrize("how", ["foreign", "changed"])
-def test_file_when_another_hand_wrote_or_changed_it_then_neither_written_over_nor_removed(
+def test_service_file_that_somebody_else_wrote_or_changed_is_not_overwritten_or_removed(
     home: CommHome, one: ServiceFile, how: str
 ) -> None:
     path = Path(one.path)
@@ -231,7 +242,7 @@ def test_file_when_another_hand_wrote_or_changed_it_then_neither_written_over_no
     assert path.read_text() == one.text
 
 
-def test_uninstall_when_it_is_enabled_then_refused_with_the_command_that_stops_it(home: CommHome) -> None:
+def test_uninstall_of_an_enabled_service_is_refused_with_the_command_that_stops_it(home: CommHome) -> None:
     one = services.build_service_file(environ(), SOTD, "linux")
     services.install_service_file(home, one)
     wants = Path(one.path).parent / "default.target.wants"
@@ -244,7 +255,7 @@ def test_uninstall_when_it_is_enabled_then_refused_with_the_command_that_stops_i
     assert services.uninstall_service_file(home, one)
 
 
-def test_file_when_it_cannot_be_read_or_written_then_said_and_not_taken_for_missing(
+def test_unreadable_or_unwritable_service_file_is_reported_and_not_treated_as_missing(
     home: CommHome, one: ServiceFile
 ) -> None:
     Path(one.path).mkdir(parents=True)
@@ -268,7 +279,7 @@ def test_file_when_it_cannot_be_read_or_written_then_said_and_not_taken_for_miss
         ("OOMPolicy=stop\n", "KillMode=process\nOOMPolicy=continue", ()),
     ],
 )
-def test_unit_when_it_is_looked_at_then_what_it_lacks_is_named_with_its_drop_ins(
+def test_unit_check_names_what_is_missing_and_includes_its_drop_ins(
     text: str, drop: str, lacking: tuple[str, ...]
 ) -> None:
     one = services.build_service_file(environ(), SOTD, "linux")
@@ -278,7 +289,7 @@ def test_unit_when_it_is_looked_at_then_what_it_lacks_is_named_with_its_drop_ins
     assert services.find_missing_keep_alive_settings(Disk(), one, text) == lacking
 
 
-def test_linger_when_asked_then_by_the_name_of_the_account(tmp_path: Path) -> None:
+def test_linger_is_queried_by_the_account_name(tmp_path: Path) -> None:
     import pwd
 
     folder = tmp_path / "there" / "linger"
@@ -291,7 +302,7 @@ def test_linger_when_asked_then_by_the_name_of_the_account(tmp_path: Path) -> No
     assert services.is_linger_enabled(Disk(), str(folder)) is True
 
 
-def test_doctor_when_no_row_would_outlive_the_daemon_then_a_fault_with_the_very_next_step() -> None:
+def test_doctor_gives_an_error_and_the_next_step_if_no_row_would_outlive_the_daemon() -> None:
     def said(**more: Any) -> list[tuple[FindingLevel, str, str]]:
         found = daemon_checks.ServiceDiagnostics("/u/sotd.service", ServiceFileState.INSTALLED)._replace(**more)
         return [(one.level, one.fact, one.step) for one in daemon_checks.assess_daemon_service(found)]
@@ -323,7 +334,7 @@ def test_doctor_when_no_row_would_outlive_the_daemon_then_a_fault_with_the_very_
     assert said(error="it could not be read")[0][0] is FindingLevel.WARN
 
 
-def test_commands_when_said_for_each_manager_then_they_are_its_own() -> None:
+def test_each_service_manager_gets_its_own_commands() -> None:
     systemd, launchd = (services.build_service_file(environ(), SOTD, name) for name in ("linux", "darwin"))
     assert (
         services.format_start_command(systemd)
@@ -335,7 +346,7 @@ def test_commands_when_said_for_each_manager_then_they_are_its_own() -> None:
     assert services.format_stop_command(launchd).startswith(f"launchctl bootout gui/{os.getuid()}/")
 
 
-def test_daemon_command_when_none_lies_beside_then_the_first_of_the_search_path_that_is_no_folder_of_here(
+def test_daemon_command_falls_back_to_the_first_absolute_folder_of_the_search_path(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A service file must name a place that is the same from wherever the manager starts it."""
@@ -354,7 +365,7 @@ def test_daemon_command_when_none_lies_beside_then_the_first_of_the_search_path_
     assert services.find_sotd_executable() == f"{tmp_path}/beside/sotd"
 
 
-def test_doctor_when_a_secret_cannot_stand_in_the_service_file_then_that_is_a_line_of_its_own() -> None:
+def test_doctor_has_a_separate_line_for_a_secret_that_cannot_be_in_the_service_file() -> None:
     found = daemon_checks.ServiceDiagnostics(
         "/u/sotd.service", ServiceFileState.INSTALLED, omitted_secrets="the token is not in it"
     )

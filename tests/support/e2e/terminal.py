@@ -22,6 +22,7 @@ from sot_tui.base import processes
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome
+from sot_tui.screens.dialogs.yes_no import REACTION_SECS
 from sot_tui.screens.terminal.question import READ_SECS
 from sot_tui.screens.widgets.lines import CLICK_GRACE_SECS
 from sot_tui.session.operators import is_operator_handle
@@ -38,6 +39,8 @@ MAX_POLL_INTERVAL_SECS = 0.4
 """Each poll starts a tmux process, so the interval backs off to this value."""
 CLICK_GAP_SECS = 1.0
 """The pause that keeps two clicks from counting as a double click."""
+_REPEAT_CLICK_SECS = 10.0
+"""If a click is repeated while the dashboard is only slow, the second one can hit the line that moves up."""
 TORTURE_MARKS = (pytest.mark.torture, pytest.mark.walks)
 KEYS_AND_MOUSE = pytest.mark.parametrize("way", [pytest.param("keys", marks=TORTURE_MARKS), "mouse"])
 """`tests/*/screens` covers both input methods. Only clicks need a real terminal, so the keys case is torture-only."""
@@ -142,17 +145,26 @@ class Terminal:
         self.send(report * times)
 
     def click_line(self, text: str, then: str = "") -> None:
-        """Click a list entry repeatedly until `then` appears, because an entry that has just moved ignores clicks."""
+        """Click a list entry and wait for `then`. An entry that has just moved ignores clicks, so this may repeat."""
+        repeat_at = 0.0
 
         def click_and_check() -> bool:
-            if self.has_text(text):
+            nonlocal repeat_at
+            if time.monotonic() >= repeat_at and self.has_text(text):
                 self.click(text)
-            time.sleep(CLICK_GAP_SECS)
+                repeat_at = time.monotonic() + _REPEAT_CLICK_SECS
+                time.sleep(CLICK_GAP_SECS)
             return self.has_text(then)
 
         self.wait_for_text(text)
         time.sleep(CLICK_GRACE_SECS)
         self.until(click_and_check, then)
+
+    def confirm_merge(self) -> None:
+        """Press `y` once the merge plan has been shown for long enough to be seen."""
+        self.wait_for_text("(y)")
+        time.sleep(2 * REACTION_SECS)
+        self.press("y")
 
     def answer(self, text: str, key: str, *, mouse: bool = False) -> None:
         """Answer the question that contains `text`, after the delay that the dashboard enforces for reading it.

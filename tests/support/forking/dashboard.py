@@ -29,7 +29,8 @@ def can_fork(env):
 
 def start_in_pane(pane_pid, tty, words):
     """Run `python WORDS` in a tmux pane that runs `PANE_PLACEHOLDER`, and return the pid of the program's parent."""
-    pane, deadline = Path(f"/proc/{pane_pid}"), time.monotonic() + DEADLINE_SECS
+    pane = Path(f"/proc/{pane_pid}")
+    deadline = time.monotonic() + DEADLINE_SECS
     while not _has_released_terminal(pane):
         assert time.monotonic() < deadline, "the pane's placeholder keeps its terminal"
         time.sleep(0.02)

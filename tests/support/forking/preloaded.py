@@ -117,7 +117,8 @@ class _ForkedProcess(subprocess.Popen):
     """A child of the fork server. Its pid, and later its exit code, arrive on a socket of its own."""
 
     def __init__(self, server, argv, request, **options):
-        self._server, self._status_lock = server, threading.Lock()
+        self._server = server
+        self._status_lock = threading.Lock()
         self._request = request | {
             "program": options.get("executable", argv[0]),
             "cwd": os.path.abspath(options.get("cwd") or "."),

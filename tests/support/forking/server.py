@@ -30,9 +30,11 @@ MAIN_MODULES = (
     "sot_tui.engine.rows.capsule",
 )
 MAX_REQUEST_BYTES = 100_000
-_LATE_LIBRARIES = ("watchfiles", "anyio._backends._asyncio")
+_LATE_LIBRARIES = ("watchfiles",)
 _COMMAND_PACKAGES = ("base", "comm", "agents", "wire", "work", "fleet", "session", "setup", "hooks", "notify", "verbs")
-_PR_SET_NAME, _PR_SET_MM, _PR_SET_MM_MAP = 15, 35, 14
+_PR_SET_NAME = 15
+_PR_SET_MM = 35
+_PR_SET_MM_MAP = 14
 
 
 def _set_proc_identity(argv, environ, name):
@@ -46,7 +48,8 @@ def _set_proc_identity(argv, environ, name):
     # Padded, so that the indexes are the field numbers in proc(5).
     stat = [None] * 3 + Path("/proc/self/stat").read_bytes().rpartition(b")")[2].split()
     code_data_and_heap_start = [int(stat[field]) for field in (26, 27, 45, 46, 47)]
-    middle, end = start + len(arguments), start + len(block)
+    middle = start + len(arguments)
+    end = start + len(block)
     layout = struct.pack(
         "12QIi", *code_data_and_heap_start, libc.sbrk(0), int(stat[28]), start, middle, middle, end, 0, 0, -1
     )
@@ -56,9 +59,8 @@ def _set_proc_identity(argv, environ, name):
 
 
 def _import_commands_and_daemon():
-    from sot_tui.base import lean_imports, preload
+    from sot_tui.base import preload
 
-    lean_imports.import_terminal_libraries()
     preload.import_reachable_modules = functools.cache(preload.import_reachable_modules)  # a fork need not search again
     for module in ("sot_tui.engine.daemon", *MAIN_MODULES):
         preload.import_reachable_modules(module)
@@ -68,9 +70,8 @@ def _import_commands_and_daemon():
 
 
 def _import_dashboard():
-    from sot_tui.base import lean_imports, preload
+    from sot_tui.base import preload
 
-    lean_imports.import_dashboard_libraries()
     preload.import_reachable_modules("sot_tui.screens.launch")
     preload.import_modules_one_by_one = lambda _root: iter(())  # a fork need not search the sources again
 
@@ -101,7 +102,8 @@ def _serve(server):
             request = json.loads(message)
             if request.get("namespaces_of"):
                 _enter_namespaces(request["namespaces_of"], "pid")
-            if not (pid := os.fork()):
+            pid = os.fork()
+            if not pid:
                 server.close()
                 for pidfd, (_, status) in children.items():
                     os.close(pidfd)
@@ -128,7 +130,8 @@ def _open_streams(descriptors, redirections):
             if target:
                 with open(target, "wb") as file:
                     os.dup2(file.fileno(), number)
-            old, buffering = getattr(sys, name), 1 if number == 2 or os.isatty(number) else -1
+            old = getattr(sys, name)
+            buffering = 1 if number == 2 or os.isatty(number) else -1
             stream = os.fdopen(number, old.mode, buffering, "utf-8", old.errors, closefd=False)
         setattr(sys, name, stream)
         setattr(sys, f"__{name}__", stream)
@@ -144,7 +147,8 @@ def _fork_below_pane_shell(environ, status):
     os.setsid()
     fcntl.ioctl(0, termios.TIOCSCTTY, 0)
     _set_proc_identity(["sh"], environ, "sh")
-    if not (child := os.fork()):
+    child = os.fork()
+    if not child:
         return
     try:
         for number in (signal.SIGINT, signal.SIGQUIT):
@@ -160,7 +164,8 @@ def _fork_below_pane_shell(environ, status):
 
 def _take_on_identity(request, descriptors):
     """Give this fork the requested streams, session, namespaces, folder, environment and name, and report its pid."""
-    argv, status = request["argv"], descriptors.pop()
+    argv = request["argv"]
+    status = descriptors.pop()
     if request.get("in_pane"):
         _open_streams(descriptors, "")
         _fork_below_pane_shell(request["env"], status)

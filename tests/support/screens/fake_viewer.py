@@ -27,7 +27,9 @@ class FakeViewer:
     ) -> None:
         self.terminal = TerminalEmulator(*size)
         self.terminal.feed(data, 0.0)
-        self.size, self.lag, self.sized_by = size, lag, sized_by
+        self.size = size
+        self.lag = lag
+        self.sized_by = sized_by
         self._steady = steady
         """Whether to ignore resizes, like an agent that has not redrawn yet."""
         self.typed: list[object] = []
@@ -46,10 +48,8 @@ class FakeViewer:
         first = total - self.terminal.history_length
         begin = max(0, start - first)
         end = min(begin + count, self.terminal.history_length)
-        rows, wrapped = (
-            self.terminal.get_history_rows(begin, end),
-            self.terminal.list_history_row_wrap_widths(begin, end),
-        )
+        rows = self.terminal.get_history_rows(begin, end)
+        wrapped = self.terminal.list_history_row_wrap_widths(begin, end)
         return ScrollbackPage(first, total, max(start, first), tuple(rows), tuple(wrapped))
 
     def on_changed(self, changed: Callable[[], None]) -> None:

@@ -1,4 +1,4 @@
-"""Snapshots of the screens: `assert app.export_screenshot(simplify=True) == svg` inside `run_test`.
+"""Snapshots of the screens: the text of each, and an SVG of the few whose colours matter.
 
 They are stored in the top-level `snapshots/<test module>/`. We use only the snapshot plug-in's file format: loaded as a
 plug-in, it would import Textual before `tests/conftest.py` has set Textual's environment variables.
@@ -57,9 +57,13 @@ class TextSnapshot(SingleFileSnapshotExtension):
 
 
 @pytest.fixture
-def svg(snapshot: SnapshotAssertion) -> SnapshotAssertion:
-    """Return the stored SVG snapshot to compare a screen with."""
-    return snapshot.use_extension(SvgSnapshot)
+def svg(snapshot: SnapshotAssertion) -> SnapshotAssertion | None:
+    """Return the stored SVG snapshot to compare a screen with, or None if this test keeps only the text.
+
+    To add one, create an empty `.svg` file beside the `.txt` file and run `make snapshots`.
+    """
+    path = Path(SvgSnapshot.get_location(test_location=snapshot.test_location, index=0))
+    return snapshot.use_extension(SvgSnapshot) if path.exists() else None
 
 
 @pytest.fixture

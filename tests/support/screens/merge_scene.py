@@ -34,13 +34,14 @@ PROMPT = (
 
 
 def describe(name, method, clean, commits):
-    has_leftovers, conflicts = name == "coupons", name == "tax"
+    has_leftovers = name == "coupons"
+    conflicts = name == "tax"
     removes = clean and (commits or not has_leftovers)
     facts = [
         ("Check", "make test"),
         ("First", "Commits 1 uncommitted file: notes.md" * commits),
         ("Adds", "1 commit, 3 files, +61 -18"),
-        ("", COMMIT_SUBJECTS[name]),
+        ("", COMMIT_SUBJECTS.get(name, name)),
         ("Conflicts", "rates.py" if conflicts else "None"),
         ("Left out", "1 file not committed: notes.md" * (has_leftovers and not commits)),
         ("Ends", f"shop/{name}" * removes),
@@ -54,7 +55,8 @@ def describe(name, method, clean, commits):
 
 def preview(key):
     name = key.removeprefix("row:shop-wt-")
-    folder, leftovers = f"/src/shop-wt-{name}", "1" * (name == "coupons")
+    folder = f"/src/shop-wt-{name}"
+    leftovers = "1" * (name == "coupons")
     forecast = LandingForecast(changelogs=("CHANGELOG.md",), merged_changelogs=("CHANGELOG.md",))
     if describe(name, "merge", clean=True, commits=False).has_conflicts:
         forecast = LandingForecast(("shop/tax.py",), ("row:shop-wt-coupons",))

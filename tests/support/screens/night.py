@@ -6,7 +6,7 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.transcripts.reading.entries import ANSWER, PROMPT, TranscriptEntry
 from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.base.git.status import ChangedFile, GitStatus, sum_changed_files_and_lines
-from sot_tui.engine.client import ConversationPage, ReadConversationPage
+from sot_tui.engine.client import CheckOutput, ConversationPage, ReadCheckOutput, ReadConversationPage
 from sot_tui.fleet.planned.conditions import AFTER, MERGED, StartCondition
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.roster import get_roster
@@ -51,6 +51,7 @@ class Night(Scene):
         super().__init__({})
         self.conversations = {}
         self.answers[ReadConversationPage] = self._read_conversation
+        self.answers[ReadCheckOutput] = CheckOutput()
         self.show(self.fleet._replace(absence=Absence(NOW - 34500, NOW)))
         for number, (name, text, activity, parent) in enumerate(tasks):
             add = self._add_agent if activity[1:2] == " " else self._add_planned_task
@@ -61,17 +62,33 @@ class Night(Scene):
         entries = tuple(TranscriptEntry((PROMPT, ANSWER)[at % 2], text, key=(at, 0)) for at, text in texts)
         return ConversationPage(entries, 0, len(entries))
 
+    def put(self, name, activity, age=0):
+        """A task that changes its state stays in its worktree."""
+        before = self.fleet.rows.get(name)
+        super().put(name, activity, age)
+        if before:
+            fleet = self.fleet
+            handle = f"{name}-box"
+            agents = {**fleet.agents, handle: fleet.agents[handle]._replace(root=before.root)}
+            rows = {**fleet.rows, name: fleet.rows[name]._replace(root=before.root, task=before.task)}
+            self.show(fleet._replace(agents=agents, rows=rows))
+
     def _add_planned_task(self, number, project, name, text, note, parent):
-        root, folder = f"/src/{project}", find_folder(name, project)
+        root = f"/src/{project}"
+        folder = find_folder(name, project)
         when = StartCondition(AFTER if note else MERGED, 0, f"{project}/{parent}", find_folder(parent, project))
         task = PlannedTask(f"task:{name}", text, root, root, folder, name, "claude", when, note=note, position=number)
         self.show(self.fleet._replace(planned={**self.fleet.planned, task.id: task._replace(is_held=bool(note))}))
 
     def _add_agent(self, number, project, name, text, activity, parent):
-        row, folder, is_done = f"{project}-wt-{name}", find_folder(name, project), activity[0] in "+!"
+        row = f"{project}-wt-{name}"
+        folder = find_folder(name, project)
+        is_done = activity[0] in "+!"
         self.put(row, activity.replace("!", "+"), age=(9 * 60 - 25 * number) * 60)
         self.conversations[name] = [text, activity[2:]][: 1 + is_done]
-        fleet, handle, base = self.fleet, f"{row}-box", f"wt/{parent}" if parent else "main"
+        fleet = self.fleet
+        handle = f"{row}-box"
+        base = f"wt/{parent}" if parent else "main"
         at = get_roster(fleet).find_in_terminal(row).status(NOW).since
         session = Session("claude", name, folder, row=row, transcript=f"/logs/{name}", title=text)
         session = session._replace(answer=activity[2:], finished=at) if is_done else session

@@ -53,8 +53,8 @@ async def open_fleet(
         yield pilot
 
 
-def assert_snapshot(pilot: Pilot[None], svg: SnapshotAssertion, txt: SnapshotAssertion) -> None:
-    """Compare the screen with its stored text and SVG snapshots."""
+def assert_snapshot(pilot: Pilot[None], svg: SnapshotAssertion | None, txt: SnapshotAssertion) -> None:
+    """Compare the screen with its stored text, and with its SVG if it has one."""
     for blinking in pilot.app.screen.query("Input, TextArea"):
         assert isinstance(blinking, (Input, TextArea))
         blinking.cursor_blink = False
@@ -62,7 +62,8 @@ def assert_snapshot(pilot: Pilot[None], svg: SnapshotAssertion, txt: SnapshotAss
             blinking._line_cache.clear()  # a line cached while the cursor blinked off would be reused
     lines = (strip.text.rstrip() for strip in render_screen_lines(pilot.app))
     assert "\n".join(lines) + "\n" == txt
-    assert pilot.app.export_screenshot(simplify=True) == svg
+    if svg is not None:
+        assert pilot.app.export_screenshot(simplify=True) == svg
 
 
 SIZES_AND_THEMES = {"S": ((50, 20), "sot-mono"), "M": ((80, 24), "sot-dark"), "L": ((120, 40), "sot-dark")}

@@ -20,6 +20,8 @@ from textual.command import CommandPalette
 from textual.widgets import Button
 
 from sot_tui.engine.executors import GrowingThreadPool, SingleThreadExecutor
+from sot_tui.screens.dialogs import yes_no
+from sot_tui.screens.widgets import lines
 
 MOST_ROUNDS = 400
 """Loop iterations after which we stop waiting for an app that is never idle, such as one showing a flood."""
@@ -42,6 +44,8 @@ def patient_pilot(monkeypatch, request):
         for wait in ("_BUSY_COUNTDOWN", "_NO_MATCHES_COUNTDOWN", "_RESULT_BATCH_TIME"):
             monkeypatch.setattr(CommandPalette, wait, 600.0)  # the palette must look the same on a slow machine
     monkeypatch.setattr(Button, "_start_active_affect", lambda _: None)  # a button ignores clicks during this effect
+    monkeypatch.setattr(yes_no, "REACTION_SECS", 0.0)  # a pilot sees a question at once
+    monkeypatch.setattr(lines, "CLICK_GRACE_SECS", 0.0)  # and it never aims at a line that has just moved away
     for threads in (SingleThreadExecutor, GrowingThreadPool):
         monkeypatch.setattr(threads, "run", _watched(threads.run))
 
@@ -81,7 +85,8 @@ async def _pause(pilot, delay=None):
 
 async def settle(*_):
     """Wait until layout is complete and every other task is waiting for input, a timer or another process."""
-    app, ready = active_app.get(), asyncio.get_running_loop()._ready
+    app = active_app.get()
+    ready = asyncio.get_running_loop()._ready
     for _round in range(MOST_ROUNDS):
         await asyncio.sleep(0)
         if ready:

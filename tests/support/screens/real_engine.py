@@ -9,6 +9,7 @@ import sys
 import time
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, NamedTuple
+from unittest.mock import patch
 
 from textual.css.query import NoMatches
 
@@ -22,6 +23,7 @@ from sot_tui.engine.rows.store import TerminalRecordStore
 from sot_tui.engine.service import Engine
 from sot_tui.screens.actions import format_key
 from sot_tui.screens.app import SotApp
+from sot_tui.screens.dialogs import yes_no
 from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets import lines as the_lines
@@ -166,7 +168,8 @@ async def dashboard(
         async with app.run_test(size=size, notifications=True) as pilot:
             opened = OpenDashboard(home, engine, app, pilot)
             await opened.until(lambda: engine.fleet.registry.reading.value != "not read yet", "the first registry read")
-            yield opened
+            with patch.object(yes_no, "REACTION_SECS", 0.0):  # a pilot sees a question at once
+                yield opened
 
 
 @asynccontextmanager

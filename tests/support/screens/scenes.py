@@ -81,7 +81,9 @@ class Scene(FakeClient):
 
         `?` asking, `*` working, `~` waiting, `+` finished, `o` idle, `x` crashed, `-` ended.
         """
-        code, text, handle = activity[0], activity[2:], f"{name}-box"
+        code = activity[0]
+        text = activity[2:]
+        handle = f"{name}-box"
         facts = {"+": {"state": "done", "done": True, "note": text}, "~": {"state": "waiting", "waiting": text}}
         fields = entry(at=age, workspace_id=name, root=f"/src/{name}", **facts.get(code, {"state": "idle"}))
         state, summary = {"?": (BLOCKED, f"Run {text}?"), "*": (WORKING, text)}.get(code, (IDLE, ""))
@@ -98,7 +100,8 @@ class Scene(FakeClient):
             row = row._replace(phase="ended_no_respawn", ended=reason, crashed=code == "x", since=NOW - age)
             self.viewers[name] = TerminalUnavailable(reason, viewer.terminal.snapshot(0.0), NOW - age)
         previous = self.fleet
-        listed, mail = {**previous.agents, **agents({handle: fields})}, {**previous.mail, handle: unread_summary(0)}
+        listed = {**previous.agents, **agents({handle: fields})}
+        mail = {**previous.mail, handle: unread_summary(0)}
         self.show(previous._replace(agents=listed, mail=mail, rows={**previous.rows, name: row}))
 
     def make_peers(self, *names):

@@ -7,8 +7,10 @@ The result depends only on the CSS and the theme's variables, and Textual never 
 from textual.css.model import RuleSet
 from textual.css.stylesheet import Stylesheet
 
-_parse_sheet, _parse_source = Stylesheet.parse, Stylesheet._parse_rules
-_sheets, _sources = {}, {}
+_parse_sheet = Stylesheet.parse
+_parse_source = Stylesheet._parse_rules
+_sheets = {}
+_sources = {}
 
 
 def install():

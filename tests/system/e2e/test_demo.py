@@ -6,7 +6,6 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -17,6 +16,7 @@ from sot_tui.comm import frames, inbox, lock_inspection
 from sot_tui.comm.home import CommHome
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.e2e.terminal import Terminal
+from tests.support.polling import until
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -30,11 +30,8 @@ NEVER = "100000"
 OVER = "The demo is over, so its agents have now been stopped and its files removed."
 
 
-def until(fact: Callable[[], object], what: str) -> None:
-    deadline = time.monotonic() + DEADLINE_SECS
-    while not fact():
-        assert time.monotonic() < deadline, f"it never came: {what}"
-        time.sleep(0.2)
+def wait_for_demo(fact: Callable[[], object], what: str) -> None:
+    until(fact, what, DEADLINE_SECS, pause=0.2)
 
 
 class Run:
@@ -101,66 +98,68 @@ def check_end(run: Run, number: signal.Signals) -> None:
         f"{OVER}\n",
         "",
     )
-    until(lambda: not run.processes(), "what was killed is gone")
+    wait_for_demo(lambda: not run.processes(), "what was killed is gone")
     assert not run.folder.exists()
 
 
-def test_lock_when_its_holder_died_then_the_others_rest_until_it_is_cleared(play: Callable[..., Run]) -> None:
+def test_other_sessions_pause_until_a_dead_holders_lock_is_cleared(play: Callable[..., Run]) -> None:
     run = play("--lock-after", "1")
-    until(
+    wait_for_demo(
         lambda: (run.folder / "stale-lock").exists() and lock_inspection.inspect_lock(run.home).provable,
         "one has died with the lock",
     )
-    until(lambda: lock_inspection.inspect_lock(run.home).age_s > 5, "it stands")
+    wait_for_demo(lambda: lock_inspection.inspect_lock(run.home).age_s > 5, "it stands")
     record = lock_inspection.inspect_lock(run.home).record
     assert record is not None
     assert record.name == "box"  # as its handle says, whatever this machine is called
     line = frames.encode_frame("operator-box", "website-box", "", "hello", "2026-07-01T10:00:09Z")
     assert isinstance(inbox.append_lines(run.home, "website-box", line), inbox.MessagesAppended)
     age = lock_inspection.inspect_lock(run.home).age_s
-    until(lambda: lock_inspection.inspect_lock(run.home).age_s > age + 2, "nobody clears it to read that")
+    wait_for_demo(lambda: lock_inspection.inspect_lock(run.home).age_s > age + 2, "nobody clears it to read that")
     assert lock_inspection.inspect_lock(run.home).record == record
     cleared = run.verb("lock-clear")
     assert (cleared.returncode, cleared.stderr) == (0, "")
     assert cleared.stdout.startswith("cleared registry lock ")
-    until(lambda: b"Got it: hello" in (run.comm / "inbox/operator-box.jsonl").read_bytes(), "the others go on")
+    wait_for_demo(lambda: b"Got it: hello" in (run.comm / "inbox/operator-box.jsonl").read_bytes(), "the others go on")
     check_end(run, signal.SIGHUP)
 
 
-def test_demo_when_it_is_killed_then_its_sessions_end_by_themselves(play: Callable[..., Run]) -> None:
+def test_sessions_of_a_killed_demo_end_by_themselves(play: Callable[..., Run]) -> None:
     run = play("--lock-after", NEVER)
     run.process.kill()
-    until(lambda: not run.processes(), "every session has ended")
+    # One process holds the variables of the night's tasks, for as long as those are stored.
+    wait_for_demo(lambda: len(run.processes()) <= 1, "every session has ended")
     subprocess.run(["rm", "-r", str(run.folder)], check=True)
+    wait_for_demo(lambda: not run.processes(), "nothing is left")
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-def test_demo_when_it_is_told_to_end_then_nothing_of_it_is_left(number):
+def test_stopped_demo_leaves_nothing_behind(number):
     with subprocess.Popen([sys.executable, DEMO, "--headless", NEVER], stdout=subprocess.PIPE, text=True) as demo:
         found = []
-        until(lambda: found.extend(folders_of(demo.pid)) or found, "it has begun")
+        wait_for_demo(lambda: found.extend(folders_of(demo.pid)) or found, "it has begun")
         demo.send_signal(number)
         assert (demo.communicate()[0].splitlines()[-1], demo.returncode) == (OVER, 128 + number)
-    until(lambda: not processes_of(found[0]), "its processes are gone")
+    wait_for_demo(lambda: not processes_of(found[0]), "its processes are gone")
     assert not found[0].exists()
 
 
-def test_demo_when_its_time_is_over_then_it_ends_well(play):
+def test_demo_exits_cleanly_when_its_time_is_over(play):
     run = play("--headless", "0.5")
     assert (run.process.wait(), run.process.stdout.read(), run.process.stderr.read()) == (0, f"{OVER}\n", "")
     assert not run.folder.exists()
-    until(lambda: not run.processes(), "its processes are gone")
+    wait_for_demo(lambda: not run.processes(), "its processes are gone")
 
 
-def test_demo_when_there_is_no_terminal_then_it_says_what_else_there_is() -> None:
+def test_demo_without_a_terminal_names_the_alternatives() -> None:
     ran = subprocess.run([sys.executable, DEMO], capture_output=True, text=True, check=False, stdin=subprocess.DEVNULL)
     assert (ran.returncode, ran.stdout) == (2, "")
     assert ran.stderr == "the demo needs a terminal; --headless SECONDS runs it without one\n"
 
 
-def test_demo_when_it_has_a_terminal_then_the_dashboard_opens_on_it_and_its_end_ends_all(comm_home: Path) -> None:
+def test_demo_opens_the_dashboard_in_a_terminal_and_closing_it_ends_everything(comm_home: Path) -> None:
     theirs = f"COPILOT_HOME={Path.home()} CLAUDE_CONFIG_DIR={Path.home()}"
-    terminal = Terminal(comm_home.parent, 140, 40, f"{DEMO} --lock-after {NEVER}", env=theirs)
+    terminal = Terminal(comm_home.parent, 140, 70, f"{DEMO} --lock-after {NEVER}", env=theirs)
 
     def see(*texts):
         terminal.until(lambda: all(map(terminal.has_text, texts)), str(texts), DEADLINE_SECS)
@@ -170,7 +169,7 @@ def test_demo_when_it_has_a_terminal_then_the_dashboard_opens_on_it_and_its_end_
 
     try:
         see(
-            "3 ask, 1 stopped, 2 finished",
+            "8 need you",
             "2 messages",
             "Crashed (exit 134)",
             "Every link works",
@@ -194,16 +193,50 @@ def test_demo_when_it_has_a_terminal_then_the_dashboard_opens_on_it_and_its_end_
             terminal.press("r", *"one", "C-j", *name, "Enter")
             see(f"> one {name}")
         terminal.press("H", "Right", "Enter")
-        until((folder / "home/.claude/settings.json").exists, "the hooks are the demo's own")
+        wait_for_demo((folder / "home/.claude/settings.json").exists, "the hooks are the demo's own")
         terminal.until(lambda: terminal.has_text("Notifications are turned off") or terminal.press("P"), "no pushes")
         terminal.press("q")
         see(OVER, "ended with 0")
         assert not folder.exists()
-        until(lambda: not processes_of(folder), "its processes are gone")
+        wait_for_demo(lambda: not processes_of(folder), "its processes are gone")
     finally:
         terminal.close()
     for name in ("HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_RUNTIME_DIR"):
         assert list(Path(os.environ[name]).iterdir()) == []
+
+
+def test_the_night_of_the_demo_can_be_read_and_landed(comm_home: Path) -> None:
+    terminal = Terminal(comm_home.parent, 160, 50, f"{DEMO} --lock-after {NEVER}")
+
+    def see(*texts):
+        terminal.until(lambda: all(map(terminal.has_text, texts)), str(texts), DEADLINE_SECS)
+
+    try:
+        see("8 need you")
+        (folder,) = folders_of(terminal.dashboard_pid())
+        terminal.press("/", *"bakery", "Enter", "g", "f")
+        see("Should I remove both?", "1 of 5")
+        terminal.press("Space")
+        see("test_half_a_cent_is_rounded_up", "2 of 5")
+        terminal.press("Space")
+        for position in (3, 4, 5):  # their order is that in which they finished
+            see(f"{position} of 5", "unittest.TestCase")
+            if not terminal.has_text("test_delivery.py"):
+                see("Messages", "Please say so")
+            terminal.press("a")
+        see("3 tasks to merge")
+        terminal.press("M")
+        see("3 land together")
+        terminal.until(lambda: terminal.has_text("Merge queue") or terminal.press("y"), "it is confirmed")
+        see("3 merged")
+        project = folder / "home/src/bakery"
+        tests = subprocess.run([sys.executable, "-m", "unittest"], cwd=project, capture_output=True, check=True)
+        assert b"Ran 6 tests" in tests.stderr
+        os.kill(terminal.dashboard_pid(), signal.SIGTERM)
+        see(OVER)
+        wait_for_demo(lambda: not processes_of(folder), "its processes are gone")
+    finally:
+        terminal.close()
 
 
 def folders_of(pid):

@@ -122,7 +122,7 @@ WRONG: dict[str, list[str | bytes]] = {
 
 
 @pytest.mark.parametrize("words", WRONG.values(), ids=WRONG)
-def test_verbs_when_their_words_are_wrong_then_one_sentence_and_the_code(
+def test_verbs_give_one_sentence_and_the_exit_code_for_wrong_arguments(
     full: CliSandbox, words: list[str | bytes]
 ) -> None:
     before = full.comm.joinpath("registry.json").read_bytes()
@@ -135,7 +135,7 @@ def test_verbs_when_their_words_are_wrong_then_one_sentence_and_the_code(
     assert full.comm.joinpath("registry.json").read_bytes() == before
 
 
-def test_verbs_when_asked_for_help_then_examples_first_and_exit_0(full: CliSandbox) -> None:
+def test_help_of_each_verb_shows_examples_first_and_exits_0(full: CliSandbox) -> None:
     for ran in run_all(full, ["--help"], real=True):
         assert (ran.code, ran.err) == (0, b""), ran
         assert ran.out.startswith(b"Examples:\n"), ran
@@ -155,7 +155,7 @@ STREAMS = {
 
 @pytest.mark.skipif(not os.path.exists("/dev/full"), reason="/dev/full is Linux's")
 @pytest.mark.parametrize("streams", STREAMS.values(), ids=STREAMS)
-def test_verbs_when_a_stream_is_closed_or_full_then_they_end_well(full: CliSandbox, streams: str) -> None:
+def test_verbs_exit_cleanly_if_a_stream_is_closed_or_full(full: CliSandbox, streams: str) -> None:
     shell = ("sh", "-c", f'exec "$@" {streams}', "sh")  # once with Python's own start, which has to do without them too
     for ran in run_all(full, around=shell) if streams == STREAMS["all closed"] else run_all(full, redirections=streams):
         check(ran, heard="2>" not in streams)
@@ -167,7 +167,7 @@ GIVEN = {"nothing": b"", "NULs": b"\0" * 100_000, "no UTF-8": b"\xff" * 1000, "t
 
 
 @pytest.mark.parametrize("given", GIVEN.values(), ids=GIVEN)
-def test_verbs_when_stdin_holds_anything_then_they_end_well(full: CliSandbox, given: bytes) -> None:
+def test_verbs_exit_cleanly_whatever_is_on_stdin(full: CliSandbox, given: bytes) -> None:
     for ran in run_all(full, given=given):
         check(ran)
 
@@ -225,9 +225,7 @@ HOMES: dict[str, Callable[[CliSandbox], None]] = {
 
 
 @pytest.mark.parametrize("spoil", HOMES.values(), ids=HOMES)
-def test_verbs_when_the_comm_home_holds_anything_then_they_end_well(
-    full: CliSandbox, spoil: Callable[[CliSandbox], None]
-) -> None:
+def test_verbs_exit_cleanly_whatever_is_in_the_comm_home(full: CliSandbox, spoil: Callable[[CliSandbox], None]) -> None:
     spoil(full)
     for ran in run_all(full):
         check(ran)
@@ -236,7 +234,7 @@ def test_verbs_when_the_comm_home_holds_anything_then_they_end_well(
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can run the verbs as an account that may not write")
 @pytest.mark.parametrize("mode", [0o555, 0o000], ids=oct)
-def test_verbs_when_the_comm_home_may_not_be_written_or_read_then_they_say_so(full: CliSandbox, mode: int) -> None:
+def test_verbs_report_a_comm_home_that_may_not_be_written_or_read(full: CliSandbox, mode: int) -> None:
     below = [full.comm.parent, *full.comm.parent.rglob("*")]
     for path in below:
         os.chown(path, OTHER_UID, OTHER_UID)
@@ -250,7 +248,7 @@ def test_verbs_when_the_comm_home_may_not_be_written_or_read_then_they_say_so(fu
             assert ran.code == 1, ran
 
 
-def test_verbs_when_the_disk_is_full_then_they_say_so_and_the_registry_stands(full: CliSandbox) -> None:
+def test_verbs_report_a_full_disk_and_the_registry_stays_intact(full: CliSandbox) -> None:
     """On a real file system without a free block."""
     script = (
         'mount -t tmpfs -o size=128k none "$1" && cp -a "$0/." "$1" && '

@@ -72,7 +72,7 @@ def put(box: CliSandbox, **entries: dict[str, object]) -> None:
 
 
 @pytest.mark.guard
-def test_list_when_asked_for_json_then_needs_first_and_every_handle_in_the_navs_order(joined: CliSandbox) -> None:
+def test_json_list_has_the_needs_first_and_every_handle_in_the_navs_order(joined: CliSandbox) -> None:
     begun = time.time()
     put(
         joined,
@@ -103,7 +103,8 @@ def test_list_when_asked_for_json_then_needs_first_and_every_handle_in_the_navs_
     )
     counts = found["counts"]
     assert (counts["needs_you"], counts["mail"], counts["blocked"], counts["stale"]) == (3, 1, 1, 1)
-    red, busy = by_handle["red-box"], by_handle["busy-box"]
+    red = by_handle["red-box"]
+    busy = by_handle["busy-box"]
     assert (red["state"], red["needs_you"], red["fact"], red["expertise"]) == (
         "blocked",
         "blocked",
@@ -126,7 +127,7 @@ def test_list_when_asked_for_json_then_needs_first_and_every_handle_in_the_navs_
     }
 
 
-def test_list_when_the_settings_change_the_doubt_and_the_operator_then_both_count(joined: CliSandbox) -> None:
+def test_list_honours_the_doubt_and_operator_settings(joined: CliSandbox) -> None:
     put(joined, busy_box={"state": "working", "status_at": format_timestamp(time.time() - 400)}, anna={})
     folder = Path(os.environ["XDG_CONFIG_HOME"], "sot")
     folder.mkdir()
@@ -139,7 +140,7 @@ def test_list_when_the_settings_change_the_doubt_and_the_operator_then_both_coun
     assert "may have stopped" in asked(joined, "explain", "@busy-box")["reasons"][0]["text"]
 
 
-def test_list_when_a_dead_process_holds_the_lock_then_the_lock_needs_you(joined: CliSandbox) -> None:
+def test_list_shows_the_lock_of_a_dead_process_as_a_need(joined: CliSandbox) -> None:
     home = CommHome(str(joined.comm))
     holder = hold_lock(home)
     kill(holder)
@@ -153,7 +154,7 @@ def test_list_when_a_dead_process_holds_the_lock_then_the_lock_needs_you(joined:
     assert found["counts"]["needs_you"] == 1
 
 
-def test_list_when_an_inbox_is_being_written_then_its_number_is_null(joined: CliSandbox) -> None:
+def test_list_gives_a_null_count_for_an_inbox_that_is_being_written(joined: CliSandbox) -> None:
     import fcntl
 
     joined.write_inbox(b'{"from":"b","to":"alpha-box","msg":"x"}\n')
@@ -170,7 +171,7 @@ def test_list_when_an_inbox_is_being_written_then_its_number_is_null(joined: Cli
     }
 
 
-def test_list_when_the_registry_cannot_be_read_then_the_sentence_and_no_json(joined: CliSandbox) -> None:
+def test_list_prints_an_error_and_no_json_if_the_registry_is_unreadable(joined: CliSandbox) -> None:
     joined.comm.joinpath("registry.json").write_text("{")
     assert joined.run("list", "--json") == (
         1,
@@ -179,7 +180,7 @@ def test_list_when_the_registry_cannot_be_read_then_the_sentence_and_no_json(joi
     )
 
 
-def test_list_when_the_settings_are_wrong_then_a_note_on_stderr_and_strict_json_on_stdout(joined: CliSandbox) -> None:
+def test_list_with_bad_settings_prints_a_note_on_stderr_and_strict_json_on_stdout(joined: CliSandbox) -> None:
     folder = Path(os.environ["XDG_CONFIG_HOME"], "sot")
     folder.mkdir()
     folder.joinpath("tui.toml").write_text("x\x1b = 1")
@@ -193,7 +194,7 @@ def test_list_when_the_settings_are_wrong_then_a_note_on_stderr_and_strict_json_
 # -- explain ----------------------------------------------------------------------------------------------------------
 
 
-def test_explain_when_asked_then_the_reasons_of_the_navs_detail(joined: CliSandbox) -> None:
+def test_explain_gives_the_same_reasons_as_the_navs_detail(joined: CliSandbox) -> None:
     put(joined, red_box={"state": "blocked", "dialog": "Allow Bash?", "summary": "Allow Bash?", "root": "/src/red"})
     code, out, err = joined.run("explain", "@red-box")
     lines = out.decode().splitlines()
@@ -207,7 +208,7 @@ def test_explain_when_asked_then_the_reasons_of_the_navs_detail(joined: CliSandb
     assert found["needs_you"] == "blocked"
 
 
-def test_explain_when_the_handle_is_not_listed_then_says_which_one_may_be_meant(joined: CliSandbox) -> None:
+def test_explain_suggests_a_handle_if_the_given_one_is_not_listed(joined: CliSandbox) -> None:
     assert joined.run("explain", "@beta-bix") == (
         1,
         b"",
@@ -216,7 +217,7 @@ def test_explain_when_the_handle_is_not_listed_then_says_which_one_may_be_meant(
 
 
 @pytest.mark.guard
-def test_explain_when_there_is_no_comm_home_then_fails_and_makes_none(box: CliSandbox) -> None:
+def test_explain_fails_without_a_comm_home_and_creates_none(box: CliSandbox) -> None:
     code, out, err = box.run("explain", "@x")
     assert (code, out) == (1, b"")
     assert err == b"FAILED: the registry could not be read; nothing was listed\n"
@@ -235,7 +236,7 @@ def test_explain_when_there_is_no_comm_home_then_fails_and_makes_none(box: CliSa
     ],
     ids=lambda value: " ".join(value) if isinstance(value, list) else "",
 )
-def test_command_when_its_words_are_wrong_then_one_sentence_and_the_usage(
+def test_command_with_wrong_arguments_prints_one_sentence_and_the_usage(
     joined: CliSandbox, words: list[str], said: str
 ) -> None:
     code, out, err = joined.run(*words)
@@ -266,7 +267,7 @@ def levels(box: CliSandbox, code: int = 0) -> dict[str, tuple[str, str | None]]:
 @pytest.mark.parametrize("verb", ["doctor", "info"])
 @pytest.mark.parametrize("there", ["a comm home", "none"])
 @pytest.mark.guard
-def test_look_when_taken_then_nothing_is_made_stamped_or_written(box: CliSandbox, verb: str, there: str) -> None:
+def test_read_only_commands_create_stamp_and_write_nothing(box: CliSandbox, verb: str, there: str) -> None:
     if there == "a comm home":
         box.join()
         box.write_inbox(b'{"from":"b","to":"alpha-box","msg":"x"}\n')
@@ -276,7 +277,7 @@ def test_look_when_taken_then_nothing_is_made_stamped_or_written(box: CliSandbox
     assert tree(box) == before
 
 
-def test_doctor_when_all_is_well_then_says_so_briefly(joined: CliSandbox) -> None:
+def test_doctor_is_brief_if_all_is_well(joined: CliSandbox) -> None:
     code, out, err = joined.run("doctor")
     lines = out.decode().splitlines()
     assert (code, err) == (0, b"")
@@ -289,7 +290,7 @@ def test_doctor_when_all_is_well_then_says_so_briefly(joined: CliSandbox) -> Non
     assert levels(joined) == {}
 
 
-def test_doctor_when_the_home_is_empty_then_only_json_lists_what_is_not_in_use(box: CliSandbox) -> None:
+def test_doctor_lists_the_unused_parts_of_an_empty_home_only_in_json(box: CliSandbox) -> None:
     assert levels(box) == {"comm home": ("warn", "sot-tui join")}
     listed = {finding["what"] for finding in asked(box, "doctor")["findings"]}
     assert listed >= {"topology", "relay", "service", "pushes", "hooks of claude", "hooks of codex"}
@@ -298,7 +299,7 @@ def test_doctor_when_the_home_is_empty_then_only_json_lists_what_is_not_in_use(b
     assert out.endswith(b"\nNo problems found.\n")
 
 
-def test_doctor_when_agents_are_partly_set_up_then_no_line_contradicts_another(joined: CliSandbox) -> None:
+def test_doctor_does_not_contradict_itself_if_agents_are_partly_set_up(joined: CliSandbox) -> None:
     def report() -> list[str]:
         lines = joined.run("doctor")[1].decode().splitlines()
         return [line.partition(":")[0] for line in lines if "Claude Code" in line or "Codex" in line]
@@ -312,7 +313,7 @@ def test_doctor_when_agents_are_partly_set_up_then_no_line_contradicts_another(j
     assert report() == ["ok    Claude Code", "ok    Codex"]
 
 
-def test_doctor_when_things_are_wrong_then_faults_lead_with_their_fixes_and_warnings_follow(joined: CliSandbox) -> None:
+def test_doctor_lists_errors_with_their_fixes_before_warnings(joined: CliSandbox) -> None:
     joined.comm.joinpath("bin", "comm-poll.sh").unlink()  # checked before the variable
     joined.env["SOT_INBOX_READ_WAIT_SECS"] = "soon"
     code, out, _ = joined.run("doctor")
@@ -323,9 +324,10 @@ def test_doctor_when_things_are_wrong_then_faults_lead_with_their_fixes_and_warn
     assert (code, summary) == (1, ["1 fault, 1 warning"])
 
 
-def test_doctor_when_the_scripts_find_no_command_then_its_step_has_them_find_it(joined: CliSandbox) -> None:
+def test_doctors_fix_lets_the_scripts_find_the_command(joined: CliSandbox) -> None:
     assert joined.run("install")[0] == 0
-    script, home = joined.comm / "bin" / "comm-poll.sh", Path(joined.env["HOME"])
+    script = joined.comm / "bin" / "comm-poll.sh"
+    home = Path(joined.env["HOME"])
     joined.env["PATH"] = f"{home}/.local/bin:/usr/bin:/bin"
     ran = subprocess.run([script], env=joined.env, cwd=joined.work, capture_output=True, check=False)
     assert ran.returncode == 1
@@ -338,14 +340,14 @@ def test_doctor_when_the_scripts_find_no_command_then_its_step_has_them_find_it(
     assert (ran.returncode, ran.stdout) == (0, b"No new messages.\n")
 
 
-def test_doctor_when_its_own_name_is_not_found_then_its_steps_are_shown_with_its_path(box: CliSandbox) -> None:
+def test_doctor_shows_its_full_path_in_fixes_if_its_name_is_not_on_the_path(box: CliSandbox) -> None:
     box.env["PATH"] = "/usr/bin:/bin"
     found = levels(box)
     assert found["comm home"] == ("warn", f"{COMMAND} join")
     assert str(found["command"][1]).endswith(' && export PATH="$HOME/.local/bin:$PATH"')
 
 
-def test_doctor_when_its_next_step_is_done_then_the_fault_is_gone(joined: CliSandbox) -> None:
+def test_error_is_gone_after_doctors_next_step_is_done(joined: CliSandbox) -> None:
     """Each step that can be done here is done as it is printed, by a shell, and the doctor asked again."""
     (joined.comm / "inbox" / "x.jsonl").write_text("")
     (joined.comm / "inbox" / "x.jsonl").chmod(0o644)
@@ -370,7 +372,7 @@ def test_doctor_when_its_next_step_is_done_then_the_fault_is_gone(joined: CliSan
     assert levels(joined) == {"filing mail": ("warn", "sot-tui")}
 
 
-def test_doctor_when_a_pipe_stands_at_an_inbox_or_at_the_registry_then_its_step_mends_that(joined: CliSandbox) -> None:
+def test_doctors_fix_repairs_a_pipe_in_place_of_an_inbox_or_the_registry(joined: CliSandbox) -> None:
     os.mkfifo(joined.comm / "inbox" / "beta-box.jsonl", 0o600)
     heal(joined, "inboxes", code=1)
     assert levels(joined) == {}
@@ -382,9 +384,7 @@ def test_doctor_when_a_pipe_stands_at_an_inbox_or_at_the_registry_then_its_step_
     heal(joined, "registry")
 
 
-def test_doctor_when_the_state_root_lies_behind_a_link_that_leads_nowhere_then_names_it(
-    joined: CliSandbox, tmp_path: Path
-) -> None:
+def test_doctor_names_a_dangling_link_on_the_way_to_the_state_root(joined: CliSandbox, tmp_path: Path) -> None:
     link = tmp_path / "unplugged"
     link.symlink_to(tmp_path / "disk")
     joined.env["XDG_STATE_HOME"] = str(link / "state")
@@ -393,7 +393,7 @@ def test_doctor_when_the_state_root_lies_behind_a_link_that_leads_nowhere_then_n
     assert levels(joined) == {}
 
 
-def test_doctor_when_a_read_cursor_says_nothing_then_its_step_shows_the_mail_again(joined: CliSandbox) -> None:
+def test_doctors_fix_for_an_invalid_read_cursor_shows_the_mail_again(joined: CliSandbox) -> None:
     for name, said in (("alpha-box", "garbage"), ("beta-box", "2026-01-02T03:04:05Z")):
         path = joined.comm.joinpath("read", f"{name}.cursor")
         path.write_text(said)
@@ -413,7 +413,7 @@ def heal(box: CliSandbox, what: str, code: int = 0, consent: str = "") -> None:
 
 
 @pytest.mark.guard
-def test_doctor_when_variables_and_settings_make_no_sense_then_each_is_named(joined: CliSandbox) -> None:
+def test_doctor_names_each_invalid_variable_and_setting(joined: CliSandbox) -> None:
     joined.env |= {"COMM_LIVE_SECS": "soon", "SOT_INBOX_READ_WAIT_SECS": "-1"}
     folder = Path(os.environ["XDG_CONFIG_HOME"], "sot")
     folder.mkdir()
@@ -428,7 +428,7 @@ def test_doctor_when_variables_and_settings_make_no_sense_then_each_is_named(joi
     ]
 
 
-def test_doctor_when_what_was_set_aside_cannot_be_read_then_says_so_and_no_need_is_hidden(joined: CliSandbox) -> None:
+def test_doctor_reports_an_unreadable_snooze_file_and_no_need_is_hidden(joined: CliSandbox) -> None:
     put(joined, red_box={"state": "blocked", "question": "q?"})
     own = Path(os.environ["XDG_STATE_HOME"], "sot", "tui")
     own.mkdir(parents=True, exist_ok=True)
@@ -438,7 +438,7 @@ def test_doctor_when_what_was_set_aside_cannot_be_read_then_says_so_and_no_need_
     assert levels(joined) == {}
 
 
-def test_doctor_when_an_agent_runs_no_hooks_then_the_install_it_names_mends_that(joined: CliSandbox) -> None:
+def test_install_that_doctor_names_fixes_an_agent_without_hooks(joined: CliSandbox) -> None:
     folder = Path(os.environ["HOME"], ".claude")
     folder.mkdir()
     heal(joined, "hooks of claude", consent=" --yes")
@@ -447,7 +447,7 @@ def test_doctor_when_an_agent_runs_no_hooks_then_the_install_it_names_mends_that
     assert levels(joined, 1) == {"hooks of claude": ("FAULT", f"${{EDITOR:-vi}} {folder}/settings.json")}
 
 
-def test_doctor_when_a_stamp_lies_in_the_future_then_the_clock_is_doubted(joined: CliSandbox) -> None:
+def test_doctor_questions_the_clock_if_a_stamp_is_in_the_future(joined: CliSandbox) -> None:
     put(joined, far_box={"host": "far", "last_seen": format_timestamp(time.time() + 120)})
     found = asked(joined, "doctor")
     clock = next(one for one in found["findings"] if one["what"] == "clock")
@@ -455,7 +455,7 @@ def test_doctor_when_a_stamp_lies_in_the_future_then_the_clock_is_doubted(joined
     assert clock["fact"].startswith("the timestamp of @far-box on far is ")
 
 
-def test_doctor_when_it_has_a_terminal_then_judges_it(joined: CliSandbox) -> None:
+def test_doctor_assesses_its_terminal_if_it_has_one(joined: CliSandbox) -> None:
     joined.env |= {"TERM": "xterm-256color", "COLORTERM": "truecolor", "LC_ALL": "C.UTF-8"}
     code, seen = joined.run_on_terminal("doctor")
     text = seen.decode()
@@ -476,7 +476,7 @@ def listed(*lines: str) -> Path:
 BOXES = ('hub = "atlas"', "[host.atlas]", "daemon = true", "[host.box]", "frontend = true")
 
 
-def test_info_when_boxes_are_listed_then_the_role_and_where_daemons_are_asked(joined: CliSandbox) -> None:
+def test_info_gives_the_role_and_the_daemon_endpoints_if_machines_are_listed(joined: CliSandbox) -> None:
     listed(*BOXES)
     found = asked(joined, "info")
     role = "a frontend of the hub atlas"
@@ -490,7 +490,7 @@ def test_info_when_boxes_are_listed_then_the_role_and_where_daemons_are_asked(jo
     assert "hub                       ssh:atlas" in lines
 
 
-def test_doctor_when_the_list_of_boxes_cannot_be_used_then_its_file_is_named(joined: CliSandbox) -> None:
+def test_doctor_names_the_file_of_an_unusable_machine_list(joined: CliSandbox) -> None:
     path = listed(*BOXES[:3])
     assert levels(joined, code=1) == {"topology": ("FAULT", f"${{EDITOR:-vi}} {path}")}
     listed("hub = 3")
@@ -501,7 +501,7 @@ def test_doctor_when_the_list_of_boxes_cannot_be_used_then_its_file_is_named(joi
     assert levels(joined) == {"link": ("warn", "sotd run")}
 
 
-def test_doctor_when_an_endpoint_cannot_be_dialled_then_its_variable_is_named(joined: CliSandbox) -> None:
+def test_doctor_names_the_variable_of_an_endpoint_that_cannot_be_dialled(joined: CliSandbox) -> None:
     joined.env["SOT_SPAWN_ENDPOINT"] = "tcp:atlas:22"
     assert levels(joined, code=1)["daemon"] == ("FAULT", "unset SOT_SPAWN_ENDPOINT")
     assert asked(joined, "info")["endpoints"]["notes"] == [
@@ -509,7 +509,7 @@ def test_doctor_when_an_endpoint_cannot_be_dialled_then_its_variable_is_named(jo
     ]
 
 
-def test_scripts_when_they_stand_so_then_the_step_mends_that(joined: CliSandbox) -> None:
+def test_doctors_fix_repairs_each_state_of_the_scripts(joined: CliSandbox) -> None:
     folder = joined.comm / "bin"
     assert asked(joined, "info")["scripts"]["state"] == "installed"
     folder.joinpath("comm-poll.sh").unlink()
@@ -534,7 +534,7 @@ def test_scripts_when_they_stand_so_then_the_step_mends_that(joined: CliSandbox)
     heal(joined, "scripts")
 
 
-def test_info_when_asked_then_every_path_and_value_with_its_source(joined: CliSandbox) -> None:
+def test_info_gives_every_path_and_value_with_its_source(joined: CliSandbox) -> None:
     joined.env |= {"COMM_LIVE_SECS": "60", "SOT_LOCK_WAIT_SECS": "never", "VISUAL": "emacs -nw"}
     folder = Path(os.environ["XDG_CONFIG_HOME"], "sot")
     folder.mkdir()
@@ -564,7 +564,7 @@ def test_info_when_asked_then_every_path_and_value_with_its_source(joined: CliSa
 
 @pytest.mark.parametrize("verb", ["doctor", "info"])
 @pytest.mark.guard
-def test_look_when_paths_and_variables_are_hostile_then_each_is_one_visible_line(box: CliSandbox, verb: str) -> None:
+def test_hostile_paths_and_variables_are_each_shown_as_one_visible_line(box: CliSandbox, verb: str) -> None:
     odd = f"{box.comm}\x1b]0;x\x07\n\u202e"
     box.env |= {"SOT_COMM_HOME": odd, "SOT_SELF_HOST": "b\x1b[2J", "EDITOR": "\x9b31m", "COMM_LIVE_SECS": "\x1b"}
     for words in ([verb], [verb, "--json"]):
@@ -577,7 +577,7 @@ def test_look_when_paths_and_variables_are_hostile_then_each_is_one_visible_line
 # -- the other lists --------------------------------------------------------------------------------------------------
 
 
-def test_context_when_asked_for_json_then_what_the_words_say(joined: CliSandbox) -> None:
+def test_context_json_matches_the_text_output(joined: CliSandbox) -> None:
     found = asked(joined, "context")
     words = dict(line.split("=", 1) for line in joined.run("context")[1].decode().splitlines())
     assert {key: value for key, value in found.items() if value} == {
@@ -586,7 +586,7 @@ def test_context_when_asked_for_json_then_what_the_words_say(joined: CliSandbox)
     assert (found["name"], found["row_id"]) == ("alpha-box", None)
 
 
-def test_self_audit_when_asked_for_json_then_every_slot_and_the_code_of_the_words(joined: CliSandbox) -> None:
+def test_self_audit_json_has_every_slot_and_the_same_exit_code_as_the_text(joined: CliSandbox) -> None:
     joined.comm.joinpath("self", "box__ws-beta-1.txt").write_text("beta-box\nrepo=beta\nroot=/b\n")
     found = asked(joined, "self-audit")
     assert found["counts"]["agree"] == 1
@@ -595,7 +595,7 @@ def test_self_audit_when_asked_for_json_then_every_slot_and_the_code_of_the_word
     assert asked(joined, "self-audit", code=1)["counts"]["DIFFERS"] == 1
 
 
-def test_hooks_when_asked_for_json_then_what_is_missing(joined: CliSandbox) -> None:
+def test_hooks_json_says_what_is_missing(joined: CliSandbox) -> None:
     Path(os.environ["HOME"], ".claude").mkdir()
     found = asked(joined, "hooks", "status", code=1)
     assert [one["agent"] for one in found["agents"]] == ["claude"]
@@ -618,7 +618,7 @@ def hostile(box: CliSandbox) -> None:
 
 
 @pytest.mark.guard
-def test_commands_when_the_registry_holds_hostile_text_then_the_json_is_strict_and_inert(joined: CliSandbox) -> None:
+def test_json_stays_strict_and_escaped_if_the_registry_has_hostile_text(joined: CliSandbox) -> None:
     hostile(joined)
     found = asked(joined, "list")
     odd = next(one for one in found["agents"] if one["handle"] == "odd-box")
@@ -633,7 +633,7 @@ def test_commands_when_the_registry_holds_hostile_text_then_the_json_is_strict_a
 
 
 @pytest.mark.guard
-def test_explain_when_a_fact_is_hostile_then_even_a_pipe_gets_one_visible_line_for_it(joined: CliSandbox) -> None:
+def test_explain_prints_one_visible_line_for_a_hostile_fact_even_to_a_pipe(joined: CliSandbox) -> None:
     hostile(joined)
     code, out, _ = joined.run("explain", "@odd-box")
     text = out.decode()
@@ -643,7 +643,7 @@ def test_explain_when_a_fact_is_hostile_then_even_a_pipe_gets_one_visible_line_f
     assert "␛]0;title␇" in text
 
 
-def test_doctor_when_the_daemon_hangs_then_says_so_and_how_to_end_it(joined: CliSandbox) -> None:
+def test_doctor_reports_a_hung_daemon_and_how_to_end_it(joined: CliSandbox) -> None:
     with subprocess.Popen(
         [Path(sys.executable).with_name("sotd"), "run"],
         env=joined.env,

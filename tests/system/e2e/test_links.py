@@ -23,7 +23,7 @@ def folder() -> Path:
     return Path(os.environ["HOME"], ".local", "bin")
 
 
-def test_install_when_done_then_both_commands_are_found_by_their_names(tmp_path: Path) -> None:
+def test_both_commands_are_found_by_name_after_install(tmp_path: Path) -> None:
     code, out, err = links("install")
     assert (code, err) == (0, "")
     assert out.splitlines()[-1].endswith('export PATH="$HOME/.local/bin:$PATH"')
@@ -38,7 +38,7 @@ def test_install_when_done_then_both_commands_are_found_by_their_names(tmp_path:
     assert links("install")[0] == 0  # again: they stand
 
 
-def test_install_when_another_file_has_a_name_then_nothing_is_linked_and_it_stays(tmp_path: Path) -> None:
+def test_install_links_nothing_and_keeps_another_file_with_the_same_name(tmp_path: Path) -> None:
     (tmp_path / "sotd").write_text("another's")
     code, out, err = links("install", str(tmp_path))
     assert (code, out) == (1, "")
@@ -47,14 +47,14 @@ def test_install_when_another_file_has_a_name_then_nothing_is_linked_and_it_stay
     assert (tmp_path / "sotd").read_text() == "another's"
 
 
-def test_install_when_a_link_leads_nowhere_then_it_is_anothers() -> None:
+def test_install_treats_a_dangling_link_as_somebody_elses() -> None:
     folder().mkdir(parents=True)
     (folder() / "sot-tui").symlink_to("/nowhere/sot-tui")
     assert links("install")[0] == 1
     assert (folder() / "sot-tui").readlink() == Path("/nowhere/sot-tui")
 
 
-def test_uninstall_when_done_then_exactly_ours_are_gone(tmp_path: Path) -> None:
+def test_uninstall_removes_exactly_our_links(tmp_path: Path) -> None:
     assert links("install", str(tmp_path))[0] == 0
     (tmp_path / "sotd").unlink()
     (tmp_path / "sotd").symlink_to("/opt/another/sotd")
@@ -68,5 +68,5 @@ def test_uninstall_when_done_then_exactly_ours_are_gone(tmp_path: Path) -> None:
     assert links("uninstall", str(tmp_path / "none")) == (0, "", "")
 
 
-def test_words_when_wrong_then_exit_2() -> None:
+def test_wrong_arguments_exit_2() -> None:
     assert links("link")[0] == 2

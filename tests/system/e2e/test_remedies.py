@@ -23,7 +23,7 @@ def shell(tmp_path):
         (True, "send @operator hi", b"open the dashboard"),
     ],
 )
-def test_fixed_refusal_when_somebody_reads_it_then_a_remedy_follows(shell, joined, command, remedy):
+def test_fixed_refusal_is_followed_by_a_remedy(shell, joined, command, remedy):
     if joined:
         assert shell.run("join")[0] == 0
     code, _, alone = shell.run(*command.split())
@@ -42,12 +42,12 @@ def test_fixed_refusal_when_somebody_reads_it_then_a_remedy_follows(shell, joine
         ("changes zzz", b"sot-tui list"),
     ],
 )
-def test_agent_when_there_is_none_then_the_refusal_names_the_next_step(shell, command, remedy):
+def test_refusal_for_a_missing_agent_names_the_next_step(shell, command, remedy):
     assert shell.run("join")[0] == 0
     assert remedy in shell.run(*command.split())[2].splitlines()[0]
 
 
-def test_address_when_it_is_another_projects_then_only_mail_commands_mention_it_and_plainly(shell, tmp_path):
+def test_only_mail_commands_mention_another_projects_address_and_do_so_plainly(shell, tmp_path):
     assert shell.run("join")[0] == 0
     shell.work = tmp_path / "other"
     shell.work.mkdir()

@@ -19,10 +19,11 @@ import pytest
 from sot_tui.wire.client import NOT_LISTENING
 from tests.support.control_client import hello, request
 from tests.support.forking import preloaded
+from tests.support.polling import until
 from tests.system.test_imports import HEAVY
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Iterator
 
     from tests.support.e2e.cli_sandbox import CliSandbox
 
@@ -43,13 +44,6 @@ daemon = true
 [host.view]
 frontend = true
 """
-
-
-def until(fact: Callable[[], object], what: str) -> None:
-    end = time.monotonic() + DEADLINE_S
-    while not fact():
-        assert time.monotonic() < end, f"it never came: {what}"
-        time.sleep(0.02)
 
 
 class Daemons:
@@ -126,7 +120,7 @@ def asked(path: Path, op: str, payload: object) -> dict[str, object]:
 # -- run --------------------------------------------------------------------------------------------------------------
 
 
-def test_run_when_it_serves_then_verbs_find_it_and_sigterm_ends_it_cleanly(daemons: Daemons) -> None:
+def test_verbs_find_a_running_daemon_and_sigterm_ends_it_cleanly(daemons: Daemons) -> None:
     """The verbs find it by themselves, and the one result is the daemon's."""
     one = daemons.serve()
     box = daemons.box
@@ -143,8 +137,9 @@ def test_run_when_it_serves_then_verbs_find_it_and_sigterm_ends_it_cleanly(daemo
     assert daemons.log.stat().st_mode & 0o777 == 0o600
 
 
-def test_stop_when_a_daemon_runs_then_it_has_ended_and_nobody_else_is_touched(daemons: Daemons) -> None:
-    box, nobody = daemons.box, "sotd: no background service is running\n"
+def test_stop_ends_the_daemon_and_touches_nobody_else(daemons: Daemons) -> None:
+    box = daemons.box
+    nobody = "sotd: no background service is running\n"
     assert sotd(box, "stop") == (1, "", nobody)
     one = daemons.serve()
     assert sotd(box, "stop") == (0, "Background service stopped\n", "")
@@ -161,7 +156,7 @@ def test_stop_when_a_daemon_runs_then_it_has_ended_and_nobody_else_is_touched(da
     )
 
 
-def test_stop_when_a_dashboard_has_the_duties_then_says_how_it_is_closed(daemons: Daemons) -> None:
+def test_stop_says_how_to_close_a_dashboard_that_runs_the_services(daemons: Daemons) -> None:
     with socket.socket(socket.AF_UNIX) as window:
         daemons.socket.parent.mkdir(mode=0o700, parents=True)
         window.bind(str(daemons.socket))
@@ -181,7 +176,7 @@ def test_stop_when_a_dashboard_has_the_duties_then_says_how_it_is_closed(daemons
     )
 
 
-def test_run_when_another_engine_runs_then_waited_for_and_the_duties_are_taken_over(daemons: Daemons) -> None:
+def test_run_waits_for_another_engine_and_takes_over_its_services(daemons: Daemons) -> None:
     first = daemons.serve()
     second = daemons.start()
     first.send_signal(signal.SIGTERM)
@@ -191,7 +186,7 @@ def test_run_when_another_engine_runs_then_waited_for_and_the_duties_are_taken_o
     assert second.poll() is None
 
 
-def test_run_when_its_predecessor_was_killed_then_the_dead_socket_is_made_anew(daemons: Daemons) -> None:
+def test_run_recreates_the_dead_socket_of_a_killed_predecessor(daemons: Daemons) -> None:
     first = daemons.serve()
     first.kill()
     first.wait(DEADLINE_S)
@@ -200,7 +195,7 @@ def test_run_when_its_predecessor_was_killed_then_the_dead_socket_is_made_anew(d
     assert asked(daemons.socket, "ping", {}) == {"ok": True}
 
 
-def test_run_when_a_daemon_that_is_not_ours_listens_then_nothing_is_hosted_and_its_socket_stays(
+def test_run_hosts_nothing_and_keeps_the_socket_of_a_daemon_that_is_not_ours(
     daemons: Daemons,
 ) -> None:
     """The daemon will not start on a socket where another one is listening."""
@@ -219,7 +214,7 @@ def test_run_when_a_daemon_that_is_not_ours_listens_then_nothing_is_hosted_and_i
         assert daemons.socket.exists()
 
 
-def test_run_when_another_process_holds_the_state_root_then_it_gives_up_and_says_so(daemons: Daemons) -> None:
+def test_run_gives_up_and_says_so_if_another_process_holds_the_state_root(daemons: Daemons) -> None:
     root = daemons.log.parent
     root.mkdir(mode=0o700, exist_ok=True)
     with (root / "daemon.lock").open("w") as held:
@@ -231,7 +226,7 @@ def test_run_when_another_process_holds_the_state_root_then_it_gives_up_and_says
     assert not daemons.socket.exists()
 
 
-def test_run_when_its_state_root_is_gone_then_it_ends_before_there_are_two(daemons: Daemons) -> None:
+def test_daemon_whose_state_root_is_gone_ends_before_there_are_two(daemons: Daemons) -> None:
     """A lock belongs to the open file: whoever makes the folder anew could host beside it."""
     one = daemons.serve()
     daemons.log.parent.rename(daemons.log.parent.with_name("moved"))
@@ -242,7 +237,7 @@ def test_run_when_its_state_root_is_gone_then_it_ends_before_there_are_two(daemo
     daemons.serve()
 
 
-def test_run_when_its_folder_is_not_private_then_it_does_not_start(daemons: Daemons) -> None:
+def test_daemon_does_not_start_if_its_folder_is_not_private(daemons: Daemons) -> None:
     """The socket's folder must pass the privacy check before the daemon starts."""
     folder = daemons.socket.parent.parent
     folder.mkdir()
@@ -255,7 +250,7 @@ def test_run_when_its_folder_is_not_private_then_it_does_not_start(daemons: Daem
     )
 
 
-def test_run_when_told_where_then_it_listens_there(daemons: Daemons) -> None:
+def test_daemon_listens_where_it_is_told_to(daemons: Daemons) -> None:
     folder = daemons.box.comm.parent / "own"
     folder.mkdir(mode=0o700)
     daemons.serve("--socket", str(folder / "s"))
@@ -264,7 +259,7 @@ def test_run_when_told_where_then_it_listens_there(daemons: Daemons) -> None:
     assert sotd(daemons.box, "run", "--socket", "s")[0] == 2
 
 
-def test_run_when_a_service_manager_listens_then_told_and_no_row_inherits_it(daemons: Daemons) -> None:
+def test_daemon_notifies_the_service_manager_and_no_row_inherits_its_socket(daemons: Daemons) -> None:
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         address = daemons.box.comm.parent / "notify"
         manager.bind(str(address))
@@ -301,7 +296,7 @@ def _processes() -> Iterator[tuple[int, str]]:
                 yield int(entry.name), " ".join(words)
 
 
-def test_sigterm_when_a_filing_waits_for_a_held_inbox_then_it_is_answered_first(daemons: Daemons) -> None:
+def test_sigterm_first_answers_a_filing_that_waits_for_a_locked_inbox(daemons: Daemons) -> None:
     one = daemons.serve()
     lock = daemons.box.comm / "inbox" / "beta-box.lock"
     with lock.open("a+") as held:
@@ -321,7 +316,7 @@ def test_sigterm_when_a_filing_waits_for_a_held_inbox_then_it_is_answered_first(
     assert b'"msg":"hi"' in daemons.box.sent
 
 
-def test_verbs_when_a_row_is_spawned_and_despawned_then_the_daemon_ran_it(daemons: Daemons) -> None:
+def test_daemon_runs_a_row_that_the_verbs_spawn_and_despawn(daemons: Daemons) -> None:
     """spawn, relay, probe and despawn of a session, against a daemon that runs rows."""
     daemons.serve()
     box = daemons.box
@@ -341,7 +336,7 @@ def test_verbs_when_a_row_is_spawned_and_despawned_then_the_daemon_ran_it(daemon
     assert asked(daemons.socket, "workspace.list", {}) == {"workspaces": []}
 
 
-def test_client_when_on_another_comm_home_then_told_which_one_is_served(daemons: Daemons) -> None:
+def test_client_on_another_comm_home_is_told_which_one_is_served(daemons: Daemons) -> None:
     daemons.serve()
     box = daemons.box
     mine = box.comm
@@ -358,7 +353,7 @@ def test_client_when_on_another_comm_home_then_told_which_one_is_served(daemons:
 # -- the light commands -----------------------------------------------------------------------------------------------
 
 
-def test_session_socket_path_when_asked_then_the_path_and_no_state_touched(box: CliSandbox) -> None:
+def test_session_socket_path_prints_the_path_and_touches_no_state(box: CliSandbox) -> None:
     run = box.env["XDG_RUNTIME_DIR"]
     assert sotd(box, "session-socket-path", "My Label") == (0, f"{run}/sot/sessions/my-label.sock\n", "")
     assert sotd(box, "session-socket-path") == (0, f"{run}/sot/sessions/sot.sock\n", "")
@@ -371,13 +366,13 @@ def test_session_socket_path_when_asked_then_the_path_and_no_state_touched(box: 
     assert len(out) <= 100
 
 
-def test_version_when_asked_then_one_line(box: CliSandbox) -> None:
+def test_sotd_version_prints_one_line(box: CliSandbox) -> None:
     code, out, err = sotd(box, "--version")
     assert (code, err, out.count("\n")) == (0, "", 1)
     assert out.startswith("sotd ")
 
 
-def test_relay_endpoint_when_each_kind_of_box_asks_then_its_own(box: CliSandbox) -> None:
+def test_each_kind_of_machine_gets_its_own_relay_endpoint(box: CliSandbox) -> None:
     """The relay endpoint depends on the box's role in hosts.toml, and defaults to its own socket."""
     run = box.env["XDG_RUNTIME_DIR"]
     own = f"unix:{run}/sot/sessions/sot.sock\n"
@@ -399,7 +394,7 @@ def test_relay_endpoint_when_each_kind_of_box_asks_then_its_own(box: CliSandbox)
     assert (code, out, err.count("\n")) == (1, "", 1)
 
 
-def test_plan_when_asked_then_a_line_for_each_thing_a_box_has_to_know(box: CliSandbox) -> None:
+def test_plan_prints_a_line_for_each_thing_that_a_machine_has_to_know(box: CliSandbox) -> None:
     """The plan is derived from hosts.toml; without that file the command fails."""
     assert sotd(box, "topology", "plan", "--self", "hub") == (1, "", "sotd: there is no hosts.toml, so no plan\n")
     file = Path(box.env["XDG_CONFIG_HOME"], "sot", "hosts.toml")
@@ -424,14 +419,14 @@ def test_plan_when_asked_then_a_line_for_each_thing_a_box_has_to_know(box: CliSa
 
 
 @pytest.mark.parametrize("words", [[], ["no"], ["topology"], ["topology", "plan"], ["stdio-bridge", "x"]])
-def test_words_when_not_understood_then_usage_status(box: CliSandbox, words: list[str]) -> None:
+def test_unknown_arguments_give_the_usage_exit_status(box: CliSandbox, words: list[str]) -> None:
     assert sotd(box, *words)[0] == 2
 
 
 @pytest.mark.parametrize(
     "words", [["session-socket-path", "sot"], ["--version"], ["topology", "relay-endpoint"], ["stdio-bridge"]]
 )
-def test_light_command_when_run_then_nothing_heavy_is_loaded(box: CliSandbox, words: list[str]) -> None:
+def test_light_command_loads_nothing_heavy(box: CliSandbox, words: list[str]) -> None:
     code = "import sys; from sot_tui.sotd import main; sys.exit(main())"
     ran = subprocess.run(
         [sys.executable, "-X", "importtime", "-c", code, *words],
@@ -473,7 +468,7 @@ def heard(one: subprocess.Popen[bytes], op: str) -> bytes:
     raise AssertionError(data)
 
 
-def test_bridge_when_a_script_speaks_through_it_then_each_answer_comes_and_its_end_is_clean(daemons: Daemons) -> None:
+def test_script_gets_each_answer_through_the_bridge_and_it_ends_cleanly(daemons: Daemons) -> None:
     daemons.serve()
     for words in ([], ["--endpoint", f"unix:{daemons.socket}"]):
         one = bridge(daemons.box, *words)
@@ -508,7 +503,7 @@ printf '%s\\n' "$answer"
 """
 
 
-def test_bridge_when_a_shell_script_has_its_one_exchange_then_the_answer_is_found_by_its_text(
+def test_shell_script_finds_the_answer_to_one_bridge_exchange_by_its_text(
     daemons: Daemons,
 ) -> None:
     daemons.serve()
@@ -532,7 +527,7 @@ def test_bridge_when_a_shell_script_has_its_one_exchange_then_the_answer_is_foun
     assert json.loads(daemons.box.sent.splitlines()[-1])["msg"] == said["text"]
 
 
-def test_socket_when_the_runtime_folder_is_too_deep_then_both_sides_use_the_same_short_name(daemons: Daemons) -> None:
+def test_both_sides_use_the_same_short_socket_name_if_the_runtime_folder_is_too_deep(daemons: Daemons) -> None:
     """A socket's path is limited to 107 bytes."""
     deep = daemons.box.comm.parent / "run" / ("d" * 100)
     deep.mkdir(mode=0o700)
@@ -547,7 +542,7 @@ def test_socket_when_the_runtime_folder_is_too_deep_then_both_sides_use_the_same
     assert not path.exists()
 
 
-def test_bridge_when_the_daemon_ends_then_so_does_the_bridge(daemons: Daemons) -> None:
+def test_bridge_ends_when_the_daemon_ends(daemons: Daemons) -> None:
     server = daemons.serve()
     one = bridge(daemons.box)
     assert one.stdin is not None
@@ -558,7 +553,7 @@ def test_bridge_when_the_daemon_ends_then_so_does_the_bridge(daemons: Daemons) -
     assert one.communicate() == (b"", b"")
 
 
-def test_bridge_when_nobody_listens_then_one_line_and_status_1(box: CliSandbox) -> None:
+def test_bridge_prints_one_line_and_exits_1_if_nobody_listens(box: CliSandbox) -> None:
     path = Path(box.env["XDG_RUNTIME_DIR"], "sot", "sessions", "sot.sock")
     assert sotd(box, "stdio-bridge") == (1, "", f"{path}: {NOT_LISTENING}\n")
     assert sotd(box, "stdio-bridge", "--endpoint", "unix:/nowhere") == (1, "", f"/nowhere: {NOT_LISTENING}\n")
@@ -569,7 +564,7 @@ def test_bridge_when_nobody_listens_then_one_line_and_status_1(box: CliSandbox) 
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="another account can only be acted by root")
-def test_bridge_when_another_account_listens_then_not_a_byte_is_sent(box: CliSandbox) -> None:
+def test_bridge_sends_no_byte_if_another_account_listens(box: CliSandbox) -> None:
     """The bridge refuses a socket whose listener runs as another user."""
     folder = box.comm.parent / "theirs"
     folder.mkdir()
@@ -592,7 +587,7 @@ def test_bridge_when_another_account_listens_then_not_a_byte_is_sent(box: CliSan
         assert other.stdout.read() == b"b''\n"
 
 
-def test_bridge_when_its_output_is_gone_then_it_ends(daemons: Daemons) -> None:
+def test_bridge_ends_when_its_output_is_gone(daemons: Daemons) -> None:
     daemons.serve()
     one = bridge(daemons.box)
     assert one.stdin is not None
@@ -612,7 +607,7 @@ def test_bridge_when_its_output_is_gone_then_it_ends(daemons: Daemons) -> None:
     ids=" ".join,
 )
 @pytest.mark.parametrize("option", ["--help", "-h"])
-def test_command_when_asked_for_its_usage_then_says_it_and_does_nothing(
+def test_command_prints_its_usage_on_request_and_does_nothing_else(
     words: list[str], option: str, box: CliSandbox
 ) -> None:
     code, out, err = sotd(box, *words, option)
@@ -636,6 +631,6 @@ sys.exit(sotd.main())
 """
 
 
-def test_daemon_when_it_has_loaded_then_it_collects_garbage_again():
+def test_daemon_turns_garbage_collection_back_on_after_loading():
     command = [sys.executable, "-c", _ENDS_WHEN_IT_COLLECTS, "run"]
     assert subprocess.run(command, capture_output=True, timeout=60, check=False).returncode == 0

@@ -133,7 +133,8 @@ def check_hook_input(data: bytes) -> None:
 def check_registry(data: bytes) -> None:
     """Each of a series of registries parses as it does with a strict JSON parser, and survives being written."""
     for text in data.split(b"\xff"):
-        parsed, expected = registry_json.parse_registry(text), _parse_strictly(text)
+        parsed = registry_json.parse_registry(text)
+        expected = _parse_strictly(text)
         assert (parsed is None) == (expected is None)
         if parsed is not None and expected is not None:
             assert {**parsed.document, "agents": dict(parsed.entries_by_handle)} == expected
@@ -243,7 +244,8 @@ def check_screen(screen: ScreenSnapshot) -> None:
 
 def check_terminal(data: bytes) -> None:
     """The emulator's screen is valid, and is the same when the input arrives one byte at a time."""
-    at_once, slowly = TerminalEmulator(20, 6), TerminalEmulator(20, 6)
+    at_once = TerminalEmulator(20, 6)
+    slowly = TerminalEmulator(20, 6)
     at_once.feed(data, now=0.0)
     for byte in data:
         slowly.feed(bytes([byte]), now=0.0)

@@ -32,7 +32,7 @@ def changed(data: bytes, changes: list[tuple[int, int, bytes]]) -> bytes:
 
 @pytest.mark.parametrize("name", TARGETS)
 @pytest.mark.parametrize("examples", [30, pytest.param(20_000, marks=[pytest.mark.torture, pytest.mark.timeout(3600)])])
-def test_reader_when_given_any_bytes_then_keeps_its_promise(name: str, examples: int) -> None:
+def test_reader_keeps_its_guarantees_for_any_bytes(name: str, examples: int) -> None:
     target = TARGETS[name]
     for seed in target.seeds:
         began = time.process_time()
@@ -49,7 +49,7 @@ def test_reader_when_given_any_bytes_then_keeps_its_promise(name: str, examples:
 
 @pytest.mark.torture
 @pytest.mark.parametrize("name", TARGETS)
-def test_reader_when_a_fuzzer_follows_its_branches_for_a_minute_then_keeps_its_promise(name: str) -> None:
+def test_reader_keeps_its_guarantees_under_a_minute_of_coverage_guided_fuzzing(name: str) -> None:
     pytest.importorskip("atheris", reason="the fuzzer (`pip install --group fuzz`) is not installed")
     ran = subprocess.run([sys.executable, "-m", "tests.system.fuzz", name], capture_output=True, text=True, check=False)
     assert ran.returncode == 0, ran.stderr[-4000:]

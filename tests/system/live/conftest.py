@@ -8,7 +8,8 @@ import pytest
 
 from tests.notify import ntfy
 from tests.support.e2e.fixtures import open_dashboard
-from tests.support.machine import machine, until
+from tests.support.machine import machine
+from tests.support.polling import until
 from tests.system.live.agent_setup import set_up
 
 __all__ = ["machine", "open_dashboard", "set_up"]

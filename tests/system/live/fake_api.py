@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self
 from tests.system.live.usage_plan import UsagePlan
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
     from io import BufferedIOBase
     from types import TracebackType
 
@@ -27,10 +27,12 @@ REPLY = "Hello from the stand-in."
 SLOW_PROMPT = "take your time"
 """A prompt that contains this gets a slowly streamed reply."""
 
-FAILING_PROMPT, REFUSAL = "bad request", "the stand-in refuses this"
+FAILING_PROMPT = "bad request"
+REFUSAL = "the stand-in refuses this"
 """A prompt that contains the first string gets an API error, with the second as its message."""
 
-OVERLOADED, CUT = "overloaded", "cut"
+OVERLOADED = "overloaded"
+CUT = "cut"
 """The outages: the API says that it is overloaded, or closes the connection in the middle of its reply."""
 
 
@@ -54,10 +56,13 @@ class FakeModelApi:
         self.requests: list[dict[str, Any]] = []
         self.streaming = threading.Event()
         """Set while a slow reply is being streamed."""
-        requests, streaming = self.requests, self.streaming
+        requests = self.requests
+        streaming = self.streaming
         self.calls = dict(calls or {})
         self.script: list[ToolCall] = []
         """Tool calls that answer the next turns, whatever the prompt."""
+        self.choose_call: Callable[[list[dict[str, Any]]], ToolCall | None] | None = None
+        """Plays the model from the whole conversation, in place of `calls` and `script`."""
         self.reply = REPLY
         """The text sent to Codex when no tool is called."""
         self.replies: dict[str, str] = {}
@@ -74,9 +79,12 @@ class FakeModelApi:
 
         def answer(turns: list[dict[str, Any]]) -> tuple[float, ToolCall | None]:
             self.replies_allowed.wait()
+            if turns and self.choose_call:
+                return 0.0, self.choose_call(turns)
             return (0.0, self.script.pop(0)) if turns and self.script else _choose_reply(pause_s, self.calls, turns)
 
-        request_times, api = self.request_times, self
+        request_times = self.request_times
+        api = self
 
         class Handler(BaseHTTPRequestHandler):
             def do_POST(self) -> None:
@@ -90,7 +98,8 @@ class FakeModelApi:
                 requests.append(request)
                 turns = request.get(_CONVERSATION_KEYS[kind], []) if request.get("tools") else []
                 slow, call = answer(turns)
-                outage, refusal = api.outage, plan.refusal(kind)
+                outage = api.outage
+                refusal = plan.refusal(kind)
                 if prompt := _latest_user_text(turns):
                     api.outcomes.append((prompt, outage or ("limit" if refusal else "ok")))
                 if outage == OVERLOADED:

@@ -46,7 +46,9 @@ def pip_install(environment, wheel):
 
 def install_wheel(folder, *, as_macos=False):
     """Build the wheel and install it as pipx would. Return a folder that holds only its commands."""
-    source, environment, commands = clone(folder / "source"), folder / "environment", folder / "bin"
+    source = clone(folder / "source")
+    environment = folder / "environment"
+    commands = folder / "bin"
     commit(source)
     subprocess.run([sys.executable, "-m", "venv", "--without-pip", environment], check=True)
     pip_install(environment, build_wheel(source))
@@ -64,7 +66,8 @@ class Shell(Terminal):
     """A terminal with a shell in the project's folder. The development environment is not on its PATH."""
 
     def __init__(self, machine, commands):
-        self._socket, self._tmux = str(machine.folder / "tmux"), "tmux"
+        self._socket = str(machine.folder / "tmux")
+        self._tmux = "tmux"
         folders = [path for path in os.environ["PATH"].split(":") if path != os.path.dirname(sys.executable)]
         unset = [
             f"-u{name}" for name in (*os.environ, "COLUMNS", "LINES") if name.startswith(_DEVELOPER_VARIABLE_PREFIXES)
@@ -79,7 +82,8 @@ class AttachedShell(Shell):
 
     def __init__(self, machine, commands):
         super().__init__(machine, commands)
-        self._project, inner = machine.project, self._socket
+        self._project = machine.project
+        inner = self._socket
         self._server = ["tmux", "-S", inner]
         self._socket = str(machine.folder / "client")
         attach = shlex.join(["env", "-uTMUX", *self._server, "set", "status", "off", ";", "attach"])
@@ -111,7 +115,9 @@ class NewUser:
     """Drives one agent through the dashboard, and records the prompts that were typed."""
 
     def __init__(self, terminal, agent, api):
-        self.terminal, self.agent, self.api = terminal, catalog.BUILT_IN[agent], api
+        self.terminal = terminal
+        self.agent = catalog.BUILT_IN[agent]
+        self.api = api
         self.prompts = []
 
     def set_up(self):

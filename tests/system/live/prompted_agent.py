@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import time
 
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.fake_api import _CONVERSATION_KEYS, FAILING_PROMPT, _latest_user_text
 
 ESC = "\x1b"
@@ -15,7 +15,9 @@ class PromptedAgent:
     """A daemon and one agent without our hooks, running in a sot-tui terminal or in plain tmux."""
 
     def __init__(self, machine, set_up, agent, place, arguments=""):
-        self.machine, self.agent, self.api = machine, agent, set_up(agent)
+        self.machine = machine
+        self.agent = agent
+        self.api = set_up(agent)
         self.ignores_prompts_after_esc = (place, agent) == ("terminal", "claude")
         if (place, agent) == ("terminal", "claude"):
             machine.run("setup", "--yes")

@@ -14,7 +14,7 @@ import pytest
 
 from sot_tui.base import processes
 from tests.support.e2e.cli_sandbox import COMMAND
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.agent_setup import COLOURS
 from tests.system.live.fake_api import ToolCall
 
@@ -50,8 +50,9 @@ def is_quiet(one):
 @quick
 @both
 @everywhere
-def test_permission_when_given_each_kind_of_answer_then_the_agent_does_just_that(machine, session, agent, place):
-    one, made = session(agent, place), machine.project / "made"
+def test_agent_follows_each_kind_of_answer_to_a_permission_request(machine, session, agent, place):
+    one = session(agent, place)
+    made = machine.project / "made"
     one.api.calls["do it"] = command(agent, "truncate -s +1 made")
     one.submit_prompt("do it, first")
     one.answer_request("truncate -s +1 made", "No")
@@ -78,8 +79,9 @@ def test_permission_when_given_each_kind_of_answer_then_the_agent_does_just_that
 
 @both
 @everywhere
-def test_questions_and_edits_when_answered_then_the_agent_has_each_answer(machine, session, agent, place):
-    one, outside = session(agent, place), machine.project / ".git" / "note"
+def test_agent_gets_each_answer_to_questions_and_edits(machine, session, agent, place):
+    one = session(agent, place)
+    outside = machine.project / ".git" / "note"
     if agent == "claude":
         asked = ToolCall(
             "AskUserQuestion", {"questions": [{**COLOURS, "multiSelect": False}, {**SIZE, "multiSelect": True}]}
@@ -109,7 +111,7 @@ def test_questions_and_edits_when_answered_then_the_agent_has_each_answer(machin
 
 
 @quick
-def test_two_requests_when_the_hidden_one_is_answered_then_only_that_one_closes(machine, session):
+def test_answering_the_hidden_one_of_two_requests_closes_only_that_one(machine, session):
     one = session("claude")
     first, second = (machine.write(name, f"secret of {name}") for name in ("first", "second"))
     one.api.calls["read both"] = ToolCall(
@@ -129,7 +131,7 @@ def test_two_requests_when_the_hidden_one_is_answered_then_only_that_one_closes(
     one.wait_for_text(machine.answerable_requests()[0]["text"].rpartition(" ")[2] + ")")
 
 
-def test_subagent_and_plan_when_they_ask_then_they_are_named_and_answered(machine, session):
+def test_requests_of_a_subagent_and_a_plan_are_named_and_answered(machine, session):
     one = session("claude")
     one.api.calls["delegate"] = ToolCall(
         "Agent", {"description": "Help", "prompt": "make one", "run_in_background": True}
@@ -160,7 +162,7 @@ def test_subagent_and_plan_when_they_ask_then_they_are_named_and_answered(machin
 
 @both
 @everywhere
-def test_engine_when_killed_or_absent_then_no_hook_complains_or_stays(machine, session, agent, place):
+def test_no_hook_complains_or_lingers_if_the_engine_is_killed_or_absent(machine, session, agent, place):
     one = session(agent, place)
     one.submit_prompt("make one")
     before = one.wait_for_request()
@@ -189,7 +191,7 @@ def test_engine_when_killed_or_absent_then_no_hook_complains_or_stays(machine, s
 
 
 @quick
-def test_codex_row_when_it_is_ended_in_a_command_then_its_server_and_its_work_end(machine, session):
+def test_ending_a_codex_row_during_a_command_ends_its_server_and_its_work(machine, session):
     row = session("codex", "row")
     row.api.calls["go on"] = command("codex", "sot-tui context > who; sleep 987")
     row.submit_prompt("go on")
@@ -204,7 +206,7 @@ def read(path):
 
 
 @pytest.mark.parametrize("words", [("codex", "terminal", "--no-daemon"), ("copilot",)], ids=["codex", "copilot"])
-def test_hook_when_it_hides_the_dialog_then_it_waits_only_while_the_person_is_away(machine, session, words):
+def test_hook_that_hides_the_dialog_waits_only_while_the_user_is_away(machine, session, words):
     one = session(*words)
     machine.run("away")
     one.submit_prompt("make one, first")
@@ -232,7 +234,7 @@ def test_hook_when_it_hides_the_dialog_then_it_waits_only_while_the_person_is_aw
 
 
 @pytest.mark.parametrize("agent", ["claude", "codex", "copilot"])
-def test_command_of_an_agent_when_it_answers_then_it_is_refused(machine, session, agent):
+def test_answer_from_an_agents_command_is_refused(machine, session, agent):
     one = session(agent)
     machine.run("away")
     line = f"{COMMAND} answer x 1 2>a; setsid -f {COMMAND} answer x 1 2>b; sleep 2"
@@ -248,7 +250,7 @@ def test_command_of_an_agent_when_it_answers_then_it_is_refused(machine, session
 
 
 @both
-def test_hooks_when_the_program_is_absent_then_the_agent_shows_nothing(machine, session, agent):
+def test_agent_shows_nothing_if_the_hook_program_is_absent(machine, session, agent):
     link = machine.home / ".local/bin/sot-tui"
     link.parent.mkdir(parents=True)
     link.symlink_to(COMMAND)
@@ -266,7 +268,7 @@ def test_hooks_when_the_program_is_absent_then_the_agent_shows_nothing(machine, 
 
 
 @both
-def test_doctor_when_it_tries_then_both_doors_are_proved_and_its_row_is_gone(machine, set_up, agent):
+def test_doctor_try_proves_answers_and_mail_and_removes_its_row(machine, set_up, agent):
     set_up(agent, hooks=agent == "claude")
     machine.start()
     found = {one["what"]: one["level"] for one in json.loads(machine.run("doctor", "--try", "--json"))["findings"]}

@@ -9,7 +9,7 @@ from sot_tui.notify import unhooked_needs
 from tests.answers.questions.conftest import claude, phone, server, start_daemon
 from tests.answers.questions.ntfy_server import button_labels
 from tests.answers.questions.question_sessions import QuestionSession
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.agent_setup import COLOURS
 from tests.system.live.fake_api import ToolCall
 from tests.system.live.test_answers_live import both, command, everywhere
@@ -76,7 +76,7 @@ def permissions(machine, phone, one, agent):
 
 @both
 @everywhere
-def test_permission_when_tapped_then_only_the_request_on_the_push_is_answered(machine, phone, session, agent, place):
+def test_tap_answers_only_the_permission_request_on_the_push(machine, phone, session, agent, place):
     one = session(agent, place)
     permissions(machine, phone, one, agent)
     until((machine.project / "eeeee").exists, phone.pushes)
@@ -84,7 +84,7 @@ def test_permission_when_tapped_then_only_the_request_on_the_push_is_answered(ma
 
 
 @both
-def test_permission_when_it_has_no_door_then_the_tap_is_typed(machine, phone, set_up, agent):
+def test_tap_is_typed_if_the_permission_has_no_answer_hook(machine, phone, set_up, agent):
     api = set_up(agent)
     words = '"--permission-mode", "default"' if agent == "claude" else '"--no-daemon"'
     machine.write(f"../config/sot/agents/{agent}.toml", f"start = [{words}]")
@@ -96,7 +96,7 @@ def test_permission_when_it_has_no_door_then_the_tap_is_typed(machine, phone, se
 
 
 @both
-def test_dialog_question_when_gone_changed_repeated_or_restarted_then_each_way_answers_once(
+def test_dialog_question_is_answered_once_even_if_gone_changed_repeated_or_restarted(
     machine, phone, session, open_dashboard, agent
 ):
     def pushed(word):
@@ -129,7 +129,8 @@ def test_dialog_question_when_gone_changed_repeated_or_restarted_then_each_way_a
         one.wait_for_state("done")
         assert one.api.count_in_last_turn(f'=\\"{meant}' if agent == "claude" else f'[\\"{meant}'), one.text()
         assert is_refused(name)
-        old, old_push = name, push
+        old = name
+        old_push = push
     pushed_once(phone, needs=4, stops=3)
 
 
@@ -152,7 +153,7 @@ def give(machine, phone, open_dashboard, way, push):
 
 
 @both
-def test_agent_when_it_asks_and_ends_its_turn_then_each_answer_wakes_it(machine, phone, session, open_dashboard, agent):
+def test_each_answer_wakes_an_agent_that_asked_and_ended_its_turn(machine, phone, session, open_dashboard, agent):
     def runs(line):
         return ToolCall("Bash", {"command": line}) if agent == "claude" else ToolCall("exec_command", {"cmd": line})
 
@@ -178,8 +179,10 @@ def test_agent_when_it_asks_and_ends_its_turn_then_each_answer_wakes_it(machine,
     until(lambda: other.wait("@Api-box", name)[2] == "v2", one.text)
 
 
-def test_codex_when_let_out_of_its_sandbox_then_it_answers_only_what_it_was_asked(machine, phone, session, claude):
-    one, other, waits = session("codex", "row"), QuestionSession(machine.folder, "other"), claude.ask()
+def test_codex_outside_its_sandbox_answers_only_what_it_was_asked(machine, phone, session, claude):
+    one = session("codex", "row")
+    other = QuestionSession(machine.folder, "other")
+    waits = claude.ask()
     names = [until(machine.answerable_requests)[0]["id"], other.ask("@operator")]
     phone.wait_for_push("which branch?")
     for number, name in enumerate(names, 1):
@@ -193,7 +196,7 @@ def test_codex_when_let_out_of_its_sandbox_then_it_answers_only_what_it_was_aske
 
 @pytest.mark.parametrize("answers", ["on", "off"])
 @pytest.mark.parametrize("kind", ["command", "question"])
-def test_codex_dialog_when_the_daemon_restarts_then_it_is_not_pushed_again(machine, phone, session, answers, kind):
+def test_codex_dialog_is_not_pushed_again_after_a_daemon_restart(machine, phone, session, answers, kind):
     machine.run("notify", "answers", answers)
     one = session("codex")
     question = ToolCall("request_user_input", {"questions": [{**COLOURS, "id": "a"}]})

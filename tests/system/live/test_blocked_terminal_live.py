@@ -10,7 +10,7 @@ import pytest
 
 from tests.answers.questions.conftest import phone, server
 from tests.dashboard.windows.conftest import blocked, keep_drawing
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.agent_setup import COLOURS
 from tests.system.live.fake_api import ToolCall
 
@@ -19,7 +19,7 @@ BLOCK_SECS = float(os.environ.get("BLOCK_SECS", "5"))
 pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
 
 
-def test_question_when_the_hosts_terminal_is_blocked_then_it_is_pushed_and_answered_elsewhere(
+def test_question_is_pushed_and_answered_elsewhere_while_the_hosts_terminal_is_blocked(
     machine, phone, set_up, open_dashboard, monkeypatch
 ):
     api = set_up("claude", hooks=True)

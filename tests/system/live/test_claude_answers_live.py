@@ -17,14 +17,18 @@ from typing import NamedTuple
 import pytest
 
 from tests.support.e2e.cli_sandbox import COMMAND
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.agent_setup import COLOURS
 from tests.system.live.fake_api import ToolCall
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(1200)]  # one process answers some thirty requests
 
-MANUAL, EDITS, AUTO, PLAN = "manual mode", "accept edits", "auto mode", "plan mode"
-SHIFT_TAB, ESCAPE = "\x1b[Z", "\x1b"
+MANUAL = "manual mode"
+EDITS = "accept edits"
+AUTO = "auto mode"
+PLAN = "plan mode"
+SHIFT_TAB = "\x1b[Z"
+ESCAPE = "\x1b"
 _numbers = count()
 
 
@@ -38,14 +42,17 @@ class Result(NamedTuple):
     """The rules that were saved in the project, with N for the number of the case."""
 
 
-ONCE, STOPPED = Result(ran=True), Result(ran=False, went_on=False)
+ONCE = Result(ran=True)
+STOPPED = Result(ran=False, went_on=False)
 
 
 class Claude:
     """One Claude Code process, driven through many requests."""
 
     def __init__(self, machine, api, terminal):
-        self.machine, self.api, self.terminal = machine, api, terminal
+        self.machine = machine
+        self.api = api
+        self.terminal = terminal
         self.wait_until_idle()
 
     def mode(self):
@@ -102,7 +109,8 @@ class Claude:
         call, has_run = case(self, number)
         rules = self.saved_rules()
         self.start(call)
-        need, turns = self.terminal.wait_for_request(), len(self.turns())
+        need = self.terminal.wait_for_request()
+        turns = len(self.turns())
         if in_dialog:
             self.terminal.wait_for_text("sc to cancel")
             opens_field = f"{digit}. Tell Claude what" in self.terminal.text()
@@ -116,7 +124,8 @@ class Claude:
         self.wait_until_idle()
         assert "too late" in self.answer(need, "1").stderr
         saved = tuple(rule.replace(str(number), "N") for rule in self.saved_rules() if rule not in rules)
-        mode, went_on = self.mode(), len(self.turns()) > turns
+        mode = self.mode()
+        went_on = len(self.turns()) > turns
         self.switch_to(MANUAL)
         return need, Result(has_run(), went_on, mode, saved)
 
@@ -226,7 +235,8 @@ everywhere = pytest.mark.parametrize("place", ["row", "tmux", "unseen"])
 @everywhere
 def test_command_digits_do_what_they_do_in_the_dialog(start_claude, place):
     is_seen = place != "unseen"
-    claude, auto = start_claude(place, auto_mode=is_seen), [Result(ran=True, mode=AUTO)] * is_seen
+    claude = start_claude(place, auto_mode=is_seen)
+    auto = [Result(ran=True, mode=AUTO)] * is_seen
     claude.compare(program, ONCE, Result(ran=True, rules=("Bash(./toolN build *)",)), *auto, STOPPED)
     rules = ("Bash(./toolN build *)", "Bash(otherN go *)")
     claude.compare(two_programs, ONCE, Result(ran=True, rules=rules), *auto, STOPPED)
@@ -244,7 +254,8 @@ def test_command_digits_do_what_they_do_in_the_dialog(start_claude, place):
 
 @everywhere
 def test_edit_plan_and_tool_digits_do_what_they_do_in_the_dialog(start_claude, place):
-    claude, accepts = start_claude(place, auto_mode=place != "unseen"), Result(ran=True, mode=EDITS)
+    claude = start_claude(place, auto_mode=place != "unseen")
+    accepts = Result(ran=True, mode=EDITS)
     assert claude.compare(edit, ONCE, accepts, STOPPED)["text"].endswith("\n keep\n-price\n tax")
     assert claude.compare(overwrite, ONCE, accepts, STOPPED)["text"].endswith("\n keep\n-price\n-tax")
     claude.compare(mcp_tool, ONCE, Result(ran=True, rules=("mcp__shop__makeN",)), STOPPED)
@@ -289,7 +300,8 @@ def test_questions_and_mcp_forms(start_claude, place):
         until(lambda heard=heard: claude.api.count_in_last_turn(heard) == 2, claude.terminal.text)
         claude.wait_until_idle()
     claude.start(call)
-    need, turns = claude.terminal.wait_for_request(), len(claude.turns())
+    need = claude.terminal.wait_for_request()
+    turns = len(claude.turns())
     assert claude.answer(need, "0").returncode == 0
     claude.wait_until_idle()
     assert len(claude.turns()) == turns

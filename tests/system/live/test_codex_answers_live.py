@@ -12,25 +12,26 @@ from pathlib import Path
 import pytest
 
 from tests.answers.questions.conftest import read_event_log
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.agent_setup import COLOURS
 from tests.system.live.fake_api import ToolCall
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(1200)]
 everywhere = pytest.mark.parametrize("place", ["terminal", "row"])
 FEATURES = "features.request_permissions_tool = true\nfeatures.exec_permission_approvals = true\n"
-MENU, PLAN = "Implement this plan?", "# Plan\n1. Rename the tables"
+MENU = "Implement this plan?"
+PLAN = "# Plan\n1. Rename the tables"
 
 
 class Codex:
     """One Codex with an MCP server, beside a daemon."""
 
     def __init__(self, machine, api, place):
-        self.machine, self.api, self.mcp_log = machine, api, machine.write("mcp.log", "")
-        config, arguments = (
-            machine.home / ".codex/config.toml",
-            [Path(__file__).with_name("mcp_forms.py"), self.mcp_log],
-        )
+        self.machine = machine
+        self.api = api
+        self.mcp_log = machine.write("mcp.log", "")
+        config = machine.home / ".codex/config.toml"
+        arguments = [Path(__file__).with_name("mcp_forms.py"), self.mcp_log]
         server = f"[mcp_servers.shop]\ncommand = '{sys.executable}'\nargs = {json.dumps(list(map(str, arguments)))}\n"
         config.write_text(FEATURES + config.read_text() + server)
         machine.start()
@@ -145,7 +146,9 @@ def made(folder, name):
 
 @everywhere
 def test_commands_and_edits_do_what_the_same_digit_does_in_codex(machine, codex):
-    project, three, two = machine.project, ["ran", "remembered", "stopped"], ["ran", "stopped"]
+    project = machine.project
+    three = ["ran", "remembered", "stopped"]
+    two = ["ran", "stopped"]
     codex.check(lambda number: command(f"touch a{number}"), made(project, "a"), three, refused="nothing")
     codex.check(lambda number: command(f"cat > b{number} <<E\nhi\nE"), made(project, "b"), two, refused="nothing")
     codex.check(lambda number: patch(f".git/c{number}"), made(project / ".git", "c"), three, refused="nothing")

@@ -7,7 +7,8 @@ import subprocess
 
 import pytest
 
-from tests.support.machine import AgentInRow, until
+from tests.support.machine import AgentInRow
+from tests.support.polling import until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
 TOPICS = ("aardvark", "bandicoot", "capybara", "dugong")
@@ -22,7 +23,7 @@ def search_with_headless_runs(screen, word):
 
 
 @pytest.mark.parametrize("agent", ["claude", "codex"])
-def test_conversation_when_three_others_share_its_folder_then_the_right_one_goes_on(machine, set_up, agent):
+def test_right_conversation_resumes_if_three_others_share_its_folder(machine, set_up, agent):
     api = set_up(agent, hooks=agent == "claude")
     machine.write("../config/sot/agents/claude.toml", 'start = ["--permission-mode", "default"]')
     commit = "git -c user.name=A -c user.email=a@example.com commit -q --allow-empty -m start"
@@ -84,7 +85,7 @@ def test_conversation_when_three_others_share_its_folder_then_the_right_one_goes
 
 
 @pytest.mark.parametrize("once", ["claude -p", "codex exec --skip-git-repo-check"])
-def test_conversation_when_begun_above_the_state_root_then_it_goes_on_in_a_folder_of_its_own(machine, set_up, once):
+def test_conversation_begun_above_the_state_root_resumes_in_its_own_folder(machine, set_up, once):
     set_up(once.split()[0], hooks=False)
     machine.write("../config/sot/agents/claude.toml", 'start = ["--permission-mode", "default"]')
     words = [*once.split(), "ibex"]

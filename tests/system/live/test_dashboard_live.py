@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.fake_api import REPLY
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(240)]
@@ -66,9 +66,7 @@ def test_agent_when_started_answered_watched_ended_and_run_again_by_keys(machine
 
 
 @pytest.mark.parametrize("agent", ["claude", "codex"])
-def test_first_dashboard_when_a_session_runs_already_then_it_is_there_and_enter_says_where(
-    machine, set_up, open_dashboard, agent
-):
+def test_first_dashboard_lists_a_running_session_and_enter_says_where_it_is(machine, set_up, open_dashboard, agent):
     set_up(agent)
     machine.start_in_tmux(f"{agent} 'please make one'").wait_for_text("1. Yes")
     terminal = open_dashboard()

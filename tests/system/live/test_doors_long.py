@@ -11,7 +11,7 @@ from collections import Counter
 
 import pytest
 
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.fake_api import SLOW_PROMPT
 from tests.system.live.test_answers_live import both, command, everywhere, is_quiet
 from tests.system.live.test_notices_live import ESC, at_rest, notices
@@ -22,9 +22,11 @@ TIMES = int(os.environ.get("SOT_TEST_ROUNDS", "1"))
 
 @both
 @everywhere
-def test_two_answers_when_given_at_one_moment_then_one_counts_and_none_reaches_the_next(machine, session, agent, place):
+def test_one_of_two_simultaneous_answers_counts_and_none_reaches_the_next_request(machine, session, agent, place):
     """The terminal says yes and the list no; the next dialog follows at once, and has to wait for its own answer."""
-    one, chance, won = session(agent, place), random.Random(place), Counter()
+    one = session(agent, place)
+    chance = random.Random(place)
+    won = Counter()
     one.api.script += [command(agent, f"touch -a n; echo {number}. >> ran") for number in range(2 * 5 * TIMES)]
     one.submit_prompt("begin")
     for number in range(0, 2 * 5 * TIMES, 2):
@@ -56,7 +58,11 @@ class Day:
     """What happens to one session while mail comes; each step ends at rest, with one notice more."""
 
     def __init__(self, machine, one, agent):
-        self.machine, self.one, self.agent, self.waits, self.told = machine, one, agent, [], 0
+        self.machine = machine
+        self.one = one
+        self.agent = agent
+        self.waits = []
+        self.told = 0
 
     def heard(self):
         self.told += 1
@@ -66,7 +72,8 @@ class Day:
         assert notices(self.one) == self.told, self.one.text()
 
     def idle(self):
-        turns, began = len(self.one.api.requests), time.monotonic()
+        turns = len(self.one.api.requests)
+        began = time.monotonic()
         self.machine.send_mail()
         until(lambda: any(said.get("tools") for said in self.one.api.requests[turns:]), self.one.text)
         self.waits.append(self.one.api.request_times[turns] - began)
@@ -145,12 +152,14 @@ class Day:
 
 @both
 @pytest.mark.parametrize("seed", [1, 2])
-def test_mails_when_anything_comes_between_then_each_batch_is_told_once(machine, session, agent, seed):
+def test_each_mail_batch_is_announced_once_whatever_happens_in_between(machine, session, agent, seed):
     again = "; while :; do " + ("claude --permission-mode default" if agent == "claude" else "codex") + "; done"
     one = session(agent, "terminal", again)
     one.line = lambda: next(line for line in machine.ask("tui.fleet")["agents"] if line["handle"] == "Api-box")
     one.api.calls.pop("run comm-poll.sh")
-    day, chance, done = Day(machine, one, agent), random.Random(seed), Counter()
+    day = Day(machine, one, agent)
+    chance = random.Random(seed)
+    done = Counter()
     done["idle"] += day.idle()
     for number in range(TIMES):
         anew = ["clear", "exit"] if agent == "claude" or not number else ["idle", "draft"]

@@ -33,7 +33,8 @@ def user(machine, set_up, commands, agent):
 
 @pytest.mark.parametrize("agent", ["claude", "codex"])
 def test_first_day(user, machine, agent):
-    screen, api = user.terminal, user.api
+    screen = user.terminal
+    api = user.api
 
     user.open_dashboard()
     user.start_agent(TASK)
@@ -83,7 +84,8 @@ def tmux_user(machine, set_up, commands, agent):
 
 @pytest.mark.parametrize("agent", ["claude", "codex"])
 def test_first_day_with_a_session_in_plain_tmux(tmux_user, agent):
-    user, screen = tmux_user, tmux_user.terminal
+    user = tmux_user
+    screen = tmux_user.terminal
     if agent == "claude":
         user.set_up()  # it takes prompts from another terminal only through our plugin
 

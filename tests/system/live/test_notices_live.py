@@ -7,7 +7,7 @@ import time
 import pytest
 
 from sot_tui.session.announced_mail import NOTICE
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.fake_api import REPLY, SLOW_PROMPT, ToolCall
 
 pytestmark = pytest.mark.live
@@ -36,7 +36,7 @@ def at_rest(one):
         "copilot terminal --experimental",
     ],
 )
-def test_mail_when_the_session_is_idle_asks_or_was_stopped_then_each_batch_is_told_once(machine, session, words):
+def test_each_mail_batch_is_announced_once_to_an_idle_asking_or_stopped_session(machine, session, words):
     one = session(*words.split())
     one.api.calls.pop("run comm-poll.sh", None)
     one.submit_prompt("hello")
@@ -77,7 +77,7 @@ def test_mail_when_the_session_is_idle_asks_or_was_stopped_then_each_batch_is_to
     assert "Blocked by hook" not in one.text()
 
 
-def test_row_when_a_draft_holds_the_typed_line_back_then_the_bell_rings_after_a_minute(machine, session):
+def test_mail_is_announced_by_hook_after_a_minute_if_a_draft_blocks_the_typed_line(machine, session):
     row = session("claude", "row")
     row.type("half a thought")
     machine.send_mail()
@@ -92,7 +92,7 @@ def test_row_when_a_draft_holds_the_typed_line_back_then_the_bell_rings_after_a_
     assert len(row.api.requests) == turns
 
 
-def test_gemini_when_its_next_turn_begins_then_it_is_told(machine, set_up):
+def test_gemini_is_told_of_mail_when_its_next_turn_begins(machine, set_up):
     api = set_up("gemini", hooks=True)
     row = machine.start_row("gemini")
     row.answer("1")
@@ -103,7 +103,7 @@ def test_gemini_when_its_next_turn_begins_then_it_is_told(machine, set_up):
     until(lambda: api.count_in_last_turn(NOTICE), row.text)
 
 
-def test_sandbox_when_the_rules_stand_then_only_the_bare_verbs_get_out(machine, session, monkeypatch):
+def test_sandbox_rules_let_only_the_bare_verbs_out(machine, session, monkeypatch):
     config = machine.home / ".codex/config.toml"
     monkeypatch.setenv("SOT_COMM_SELF_FILE", str(machine.home / "of-the-starter"))
     one = session("codex", "terminal", "--sandbox", "read-only")
@@ -121,7 +121,7 @@ def test_sandbox_when_the_rules_stand_then_only_the_bare_verbs_get_out(machine, 
     assert (machine.home / "of-the-starter").read_text().startswith("Api-box")
 
 
-def test_bell_when_the_folder_changes_or_another_session_speaks_then_it_still_rings_for_its_own(machine, session):
+def test_mail_notice_reaches_its_own_session_despite_a_new_folder_or_another_session(machine, session):
     one = session("claude")
     (machine.project / "below").mkdir()
     one.api.calls["go below"] = ToolCall("Bash", {"command": "cd below"})
@@ -147,7 +147,7 @@ def test_bell_when_the_folder_changes_or_another_session_speaks_then_it_still_ri
     assert "New mail" not in one.text()
 
 
-def test_codex_when_its_terminal_is_closed_then_no_turn_begins_and_the_handle_is_free_later(machine, session):
+def test_closed_codex_terminal_starts_no_turn_and_its_handle_is_freed_later(machine, session):
     one = session("codex")
     one.submit_prompt("hello")
     one.wait_for_state("done")

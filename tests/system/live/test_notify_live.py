@@ -13,9 +13,7 @@ from tests.system.live.fake_api import REPLY
 pytestmark = [pytest.mark.live, pytest.mark.timeout(180)]
 
 
-def test_claude_when_its_turn_ends_then_one_push_with_its_answer_under_a_name_of_its_own(
-    machine, set_up, topic
-) -> None:
+def test_finished_claude_turn_gives_one_push_with_its_answer_and_its_own_label(machine, set_up, topic) -> None:
     """A finished turn of Claude Code is told from the next by what its transcript says."""
     set_up("claude", hooks=True)
     ran = subprocess.run(

@@ -13,7 +13,7 @@ from tests.answers.questions.conftest import claude, read_event_log, start_daemo
 from tests.answers.questions.ntfy_server import TOPIC, Phone, button_labels
 from tests.answers.questions.question_sessions import COMMAND, QuestionSession
 from tests.answers.questions.test_phone import run_request
-from tests.support.machine import until
+from tests.support.polling import until
 
 __all__ = ["claude"]
 pytestmark = [
@@ -30,7 +30,9 @@ def free_port():
 
 class Ntfy:
     def __init__(self, folder):
-        self.folder, self.address, self.process = folder, f"127.0.0.1:{free_port()}", None
+        self.folder = folder
+        self.address = f"127.0.0.1:{free_port()}"
+        self.process = None
         self.url = f"http://{self.address}/{TOPIC}"
         (folder / "server.yml").write_text("visitor-request-limit-burst: 9999\n")
 
@@ -68,14 +70,16 @@ def output(*words):
 
 
 @pytest.mark.quick
-def test_permissions_when_tapped_confirmed_or_answered_at_the_desk_then_each_push_is_cleared(phone, machine, claude):
-    hook, push = run_request(claude, "npm test"), phone.wait_for_push("npm test")
+def test_each_permission_push_is_cleared_once_tapped_confirmed_or_answered_locally(phone, machine, claude):
+    hook = run_request(claude, "npm test")
+    push = phone.wait_for_push("npm test")
     assert button_labels(push)[:2] == ["Yes", "No"]
     phone.tap(push, "Yes")
     assert hook.decision()["behavior"] == "allow"
     phone.wait_for_removal(push)
 
-    hook, push = run_request(claude, "npm publish"), phone.wait_for_push("npm publish")
+    hook = run_request(claude, "npm publish")
+    push = phone.wait_for_push("npm publish")
     assert button_labels(push)[:2] == ["Allow…", "No"]
     phone.tap(push, "Allow…")
     confirming = phone.wait_for_push("Really allow")
@@ -85,18 +89,21 @@ def test_permissions_when_tapped_confirmed_or_answered_at_the_desk_then_each_pus
     assert hook.decision()["behavior"] == "allow"
     phone.wait_for_removal(confirming)
 
-    hook, push = run_request(claude, "rm -r build"), phone.wait_for_push("rm -r build")
+    hook = run_request(claude, "rm -r build")
+    push = phone.wait_for_push("rm -r build")
     assert all(label.startswith("No") for label in button_labels(push))
     machine.run("answer", machine.answerable_requests()[0]["id"], "1")
     hook.result()
     phone.wait_for_removal(push)
 
 
-def test_older_push_when_it_shows_the_newest_buttons_then_they_answer_nothing_there(phone, machine, claude):
+def test_newest_buttons_answer_nothing_when_shown_on_an_older_push(phone, machine, claude):
     """The iOS app looks up a tapped button by its id, among the actions of the push on which it was shown."""
     asker = QuestionSession(machine.folder, "asker")
-    name, question = asker.ask("@operator"), phone.wait_for_push("which branch?")
-    hook, permission = run_request(claude, "npm publish"), phone.wait_for_push("npm publish")
+    name = asker.ask("@operator")
+    question = phone.wait_for_push("which branch?")
+    hook = run_request(claude, "npm publish")
+    permission = phone.wait_for_push("npm publish")
     phone.tap(permission, "Allow…")
     confirming = phone.wait_for_push("Really allow")
     actions = [action for push in (question, permission, confirming) for action in push["actions"]]
@@ -109,10 +116,12 @@ def test_older_push_when_it_shows_the_newest_buttons_then_they_answer_nothing_th
     assert not hook.has_finished()
 
 
-def test_buttons_when_server_or_daemon_restart_then_odd_labels_still_answer(phone, ntfy, machine):
-    asker, odd = QuestionSession(machine.folder, "asker"), ['a", b; c=\\', "=?UTF-8?B?Ig==?=", "größer 🙂"]
+def test_buttons_with_odd_labels_still_answer_after_a_server_or_daemon_restart(phone, ntfy, machine):
+    asker = QuestionSession(machine.folder, "asker")
+    odd = ['a", b; c=\\', "=?UTF-8?B?Ig==?=", "größer 🙂"]
     for number, label in enumerate(odd):
-        name, push = asker.ask("@operator", f"round {number}", odd), phone.wait_for_push(f"round {number}")
+        name = asker.ask("@operator", f"round {number}", odd)
+        push = phone.wait_for_push(f"round {number}")
         assert button_labels(push) == odd
         if number == 1:
             ntfy.stop()
@@ -139,7 +148,7 @@ def names_everywhere(machine, cause):
 
 
 @pytest.mark.skipif(not shutil.which("openssl"), reason="openssl is not installed")
-def test_certificate_when_not_trusted_then_it_is_named_everywhere(ntfy, machine, monkeypatch):
+def test_untrusted_certificate_is_reported_everywhere(ntfy, machine, monkeypatch):
     make = "openssl req -x509 -newkey rsa:2048 -nodes -keyout key -out cert -subj /CN=test -addext"
     subprocess.run([*make.split(), "subjectAltName=IP:127.0.0.1"], cwd=ntfy.folder, check=True, capture_output=True)
     port = free_port()
@@ -152,7 +161,7 @@ def test_certificate_when_not_trusted_then_it_is_named_everywhere(ntfy, machine,
     assert "certificate is for another name" in output("notify", "test")[1]
 
 
-def test_token_when_refused_then_it_is_named_everywhere(ntfy, machine, monkeypatch):
+def test_refused_token_is_reported_everywhere(ntfy, machine, monkeypatch):
     ntfy.start(f"--auth-file={ntfy.folder}/users", "--auth-default-access=deny-all")
     monkeypatch.setenv("STEWARD_NTFY_TOKEN", f"tk_{'a' * 29}")
     names_everywhere(machine, "not authorised")

@@ -15,7 +15,7 @@ import pytest
 
 from sot_tui.base import processes
 from tests.support.e2e.cli_sandbox import COMMAND
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.fake_api import FAILING_PROMPT, SLOW_PROMPT, ToolCall
 from tests.system.live.prompted_agent import ESC, PromptedAgent
 
@@ -180,7 +180,10 @@ class Day:
     """Sends numbered prompts while other things happen to the agent. Each step ends with the agent at rest."""
 
     def __init__(self, one):
-        self.one, self.sent, self.waits, self.chance = one, [], [], random.Random(one.agent)
+        self.one = one
+        self.sent = []
+        self.waits = []
+        self.chance = random.Random(one.agent)
         self.unsure = []
 
     def send(self, words="prompt"):

@@ -11,7 +11,7 @@ from contextlib import suppress
 import pytest
 
 from sot_tui.base import processes
-from tests.support.machine import until
+from tests.support.polling import until
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(300)]
 
@@ -39,7 +39,7 @@ def prompt(row, api, text):
 
 
 @pytest.mark.parametrize("agent", AGENTS)
-def test_agent_when_its_terminal_is_killed_then_mode_arguments_and_newest_conversation_are_back(machine, set_up, agent):
+def test_killed_agent_resumes_with_its_mode_arguments_and_newest_conversation(machine, set_up, agent):
     words, clear, plan_mode = AGENTS[agent]
     api = set_up(agent)
     machine.write(".gemini/trustedFolders.json", {str(machine.project): "TRUST_FOLDER"})

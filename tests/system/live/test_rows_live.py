@@ -13,7 +13,8 @@ import pytest
 
 from sot_tui.session.announced_mail import NOTICE
 from sot_tui.wake.prompt import WAKE_LINE
-from tests.support.machine import AgentInRow, until
+from tests.support.machine import AgentInRow
+from tests.support.polling import until
 from tests.system.live.fake_api import FAILING_PROMPT, REFUSAL, REPLY, SLOW_PROMPT
 from tests.system.live.received_prompts import prompts_received
 
@@ -48,9 +49,7 @@ def ready(machine, set_up):
 @pytest.mark.parametrize(
     ("agent", "words", "key"), [("claude", "trust this folder", "2"), ("codex", "Folder access", "1")]
 )
-def test_trust_when_asked_at_the_start_then_it_needs_you_gets_no_wake_and_is_answered(
-    machine, set_up, agent, words, key
-):
+def test_trust_question_at_the_start_needs_the_user_gets_no_wake_and_is_answered(machine, set_up, agent, words, key):
     api = set_up(agent, trusted=False)
     row = machine.start_row(agent)
     row.wait_for_state("blocked", words, needs_you="blocked")
@@ -63,7 +62,7 @@ def test_trust_when_asked_at_the_start_then_it_needs_you_gets_no_wake_and_is_ans
     until(lambda: row.line()["state"] in {"idle", "done", "working"}, row.text)
 
 
-def test_claude_when_it_ended_at_the_question_of_trust_then_it_begins_anew(machine, set_up):
+def test_claude_starts_afresh_if_it_ended_at_the_trust_question(machine, set_up):
     set_up("claude", trusted=False)
     row = machine.start_row("claude")
     row.answer("1")
@@ -115,14 +114,15 @@ def test_first_task_and_changes_follow_codex_when_its_arguments_name_another_fol
 
 def test_first_task_reaches_codex_in_a_folder_that_is_named_through_a_link(machine, set_up):
     api = set_up("codex")
-    (link := machine.folder / "link").symlink_to(machine.project)
+    link = machine.folder / "link"
+    link.symlink_to(machine.project)
     machine.start()
     assert machine.run_engine_command("create_row", label="", root=str(link), agent="codex", task="the task")["good"]
     until(lambda: prompts_received(api) == ["the task"])
 
 
 @quick
-def test_permission_when_the_session_has_a_name_then_it_is_blocked_and_answered(machine, ready):
+def test_permission_request_of_a_named_session_is_blocked_and_answered(machine, ready):
     row = ready("claude")
     row.submit_prompt("/rename parser work")
     row.wait_for_text("parser work ─")
@@ -138,7 +138,7 @@ def test_permission_when_the_session_has_a_name_then_it_is_blocked_and_answered(
 
 
 @quick
-def test_auto_mode_when_it_cannot_check_then_that_and_the_permission_without_numbers_are_answered(machine, ready):
+def test_failed_auto_mode_check_and_the_unnumbered_permission_are_answered(machine, ready):
     row = ready("claude", auto=True)
     row.submit_prompt("please run the tests")
     row.wait_for_state("blocked", "Auto mode can't check actions", needs_you="blocked")
@@ -152,7 +152,7 @@ def test_auto_mode_when_it_cannot_check_then_that_and_the_permission_without_num
 
 @quick
 @both
-def test_turn_when_interrupted_refused_or_declined_then_it_is_idle(machine, ready, agent):
+def test_interrupted_refused_or_declined_turn_is_idle(machine, ready, agent):
     row = ready(agent)
     row.submit_prompt("please make one")
     row.wait_for_state("blocked", "touch one")
@@ -173,7 +173,7 @@ def test_turn_when_interrupted_refused_or_declined_then_it_is_idle(machine, read
 
 
 @both
-def test_question_when_answered_from_the_list_then_the_agent_has_that_answer(ready, agent):
+def test_agent_gets_the_answer_that_was_given_from_the_list(ready, agent):
     row = ready(agent)
     row.submit_prompt("please ask me")
     row.wait_for_state("blocked", "Which colour shall it be?")
@@ -184,7 +184,7 @@ def test_question_when_answered_from_the_list_then_the_agent_has_that_answer(rea
 
 @quick
 @both
-def test_turn_when_the_api_refuses_then_it_is_an_error_with_its_words_and_one_push(topic, ready, agent):
+def test_turn_refused_by_the_api_is_an_error_with_its_message_and_one_push(topic, ready, agent):
     row = ready(agent)
     row.submit_prompt(FAILING_PROMPT)
     row.wait_for_state("error", REFUSAL, needs_you="error")
@@ -194,7 +194,7 @@ def test_turn_when_the_api_refuses_then_it_is_an_error_with_its_words_and_one_pu
 @pytest.mark.parametrize(
     ("prompt", "words"), [("build it", "Build the site"), pytest.param("get a helper", "", marks=quick)]
 )
-def test_turn_when_work_goes_on_behind_it_then_it_works_is_woken_and_pushes_once_at_the_end(
+def test_turn_with_background_work_shows_working_is_woken_and_pushes_once_at_the_end(
     machine, topic, ready, prompt, words
 ):
     row = ready("claude")
@@ -215,7 +215,7 @@ def test_turn_when_work_goes_on_behind_it_then_it_works_is_woken_and_pushes_once
 
 
 @quick
-def test_mail_when_it_comes_in_a_turn_then_nothing_is_typed_and_its_tools_result_tells_it_as_no_problem(machine, ready):
+def test_mail_during_a_turn_is_announced_in_a_tool_result_without_typing_or_an_error(machine, ready):
     row = ready("claude")
     row.submit_prompt("please wait for go")
     row.wait_for_state("working", "Running the test suite")
@@ -228,7 +228,7 @@ def test_mail_when_it_comes_in_a_turn_then_nothing_is_typed_and_its_tools_result
     assert "reported a problem" not in row.text()
 
 
-def test_mail_when_an_answer_comes_slowly_then_nothing_is_typed_into_the_turn(machine, ready):
+def test_mail_types_nothing_into_a_turn_with_a_slow_answer(machine, ready):
     row = ready("claude")
     row.submit_prompt(SLOW_PROMPT)
     until(row.api.streaming.is_set)
@@ -238,7 +238,7 @@ def test_mail_when_an_answer_comes_slowly_then_nothing_is_typed_into_the_turn(ma
         time.sleep(0.1)
 
 
-def test_codex_when_told_to_run_the_script_by_its_name_then_it_finds_it(machine, ready):
+def test_codex_finds_the_script_by_its_name(machine, ready):
     row = ready("codex")
     machine.send_mail()
     row.submit_prompt("please run comm-poll.sh")
@@ -248,9 +248,7 @@ def test_codex_when_told_to_run_the_script_by_its_name_then_it_finds_it(machine,
 
 @quick
 @both
-def test_agent_when_killed_in_its_turn_then_it_has_crashed_and_takes_up_its_last_conversation(
-    machine, topic, ready, agent
-):
+def test_agent_killed_in_its_turn_shows_as_crashed_and_resumes_its_last_conversation(machine, topic, ready, agent):
     row = ready(agent)
     row.submit_prompt("before the clear")
     until(lambda: "before the clear" in json.dumps(row.api.requests))
@@ -275,7 +273,7 @@ def test_agent_when_killed_in_its_turn_then_it_has_crashed_and_takes_up_its_last
 
 
 @both
-def test_dialog_when_taller_than_its_terminal_then_only_the_whole_of_it_is_answered(machine, ready, agent):
+def test_dialog_taller_than_its_terminal_is_answered_only_when_seen_whole(machine, ready, agent):
     row = ready(agent)
     row.submit_prompt("please long one")
     part = row.wait_for_dialog()
@@ -288,7 +286,7 @@ def test_dialog_when_taller_than_its_terminal_then_only_the_whole_of_it_is_answe
     assert row.text().count("\n") == 39
 
 
-def test_shell_when_an_agent_is_started_and_killed_in_it_then_it_is_a_shell_again(machine, set_up):
+def test_row_is_a_shell_again_after_an_agent_started_in_it_is_killed(machine, set_up):
     set_up("claude", hooks=True)
     row = machine.start_row("none")
     row.wait_for_state("shell", "at its prompt")
@@ -297,7 +295,7 @@ def test_shell_when_an_agent_is_started_and_killed_in_it_then_it_is_a_shell_agai
     row.wait_for_state("shell", "at its prompt", needs_you=None)
 
 
-def test_codex_when_a_plain_one_has_started_the_shared_server_then_its_row_starts(machine, set_up):
+def test_codex_row_starts_after_a_plain_codex_has_started_the_shared_server(machine, set_up):
     set_up("codex")
     machine.start_in_tmux("codex").wait_for_state("idle", evidence="server")
     row = machine.start_row("codex")
@@ -307,7 +305,7 @@ def test_codex_when_a_plain_one_has_started_the_shared_server_then_its_row_start
 
 
 @pytest.mark.parametrize("agent", ["gemini", "copilot", "opencode", "pi"])
-def test_other_agent_when_in_a_row_then_its_state_is_true_and_its_dialogs_are_answered(machine, set_up, agent):
+def test_other_agents_in_a_row_show_their_true_state_and_their_dialogs_are_answered(machine, set_up, agent):
     set_up(agent)
     row = machine.start_row(agent)
     if agent in {"gemini", "copilot"}:

@@ -10,7 +10,7 @@ from sot_tui.agents import catalog
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import row_setup
 from tests.support.e2e.cli_sandbox import COMMAND
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.fake_api import ToolCall
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(240)]
@@ -30,9 +30,7 @@ def escalated(command):
 
 
 @pytest.mark.quick
-def test_claude_when_nothing_is_installed_then_it_reads_its_mail_and_a_namesake_does_not_run(
-    machine, set_up, monkeypatch
-):
+def test_claude_reads_its_mail_without_an_install_and_a_namesake_does_not_run(machine, set_up, monkeypatch):
     api = set_up("claude")
     machine.write("../config/sot/agents/claude.toml", 'start = ["--permission-mode", "default"]')
     machine.write("../Api/comm-poll.sh", "#!/bin/sh\ntouch namesake-ran\n").chmod(0o755)
@@ -49,7 +47,7 @@ def test_claude_when_nothing_is_installed_then_it_reads_its_mail_and_a_namesake_
 
 
 @pytest.mark.quick
-def test_codex_when_nothing_is_installed_then_it_reads_its_mail_and_asks_for_anything_more(machine, set_up):
+def test_codex_reads_its_mail_without_an_install_and_asks_for_anything_more(machine, set_up):
     api = set_up("codex")
     api.calls |= {"You have new mail": escalated("sot-tui poll"), "and more": escalated("sot-tui poll && touch x")}
     row = machine.start_row("codex")
@@ -63,7 +61,7 @@ def test_codex_when_nothing_is_installed_then_it_reads_its_mail_and_asks_for_any
     assert not (machine.project / "x").exists()
 
 
-def test_codex_when_the_user_has_a_rule_about_the_poll_then_it_asks(machine, set_up):
+def test_codex_asks_if_the_user_has_a_rule_about_the_poll(machine, set_up):
     api = set_up("codex")
     machine.write(".codex/rules/mine.rules", 'prefix_rule(pattern=["sot-tui"], decision="prompt")')
     api.calls["You have new mail"] = escalated("sot-tui poll")
@@ -75,7 +73,7 @@ def test_codex_when_the_user_has_a_rule_about_the_poll_then_it_asks(machine, set
 
 
 @pytest.mark.parametrize("words", [None, ("hooks", "install"), ("hooks", "install", "--notify"), ("setup", "--yes")])
-def test_claude_when_hooks_are_installed_too_then_each_runs_once(machine, set_up, words):
+def test_each_claude_hook_runs_once_if_hooks_are_installed_too(machine, set_up, words):
     set_up("claude")
     (machine.home / ".claude").mkdir(exist_ok=True)
     if words:
@@ -91,7 +89,7 @@ def test_claude_when_hooks_are_installed_too_then_each_runs_once(machine, set_up
     assert ([one["name"] for one in init["plugins"]].count("sot-tui"), init.get("plugin_errors")) == (1, None)
 
 
-def test_claude_when_set_up_then_a_plain_session_joins_reads_mail_and_leaves(machine, set_up):
+def test_plain_claude_session_joins_reads_mail_and_leaves_after_setup(machine, set_up):
     api = set_up("claude")
     (machine.home / ".claude").mkdir(exist_ok=True)
     machine.run("setup", "--yes")

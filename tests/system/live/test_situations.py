@@ -8,7 +8,7 @@ import time
 import pytest
 
 from tests.support.e2e.cli_sandbox import COMMAND
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.fake_api import FAILING_PROMPT, REFUSAL, REPLY, SLOW_PROMPT, ToolCall
 
 pytestmark = [
@@ -55,7 +55,7 @@ def mark_as_seen(machine, session):
 
 
 @pytest.mark.parametrize("agent", ["claude", "codex"])
-def test_turn_when_it_finishes_asks_is_stopped_or_fails_then_its_line_says_so(machine, topic, start, agent):
+def test_list_shows_whether_a_turn_finishes_asks_is_stopped_or_fails(machine, topic, start, agent):
     session = start(agent)
     session.submit_prompt("tidy the parser")
     assert "tidy the parser" in session.wait_for_state("done", REPLY, needs_you="done")["title"]
@@ -94,7 +94,7 @@ def test_turn_when_it_finishes_asks_is_stopped_or_fails_then_its_line_says_so(ma
     assert [sum(words in body for body in topic.bodies) for words in (REPLY, REFUSAL)] == [1, 1], topic.bodies
 
 
-def test_claude_when_it_leaves_a_helper_a_server_or_a_menu_then_only_the_helper_is_work(machine, start):
+def test_claude_counts_as_working_for_a_helper_but_not_for_a_server_or_a_menu(machine, start):
     server = "python3 -u -m http.server --bind 127.0.0.1 0 >served"
     session = start("claude")
     session.submit_prompt("please get a helper")
@@ -118,7 +118,7 @@ def test_claude_when_it_leaves_a_helper_a_server_or_a_menu_then_only_the_helper_
     assert line["state"] == "idle", line
 
 
-def test_claude_when_auto_mode_cannot_check_then_it_needs_you(start):
+def test_claude_needs_the_user_if_auto_mode_cannot_check(start):
     session = start("claude", "auto")
     session.submit_prompt("please run the tests")
     session.wait_for_text("Auto mode can't check")

@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.fake_api import FAILING_PROMPT, REFUSAL, REPLY, SLOW_PROMPT
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(240)]
@@ -26,7 +26,7 @@ def escape(session):
 
 @quick
 @pytest.mark.parametrize("command", [CLAUDE, "codex", "codex --no-daemon"])
-def test_session_when_it_never_joined_then_the_list_is_true_of_it(machine, set_up, command):
+def test_list_is_accurate_for_a_session_that_never_joined(machine, set_up, command):
     api = set_up(command.split()[0])
     session = machine.start_in_tmux(command)
     line = session.wait_for_state("idle", handle=None, cwd=str(machine.project), tmux_pane="%0")
@@ -57,14 +57,14 @@ def test_session_when_it_never_joined_then_the_list_is_true_of_it(machine, set_u
 
 
 @pytest.mark.parametrize("agent", ["claude", "codex"])
-def test_trust_when_asked_in_a_plain_terminal_then_the_list_claims_nothing(machine, set_up, agent):
+def test_list_claims_nothing_about_a_trust_question_in_a_plain_terminal(machine, set_up, agent):
     set_up(agent, trusted=False)
     machine.start_in_tmux(agent).wait_for_text("Trust this folder?")
     assert machine.list_json()["sessions"] == []
 
 
 @pytest.mark.parametrize("prompt", ["build it", "get a helper"])
-def test_claude_when_work_goes_on_behind_its_turn_then_it_works(machine, set_up, prompt):
+def test_claude_shows_as_working_while_background_work_continues(machine, set_up, prompt):
     set_up("claude")
     session = machine.start_in_tmux(f"{CLAUDE} 'please {prompt}'")
     session.wait_for_text("still running" if prompt == "build it" else "background agent")
@@ -73,7 +73,7 @@ def test_claude_when_work_goes_on_behind_its_turn_then_it_works(machine, set_up,
     session.wait_for_state("done")
 
 
-def test_claude_when_auto_mode_cannot_check_in_a_named_session_then_it_needs_you(machine, set_up):
+def test_named_claude_session_needs_the_user_if_auto_mode_cannot_check(machine, set_up):
     set_up("claude")
     session = machine.start_in_tmux("claude --permission-mode auto --name parser 'please run the tests'")
     session.wait_for_text("Auto mode can't check")
@@ -81,7 +81,7 @@ def test_claude_when_auto_mode_cannot_check_in_a_named_session_then_it_needs_you
 
 
 @quick
-def test_claude_when_joined_then_it_is_one_line_and_the_others_learn_of_its_dialog_and_its_error(machine, set_up):
+def test_joined_claude_is_one_line_and_others_learn_of_its_dialog_and_its_error(machine, set_up):
     set_up("claude", hooks=True)
     machine.start()
     session = machine.start_in_tmux(f"{CLAUDE} 'please join them'")
@@ -102,7 +102,7 @@ def test_claude_when_joined_then_it_is_one_line_and_the_others_learn_of_its_dial
     session.wait_for_state("ended")
 
 
-def test_codex_when_joined_and_refused_then_its_hooks_alone_tell_the_others(machine, set_up):
+def test_hooks_alone_tell_the_others_that_a_joined_codex_was_refused(machine, set_up):
     set_up("codex", hooks=True)
     session = machine.start_in_tmux("sot-tui join; codex --no-daemon")
     session.wait_for_text("Hooks need review")
@@ -117,7 +117,7 @@ def test_codex_when_joined_and_refused_then_its_hooks_alone_tell_the_others(mach
     until(lambda: machine.entry()["state"] == "idle")
 
 
-def test_copilot_when_it_never_joined_then_the_list_is_true_of_it(machine, set_up):
+def test_list_is_accurate_for_a_copilot_that_never_joined(machine, set_up):
     set_up("copilot")
     session = machine.start_in_tmux("copilot")
     session.wait_for_text("Do you trust")
@@ -137,7 +137,7 @@ def test_copilot_when_it_never_joined_then_the_list_is_true_of_it(machine, set_u
     ("command", "ready"),
     [("gemini --skip-trust", "Type your message"), ("pi", "128k"), ("opencode --standalone", "Sonnet")],
 )
-def test_agent_when_it_only_keeps_a_log_then_it_is_listed_from_its_first_prompt(machine, set_up, command, ready):
+def test_agent_that_only_keeps_a_log_is_listed_from_its_first_prompt(machine, set_up, command, ready):
     set_up(command.split()[0])
     machine.start()
     session = machine.start_in_tmux(command)

@@ -14,7 +14,7 @@ from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
 from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, TerminalRequestRefused
 from sot_tui.wake import dialog, input_box
 from sot_tui.wake.screen_lines import read_screen_lines
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.fake_api import FAILING_PROMPT, REPLY, SLOW_PROMPT
 from tests.system.live.received_prompts import prompts_received
 from tests.terminals.rows.real_rows import start_row_manager
@@ -41,7 +41,10 @@ class Typed:
     """A real agent in a terminal of ours, with no engine around it."""
 
     def __init__(self, rows, row, agent, api):
-        self.rows, self.row, self.agent, self.api = rows, row, agent, api
+        self.rows = rows
+        self.row = row
+        self.agent = agent
+        self.api = api
 
     async def until(self, fact):
         """Wait until a coroutine function returns something true, and return that."""
@@ -140,7 +143,9 @@ async def test_enter_picks_no_other_command_from_a_menu(typed, start):
 def test_queue_delivers_in_order_and_waits_for_a_draft_an_esc_and_an_error(machine, set_up, monkeypatch, agent):
     # on a busy machine, some need a minute to start
     monkeypatch.setattr("tests.support.machine.DEADLINE_SECS", WAIT_SECS)
-    api, row = set_up(agent), machine.start_row(agent)
+    monkeypatch.setattr("tests.support.polling.DEADLINE_SECS", WAIT_SECS)
+    api = set_up(agent)
+    row = machine.start_row(agent)
 
     def describe():
         return f"{prompts_received(api)}\n{line()}\n{row.text()}"

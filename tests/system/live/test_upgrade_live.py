@@ -11,7 +11,8 @@ import pytest
 
 from sot_tui.base import processes
 from tests.compat.release import archive
-from tests.support.machine import AgentInRow, until
+from tests.support.machine import AgentInRow
+from tests.support.polling import until
 from tests.system.live.first_day import build_wheel, pip_install
 from tests.system.usability.source_clone import clone, commit
 
@@ -19,17 +20,20 @@ pytestmark = [pytest.mark.live, pytest.mark.timeout(900)]
 AGENTS = ("claude", "codex")
 
 
-def test_upgrade_in_place_when_agents_wait_then_list_prompt_and_answer_just_work(machine, set_up, monkeypatch):
+def test_list_prompt_and_answer_work_for_waiting_agents_after_an_upgrade_in_place(machine, set_up, monkeypatch):
     apis = {agent: set_up(agent) for agent in AGENTS}
     environment = machine.folder / "environment"
     subprocess.run([sys.executable, "-m", "venv", "--without-pip", environment], check=True)
+    pip_install(environment, "anyio<4.17")  # with a newer one, the release misses Codex's requests
     pip_install(
         environment, os.environ.get("RELEASED_WHEEL") or build_wheel(archive("59f187a", machine.folder / "old"))
     )
-    commit(source := clone(machine.folder / "new"))
+    source = clone(machine.folder / "new")
+    commit(source)
     new_wheel = build_wheel(source)
     # With Node 22, npm's launcher closes the pipe that keeps 59f187a's Codex server alive. This shell holds it.
-    (wrapper := environment / "bin/codex").write_text(f'#!/bin/sh\n{shutil.which("codex")} "$@"\nexit\n')
+    wrapper = environment / "bin/codex"
+    wrapper.write_text(f'#!/bin/sh\n{shutil.which("codex")} "$@"\nexit\n')
     wrapper.chmod(0o755)
     monkeypatch.setenv("PATH", str(environment / "bin"), prepend=":")
 
@@ -43,7 +47,8 @@ def test_upgrade_in_place_when_agents_wait_then_list_prompt_and_answer_just_work
     machine.write("../config/sot/agents/codex.toml", 'first_prompt = ""')
     machine.daemon = subprocess.Popen(["sotd", "run"])
     until(lambda: "59f187a" in str(machine.ask("version.query")))
-    rows, folders = {}, {"claude": machine.project, "codex": machine.folder / "Web"}
+    rows = {}
+    folders = {"claude": machine.project, "codex": machine.folder / "Web"}
     folders["codex"].mkdir()
     with (machine.home / ".codex/config.toml").open("a") as settings:
         settings.write(f'[projects."{folders["codex"]}"]\ntrust_level = "trusted"\n')

@@ -6,7 +6,8 @@ import time
 class UsagePlan:
     """The percentage used and its reset time. No headers are sent until `resets` is set."""
 
-    used, resets = 61, 0
+    used = 61
+    resets = 0
 
     def is_exhausted(self):
         return self.used >= 100 and time.time() < self.resets

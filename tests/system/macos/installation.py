@@ -30,7 +30,8 @@ def add_simulation(environment, *, framework=False):
 def install_simulated_macos(folder, *, framework=False):
     """Create an environment that runs this checkout under the simulation. Return the folder of its commands."""
     venv.create(folder, symlinks=True)
-    site, commands = add_simulation(folder, framework=framework), Path(folder, "bin")
+    site = add_simulation(folder, framework=framework)
+    commands = Path(folder, "bin")
     (site / "checkout.pth").write_text(f"{Path(sot_tui.__file__).parents[1]}\n{sysconfig.get_path('purelib')}\n")
     for name, module in ENTRY_POINTS.items():
         (commands / name).write_text(f"#!{commands}/python\nfrom {module} import main\nraise SystemExit(main())\n")

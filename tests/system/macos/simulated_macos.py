@@ -39,8 +39,12 @@ _LINUX_ONLY = {
     time: ["CLOCK_BOOTTIME"],
     _socket: ["SO_PEERCRED", "SOCK_CLOEXEC"],
 }  # fmt: skip
-_SO_PEERCRED, _TIOCGPTPEER, _F_FULLFSYNC, _MNT_LOCAL = _socket.SO_PEERCRED, 0x5441, 51, 0x1000
-_linux_open, _linux_listdir = open, os.listdir
+_SO_PEERCRED = _socket.SO_PEERCRED
+_TIOCGPTPEER = 0x5441
+_F_FULLFSYNC = 51
+_MNT_LOCAL = 0x1000
+_linux_open = open
+_linux_listdir = os.listdir
 
 
 def activate(*, framework, adopters):
@@ -147,7 +151,10 @@ def _is_called_by_psutil():
 
 
 def _replace_system_calls():
-    real_fcntl, real_ioctl, real_killpg, uname = fcntl.fcntl, fcntl.ioctl, os.killpg, os.uname
+    real_fcntl = fcntl.fcntl
+    real_ioctl = fcntl.ioctl
+    real_killpg = os.killpg
+    uname = os.uname
 
     def darwin_fcntl(descriptor, command, argument=0):
         if command == _F_FULLFSYNC:
@@ -170,9 +177,13 @@ def _replace_system_calls():
             raise PermissionError(errno.EPERM, os.strerror(errno.EPERM))
         real_killpg(group, number)
 
-    fcntl.fcntl, fcntl.ioctl, fcntl.F_FULLFSYNC, os.killpg = darwin_fcntl, darwin_ioctl, _F_FULLFSYNC, darwin_killpg
+    fcntl.fcntl = darwin_fcntl
+    fcntl.ioctl = darwin_ioctl
+    fcntl.F_FULLFSYNC = _F_FULLFSYNC
+    os.killpg = darwin_killpg
     os.uname = lambda: os.uname_result(("Darwin", *uname()[1:]))
-    os.read, os.pread = _with_macos_session_files(os.read), _with_macos_session_files(os.pread)
+    os.read = _with_macos_session_files(os.read)
+    os.pread = _with_macos_session_files(os.pread)
 
 
 def _with_macos_session_files(read):
@@ -284,6 +295,9 @@ def _restrict_psutil(psutil, adopters):
     # `oneshot` needs the caching attributes of the methods that are replaced.
     vars(uids).update(vars(real["uids"]))
     vars(ppid).update(vars(real["ppid"]))
-    process.uids, process.ppid, process.environ, process.cwd = uids, ppid, environ, cwd
+    process.uids = uids
+    process.ppid = ppid
+    process.environ = environ
+    process.cwd = cwd
     for name in ("cmdline", "environ", "cwd", "open_files", "net_connections"):
         setattr(process, name, own_account_only(getattr(process, name)))

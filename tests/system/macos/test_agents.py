@@ -13,7 +13,7 @@ import pytest
 
 from sot_tui.agents import codex
 from tests.answers.scripted_claude import ScriptedClaude, ScriptedProcess, wait_for_file_text
-from tests.system.macos.test_guards import run, simulated
+from tests.system.macos.test_safety_checks import run, simulated
 
 pytestmark = pytest.mark.e2e
 
@@ -40,7 +40,8 @@ def start():
 
 
 def test_agent_in_a_terminal_of_ours_joins_and_is_listed_once(any_system):
-    machine, claude = any_system, ScriptedClaude(any_system)
+    machine = any_system
+    claude = ScriptedClaude(any_system)
     row = machine.start_row("none", *claude.command)
     claude.set_status("waiting")
     code, _, error = claude.start(machine.commands / "sot-tui", "join").result()
@@ -53,7 +54,9 @@ def test_agent_in_a_terminal_of_ours_joins_and_is_listed_once(any_system):
 
 
 def test_agent_that_another_agent_started_is_not_listed_and_cannot_join(any_system, start):
-    machine, outer, inner = any_system, ScriptedClaude(any_system), ScriptedClaude(any_system)
+    machine = any_system
+    outer = ScriptedClaude(any_system)
+    inner = ScriptedClaude(any_system)
     start(*outer.command, cwd=machine.project)
     outer.start(*inner.command)
     outer.set_status("busy")
@@ -83,7 +86,8 @@ def test_codex_thread_is_listed_while_its_process_holds_the_lock(mac, start):
 
 
 def test_second_codex_on_the_shared_server_gets_its_own_address(any_system, start):
-    machine, server = any_system, ScriptedProcess(any_system, "codex")
+    machine = any_system
+    server = ScriptedProcess(any_system, "codex")
     start(*server.command, codex.SERVER.command, codex.SERVER.shared, cwd=machine.project)
     for thread in (uuid4(), uuid4()):
         machine.write(f".codex/{codex.LOCKS}/{thread}.lock", "")
@@ -95,7 +99,9 @@ def test_second_codex_on_the_shared_server_gets_its_own_address(any_system, star
 def test_joined_codex_reads_ended_while_the_shared_server_has_its_thread_closed(any_system, start, monkeypatch):
     shutil.copy(shutil.which("bash"), any_system.folder)  # macOS hides the environment of its own bash
     monkeypatch.setenv("PATH", str(any_system.folder), prepend=":")
-    machine, server, thread = any_system, ScriptedProcess(any_system, "codex"), uuid4()
+    machine = any_system
+    server = ScriptedProcess(any_system, "codex")
+    thread = uuid4()
     start(*server.command, codex.SERVER.command, codex.SERVER.shared, cwd=machine.project)
     lock = machine.write(f".codex/{codex.LOCKS}/{thread}.lock", "")
     join = server.start("env", f"{codex.TABLE.session_variable}={thread}", machine.commands / "sot-tui", "join")
@@ -107,7 +113,8 @@ def test_joined_codex_reads_ended_while_the_shared_server_has_its_thread_closed(
 
 
 def test_spawned_agent_gets_the_environment_of_the_command_and_not_of_the_daemon(any_system, monkeypatch):
-    machine, output = any_system, any_system.folder / "environment"
+    machine = any_system
+    output = any_system.folder / "environment"
     machine.write(".local/bin/claude", f'#!/bin/sh\necho "$FROM_TERMINAL,$__PYVENV_LAUNCHER__" >{output}; cat\n').chmod(
         0o700
     )

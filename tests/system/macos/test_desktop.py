@@ -20,8 +20,8 @@ from sot_tui.fleet.values import Agent, Fleet
 from sot_tui.screens import actions
 from sot_tui.screens.messages import editor
 from sot_tui.screens.terminal.reserved_keys import KeysReservedForDashboard
+from tests.support.polling import eventually
 from tests.support.screens.scenes import open_scene, press
-from tests.system.unit.engine.test_engine_home import until
 from tests.terminals.screens.test_key_order import burst, typed
 
 
@@ -37,7 +37,7 @@ def install(tmp_path, monkeypatch):
     return write
 
 
-async def test_editor_when_it_stops_and_there_is_no_waitid_then_it_is_resumed(monkeypatch):
+async def test_stopped_editor_is_resumed_without_waitid(monkeypatch):
     monkeypatch.delattr(os, "waitid", raising=False)
     not_a_terminal = os.open(os.devnull, os.O_RDONLY)
     command = ["sh", "-c", "kill -STOP $$; kill -STOP $$; exit 3"]
@@ -45,7 +45,7 @@ async def test_editor_when_it_stops_and_there_is_no_waitid_then_it_is_resumed(mo
     os.close(not_a_terminal)
 
 
-async def test_copy_when_on_a_mac_then_pbcopy_gets_the_text_but_not_over_ssh(install, tmp_path, monkeypatch):
+async def test_copy_on_a_mac_uses_pbcopy_except_over_ssh(install, tmp_path, monkeypatch):
     install("pbcopy", '{ echo "$LC_ALL"; cat; } >> "$0.got"')
     monkeypatch.delenv("SSH_TTY", raising=False)
     async with open_scene({"a": "o"}) as window:
@@ -55,16 +55,16 @@ async def test_copy_when_on_a_mac_then_pbcopy_gets_the_text_but_not_over_ssh(ins
             window.app.copy_to_clipboard("over ssh")
             patch.delenv("SSH_CONNECTION")
             window.app.copy_to_clipboard("café")
-        await until(lambda: all(job.is_finished for job in window.app.workers if job.group == "pbcopy"), "pbcopy")
+        await eventually(lambda: all(job.is_finished for job in window.app.workers if job.group == "pbcopy"), "pbcopy")
     assert (tmp_path / "pbcopy.got").read_text(encoding="utf-8") == "en_US.UTF-8\ncafé"
 
 
-def test_keys_when_one_needs_fn_then_its_action_has_another():
+def test_action_whose_key_needs_fn_has_another_key():
     needs_fn = re.compile(r"(.*\+)?(f\d+|pageup|pagedown|home|end|delete|insert)")
     assert [action for action in actions.TABLE if all(map(needs_fn.fullmatch, action.keys))] == []
 
 
-async def test_page_keys_when_pressed_without_fn_then_the_list_moves():
+async def test_page_keys_move_the_list_without_fn():
     async with open_scene(dict.fromkeys("abc", "o")) as window:
         await press(window, "ctrl+f")
         assert window.lines.selected_key == "row:c"  # the last line
@@ -73,7 +73,7 @@ async def test_page_keys_when_pressed_without_fn_then_the_list_moves():
 
 
 @pytest.mark.parametrize(("platform", "agent_gets"), [("darwin", ""), ("linux", "^\\")])
-async def test_ctrl_backslash_when_typed_in_a_terminal_then_only_a_mac_keeps_it(monkeypatch, platform, agent_gets):
+async def test_ctrl_backslash_is_kept_from_the_terminal_only_on_a_mac(monkeypatch, platform, agent_gets):
     async with open_scene({"a": "o"}) as window:
         await burst(window, "\rx")
         with monkeypatch.context() as patch:
@@ -82,7 +82,7 @@ async def test_ctrl_backslash_when_typed_in_a_terminal_then_only_a_mac_keeps_it(
         assert typed(window, "a") == f"x{agent_gets}"
 
 
-def test_ctrl_backslash_when_the_user_has_chosen_keys_then_the_choice_wins(monkeypatch):
+def test_keys_chosen_by_the_user_override_ctrl_backslash(monkeypatch):
     monkeypatch.setattr(sys, "platform", "darwin")
     backslash = KeyPress("\\", ctrl=True)
     assert KeysReservedForDashboard().match_reserved_key(backslash) == KeyPress("f9")
@@ -90,11 +90,12 @@ def test_ctrl_backslash_when_the_user_has_chosen_keys_then_the_choice_wins(monke
     assert KeysReservedForDashboard(next_need_key=None).match_reserved_key(backslash) is None
 
 
-async def test_away_when_it_ends_then_caffeinate_ends_and_a_failure_is_reported(install, tmp_path):
+async def test_caffeinate_ends_with_away_mode_and_a_failure_is_reported(install, tmp_path):
     install("caffeinate", 'echo "$$ $*" > "$0.new"; mv "$0.new" "$0.got"; exec sleep 300')
-    core, back = EngineCore(get_current_comm_home(), os.environ, Fleet(away=True)), asyncio.Event()
+    core = EngineCore(get_current_comm_home(), os.environ, Fleet(away=True))
+    back = asyncio.Event()
     task = asyncio.create_task(stay_awake.SleepGuard(core, is_mac=True).run(lambda: core.fleet.away or back.set()))
-    await until((tmp_path / "caffeinate.got").exists, "caffeinate runs")
+    await eventually((tmp_path / "caffeinate.got").exists, "caffeinate runs")
     pid, *arguments = (tmp_path / "caffeinate.got").read_text().split()
     assert arguments == ["-i", "-w", str(os.getpid())]
     core.update_fleet(away=False)
@@ -111,7 +112,7 @@ async def test_away_when_it_ends_then_caffeinate_ends_and_a_failure_is_reported(
     await core.close()
 
 
-async def test_watcher_when_quiet_without_inotify_then_it_reports_paths_as_they_were_given(tmp_path, monkeypatch):
+async def test_quiet_watcher_without_inotify_reports_paths_as_they_were_given(tmp_path, monkeypatch):
     (tmp_path / "private").mkdir()
     (tmp_path / "var").symlink_to("private")
     monkeypatch.setattr(folder_changes, "_open_inotify", lambda _folders: None)
@@ -126,7 +127,7 @@ async def test_watcher_when_quiet_without_inotify_then_it_reports_paths_as_they_
     assert paths == {wanted}
 
 
-async def test_watcher_when_quiet_without_inotify_then_it_waits_until_it_is_stopped(tmp_path, monkeypatch):
+async def test_quiet_watcher_without_inotify_waits_until_it_is_stopped(tmp_path, monkeypatch):
     monkeypatch.setattr(folder_changes, "_open_inotify", lambda _folders: None)
     monkeypatch.setattr(folder_changes, "QUIET_STEP_MS", 900_000)
     monkeypatch.setattr(folder_changes, "QUIET_AFTER_SECS", 900)
@@ -134,7 +135,7 @@ async def test_watcher_when_quiet_without_inotify_then_it_waits_until_it_is_stop
     assert not stop.is_set()
     stop.last_change -= 900
     step = asyncio.create_task(asyncio.to_thread(stop.is_set))
-    await until(stop._waiting.locked, "it waits")
+    await eventually(stop._waiting.locked, "it waits")
     stop.set()
     assert await step
     await cancel_and_wait(step)
@@ -150,14 +151,14 @@ async def test_watcher_when_quiet_without_inotify_then_it_waits_until_it_is_stop
         ("darwin", Agent("you", "box"), 0, False),
     ],
 )
-def test_daemon_when_a_joined_agent_is_live_then_a_mac_needs_it(monkeypatch, platform, agent, age, is_needed):
+def test_mac_needs_a_daemon_while_a_joined_agent_is_live(monkeypatch, platform, agent, age, is_needed):
     monkeypatch.setattr(sys, "platform", platform)
     now = time.time()
     agents = {agent.handle: agent._replace(last_seen=format_timestamp(now - age))}
     assert hand_over.is_daemon_needed_after_exit(Fleet(host="box", operator="you", agents=agents), now) is is_needed
 
 
-async def test_help_when_ctrl_g_is_pressed_in_a_form_then_it_opens_and_closes():
+async def test_ctrl_g_opens_and_closes_help_in_a_form():
     async with open_scene({"a": "o"}) as window:
         await press(window, "n")
         form = window.app.screen

@@ -36,7 +36,7 @@ def ignore_case(comm_home):
 
 
 @pytest.mark.parametrize("has_left", [False, True])
-def test_join_when_the_address_differs_only_in_case_then_it_gets_an_inbox_of_its_own(run_in, comm_home, has_left):
+def test_join_with_an_address_that_differs_only_in_case_gets_its_own_inbox(run_in, comm_home, has_left):
     ignore_case(comm_home)
     assert "as @Api-box " in run_in("work/Api", "join")[1]
     if has_left:
@@ -49,10 +49,11 @@ def test_join_when_the_address_differs_only_in_case_then_it_gets_an_inbox_of_its
 
 
 @pytest.mark.guard
-def test_start_when_the_address_differs_only_in_case_then_it_is_skipped_or_refused(run_in, comm_home):
+def test_start_skips_or_refuses_an_address_that_differs_only_in_case(run_in, comm_home):
     ignore_case(comm_home)
     run_in("work/Api", "join")
-    (folder := comm_home.parent / "play/api").mkdir(parents=True)
+    folder = comm_home.parent / "play/api"
+    folder.mkdir(parents=True)
     environ = {**os.environ, "SOT_COMM_TEST_HOST": "box", "SOT_SELF_HOST": "box"}
     assert (
         new_row.plan_new_terminal(get_current_comm_home(), environ, CreateRow("", str(folder))).handle == "api-play-box"
@@ -64,7 +65,7 @@ def test_start_when_the_address_differs_only_in_case_then_it_is_skipped_or_refus
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="needs a disk that tells letter case apart")
-def test_doctor_when_two_registered_addresses_share_an_inbox_then_it_is_a_fault(run_in, comm_home):
+def test_doctor_reports_an_error_if_two_registered_addresses_share_an_inbox(run_in, comm_home):
     run_in("work/Api", "join")
     assert "as @api-box " in run_in("play/api", "join")[1]
     assert "letter case" not in run_in("other", "doctor")[1]
@@ -73,7 +74,7 @@ def test_doctor_when_two_registered_addresses_share_an_inbox_then_it_is_a_fault(
 
 
 @pytest.mark.parametrize(("typed", "stored"), [("API", "api"), ("Caf\u00e9", "cafe\u0301")])
-def test_path_when_typed_in_another_spelling_then_it_resolves_to_the_stored_one(tmp_path, monkeypatch, typed, stored):
+def test_path_typed_in_another_spelling_resolves_to_the_stored_one(tmp_path, monkeypatch, typed, stored):
     (tmp_path / stored / "src").mkdir(parents=True)
     if sys.platform == "linux":
         monkeypatch.setattr(sys, "platform", "darwin")
@@ -82,8 +83,9 @@ def test_path_when_typed_in_another_spelling_then_it_resolves_to_the_stored_one(
     assert real_paths.realpath_with_on_disk_case(f"{tmp_path}/{typed}/src") == f"{tmp_path}/{stored}/src"
 
 
-def test_flush_when_the_disk_has_no_full_flush_then_fsync_is_used_but_a_disk_error_is_raised(monkeypatch):
-    errors, synced = [errno.EIO, errno.ENOTSUP], []
+def test_flush_falls_back_to_fsync_without_a_full_flush_but_raises_a_disk_error(monkeypatch):
+    errors = [errno.EIO, errno.ENOTSUP]
+    synced = []
 
     def fail(*_):
         raise OSError(errors.pop(), "failed")

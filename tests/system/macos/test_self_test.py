@@ -24,6 +24,12 @@ session_matching.match_sessions_to_agents = lambda fleet, sessions, *rest: match
 )
 """
 
+LISTENS_LATE = """
+import socket, time
+listen = socket.socket.listen
+socket.socket.listen = lambda *arguments: (time.sleep(1), listen(*arguments))
+"""
+
 
 @pytest.fixture
 def self_test(monkeypatch, capfd):
@@ -48,14 +54,14 @@ def levels(findings):
     return [findings[name]["level"] for name in PROOFS]
 
 
-def test_self_test_when_all_works_then_it_passes_and_writes_nothing_of_the_users(self_test, comm_home):
+def test_working_self_test_passes_and_writes_none_of_the_users_files(self_test, comm_home):
     before = sorted(comm_home.parent.rglob("*"))
     code, findings = self_test()
     assert (code, levels(findings)) == (0, ["ok"] * 6), findings
     assert sorted(comm_home.parent.rglob("*")) == before
 
 
-def test_self_test_when_the_guard_is_open_and_a_session_is_listed_twice_then_both_fail(self_test, monkeypatch):
+def test_self_test_fails_both_an_open_guard_and_a_session_listed_twice(self_test, monkeypatch):
     use_faulty_daemon(monkeypatch, OPEN_GUARD_AND_UNMATCHED_SESSIONS)
     code, findings = self_test()
     assert (code, levels(findings)) == (1, ["ok"] * 4 + ["FAULT"] * 2), findings
@@ -63,7 +69,7 @@ def test_self_test_when_the_guard_is_open_and_a_session_is_listed_twice_then_bot
 
 
 @pytest.mark.guard
-def test_self_test_when_the_daemon_fails_then_the_error_names_no_home_and_no_secret(self_test, monkeypatch):
+def test_self_test_error_for_a_failed_daemon_names_no_home_and_no_secret(self_test, monkeypatch):
     monkeypatch.setenv("ANTHROPIC_API_KEY", "sk-secret")
     error = f"'{Path.home()}/lib', os.environ['HOME'], os.environ.get('ANTHROPIC_API_KEY')"
     use_faulty_daemon(monkeypatch, f"import os\nprint({error}, file=sys.stderr)\nsys.exit(3)")
@@ -73,8 +79,14 @@ def test_self_test_when_the_daemon_fails_then_the_error_names_no_home_and_no_sec
     assert os.environ["HOME"] not in json.dumps(findings)
 
 
-def test_self_test_when_the_daemon_hangs_then_it_fails_at_the_time_limit(self_test, monkeypatch):
+def test_self_test_fails_at_the_time_limit_if_the_daemon_hangs(self_test, monkeypatch):
     use_faulty_daemon(monkeypatch, "import signal\nsignal.pause()")
     monkeypatch.setattr(proofs, "TIME_LIMIT_SECS", 0.2)
     code, findings = self_test()
     assert (code, findings["daemon starts"]["fact"]) == (1, "sotd did not open its socket within the self-test's 0.2 s")
+
+
+def test_daemon_counts_as_started_only_once_it_listens(self_test, monkeypatch):
+    use_faulty_daemon(monkeypatch, LISTENS_LATE)
+    code, findings = self_test()
+    assert (code, levels(findings)) == (0, ["ok"] * 6), findings

@@ -203,7 +203,8 @@ def run_scenario(path: str, kind: str, name: str, rng: random.Random) -> dict[st
         assert os.WIFSTOPPED(status) if kind == "frozen" else os.WIFSIGNALED(status)
     lock_before = read_lock(path)
     record = lock_before[0].strip().split(":")
-    refused, untouched = [], True
+    refused = []
+    untouched = True
     if kind == "reused":
         other = reuse_pid(holder, record[5])
     elif kind == "rebooted":

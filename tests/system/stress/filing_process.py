@@ -22,7 +22,8 @@ from tests.support.mailbox import MachineWithId
 
 INBOX_COUNT = 8
 ALPHABET = 'abcdefghij klmnop\n\t"\\{}[]é🚢\x1b\x7f'
-LARGE_EVERY, DEATH_EVERY = 60, 90
+LARGE_EVERY = 60
+DEATH_EVERY = 90
 """On average, one message in LARGE_EVERY is large, and one write in DEATH_EVERY kills the writer midway."""
 
 
@@ -48,7 +49,8 @@ def writer(folder: str, journal: str, name: str, first: int, last: int) -> None:
         if not random.randrange(LARGE_EVERY):
             payload *= 1000
         encoded = payload.encode()
-        handle, key = f"box{random.randrange(INBOX_COUNT)}", f"{name}-{number}"
+        handle = f"box{random.randrange(INBOX_COUNT)}"
+        key = f"{name}-{number}"
         body = f"<<{key} {hashlib.sha256(encoded).hexdigest()} {len(encoded)} {payload}>>"
         os.write(journal_file, f"try {number}\n".encode())
         disk.armed = not random.randrange(DEATH_EVERY)
@@ -64,7 +66,8 @@ def poller(folder: str, shown: str, stop: str, handles: list[str]) -> None:
     home = CommHome(folder, procs=MachineWithId())
     out = {handle: os.open(f"{shown}.{handle}", os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600) for handle in handles}
     while True:
-        stopping, quiet = Path(stop).exists(), True
+        stopping = Path(stop).exists()
+        quiet = True
         for handle in handles:
             batch = inbox.read_unread_batch(home, handle)
             if not isinstance(batch, inbox.UnreadMessageBatch):

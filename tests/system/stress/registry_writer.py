@@ -25,7 +25,9 @@ def is_alive(pid: int) -> bool:
 
 
 def main() -> None:
-    home, name, writes = CommHome(sys.argv[1]), sys.argv[2], int(sys.argv[3])
+    home = CommHome(sys.argv[1])
+    name = sys.argv[2]
+    writes = int(sys.argv[3])
     inside = f"{home.path}/inside"
 
     def on_race_point(point: str) -> None:

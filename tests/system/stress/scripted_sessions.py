@@ -55,7 +55,9 @@ class ScriptedSessions:
     """The scripted agents on one machine."""
 
     def __init__(self, comm: Path, folder: Path, environ: Mapping[str, str]) -> None:
-        self.comm, self.folder, self.environ = comm, folder, environ
+        self.comm = comm
+        self.folder = folder
+        self.environ = environ
         self.home = CommHome(str(comm))
 
     def start(self, ask: Callable[[str, dict[str, str]], dict[str, Any] | None], handle: str) -> str:

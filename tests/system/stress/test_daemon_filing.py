@@ -19,14 +19,16 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from tests.support.control_client import hello, request
 from tests.support.forking import preloaded
+from tests.support.polling import until
 
 pytestmark = [pytest.mark.mail, pytest.mark.stress]
 
 SOTD = str(Path(sys.executable).with_name("sotd"))
-CLIENTS, HANDLES, DEATHS = 8, 3, 4
+CLIENTS = 8
+HANDLES = 3
+DEATHS = 4
 FILED_EACH = 60
 """Messages that are filed between two deaths, and some more each time."""
-DEADLINE_S = 60.0
 
 
 class Filing(threading.Thread):
@@ -34,7 +36,9 @@ class Filing(threading.Thread):
 
     def __init__(self, number: int, path: str, over: threading.Event) -> None:
         super().__init__(name=f"client-{number}", daemon=True)
-        self.number, self.path, self.over = number, path, over
+        self.number = number
+        self.path = path
+        self.over = over
         self.filed: list[str] = []
         self.tried = 0
         self.refused: list[str] = []
@@ -67,10 +71,12 @@ class Filing(threading.Thread):
 def until_filed(clients: list[Filing], more: int) -> None:
     """Wait until so many more messages were answered ok."""
     wanted = sum(len(client.filed) for client in clients) + more
-    end = time.monotonic() + DEADLINE_S
-    while sum(len(client.filed) for client in clients) < wanted:
-        assert time.monotonic() < end, [(client.tried, len(client.filed)) for client in clients]
-        time.sleep(0.002)
+    until(
+        lambda: sum(len(client.filed) for client in clients) >= wanted,
+        lambda: [(client.tried, len(client.filed)) for client in clients],
+        pause=0.002,
+        max_pause=0.002,
+    )
 
 
 def start(environ: dict[str, str]) -> subprocess.Popen[bytes]:
@@ -81,7 +87,7 @@ def start(environ: dict[str, str]) -> subprocess.Popen[bytes]:
     return one
 
 
-def test_filed_when_the_daemon_is_killed_at_any_moment_then_every_ok_is_kept_once(comm_home: Path) -> None:
+def test_every_confirmed_message_is_kept_once_if_the_daemon_is_killed_at_any_moment(comm_home: Path) -> None:
     home = CommHome(str(comm_home))
     ensure_comm_home(home)
     seen = format_timestamp(time.time() + 3600)

@@ -33,10 +33,11 @@ from tests.dashboard.e2e.test_many_windows import asked
 from tests.notify.ntfy import serving
 from tests.support.control_client import hello, request
 from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.polling import until
 from tests.support.screens.real_engine import put_entries
 from tests.system.stress.scripted_sessions import BUDGET_SECS, DRAFT, ERASE_DRAFT, WAKE_KEYS, ScriptedSessions
 from tests.terminals.rows.real_rows import install_scripted_agents, kill_capsules_under
-from tests.terminals.rows.test_kills import Daemon, child_of, kill, until, zombies_of
+from tests.terminals.rows.test_kills import Daemon, child_of, kill, zombies_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -97,7 +98,8 @@ class Box:
     """The box, what is done to it, and what was answered."""
 
     def __init__(self, comm: Path, folder: Path, topic: ScriptedNtfy) -> None:
-        self.folder, self.topic = comm.parent, topic
+        self.folder = comm.parent
+        self.topic = topic
         programs = install_scripted_agents(folder / "bin")
         environ = {"PATH": f"{programs}:{os.environ['PATH']}", "STEWARD_HELPER_BIN": ""}
         self.daemon = Daemon(self.folder, STEWARD_NTFY_URL=f"{topic.url}/daemon", **environ)
@@ -480,11 +482,13 @@ def box(comm_home: Path, tmp_path: Path) -> Iterator[Box]:
         pytest.param(0, 600.0, marks=[pytest.mark.torture, pytest.mark.timeout(1200)], id="ten minutes"),
     ],
 )
-def test_box_when_anything_is_killed_at_any_instant_then_keeps_what_it_promises(
+def test_machine_keeps_its_guarantees_if_anything_is_killed_at_any_moment(
     box: Box, rounds: int, seconds: float
 ) -> None:
     box.start_rows()
-    began, number, told = time.monotonic(), 0, Counter[str]()
+    began = time.monotonic()
+    number = 0
+    told = Counter[str]()
     deck: list[str] = []
     while number < rounds or time.monotonic() - began < seconds:
         number += 1

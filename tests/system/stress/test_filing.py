@@ -86,7 +86,8 @@ def run_writers(home: Path, messages: int, kills: int) -> list[Writer]:
     """Run all writers to their end, killing one at random each time the journals have grown; a dead one is replaced."""
     writers = [start_writer(home, f"w{number}", 0, messages) for number in range(WRITERS)]
     ended: list[Writer] = []
-    killed, deadline = 0, time.monotonic() + 240 + messages / 5
+    killed = 0
+    deadline = time.monotonic() + 240 + messages / 5
     while writers:
         assert time.monotonic() < deadline, [(writer.name, next_number(writer)) for writer in writers]
         time.sleep(0.01)  # between two looks; nothing depends on its length
@@ -139,7 +140,8 @@ def keys_in_file(path: Path, handle: str) -> list[str]:
 
 
 def keys_shown(path: Path) -> list[str]:
-    data, keys = path.read_bytes(), []
+    data = path.read_bytes()
+    keys = []
     place = 0
     while place < len(data):
         begin = SHOWN.match(data, place)
@@ -175,11 +177,12 @@ def file_behind_a_partial(home: Path, handle: str, number: int) -> str:
         pytest.param(2500, 600, marks=[pytest.mark.torture, pytest.mark.timeout(1500)], id="2500 each"),
     ],
 )
-def test_filing_when_writers_are_killed_then_what_was_filed_is_there_once_and_whole(
+def test_filed_messages_are_there_once_and_whole_even_if_writers_are_killed(
     comm_home: Path, messages: int, kills: int
 ) -> None:
     lay(comm_home)
-    shown, stop = comm_home.parent / "shown", comm_home.parent / "stop"
+    shown = comm_home.parent / "shown"
+    stop = comm_home.parent / "stop"
     pollers = [start(["poller", str(comm_home), str(shown), str(stop), *BOXES[half::2]]) for half in (0, 1)]
     try:
         writers = run_writers(comm_home, messages, kills)

@@ -31,7 +31,9 @@ from tests.terminals.rows.real_rows import install_scripted_agents, kill_capsule
 SECONDS = max(60, int(os.environ.get("FLAT_SECS", "3600")))
 STEP = float(os.environ.get("FLAT_STEP", "1"))
 pytestmark = [pytest.mark.soak, pytest.mark.torture, pytest.mark.timeout(2 * SECONDS + 900)]
-AGENTS, SHELLS, SAMPLES = 56, 4, 60
+AGENTS = 56
+SHELLS = 4
+SAMPLES = 60
 SHELL = "#!/bin/sh\nseq 2100; while sleep 1; do seq -f 'line %g of a build' 20; done\n"
 KEYS = (b"j", b"j", b"j", b"w", b"\x1b", b"G", b"k", b"?", b"\x1b", b"g")
 LEEWAY = {"MB": (1.03, 4), "descriptors": (1, 12), "threads": (1, 4), "% of a core": (1.5, 1), "files": (1, 12)}
@@ -44,7 +46,7 @@ GROWS = {
 }
 
 
-def test_hour_when_lived_at_ten_times_the_pace_then_its_end_is_as_after_ten_minutes(comm_home, tmp_path):
+def test_usage_after_an_hour_at_ten_times_the_pace_is_as_after_ten_minutes(comm_home, tmp_path):
     programs = install_scripted_agents(tmp_path / "bin")
     (programs / "logs").write_text(SHELL)
     (programs / "logs").chmod(0o755)
@@ -75,7 +77,10 @@ class Hour(Day):
         """Live the hour, a step each second; return the samples of each figure."""
         shells = deque(self._shell(f"first{number}") for number in range(SHELLS))
         rows = {row["label"]: row["workspace_id"] for row in asked(self.socket, "workspace.list", {})["workspaces"]}
-        handles, keys, series, self.spent = cycle(self.filed), cycle(KEYS), defaultdict(list), {}
+        handles = cycle(self.filed)
+        keys = cycle(KEYS)
+        series = defaultdict(list)
+        self.spent = {}
         began = time.monotonic()
         for second in range(SECONDS):
             handle = next(handles)
@@ -119,7 +124,8 @@ class Hour(Day):
                 found[name, "MB"] += (int(status["RssAnon"]) + int(status["VmSwap"])) * 1024 / 1e6
                 found[name, "descriptors"] += len(os.listdir(f"/proc/{pid}/fd"))
                 found[name, "threads"] += int(status["Threads"])
-                taken, now = read_cpu_time_ns([pid]), time.monotonic_ns()
+                taken = read_cpu_time_ns([pid])
+                now = time.monotonic_ns()
                 had, then = self.spent.get(pid, (taken, 0))
                 found[name, "% of a core"] += 100 * (taken - had) / (now - then)
                 self.spent[pid] = taken, now

@@ -31,7 +31,7 @@ def joined_as(process: subprocess.Popen[bytes]) -> str:
     return out.decode().split()[3].removeprefix("@")
 
 
-def test_joins_when_forty_start_at_once_then_forty_entries_stand(comm_home: Path) -> None:
+def test_forty_concurrent_joins_give_forty_entries(comm_home: Path) -> None:
     processes = [start(comm_home.parent / "work" / f"p{number}") for number in range(SESSIONS)]
     handles = [joined_as(process) for process in processes]
     book = json.loads((comm_home / "registry.json").read_text(encoding="utf-8"))
@@ -42,7 +42,7 @@ def test_joins_when_forty_start_at_once_then_forty_entries_stand(comm_home: Path
     assert names == ["inbox", "read", "registry.json", "self"]
 
 
-def test_joins_when_all_projects_have_one_name_then_no_two_take_one_handle(comm_home: Path) -> None:
+def test_projects_with_the_same_name_never_take_the_same_handle(comm_home: Path) -> None:
     """The choice is made under the lock, so none is overwritten by another project's join."""
     processes = [start(comm_home.parent / f"group{number % 4}" / f"x{number}" / "same") for number in range(12)]
     handles = [joined_as(process) for process in processes]

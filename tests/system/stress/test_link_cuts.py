@@ -23,6 +23,7 @@ import pytest
 from tests.protocol.contract.test_daemon_sentences import boxes, home_at, live
 from tests.support.control_client import request_like_script
 from tests.support.in_process_daemon import daemon
+from tests.support.polling import eventually
 from tests.system.unit.engine.test_link import Kept, kept, put_in_the_place_of_ssh
 
 if TYPE_CHECKING:
@@ -30,7 +31,8 @@ if TYPE_CHECKING:
 
 pytestmark = [pytest.mark.mail, pytest.mark.stress]
 
-AT_ONCE, CUTS = 16, 25
+AT_ONCE = 16
+CUTS = 25
 LAB = """\
 hub = "atlas"
 [host.atlas]
@@ -41,16 +43,18 @@ frontend = true
 """
 
 
-async def test_offers_when_the_link_is_cut_again_and_again_then_each_answer_agrees_with_the_inbox(
+async def test_each_answer_to_an_offer_agrees_with_the_inbox_despite_repeated_link_cuts(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     boxes(LAB)
     put_in_the_place_of_ssh(comm_home.parent / "bin", monkeypatch)
     monkeypatch.setattr("sot_tui.wire.links.STABLE_CONNECTION_SECS", 0.0)
     agents: Any = {"far-lab": live(host="lab")}
-    hub, lab = home_at(comm_home / "hub"), home_at(comm_home / "lab", **agents)
+    hub = home_at(comm_home / "hub")
+    lab = home_at(comm_home / "lab", **agents)
     answers: dict[str, str] = {}
-    numbers, over = count(), asyncio.Event()
+    numbers = count()
+    over = asyncio.Event()
 
     def filed() -> int:
         return list(answers.values()).count("filed")
@@ -65,26 +69,27 @@ async def test_offers_when_the_link_is_cut_again_and_again_then_each_answer_agre
                 await asyncio.sleep(0.02)  # the link comes back meanwhile
 
     async def cut(link: Kept) -> None:
-        dice, pids = random.Random(7), Path(f"{os.environ['SAID']}.pids")
+        dice = random.Random(7)
+        pids = Path(f"{os.environ['SAID']}.pids")
         for number in range(CUTS):
             goes_on = partial(lambda before: link.link.status().up and filed() > before, number)
-            await link.until(goes_on)
+            await eventually(goes_on)
             await asyncio.sleep(dice.uniform(0.0, 0.06))
             for pid in pids.read_text().splitlines()[-1].split():
                 with suppress(ProcessLookupError):
                     os.kill(int(pid), signal.SIGKILL)
-            await link.until(lambda: not link.link.status().up)
+            await eventually(lambda: not link.link.status().up)
         over.set()
 
     async with daemon(hub) as one:
         monkeypatch.setenv("PEER", one.path)
         async with kept(lab, "lab") as link:
-            await link.until(lambda: link.link.status().up)
+            await eventually(lambda: link.link.status().up)
             await asyncio.gather(cut(link), *(send(one.path) for _ in range(AT_ONCE)))
-            await link.until(lambda: link.link.status().up)
+            await eventually(lambda: link.link.status().up)
             last = {"from": "a", "to": "far-lab", "text": "last", "broadcast": False}
             assert await request_like_script(one.path, "comm.file", last) == {"ok": True}
-            await link.until(lambda: not link.link._filing)
+            await eventually(lambda: not link.link._filing)
     there = Counter(_texts(lab, "far-lab"))
     assert there.pop("last") == 1
     kinds = Counter(_kind(said) for said in answers.values())

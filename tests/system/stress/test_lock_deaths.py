@@ -53,9 +53,7 @@ def refused(*command: str) -> str:
         pytest.param(1000, 25, marks=[pytest.mark.torture, pytest.mark.timeout(1500)], id="1000"),
     ],
 )
-def test_deaths_when_holders_die_in_every_way_then_each_proved_one_is_reclaimed_and_no_other(
-    tmp_path: Path, deaths: int, homes: int
-) -> None:
+def test_only_holders_proved_dead_are_reclaimed_however_they_die(tmp_path: Path, deaths: int, homes: int) -> None:
     """Where the kernel refuses a pid namespace, or to choose a pid in it, the rest is tested, and then it is said."""
     namespace = [*NEW_PID_NAMESPACE, "--kill-child"]
     refusal = refused(*namespace, *namespace, "sh", "-c", "echo 99 > /proc/sys/kernel/ns_last_pid")
@@ -139,7 +137,7 @@ def check_untouched(home: CommHome, why: str, before: tuple[str, ...] = ()) -> N
     assert "x" not in json.loads(home.disk.read(home.registry_path))["agents"]
 
 
-def test_holder_when_it_is_frozen_then_it_is_never_forced_and_goes_on(tmp_path: Path) -> None:
+def test_frozen_holder_is_never_forced_and_continues(tmp_path: Path) -> None:
     home = make_reclaimable_home(tmp_path)
     with LockProcess(home) as holder, LockProcess(home) as writer:
         assert holder.request(do="write", wait="HEARTBEAT", name="frozen", stop="registry.flushed") == {
@@ -153,7 +151,7 @@ def test_holder_when_it_is_frozen_then_it_is_never_forced_and_goes_on(tmp_path: 
     assert {"frozen", "next"} <= set(json.loads(home.disk.read(home.registry_path))["agents"])
 
 
-def test_holder_when_its_reclaimer_is_frozen_then_nobody_else_acts_for_it(tmp_path: Path) -> None:
+def test_nobody_else_acts_for_a_frozen_reclaimer(tmp_path: Path) -> None:
     home = make_reclaimable_home(tmp_path)
     with LockProcess(home) as holder, LockProcess(home) as reclaimer:
         assert holder.request(do="take", wait="HEARTBEAT")["taken"]
@@ -165,7 +163,7 @@ def test_holder_when_its_reclaimer_is_frozen_then_nobody_else_acts_for_it(tmp_pa
         assert reclaimer.request()["written"]
 
 
-def test_holder_when_it_is_in_another_pid_namespace_then_it_is_never_forced_alive_or_dead(tmp_path: Path) -> None:
+def test_holder_in_another_pid_namespace_is_never_forced_alive_or_dead(tmp_path: Path) -> None:
     if refusal := refused(*NEW_PID_NAMESPACE, "true"):
         pytest.skip(refusal)
     home = make_reclaimable_home(tmp_path)
@@ -180,7 +178,7 @@ def test_holder_when_it_is_in_another_pid_namespace_then_it_is_never_forced_aliv
 
 
 @pytest.mark.parametrize(("of_holder", "of_writer"), [((), BOOT_CLOCK), (BOOT_CLOCK, ())], ids=["writer", "holder"])
-def test_holder_when_one_of_two_counts_from_another_boot_then_it_is_never_forced(
+def test_holder_is_never_forced_if_one_side_has_a_shifted_boot_clock(
     tmp_path: Path, of_holder: tuple[str, ...], of_writer: tuple[str, ...]
 ) -> None:
     """In a time namespace each start is read an hour off, and a living holder was taken for another process."""
@@ -210,7 +208,7 @@ MINE = build_record_for_this_process(SystemProcessInfo(), fresh_reads=True)
         pytest.param(MINE._replace(start="-"), "it is running", id="no start, and its pid runs"),
     ],
 )
-def test_holder_when_it_cannot_be_proved_dead_from_here_then_it_is_never_forced(
+def test_holder_that_cannot_be_proved_dead_from_here_is_never_forced(
     tmp_path: Path, record: ProcessRecord, why: str
 ) -> None:
     if record.start == "-" and record.machine != "-":

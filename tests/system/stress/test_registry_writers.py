@@ -27,7 +27,7 @@ def book(home: CommHome) -> dict[str, dict[str, int]]:
     return agents
 
 
-def test_writers_when_forty_add_an_entry_at_once_then_forty_entries_stand(tmp_path: Path) -> None:
+def test_forty_concurrent_writers_give_forty_entries(tmp_path: Path) -> None:
     home = CommHome(str(tmp_path / "comm"))
     ensure_comm_home(home)
     with ExitStack() as stack:
@@ -41,10 +41,11 @@ def test_writers_when_forty_add_an_entry_at_once_then_forty_entries_stand(tmp_pa
     assert sorted(os.listdir(home.path)) == ["inbox", "read", "registry.json", "self"]
 
 
-def test_writers_when_some_are_killed_at_any_moment_then_no_write_is_lost_and_no_two_are_inside(tmp_path: Path) -> None:
+def test_killed_writers_cause_no_lost_write_and_never_two_lock_holders(tmp_path: Path) -> None:
     home = make_reclaimable_home(tmp_path)
     chance = random.Random(7)
-    writes, killed_after = 60, [chance.randrange(1, 50) if number < 6 else 0 for number in range(14)]
+    writes = 60
+    killed_after = [chance.randrange(1, 50) if number < 6 else 0 for number in range(14)]
     writers = [
         subprocess.Popen(
             [sys.executable, "-P", str(PROGRAM), home.path, f"p{number}", str(writes)],
@@ -54,7 +55,8 @@ def test_writers_when_some_are_killed_at_any_moment_then_no_write_is_lost_and_no
         )
         for number in range(len(killed_after))
     ]
-    told, killed = [0] * len(writers), 0
+    told = [0] * len(writers)
+    killed = 0
     for number, (writer, limit) in enumerate(zip(writers, killed_after, strict=True)):
         assert writer.stdout is not None
         assert writer.stderr is not None

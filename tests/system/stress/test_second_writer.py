@@ -49,7 +49,9 @@ class Our:
     """Our side: the same steps with the product."""
 
     def __init__(self, home: CommHome, others: list[str], logs: Path, seed: int) -> None:
-        self.home, self.others, self.logs = home, others, logs
+        self.home = home
+        self.others = others
+        self.logs = logs
         self.chance = random.Random(seed)
         self.written = self.filed = self.steps = self.cut = 0
         manager = mounts.get_lock_manager_if_may_write_inbox(home, daemon=True)
@@ -215,9 +217,7 @@ def judge(home: CommHome, logs: Path, others: list[str], ours: Our) -> None:
 
 
 @pytest.mark.stress
-def test_second_writer_when_both_take_a_hundred_steps_at_once_then_both_stay_right(
-    home: CommHome, tmp_path: Path
-) -> None:
+def test_both_writers_stay_correct_over_a_hundred_concurrent_steps(home: CommHome, tmp_path: Path) -> None:
     ours = interleave(home, tmp_path / "logs", ["second"], 100, 5)
     judge(home, tmp_path / "logs", ["second"], ours)
     assert ours.cut, "no partial of a dead writer was ever met"
@@ -227,7 +227,7 @@ def test_second_writer_when_both_take_a_hundred_steps_at_once_then_both_stay_rig
 @pytest.mark.torture
 @pytest.mark.timeout(3000)
 @pytest.mark.parametrize("others", [["second"], ["second", "third", "fourth"]], ids=len)
-def test_second_writer_when_all_take_ten_thousand_steps_at_once_then_all_stay_right(
+def test_all_writers_stay_correct_over_ten_thousand_concurrent_steps(
     home: CommHome, tmp_path: Path, others: list[str]
 ) -> None:
     ours = interleave(home, tmp_path / "logs", others, 10_000, 11)

@@ -62,7 +62,7 @@ def fill(box: CliSandbox, left: int) -> Path:
     return ballast
 
 
-def test_send_when_the_disk_fills_up_then_what_is_filed_is_there_and_the_rest_is_refused(small: CliSandbox) -> None:
+def test_send_on_a_filling_disk_keeps_what_was_filed_and_refuses_the_rest(small: CliSandbox) -> None:
     told: Counter[str] = Counter()
     filed: list[str] = []
     ballast = fill(small, 12_000)
@@ -84,7 +84,7 @@ def test_send_when_the_disk_fills_up_then_what_is_filed_is_there_and_the_rest_is
     assert words_of(small) == [*filed, "there is room again"]
 
 
-def test_registry_when_the_disk_is_full_then_it_stands_as_it_was_and_the_lock_is_let_go(small: CliSandbox) -> None:
+def test_full_disk_leaves_the_registry_unchanged_and_the_lock_released(small: CliSandbox) -> None:
     ballast = fill(small, 0)
     before = small.read_registry()
     failures = 0
@@ -108,7 +108,7 @@ def test_registry_when_the_disk_is_full_then_it_stands_as_it_was_and_the_lock_is
     assert small.read_registry()["agents"]["alpha-box"]["summary"] == "again"
 
 
-def test_everything_when_the_disk_turns_read_only_then_it_is_said_and_nothing_is_lost(small: CliSandbox) -> None:
+def test_disk_that_turns_read_only_is_reported_and_nothing_is_lost(small: CliSandbox) -> None:
     assert small.run("send", "@beta-box", "before")[0] == 0
     subprocess.run(["mount", "-o", "remount,ro", small.comm], check=True)
     try:

@@ -22,8 +22,9 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
 
-from tests.dashboard.e2e.test_many_windows import SOTD, asked, until
+from tests.dashboard.e2e.test_many_windows import SOTD, asked
 from tests.notify.ntfy import serving
+from tests.support.polling import until
 from tests.system.stress.scripted_sessions import BUDGET_SECS, WAKE_KEYS, ScriptedSessions
 from tests.terminals.rows.real_rows import install_scripted_agents, kill_capsules_under
 
@@ -31,7 +32,8 @@ if TYPE_CHECKING:
     from tests.notify.ntfy import ScriptedNtfy
 
 pytestmark = [pytest.mark.soak, pytest.mark.stress]
-MAIL_SECS, TURN_SECS = 0.5, 2.0
+MAIL_SECS = 0.5
+TURN_SECS = 2.0
 """Between two messages, and between two turns that end; of the day, each row has some hundred of them."""
 SAMPLES = 40
 GROWTH_MB = 6.0
@@ -54,7 +56,7 @@ class Sample(NamedTuple):
         pytest.param(60, 1800.0, marks=[pytest.mark.torture, pytest.mark.timeout(2600)], id="a day"),
     ],
 )
-def test_day_when_it_is_lived_then_nothing_is_lost_or_doubled_and_nothing_grows(
+def test_simulated_day_loses_and_doubles_nothing_and_nothing_grows(
     comm_home: Path, tmp_path: Path, rows: int, seconds: float
 ) -> None:
     programs = install_scripted_agents(tmp_path / "bin")
@@ -85,7 +87,9 @@ class Day:
     """What happens on a box, and what is seen of it."""
 
     def __init__(self, comm: Path, folder: Path, daemon: int, environ: dict[str, str], topic: ScriptedNtfy) -> None:
-        self.comm, self.daemon, self.topic = comm, daemon, topic
+        self.comm = comm
+        self.daemon = daemon
+        self.topic = topic
         self.sessions = ScriptedSessions(comm, folder, environ)
         self.socket = str(comm.parent / "run" / "sot" / "sessions" / "sot.sock")
         self.filed: dict[str, int] = {}
@@ -156,7 +160,8 @@ class Day:
         assert {turn for turn, count in told.items() if count > 1} <= self.slow
         assert max(told.values()) <= 2
         quarter = len(self.samples) // 4
-        early, late = self.samples[quarter : 2 * quarter], self.samples[-quarter:]
+        early = self.samples[quarter : 2 * quarter]
+        late = self.samples[-quarter:]
         sys.stderr.write(f"{sum(self.filed.values())} messages, {self.ended} turns; {early[0]} … {late[-1]}\n")
         assert _middle(late, 0) <= _middle(early, 0) + GROWTH_MB
         assert _middle(late, 1) <= _middle(early, 1) + 3

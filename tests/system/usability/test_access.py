@@ -24,7 +24,7 @@ def steps():
     return {one["what"]: one["step"] for one in json.loads(out)["findings"]}
 
 
-def test_doctor_when_sudo_has_left_files_then_one_step_gives_all_of_them_back(comm_home):
+def test_one_step_from_doctor_gives_back_all_files_left_by_sudo(comm_home):
     top = comm_home.parent
     (comm_home / "inbox").mkdir(parents=True)
     subprocess.run(["chown", "-R", "65534", top], check=True)
@@ -36,7 +36,7 @@ def test_doctor_when_sudo_has_left_files_then_one_step_gives_all_of_them_back(co
     assert {path.lstat().st_uid for path in top.rglob("*")} == {65534}
 
 
-def test_doctor_when_the_home_cannot_be_written_then_it_names_the_variables_and_takes_nothing_over(comm_home):
+def test_doctor_names_the_variables_for_an_unwritable_home_and_takes_nothing_over(comm_home):
     comm_home.parent.chmod(0o755)
     found = steps()
     assert all(f" {name}=" in found["comm home"] for name in ("SOT_COMM_HOME", "XDG_STATE_HOME", "XDG_CONFIG_HOME"))

@@ -15,11 +15,11 @@ def help_in_terminal(option):
     return output
 
 
-def test_help_when_in_a_terminal_then_it_fits_one_screen_and_points_to_the_rest():
+def test_help_fits_one_screen_and_points_to_the_rest():
     output = help_in_terminal("--help")
     assert len(output.splitlines()) < 24
     assert "--help-all" in output
 
 
-def test_help_all_when_in_a_terminal_then_each_command_is_listed_once():
+def test_help_all_lists_each_command_once():
     assert sorted(re.findall(r"(?m)^  ([a-z][a-z-]*)  ", help_in_terminal("--help-all"))) == sorted(cli.VERBS)

@@ -36,7 +36,7 @@ def configured(folder, text, encoding="utf-8"):
         ('editor = "ed a=Yes #"', "editor", "ed a=Yes #"),
     ],
 )
-def test_setting_when_it_has_one_meaning_then_it_is_taken(tmp_path, line, key, value):
+def test_unambiguous_setting_is_accepted(tmp_path, line, key, value):
     for encoding in ("utf-8-sig", "utf-16"):
         found = configured(tmp_path, f"{line}\r\n", encoding)
         assert (found.values[key], found.warnings) == (value, ())
@@ -46,13 +46,13 @@ def test_setting_when_it_has_one_meaning_then_it_is_taken(tmp_path, line, key, v
     ("line", "form"),
     [('bell = "loud"', "true or false"), ("theme = light", 'theme = "..."'), ("// x", "#"), ("bel = 1", "'bell'")],
 )
-def test_setting_when_it_is_wrong_then_the_line_and_the_form_are_named(tmp_path, line, form):
+def test_wrong_setting_is_reported_with_its_line_and_the_expected_form(tmp_path, line, form):
     (warning,) = configured(tmp_path, f"# bell\n{line}\n").warnings
     assert "line 2" in warning
     assert form in warning
 
 
-def test_editor_when_named_from_home_then_it_is_found(tmp_path, monkeypatch):
+def test_editor_path_relative_to_home_is_found(tmp_path, monkeypatch):
     monkeypatch.setenv("HOME", "/my home")
     found = configured(tmp_path, (FILES / "tui-home-path.toml").read_text())
     assert (editor.split_editor_command(found.get_str("editor")), found.get_str("theme")) == (
@@ -63,7 +63,7 @@ def test_editor_when_named_from_home_then_it_is_found(tmp_path, monkeypatch):
 
 
 @pytest.mark.guard
-def test_hosts_when_spelled_another_way_then_they_are_read_or_the_cause_is_named():
+def test_hosts_spelled_another_way_are_read_or_the_cause_is_named():
     for name in ("capital", "quoted-true"):
         assert topology.read_topology({"SOT_HOSTS": f"{FILES}/hosts-{name}.toml"}) == (
             "atlas",
@@ -76,13 +76,13 @@ def test_hosts_when_spelled_another_way_then_they_are_read_or_the_cause_is_named
     )
 
 
-def test_row_file_when_it_has_a_mark_then_it_says_the_same():
+def test_row_file_with_a_byte_order_mark_reads_the_same():
     assert config.parse_toml((FILES / "row-bom.toml").read_text()) == config.parse_toml(
         (FILES / "row.toml").read_text()
     )
 
 
-def test_agent_settings_when_marked_or_empty_then_they_are_read_and_keep_their_form():
+def test_agent_settings_that_are_empty_or_have_a_bom_are_read_and_keep_their_form():
     assert settings.read_settings(get_current_comm_home(), f"{FILES}/settings-bom.json").settings == {"model": "opus"}
     assert settings.read_settings(get_current_comm_home(), f"{FILES}/settings-empty.json").settings == {}
     windows = b'\xef\xbb\xbf{\r\n  "a": 1\r\n}\r\n'
@@ -106,7 +106,7 @@ def test_agent_settings_when_marked_or_empty_then_they_are_read_and_keep_their_f
         (b'{\n"name": "\\ud800"}', 'line 2 has half of a surrogate pair, at the key "name"'),
     ],
 )
-def test_agent_settings_when_not_json_then_the_cause_is_named(tmp_path, data, cause):
+def test_agent_settings_that_are_not_json_are_reported_with_the_cause(tmp_path, data, cause):
     (tmp_path / "s").write_bytes(data)
     with pytest.raises(RefusedError, match=cause):
         settings.read_settings(get_current_comm_home(), f"{tmp_path}/s")
@@ -116,21 +116,21 @@ def test_agent_settings_when_not_json_then_the_cause_is_named(tmp_path, data, ca
     ("name", "value"),
     [("", f"{URL} "), ("", f'"{URL}"'), ("_FILE", "~/ntfy-url-bom.txt"), ("_FILE", "$HOME/ntfy-url-bom.txt")],
 )
-def test_topic_when_pasted_or_saved_untidily_then_it_is_the_address(name, value):
+def test_untidily_pasted_or_saved_topic_gives_the_address(name, value):
     assert (
         pushes.read_push_target(get_current_comm_home(), {"HOME": str(FILES), f"STEWARD_NTFY_URL{name}": value}).url
         == URL
     )
 
 
-def test_pushes_when_disabled_by_any_word_but_a_no_then_they_are_off():
+def test_any_word_but_a_no_disables_pushes():
     for word in ("1", "yes", "TRUE ", "ture", "0", "No", ""):
         environ = {"STEWARD_NTFY_URL": URL, "STEWARD_NTFY_DISABLED": word}
         assert bool(pushes.read_push_target(get_current_comm_home(), environ)) == (word in {"0", "No", ""})
         assert len(pushes.find_push_config_warnings(get_current_comm_home(), environ)) == (word == "ture")
 
 
-def test_filter_when_a_name_has_its_at_sign_then_it_is_the_same_filter():
+def test_filter_is_the_same_with_or_without_the_at_sign():
     assert filters.parse_filter("@Docs !@api @") == filters.parse_filter("docs !api")
 
 
@@ -143,14 +143,14 @@ def test_filter_when_a_name_has_its_at_sign_then_it_is_the_same_filter():
         ("split-surrogate", 0.6, "😀"),
     ],
 )
-def test_recording_when_asciinema_made_it_then_it_is_replayed(capfd, name, at, shown):
+def test_recording_made_by_asciinema_is_replayed(capfd, name, at, shown):
     assert cli.main(["screen", f"{FILES}/{name}.cast"]) == 0
     out = capfd.readouterr().out
     assert f"{at} s" in out
     assert f"│{shown}" in out
 
 
-def test_recording_when_a_size_is_impossible_then_its_line_is_named():
+def test_impossible_size_in_a_recording_is_reported_with_its_line():
     with pytest.raises(screen_verb.InvalidRecording, match="line 2 has a size of 99999x99999"):
         screen_verb.read_recording(f"{FILES}/huge-resize.cast")
 

@@ -10,7 +10,7 @@ from sot_tui.screens.dialogs.spawn import StartAgentForm
 @pytest.mark.parametrize(
     "text", ["My Project", r"My\ Project", "./My Project/", "'{}/My Project' ", "$HOME/My Project"]
 )
-def test_folder_when_typed_as_in_a_shell_then_the_form_finds_it(tmp_path, monkeypatch, text):
+def test_form_finds_a_folder_typed_as_in_a_shell(tmp_path, monkeypatch, text):
     here = tmp_path.resolve()
     (here / "My Project").mkdir()
     monkeypatch.chdir(here)
@@ -19,7 +19,7 @@ def test_folder_when_typed_as_in_a_shell_then_the_form_finds_it(tmp_path, monkey
     assert StartAgentForm(".").build_request(FolderSuggestions()).root == str(here)
 
 
-def test_completion_when_a_folder_has_thousands_of_names_then_none_is_left_out(tmp_path, monkeypatch):
+def test_completion_leaves_out_none_of_thousands_of_names(tmp_path, monkeypatch):
     monkeypatch.setattr(new_row, "LIST_SECS", 3600)
     for number in range(5010):
         (tmp_path / f"p{number}").symlink_to(".")

@@ -24,7 +24,7 @@ ODD = "ab \\'\"$~ü#=\n"
 
 
 @given_few_or_many(WORDS, few=60, many=5000)
-def test_words_when_after_two_dashes_or_within_text_then_none_is_changed(words):
+def test_words_after_two_dashes_or_within_text_are_unchanged(words):
     assert options.parse_args(["--all", "--", *words], USAGE) == ([("--all", "")], words, "")
     assert options.parse_args(["hi", *words], USAGE, 0) == ([], ["hi", *words], "")
     assert options.parse_args(["-x", *words], USAGE, 0).error
@@ -32,7 +32,7 @@ def test_words_when_after_two_dashes_or_within_text_then_none_is_changed(words):
 
 @given_few_or_many(st.text(ODD.replace("$", "").replace("~", "")), st.lists(st.text(ODD)), few=60, many=5000)
 @pytest.mark.guard
-def test_command_when_it_has_nothing_to_expand_then_it_splits_as_shlex_does(text, words):
+def test_command_with_nothing_to_expand_splits_as_shlex_does(text, words):
     assert user_input.split_shell_command(shlex.join(words), {"a": "no"}) == words
     expected = found = None
     with suppress(ValueError):
@@ -43,7 +43,7 @@ def test_command_when_it_has_nothing_to_expand_then_it_splits_as_shlex_does(text
 
 
 @given_few_or_many(st.text(ODD, max_size=8), few=40, many=3000)
-def test_folder_when_plain_quoted_or_escaped_then_it_is_found(middle):
+def test_plain_quoted_or_escaped_folder_is_found(middle):
     name = f"x{middle}x"
     with TemporaryDirectory() as home:
         Path(home, name).mkdir()
@@ -53,25 +53,25 @@ def test_folder_when_plain_quoted_or_escaped_then_it_is_found(middle):
 
 
 @given_few_or_many(st.text("aü项😀\r\n"), few=30, many=3000)
-def test_text_when_saved_in_any_unicode_encoding_then_no_letter_changes(text):
+def test_text_is_unchanged_in_any_unicode_encoding(text):
     for encoding in ("utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"):
         assert text_encoding.decode_text(f"\ufeff{text}".encode(encoding)) == text
 
 
 @given_few_or_many(st.lists(st.sampled_from(["=", " ", "Yes", "#", '"', "'", "\n", ","])), few=30, many=3000)
-def test_toml_when_a_string_resembles_a_truth_value_then_it_is_untouched(parts):
+def test_toml_string_that_resembles_a_boolean_is_untouched(parts):
     text = "".join(parts)
     assert config.parse_toml(f"a = {json.dumps(text)}\nb = No") == {"a": text, "b": False}
 
 
 @given_few_or_many(st.sets(st.text("aAbB", min_size=1, max_size=2)), few=20, many=1000)
-def test_handle_when_typed_exactly_then_no_other_is_chosen(known):
+def test_exactly_typed_handle_never_selects_another(known):
     assert all(user_input.parse_handle(f"@{name}", known) == name for name in known)
 
 
 @pytest.mark.parametrize("verb", facts.StatusSubcommand)
 @pytest.mark.guard
-def test_entry_when_any_verb_writes_it_then_every_text_is_bounded(verb):
+def test_every_text_in_an_entry_is_bounded_whichever_verb_writes_it(verb):
     entry = facts.apply_status_to_registry_entry({"note": "x" * 9999}, verb, "y" * 9999, "", "now")
     assert max(len(str(value)) for value in entry.values()) <= facts.TEXT_LIMIT
 
@@ -81,7 +81,7 @@ ANY = st.sampled_from([0.5, -1, float("nan"), 10**400, None, [], "x", "\ud83d", 
 
 @given_few_or_many(st.lists(st.tuples(st.just(1) | ANY, st.sampled_from("orix"), ANY), max_size=3), few=60, many=3000)
 @pytest.mark.guard
-def test_recording_when_it_is_accepted_then_it_can_be_replayed(events):
+def test_accepted_recording_can_be_replayed(events):
     try:
         cast = asciicast.parse_asciicast("\n".join(map(json.dumps, [{"width": 9, "height": 3}, *events])).encode())
     except ValueError:
@@ -89,16 +89,19 @@ def test_recording_when_it_is_accepted_then_it_can_be_replayed(events):
     screen_verb.replay_recording_until(*cast, None)
 
 
-def test_recording_when_cut_at_any_byte_then_the_whole_events_are_kept():
-    start, last = b'{"width":9,"height":3}\n[1,"o","a"]\n', '[2,"o","项😀"]'.encode()
+def test_recording_cut_at_any_byte_keeps_its_whole_events():
+    start = b'{"width":9,"height":3}\n[1,"o","a"]\n'
+    last = '[2,"o","项😀"]'.encode()
     assert all(asciicast.parse_asciicast(start + last[:cut])[2] == [(1, "o", "a")] for cut in range(len(last)))
 
 
-def test_count_when_one_message_is_added_then_only_that_is_parsed(comm_home, monkeypatch):
-    home, line = mail_home(comm_home), frames.encode_frame("a", "h", "r", "hi", "t")
+def test_count_parses_only_the_added_message(comm_home, monkeypatch):
+    home = mail_home(comm_home)
+    line = frames.encode_frame("a", "h", "r", "hi", "t")
     Path(home.inbox_path("h")).write_bytes(line * 5000)
     inbox.count_unread(home, "h")
-    inbox_file, parsed = Path(home.inbox_path("h")), []
+    inbox_file = Path(home.inbox_path("h"))
+    parsed = []
     with inbox_file.open("ab") as file:
         file.write(line)
     monkeypatch.setattr(frames, "is_message_addressed_to", lambda line, _: parsed.append(line) or True)
@@ -109,9 +112,11 @@ STEPS = st.lists(st.sampled_from(["h", "h", "", "half", "cut", "poll", "4", "3 1
 
 
 @given_few_or_many(st.lists(STEPS, max_size=8), few=30, many=2000)
-def test_count_when_it_goes_on_from_the_last_then_it_equals_a_fresh_one(rounds):
+def test_incremental_count_equals_a_fresh_one(rounds):
     with TemporaryDirectory() as folder:
-        home, data, serial = mail_home(Path(folder)), b"", 0
+        home = mail_home(Path(folder))
+        data = b""
+        serial = 0
         for steps in [["h", "h"], *rounds]:
             for step in steps:
                 serial += 1

@@ -29,7 +29,7 @@ def sent(box):
 
 
 @pytest.mark.parametrize("start", BEFORE_TEXT)
-def test_option_when_unknown_or_help_then_it_is_never_the_text(box, start):
+def test_unknown_option_or_help_is_never_taken_as_the_text(box, start):
     before = box.read_registry()
     for option in ("--flie", "-f", "--flie=x"):
         code, _, err = box.run(*start.split(), option, "x")
@@ -39,13 +39,13 @@ def test_option_when_unknown_or_help_then_it_is_never_the_text(box, start):
 
 
 @pytest.mark.parametrize("start", BEFORE_TEXT[:3])
-def test_text_when_it_only_resembles_an_option_then_it_is_sent(box, start):
+def test_text_that_only_resembles_an_option_is_sent(box, start):
     for words in (["- first item"], ["-1"], ["-x is wrong"], ["--", "--help"], ["try", "--help", "--"]):
         assert box.run(*start.split(), *words)[0] == 0
     assert sent(box) == ["- first item", "-1", "-x is wrong", "--help", "try --help --"]
 
 
-def test_help_option_when_inside_a_status_or_prompt_then_it_is_part_of_the_text(box):
+def test_help_option_inside_a_status_or_prompt_is_part_of_the_text(box):
     assert box.run("status", "working", "document", "--help")[0] == 0
     assert "document --help" in str(box.read_registry())
     code, out, _ = box.run("prompt", "@nobody", "document", "--help")
@@ -53,20 +53,21 @@ def test_help_option_when_inside_a_status_or_prompt_then_it_is_part_of_the_text(
 
 
 @pytest.mark.parametrize("verb", ["ask", "answer", "find"])
-def test_text_when_options_may_follow_it_then_it_may_still_start_with_a_dash(verb):
-    usage, words = import_module(cli.subcommand_module_name(verb)).USAGE, ["- first item", "-1", "-x is wrong", "->"]
+def test_text_may_start_with_a_dash_even_if_options_may_follow_it(verb):
+    usage = import_module(cli.subcommand_module_name(verb)).USAGE
+    words = ["- first item", "-1", "-x is wrong", "->"]
     assert options.parse_args(words, usage) == ([], words, "")
     assert "put -- before text" in options.parse_args(["--force"], usage).error
 
 
 @pytest.mark.guard
-def test_value_when_it_is_left_out_then_the_next_option_is_not_taken_for_it():
+def test_next_option_is_not_taken_for_a_missing_value():
     known = {"--message": True, "--into": True}
     assert options.parse_args_with_option_table(["--message", "--into=dev"], known).error == "--message needs a value"
 
 
 @pytest.mark.parametrize("verb", cli.VERBS)
-def test_verb_when_given_each_option_of_its_usage_then_help_is_still_found(verb, capfd):
+def test_help_is_still_found_after_each_option_in_a_verbs_usage(verb, capfd):
     usage = import_module(cli.subcommand_module_name(verb)).USAGE
     for option, valued in options.parse_options_from_usage(usage).items():
         assert cli.main([verb, f"{option}=x" if valued else option, "--help"]) == 0
@@ -74,7 +75,7 @@ def test_verb_when_given_each_option_of_its_usage_then_help_is_still_found(verb,
 
 
 @pytest.mark.guard
-def test_file_when_its_encoding_is_certain_then_it_is_read_else_refused(box):
+def test_file_is_read_if_its_encoding_is_certain_and_refused_otherwise(box):
     assert box.run("send", "@beta-box", f"--file={FILES}/utf16.md")[0] == 0
     assert box.run("send", "--file=~/utf16.md", "@beta-box", env=box.env | {"HOME": str(FILES)})[0] == 0
     code, _, err = box.run("send", "@beta-box", "--file", f"{FILES}/latin1.md")
@@ -84,8 +85,9 @@ def test_file_when_its_encoding_is_certain_then_it_is_read_else_refused(box):
 
 
 @pytest.mark.parametrize("spelled", ["@{}-box", "{}-BOX", "@{}-Box "])
-def test_handle_when_spelled_another_way_then_every_verb_finds_it(box, spelled):
-    own, other = spelled.format("alpha"), spelled.format("beta")
+def test_every_verb_finds_a_handle_spelled_another_way(box, spelled):
+    own = spelled.format("alpha")
+    other = spelled.format("beta")
     assert b"as @alpha-box " in box.run("join", "--name", own)[1]
     assert b"handle=alpha-box " in box.run("session-start", env=box.env | {"SOT_COMM_NAME": own})[1]
     assert box.run("send", other, "hi")[1] == box.run("relay", "send", other, "hi")[1] == b"  filed -> @beta-box\n"
@@ -95,7 +97,7 @@ def test_handle_when_spelled_another_way_then_every_verb_finds_it(box, spelled):
 
 
 @pytest.mark.guard
-def test_handle_when_two_differ_only_in_case_then_neither_is_taken_for_the_other(box):
+def test_handles_that_differ_only_in_case_are_not_confused(box):
     assert b"only in letter case" in box.run("join", "Beta-box")[2]
     assert b"could be @Beta-box or @beta-box" in box.run("send", "@BETA-box", "hi")[2]
     for _ in range(2):
@@ -104,14 +106,14 @@ def test_handle_when_two_differ_only_in_case_then_neither_is_taken_for_the_other
 
 
 @pytest.mark.guard
-def test_handle_when_another_machine_may_have_that_spelling_then_it_is_not_delivered_here(box):
+def test_spelling_that_another_machine_may_have_is_not_delivered_here(box):
     box.run("join", "api")
     (box.work / "hosts.toml").write_text('hub = "box"\n[host.box]\ndaemon = true\n')
     code, _, err = box.run("send", "@API", "hi", env=box.env | {"SOT_HOSTS": str(box.work / "hosts.toml")})
     assert (code, b"did you mean @api?" in err) == (1, True)
 
 
-def test_registry_when_given_huge_texts_then_it_stays_small(box):
+def test_registry_stays_small_if_given_huge_texts(box):
     huge = "word," * 20_000
     asked = {"tool_name": "AskUserQuestion", "tool_input": {"questions": [{"question": huge * 10}]}}
     assert box.run("join", "--expertise", huge)[0] == 0
@@ -122,14 +124,14 @@ def test_registry_when_given_huge_texts_then_it_stays_small(box):
     assert len(json.dumps(box.read_registry())) < 15_000
 
 
-def test_hooks_when_turned_off_by_another_word_then_they_do_nothing(box):
+def test_hooks_turned_off_by_another_word_do_nothing(box):
     before = box.read_registry()
     box.run("hook", "prompt", body=b'{"prompt":"go"}', env=box.env | {"SOT_COMM_HOOKS": "False"})
     assert box.read_registry() == before
 
 
 @pytest.mark.guard
-def test_sotd_comm_when_given_a_scripts_name_then_it_answers_as_the_script(capfd):
+def test_sotd_comm_with_a_scripts_name_answers_as_that_script(capfd):
     for script, verb in SCRIPTS.items():
         for word in ("--help", "--nosuch"):
             expected = cli.main([verb, word]), capfd.readouterr()
@@ -137,7 +139,7 @@ def test_sotd_comm_when_given_a_scripts_name_then_it_answers_as_the_script(capfd
     assert {sotd.main(["comm", *words]) for words in ([], ["doctor"], ["lock-clear"], ["../poll"])} == {2}
 
 
-def test_sotd_comm_when_run_by_a_session_then_it_sends_as_that_session(box):
+def test_sotd_comm_sends_as_the_session_that_runs_it(box):
     words = [Path(COMMAND).with_name("sotd"), "comm", "send", "@beta-box", "--", "-h"]
     subprocess.run(words, cwd=box.work, env=box.env, capture_output=True, check=True)
     assert sent(box) == ["-h"]

@@ -20,7 +20,7 @@ import pyte
 import pytest
 
 from sot_tui.base import processes
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.usability.source_clone import ROOT, clone, commit
 
 pytestmark = [
@@ -132,10 +132,11 @@ def install_next_commit(anna, source, way, command):
 
 
 @pytest.mark.parametrize(("way", "python"), PAIRS)
-def test_account_when_it_installs_works_upgrades_and_removes_then_nothing_is_left(anna, tmp_path, way, python):
+def test_nothing_is_left_after_install_use_upgrade_and_removal(anna, tmp_path, way, python):
     install, upgrade, remove = re.findall(r"`(.*?)`", re.search(rf"(?m)^\| {TOOLS[way]} \|.*", PAGE)[0])
     undo, delete = re.findall(r"(?s)```sh\n(.*?)```", PAGE)
-    source, settings = clone(tmp_path / "source"), '{\n  "model": "mine"\n}'
+    source = clone(tmp_path / "source")
+    settings = '{\n  "model": "mine"\n}'
     anna.run(f"git init -q Orchard && git init -q Desk && mkdir .claude && printf '{settings}' > .claude/settings.json")
     install_next_commit(anna, source, way, install)
     assert f'"{python}.' in anna.run("sot-tui info --json")

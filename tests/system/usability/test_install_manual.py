@@ -49,7 +49,7 @@ def need(program):
     ],
     ids=["bash", "zsh"],
 )
-def test_tab_when_pressed_in_a_shell_then_the_line_is_completed(tmp_path, command, setup):
+def test_tab_completes_the_line_in_a_shell(tmp_path, command, setup):
     need(command.split()[0])
     with pexpect.spawn(
         command, cwd=tmp_path, env={**os.environ, "TERM": "vt100"}, encoding="utf-8", timeout=240
@@ -65,7 +65,7 @@ def test_tab_when_pressed_in_a_shell_then_the_line_is_completed(tmp_path, comman
 
 
 @pytest.mark.usefixtures("_things")
-def test_fish_when_asked_to_complete_then_it_offers_the_same(tmp_path):
+def test_fish_offers_the_same_completions(tmp_path):
     need("fish")
     script = "sot-tui completion fish | source; for line in $argv; complete -C $line; end"
     said = subprocess.check_output(["fish", "-c", script, *LINES], cwd=tmp_path, text=True)
@@ -74,7 +74,7 @@ def test_fish_when_asked_to_complete_then_it_offers_the_same(tmp_path):
     ]
 
 
-def test_options_when_a_help_text_shows_them_then_they_are_completed():
+def test_options_shown_in_a_help_text_are_completed():
     for verb in cli.VERBS:
         text = import_module(cli.subcommand_module_name(verb)).USAGE
         assert usage.load_subcommand_help(verb) == text
@@ -101,12 +101,12 @@ def test_options_when_a_help_text_shows_them_then_they_are_completed():
         ("sot-tui help mer", "merge"),
     ],
 )
-def test_candidates_when_words_stand_before_then_only_what_may_follow_them(line, wanted):
+def test_completion_offers_only_what_may_follow_the_earlier_words(line, wanted):
     program, *before, word = line.split(" ")
     assert [one.split("\t")[0] for one in completion.list_completions(program, before, word)] == wanted.split()
 
 
-def test_man_page_when_formatted_then_it_has_every_help_text_and_no_warning():
+def test_man_page_has_every_help_text_and_formats_without_a_warning():
     need("groff")
     command = ["groff", "-man", "-Tutf8", "-ww", "-P-cbou"]
     ran = subprocess.run(command, input=man.render_man_page(), capture_output=True, encoding="utf-8", check=True)

@@ -16,7 +16,7 @@ def built(folder, target):
     return next((folder / "dist").iterdir())
 
 
-def test_wheel_when_built_from_the_sdist_then_it_names_its_commit_and_has_what_an_index_needs(tmp_path):
+def test_wheel_built_from_the_sdist_names_its_commit_and_has_what_an_index_needs(tmp_path):
     source = clone(tmp_path / "clone")
     name = commit(source)
     with (source / "sot_tui/cli.py").open("a") as file:
@@ -36,7 +36,7 @@ def test_wheel_when_built_from_the_sdist_then_it_names_its_commit_and_has_what_a
     assert page.index("pipx install") < page.index("make ") < page.index("pipx uninstall")
 
 
-def test_commit_when_the_source_comes_in_any_form_then_it_is_the_one_that_git_names(tmp_path):
+def test_commit_matches_git_for_any_form_of_the_source(tmp_path):
     main = tmp_path / "main"
     (main / "sot_tui").mkdir(parents=True)
     (main / "sot_tui/COMMIT").write_text("$Format:%H$\n")

@@ -14,7 +14,8 @@ from sot_tui.agents import catalog
 from sot_tui.base import program
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.rows import launch
-from sot_tui.engine.rows.agent_shell import AgentShell
+from sot_tui.engine.rows.environment import agent_environment
+from sot_tui.engine.rows.environment.agent_shell import AgentShell
 from sot_tui.engine.rows.row import Row
 from sot_tui.setup import services
 from tests.support.e2e.cli_sandbox import CliSandbox
@@ -51,7 +52,7 @@ def install_in(monkeypatch):
 
 @pytest.mark.parametrize("cache", [".cache/uv", "Library/Caches/pipx", "tagged"])
 @pytest.mark.guard
-def test_install_when_run_from_a_cache_then_nothing_is_written(run, install_in, cache):
+def test_install_run_from_a_cache_writes_nothing(run, install_in, cache):
     write("tagged/CACHEDIR.TAG")
     install_in(f"{cache}/env")
     before = set(Path.home().parent.rglob("*"))
@@ -63,10 +64,11 @@ def test_install_when_run_from_a_cache_then_nothing_is_written(run, install_in, 
 
 
 @pytest.mark.guard
-def test_hooks_when_installed_from_an_activated_environment_then_they_hold_under_any_path(run, install_in, monkeypatch):
+def test_hooks_installed_from_an_activated_environment_work_under_any_path(run, install_in, monkeypatch):
     write("env/CACHEDIR.TAG")
     write("env/pyvenv.cfg")
-    own, link = install_in("env"), write(".local/bin/other").with_name("sot-tui")
+    own = install_in("env")
+    link = write(".local/bin/other").with_name("sot-tui")
     link.symlink_to(own)
     monkeypatch.setenv("PATH", str(own.parent))
     code, said = run("hooks install --agent claude")
@@ -77,7 +79,7 @@ def test_hooks_when_installed_from_an_activated_environment_then_they_hold_under
 
 
 @pytest.mark.parametrize("called", ["sot-tui", "sotd", "__main__.py"])
-def test_commands_when_pip_put_them_outside_the_path_then_they_are_found(install_in, monkeypatch, called):
+def test_commands_that_pip_put_outside_the_path_are_found(install_in, monkeypatch, called):
     own = install_in(".local")
     monkeypatch.setattr(sys, "argv", [str(own.with_name(called))])
     monkeypatch.setattr(sys, "executable", "/nowhere/python")
@@ -85,7 +87,7 @@ def test_commands_when_pip_put_them_outside_the_path_then_they_are_found(install
     monkeypatch.setitem(sysconfig.get_config_vars(), "userbase", str(own.parents[1]))
     monkeypatch.setenv("PATH", "/nowhere")
     assert services.find_sotd_executable() == f"{own.parent}/sotd"
-    assert launch.make_engine_paths("", "", "").program == str(own.parent)
+    assert agent_environment.make_engine_paths("", "", "").program == str(own.parent)
     assert program.qualify_program_path_in_command("sotd run", os.environ) == f"{own.parent}/sotd run"
     assert program.build_add_to_path_command(os.environ).startswith("export ")
 
@@ -105,7 +107,7 @@ def test_commands_when_pip_put_them_outside_the_path_then_they_are_found(install
         ("copilot", ".copilot/settings.json", '{"disableAllHooks": true}'),
     ],
 )
-def test_hooks_when_a_setting_switches_them_off_then_every_report_names_its_file(run, agent, name, text):
+def test_every_report_names_the_file_whose_setting_disables_the_hooks(run, agent, name, text):
     path = write(name, text)
     for line, wanted in (
         (f"hooks install --agent {agent}", 0),
@@ -119,7 +121,7 @@ def test_hooks_when_a_setting_switches_them_off_then_every_report_names_its_file
     assert (run("hooks install")[0], run("hooks status")[0]) == (0, 0)
 
 
-def test_hooks_when_there_is_a_second_account_then_every_command_covers_it(run):
+def test_every_hooks_command_covers_a_second_account(run):
     run("hooks install --agent claude")
     settings = write(".claude-auth/work/settings.json", "{}")
     assert run("hooks status")[0] == 1
@@ -132,7 +134,7 @@ def test_hooks_when_there_is_a_second_account_then_every_command_covers_it(run):
 
 
 @pytest.mark.guard
-def test_row_when_its_account_is_new_then_it_gets_hooks_unless_they_are_unwanted(run, monkeypatch):
+def test_row_with_a_new_account_gets_hooks_unless_they_are_unwanted(run, monkeypatch):
     write(".local/bin/claude")
 
     def start(account):
@@ -142,7 +144,7 @@ def test_row_when_its_account_is_new_then_it_gets_hooks_unless_they_are_unwanted
             get_current_comm_home(),
             row,
             AgentShell.without_shell(os.environ),
-            launch.make_engine_paths("", "box", ""),
+            agent_environment.make_engine_paths("", "box", ""),
             resumes=False,
         )
         return (folder / "skills").exists() and "hooks" in json.loads((folder / "settings.json").read_text())
@@ -157,7 +159,7 @@ def test_row_when_its_account_is_new_then_it_gets_hooks_unless_they_are_unwanted
 
 
 @pytest.mark.guard
-def test_sandbox_when_it_blocks_messages_then_the_remedy_is_named(run, monkeypatch):
+def test_remedy_is_named_if_the_sandbox_blocks_messages(run, monkeypatch):
     step = "hooks install --sandbox"
     assert step in run("hooks install --agent codex")[1]
     assert step in run("doctor")[1]
@@ -171,12 +173,11 @@ def test_sandbox_when_it_blocks_messages_then_the_remedy_is_named(run, monkeypat
 
 
 @pytest.mark.parametrize("library", ["textual-6.1.0", "pyte-0.8.0", "rich-13.0.0"])
-def test_dashboard_when_another_program_replaced_a_library_then_one_sentence_says_so(
-    run, comm_home, monkeypatch, library
-):
+def test_dashboard_reports_a_library_replaced_by_another_program_in_one_sentence(run, comm_home, monkeypatch, library):
     name, version = library.split("-")
     write(f"site/{library}.dist-info/METADATA")
-    site, box = write(f"site/{name}.py").parent, CliSandbox(comm_home.parent)
+    site = write(f"site/{name}.py").parent
+    box = CliSandbox(comm_home.parent)
     box.env["PYTHONPATH"] = str(site)
     box.env["TEXTUAL_DRIVER"] = "textual.drivers.headless_driver:HeadlessDriver"
     code, _, said = box.run(real=True)

@@ -31,8 +31,9 @@ def git(folder, words):
 @pytest.mark.parametrize(
     ("clone", "old"), [("api", True), ("api/.bare", True), ("api/.git", False), ("api.git", False)]
 )
-def test_worktree_verbs_when_git_is_old_or_the_clone_is_bare_then_they_work(comm_home, tmp_path, clone, old):
-    box, cwd = CliSandbox(comm_home.parent), tmp_path / clone.partition("/")[0]
+def test_worktree_verbs_work_with_an_old_git_or_a_bare_clone(comm_home, tmp_path, clone, old):
+    box = CliSandbox(comm_home.parent)
+    cwd = tmp_path / clone.partition("/")[0]
     git(box.work, "init -b trunk")
     git(box.work, "commit --allow-empty -m a")
     git(tmp_path, f"clone {'--bare' * (clone != 'api')} {box.work} {clone}")
@@ -53,7 +54,7 @@ def test_worktree_verbs_when_git_is_old_or_the_clone_is_bare_then_they_work(comm
 
 
 @given(st.lists(st.text('a /\nä"', max_size=8).map("/{}".format), max_size=3))
-def test_worktree_list_when_old_git_prints_any_paths_then_they_are_read_back(paths):
+def test_any_paths_in_the_worktree_list_of_an_old_git_are_read_back(paths):
     listing = "".join(f"worktree {path}\nHEAD {'0' * 40}\ndetached\n\n" for path in paths).encode()
     assert [
         tree.path for tree in worktrees.parse_worktree_list(worktrees.convert_worktree_list_to_nul_format(listing))
@@ -61,7 +62,7 @@ def test_worktree_list_when_old_git_prints_any_paths_then_they_are_read_back(pat
 
 
 @pytest.mark.parametrize("shell", ["sh", "bash", "zsh", "fish", "tcsh"])
-def test_bridge_when_any_login_shell_runs_its_command_then_sotd_is_found(shell):
+def test_bridge_command_finds_sotd_in_any_login_shell(shell):
     home = Path(os.environ["HOME"], "Ann B")
     sotd = home / ".local/bin/sotd"
     sotd.parent.mkdir(parents=True)

@@ -13,7 +13,8 @@ def typed(folder, *words, **more):
 
 
 def test_second_join_leaves_the_first_its_address_and_a_failure_names_a_step(comm_home):
-    first, second = comm_home.parent / "a", comm_home.parent / "b"
+    first = comm_home.parent / "a"
+    second = comm_home.parent / "b"
     typed(first, "join", "alice")
     assert "takes over" not in typed(second, "join", "bob")
     assert '"name":"alice"' in "".join(typed(first, "context", "--json").split())

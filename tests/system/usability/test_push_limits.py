@@ -18,7 +18,7 @@ from sot_tui.setup import services
 from tests.notify.ntfy import serving
 from tests.support.e2e.cli_sandbox import CliSandbox
 from tests.support.fake_system import JumpingClock
-from tests.terminals.rows.real_rows import until
+from tests.support.polling import eventually
 from tests.terminals.rows.test_row_commands import engine_on
 
 NOTICE = PushNotification("api", "done", "done")
@@ -35,7 +35,7 @@ def topic(monkeypatch):
         yield found
 
 
-def test_push_when_a_proxy_is_set_then_it_goes_through_it_within_the_size_limit(topic, monkeypatch):
+def test_push_goes_through_a_configured_proxy_within_the_size_limit(topic, monkeypatch):
     monkeypatch.setenv("HTTP_PROXY", f"ann:p%40@{urlsplit(topic.url).netloc}")
     assert PushSender(PushTarget("http://u:p@push.invalid/t", ""), "").send(NOTICE._replace(body="ä" * 3000)).delivered
     (got,) = topic.requests
@@ -44,7 +44,7 @@ def test_push_when_a_proxy_is_set_then_it_goes_through_it_within_the_size_limit(
 
 
 @pytest.mark.usefixtures("topic")
-def test_push_when_https_goes_through_a_proxy_then_that_sees_neither_topic_nor_token(monkeypatch):
+def test_https_proxy_sees_neither_the_topic_nor_the_token(monkeypatch):
     with ThreadPoolExecutor() as pool, socket.create_server(("127.0.0.1", 0)) as proxy:
         monkeypatch.setenv("https_proxy", f"http://127.0.0.1:{proxy.getsockname()[1]}")
         pool.submit(PushSender(PushTarget("https://push.invalid/SECRET", "SECRET"), "", JumpingClock()).send, NOTICE)
@@ -68,13 +68,13 @@ def test_push_when_https_goes_through_a_proxy_then_that_sees_neither_topic_nor_t
     ],
 )
 @pytest.mark.guard
-def test_proxy_when_a_host_is_exempt_then_none(host, exempt, direct):
+def test_exempt_host_uses_no_proxy(host, exempt, direct):
     assert (
         sender.find_proxy_for_url(urlsplit(f"https://{host}/t"), {"ALL_PROXY": "p:1", "no_proxy": exempt}) is None
     ) == direct
 
 
-def test_service_when_proxies_are_set_then_its_file_has_those_without_a_password():
+def test_service_file_has_the_proxies_that_have_no_password():
     text = services.build_service_file(
         {"https_proxy": "http://p:1", "http_proxy": "http://u:SECRET@p:1"}, "/sotd", "linux"
     ).text
@@ -82,8 +82,9 @@ def test_service_when_proxies_are_set_then_its_file_has_those_without_a_password
     assert "SECRET" not in text
 
 
-def test_push_when_each_hook_is_refused_for_an_hour_then_few_requests_and_success_ends_the_pause(topic, tmp_path):
-    clock, target = JumpingClock(), PushTarget(topic.url, "")
+def test_an_hour_of_refused_hook_pushes_makes_few_requests_and_success_ends_the_pause(topic, tmp_path):
+    clock = JumpingClock()
+    target = PushTarget(topic.url, "")
     shared = RateLimitFile(get_current_comm_home(), str(tmp_path), target)
     topic.script = [429] * 6
     for _ in range(360):
@@ -96,18 +97,20 @@ def test_push_when_each_hook_is_refused_for_an_hour_then_few_requests_and_succes
 
 
 @given(st.lists(st.tuples(st.integers(-9000, 9000), st.text("019 -x", max_size=12)), max_size=9))
-def test_pause_when_clock_and_server_say_anything_then_between_five_seconds_and_an_hour(refusals):
-    pause, now = RateLimitPause(), 1e9
+def test_pause_is_between_five_seconds_and_an_hour_for_any_clock_and_server(refusals):
+    pause = RateLimitPause()
+    now = 1e9
     for jump, header in refusals:
         now += jump
         pause = pause.extend_after_http_429(now, header)
         assert 5 <= pause.seconds_left(now) <= 3600
 
 
-async def test_limit_when_it_is_reached_then_test_doctor_and_dashboard_say_so(topic, comm_home, monkeypatch):
+async def test_reached_limit_is_reported_by_notify_test_doctor_and_the_dashboard(topic, comm_home, monkeypatch):
     monkeypatch.setenv("STEWARD_NTFY_URL", topic.url)
-    box, topic.script = CliSandbox(comm_home.parent), [429]
+    box = CliSandbox(comm_home.parent)
+    topic.script = [429]
     assert b"daily limit" in box.run("notify", "test")[2]
     assert b"daily limit" in box.run("doctor")[1]
     async with engine_on(comm_home) as engine:
-        await until(lambda: "daily limit" in str(engine.core.event_buffer.get_lines_after(0)))
+        await eventually(lambda: "daily limit" in str(engine.core.event_buffer.get_lines_after(0)))

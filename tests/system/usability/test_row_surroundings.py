@@ -15,13 +15,14 @@ from hypothesis import given, strategies as st
 
 from sot_tui.base import processes
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.engine.rows import environment_origin
+from sot_tui.engine.rows.environment import environment_origin
 from sot_tui.engine.rows.row import NewTerminalSpec, TerminalPhase
 from sot_tui.work import project_environment
 from sot_tui.work.shell import running
 from tests.support.e2e.cli_sandbox import CliSandbox
+from tests.support.polling import eventually
 from tests.system.e2e.test_sotd import Daemons, asked
-from tests.terminals.rows.real_rows import DEADLINE_S, find_capsules_under, start_row_manager, until
+from tests.terminals.rows.real_rows import DEADLINE_S, find_capsules_under, start_row_manager
 from tests.terminals.rows.test_row_commands import project
 
 __all__ = ["start_row_manager"]
@@ -59,8 +60,9 @@ def program(path, text):
 
 
 @pytest.mark.usefixtures("start_row_manager")
-def test_row_when_a_verb_then_a_dashboard_starts_it_then_it_has_their_environment_and_the_named_folder(comm_home):
-    box, package = CliSandbox(comm_home.parent), project(comm_home, "mono") / "packages/api"
+def test_row_gets_the_named_folder_and_the_environment_of_its_verb_or_dashboard(comm_home):
+    box = CliSandbox(comm_home.parent)
+    package = project(comm_home, "mono") / "packages/api"
     package.mkdir(parents=True)
     daemons = Daemons(box)
     try:
@@ -80,9 +82,7 @@ def test_row_when_a_verb_then_a_dashboard_starts_it_then_it_has_their_environmen
         daemons.close()
 
 
-async def test_row_when_it_crashes_under_the_next_engine_then_environment_and_folder_are_kept(
-    start_row_manager, tmp_path
-):
+async def test_row_keeps_its_environment_and_folder_after_a_crash_under_the_next_engine(start_row_manager, tmp_path):
     (tmp_path / "api").mkdir()
     async with start_row_manager(environ={"LOGIN": "first"}) as rows:
         assert (await rows.create_terminal(NewTerminalSpec("a", str(tmp_path), folder="/usr"))).code == "no_such_path"
@@ -91,7 +91,7 @@ async def test_row_when_it_crashes_under_the_next_engine_then_environment_and_fo
         )
     async with start_row_manager(environ={"LOGIN": "second"}, crash_pauses=(0.0,)) as rows:
         os.kill(agent()[0], signal.SIGKILL)
-        await until(
+        await eventually(
             lambda: (
                 rows.find_terminal(row.id).run != row.run and rows.find_terminal(row.id).phase is TerminalPhase.READY
             )
@@ -109,7 +109,7 @@ async def test_row_when_it_crashes_under_the_next_engine_then_environment_and_fo
         ("tcsh", "home/.login", "setenv KEY 'a b'"),
     ],
 )
-def test_environment_when_the_daemon_is_a_service_then_the_login_shell_completes_it(
+def test_login_shell_completes_the_environment_of_a_daemon_run_as_a_service(
     comm_home, monkeypatch, shell, profile, line
 ):
     monkeypatch.setattr(running, "TIME_LIMIT_SECS", DEADLINE_S)
@@ -124,13 +124,13 @@ def test_environment_when_the_daemon_is_a_service_then_the_login_shell_completes
 
 
 @pytest.mark.parametrize("does", ["exit 1", "exec sleep 600", "exec yes"])
-def test_environment_when_the_login_shell_is_broken_then_the_daemons_own(tmp_path, monkeypatch, does):
+def test_daemons_own_environment_is_used_if_the_login_shell_is_broken(tmp_path, monkeypatch, does):
     monkeypatch.setattr(running, "TIME_LIMIT_SECS", 0.05)
     own = {"HOME": str(tmp_path), "SHELL": program(tmp_path / "shell", does), "INVOCATION_ID": "1"}
     assert environment_origin.resolve_agent_environment(get_current_comm_home(), own, 0) == own
 
 
-def test_environment_when_tmux_has_outlived_the_login_then_the_newest_ssh_agent(tmp_path, monkeypatch):
+def test_newest_ssh_agent_is_used_if_tmux_has_outlived_the_login(tmp_path, monkeypatch):
     monkeypatch.setattr(environment_origin, "COMMAND_TIMEOUT_SECS", DEADLINE_S)
     program(tmp_path / "tmux", f"echo SSH_AUTH_SOCK={tmp_path}")
     own = {"PATH": str(tmp_path), "TMUX": "x", "SSH_AUTH_SOCK": f"{tmp_path}/gone"}
@@ -139,7 +139,7 @@ def test_environment_when_tmux_has_outlived_the_login_then_the_newest_ssh_agent(
     )
 
 
-def test_environment_when_an_agent_in_a_row_asks_then_not_its_account_or_what_it_sets_for_tools():
+def test_agent_in_a_row_passes_on_neither_its_account_nor_its_tool_variables():
     own = {"HOME": os.environ["HOME"]}
     row = own | {"SOT_WORKSPACE_ID": "ws-a-1", "CLAUDE_CONFIG_DIR": "/work-account", "KEY": "1"}
     words = ["/bin/sh", "-c", "CLAUDECODE=1 GIT_EDITOR=true /bin/sh -c 'echo $$; read x'; :"]
@@ -154,7 +154,7 @@ def test_environment_when_an_agent_in_a_row_asks_then_not_its_account_or_what_it
     st.booleans(),
     st.sampled_from(["/src/api", "/src/web2", "/src/we"]),
 )
-def test_environment_when_tools_were_activated_for_one_project_then_only_that_project_gets_them(tools, direnv, other):
+def test_tools_activated_for_one_project_go_only_to_that_project(tools, direnv, other):
     plain = {"HOME": "/h", "PWD": "/src/web", "PATH": "/usr/bin", "AWS_PROFILE": "me", "https_proxy": "http://p:1"}
     active = dict(plain)
     for tool in tools:
@@ -172,9 +172,7 @@ def test_environment_when_tools_were_activated_for_one_project_then_only_that_pr
     assert project_environment.strip_other_project_variables(active, "/src/web") == active
 
 
-async def test_row_when_systemd_runs_then_a_scope_is_asked_for_by_pid_and_a_refusal_stops_nothing(
-    start_row_manager, tmp_path
-):
+async def test_row_requests_a_systemd_scope_by_pid_and_a_refusal_stops_nothing(start_row_manager, tmp_path):
     (Path(os.environ["XDG_RUNTIME_DIR"]) / "bus").touch()
     program(tmp_path / "busctl", f'echo "$@" >>{tmp_path}/calls; exit 1')
     async with start_row_manager(environ={"PATH": f"{tmp_path}:/usr/bin:/bin"}) as rows:

@@ -3,19 +3,20 @@
 import asyncio
 
 from sot_tui.engine.client import CreateRow, OpenShell, ResumeRow, StopAgentTerminal
-from tests.terminals.rows.real_rows import start_row_manager, until
+from tests.support.polling import eventually
+from tests.terminals.rows.real_rows import start_row_manager
 from tests.terminals.rows.test_row_commands import SHELL, ended_rows, engine_on, project, started
 
 __all__ = ["ended_rows", "start_row_manager"]
 
 
 async def size(engine, row):
-    await until(lambda: engine.rows.get_capsule_client(row))
+    await eventually(lambda: engine.rows.get_capsule_client(row))
     screen = (await engine.rows.screens.read_screen(row)).screen
     return screen.columns, screen.lines
 
 
-async def test_shell_when_beside_a_row_then_there_is_one_without_a_handle_until_the_row_goes(comm_home, monkeypatch):
+async def test_row_has_one_side_shell_without_a_handle_until_it_is_removed(comm_home, monkeypatch):
     monkeypatch.setenv("SHELL", "/bin/sh")
     folder = project(comm_home)
     async with engine_on(comm_home) as engine:
@@ -26,19 +27,19 @@ async def test_shell_when_beside_a_row_then_there_is_one_without_a_handle_until_
         await engine.rows.screens.type_input(
             shell.row, b"sot-tui join --name x 2>err; echo $? >>err; mv err said\n", enter=False
         )
-        await until((folder / "said").exists)
+        await eventually((folder / "said").exists)
         assert (folder / "said").read_text().endswith("sot-tui worktree-new NAME\n1\n")
         assert (await engine.rows.assign_mail_address(shell.row, "x")).code == "bad_handle"
     async with engine_on(comm_home) as engine:
-        await until(lambda: engine.rows.has_finished_startup_checks and shell.row in engine.fleet.rows)
+        await eventually(lambda: engine.rows.has_finished_startup_checks and shell.row in engine.fleet.rows)
         assert (engine.fleet.rows[shell.row].beside, engine.fleet.rows[shell.row].handle) == (row, "")
         assert (await engine.run_command(OpenShell(shell.row))).row == shell.row
         assert (await engine.run_command(StopAgentTerminal(row, remove=True))).good
-        await until(lambda: not engine.fleet.rows)
+        await eventually(lambda: not engine.fleet.rows)
         assert not (await engine.run_command(OpenShell(row))).good
 
 
-async def test_shell_when_in_a_plain_folder_then_that_stays_free_and_exit_removes_the_shell(comm_home, monkeypatch):
+async def test_shell_leaves_a_plain_folder_free_and_is_removed_on_exit(comm_home, monkeypatch):
     monkeypatch.setenv("SHELL", "/bin/sh")
     folder = str(project(comm_home))
     async with engine_on(comm_home) as engine:
@@ -47,7 +48,7 @@ async def test_shell_when_in_a_plain_folder_then_that_stays_free_and_exit_remove
         row = (await engine.run_command(CreateRow("", folder, "none", command=SHELL, size=(5000, 9)))).row
         assert [await size(engine, one) for one in (shell, row)] == [(120, 40), (1000, 9)]
         await engine.rows.screens.type_input(shell, b"exit 3\n", enter=False)
-        await until(lambda: list(engine.fleet.rows) == [row])
+        await eventually(lambda: list(engine.fleet.rows) == [row])
         await engine.run_command(StopAgentTerminal(row, remove=False))
         await engine.run_command(ResumeRow(row, (60, 15)))
         assert await size(engine, row) == (60, 15)

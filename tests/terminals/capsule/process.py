@@ -18,21 +18,12 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.engine.rows import capsule_protocol, run_folder
+from tests.support.polling import until
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Mapping
 
 DEADLINE_S = 60.0
-POLL_INTERVAL_S = 0.02
-
-
-def until(condition: Callable[[], Any], description: str, secs: float = DEADLINE_S) -> Any:
-    """Poll `condition` until it is truthy, and return its value."""
-    deadline = time.monotonic() + secs
-    while not (value := condition()):
-        assert time.monotonic() < deadline, f"timed out after {secs:g} s waiting for: {description}"
-        time.sleep(POLL_INTERVAL_S)
-    return value
 
 
 def alive(pid: int) -> bool:

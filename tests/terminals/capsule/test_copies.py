@@ -10,7 +10,7 @@ COPIER = r"""stty -echo; while read text; do
 printf '\033]52;c;%s\007copied %s\n' "$(printf %s "$text" | base64)" "$text"; done"""
 
 
-async def test_copy_when_a_viewer_asks_later_then_it_gets_only_the_later_ones(row):
+async def test_viewer_gets_only_the_copies_made_after_it_asks(row):
     row.start_and_connect("sh", "-c", COPIER)
     async with lane_to(row) as lane:
         copies = []

@@ -22,7 +22,8 @@ import pytest
 from sot_tui.base.disk import Disk
 from sot_tui.engine.rows import capsule_start, run_folder
 from sot_tui.engine.rows.capsule import EXIT_ROW_LOCKED
-from tests.terminals.capsule.process import CapsuleConnection, alive, new_run_id, until
+from tests.support.polling import until
+from tests.terminals.capsule.process import CapsuleConnection, alive, new_run_id
 
 if TYPE_CHECKING:
     from tests.terminals.capsule.process import CapsuleRow
@@ -67,7 +68,7 @@ os.killpg(child.pid, signal.SIGKILL)
 """
 
 
-def test_model_when_it_fails_then_the_agent_goes_on_and_is_asked_to_draw_anew(row: CapsuleRow) -> None:
+def test_agent_continues_and_is_asked_to_redraw_if_the_screen_model_fails(row: CapsuleRow) -> None:
     """A fault in the screen model resets it, and the agent's output keeps flowing."""
     row.folder.parent.mkdir(parents=True)
     done = subprocess.run(
@@ -76,7 +77,7 @@ def test_model_when_it_fails_then_the_agent_goes_on_and_is_asked_to_draw_anew(ro
     assert done.stdout == "1 ready ['drawn anew']\n"
 
 
-def test_project_when_it_holds_modules_of_our_names_then_none_of_them_is_loaded(row: CapsuleRow) -> None:
+def test_project_modules_with_our_names_are_not_loaded(row: CapsuleRow) -> None:
     """The capsule starts in a folder that anybody may have written; its Python must not look there."""
     for name in ("json.py", "selectors.py", "pyte.py"):
         (row.root / name).write_text("open('loaded', 'w'); raise SystemExit('loaded')\n")
@@ -86,7 +87,7 @@ def test_project_when_it_holds_modules_of_our_names_then_none_of_them_is_loaded(
     assert not (row.root / "loaded").exists()
 
 
-def test_environment_when_it_is_meant_for_another_python_then_only_the_agent_goes_by_it(row: CapsuleRow) -> None:
+def test_environment_meant_for_another_python_affects_only_the_agent(row: CapsuleRow) -> None:
     """A project's PYTHONPATH may hold modules of our names, and its PYTHONWARNINGS may end whoever warns."""
     (row.root / "json.py").write_text("raise SystemExit('loaded')\n")
     given = {**os.environ, "PYTHONPATH": str(row.root), "PYTHONWARNINGS": "error", "PYTHONHOME": "/nowhere"}
@@ -126,7 +127,7 @@ print(run.last_error, run.record.exit, "more" in open(f"{row}/voyages/{run_id}/r
 """
 
 
-def test_fault_when_it_was_not_foreseen_then_it_is_told_and_the_run_goes_on_to_its_end(row: CapsuleRow) -> None:
+def test_unexpected_error_is_reported_and_the_run_continues_to_its_end(row: CapsuleRow) -> None:
     row.folder.parent.mkdir(parents=True)
     done = subprocess.run(
         [sys.executable, "-c", LOOP, str(row.folder), new_run_id()], capture_output=True, text=True, check=True
@@ -134,7 +135,7 @@ def test_fault_when_it_was_not_foreseen_then_it_is_told_and_the_run_goes_on_to_i
     assert done.stdout == "KeyError: 'not foreseen' 9 True\n"
 
 
-def test_capsule_when_it_has_no_descriptor_left_then_it_waits_and_serves_those_it_has(row: CapsuleRow) -> None:
+def test_capsule_out_of_descriptors_waits_and_serves_its_existing_clients(row: CapsuleRow) -> None:
     wire = row.start_and_connect("sh", "-c", "stty -echo; echo up; exec cat")
     wire.wait_for_text("up")
     pid = row.pids[0]
@@ -163,7 +164,7 @@ def _jiffies(pid: int) -> int:
     return int(fields[11]) + int(fields[12])
 
 
-def test_capsule_when_the_agent_does_not_read_then_it_takes_no_core_for_what_waits(row: CapsuleRow) -> None:
+def test_capsule_does_not_spin_while_the_agent_is_not_reading(row: CapsuleRow) -> None:
     wire = row.start_and_connect("sh", "-c", "stty raw -echo; echo up; exec sleep 1000")
     wire.wait_for_text("up")
     while wire.type(b"x" * 4000).get("accepted"):
@@ -174,7 +175,7 @@ def test_capsule_when_the_agent_does_not_read_then_it_takes_no_core_for_what_wai
 
 
 @pytest.mark.guard
-def test_folder_when_it_is_removed_under_a_run_then_the_capsule_still_ends_with_its_agent(row: CapsuleRow) -> None:
+def test_capsule_still_ends_with_its_agent_if_its_folder_is_removed(row: CapsuleRow) -> None:
     wire = row.start_and_connect("sh", "-c", "read line; exit 0")
     shutil.rmtree(row.folder)
     wire.type("\n")
@@ -182,7 +183,7 @@ def test_folder_when_it_is_removed_under_a_run_then_the_capsule_still_ends_with_
     assert not row.folder.exists()
 
 
-def test_lock_when_somebody_only_looks_whether_it_is_held_then_a_start_is_not_refused(row: CapsuleRow) -> None:
+def test_start_is_not_refused_while_somebody_only_probes_the_lock(row: CapsuleRow) -> None:
     """A look has the lock for a moment; a capsule that starts just then tries again."""
     row.folder.mkdir(parents=True, mode=0o700)
     looker = subprocess.Popen(
@@ -217,7 +218,7 @@ def orphaned(row: CapsuleRow) -> int:
     return agent
 
 
-def test_agent_when_it_outlives_its_capsule_then_the_next_one_ends_it_first(row: CapsuleRow) -> None:
+def test_next_capsule_first_ends_an_agent_that_outlived_its_own(row: CapsuleRow) -> None:
     """Two agents in one project and one conversation is what a row never is."""
     agent = orphaned(row)
     look = f"grep State /proc/{agent}/status; echo up; exec cat"
@@ -228,9 +229,7 @@ def test_agent_when_it_outlives_its_capsule_then_the_next_one_ends_it_first(row:
 
 
 @pytest.mark.parametrize("change", [{"agent_start": "1"}, {"boot": "another"}, {"agent_start": "-"}, {"ended": 1.0}])
-def test_process_when_it_is_not_known_for_the_agent_then_it_is_left_alone(
-    row: CapsuleRow, change: dict[str, object]
-) -> None:
+def test_process_not_known_to_be_the_agent_is_left_alone(row: CapsuleRow, change: dict[str, object]) -> None:
     """A process id comes again: only the very process that the record names may be ended."""
     agent = orphaned(row)
     try:
@@ -246,9 +245,7 @@ def test_process_when_it_is_not_known_for_the_agent_then_it_is_left_alone(
 
 @pytest.mark.stress
 @pytest.mark.parametrize("rounds", [12, pytest.param(160, marks=pytest.mark.torture)])
-def test_capsule_when_it_is_killed_at_any_moment_then_nothing_is_left_and_the_row_can_start(
-    row: CapsuleRow, rounds: int
-) -> None:
+def test_capsule_killed_at_any_moment_leaves_nothing_and_the_row_can_start(row: CapsuleRow, rounds: int) -> None:
     """`kill -9` while it starts, runs or ends: no agent without a capsule, no damaged file, no row that is stuck."""
     mixer = random.Random(5)
     phases = set()
@@ -271,7 +268,7 @@ def test_capsule_when_it_is_killed_at_any_moment_then_nothing_is_left_and_the_ro
         elif moment == "any":
             until_moment(mixer.uniform(0, 0.6))
         else:
-            until(partial(has_come_to, row, run, moment), f"round {number}: it is {moment}")
+            until(partial(has_come_to, row, run, moment), f"round {number}: it is {moment}", pause=0.02, max_pause=0.02)
         killed = row.processes()
         for pid in killed:
             with contextlib.suppress(ProcessLookupError):
@@ -314,7 +311,7 @@ def agents_of(row: CapsuleRow) -> list[int]:
     return [pid for pid in found if alive(pid)]
 
 
-def test_wire_when_the_capsule_is_stopped_then_a_client_is_not_left_waiting(row: CapsuleRow) -> None:
+def test_client_of_a_stopped_capsule_is_not_left_waiting(row: CapsuleRow) -> None:
     """A stopped capsule answers nothing: whoever asks must bound the wait; once it goes on, it answers."""
     row.start_and_connect("cat")
     os.kill(row.pids[0], signal.SIGSTOP)

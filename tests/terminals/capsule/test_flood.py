@@ -12,7 +12,7 @@ import pytest
 
 from sot_tui.engine.rows.agent_process import READ_BYTES
 from sot_tui.engine.rows.emulation import LAG_LIMIT
-from tests.terminals.capsule.process import until
+from tests.support.polling import until
 
 if TYPE_CHECKING:
     from tests.terminals.capsule.process import CapsuleRow
@@ -58,7 +58,7 @@ def resident(pid: int) -> int:
 
 @pytest.mark.parametrize("flood", FLOODS.values(), ids=FLOODS)
 @pytest.mark.parametrize("secs", [0.7, pytest.param(4.0, marks=pytest.mark.torture)])
-def test_flood_when_it_goes_on_then_memory_stays_flat_and_the_lag_is_told(
+def test_memory_stays_flat_during_a_flood_and_the_lag_is_reported(
     row: CapsuleRow, flood: tuple[str, ...], secs: float
 ) -> None:
     """A flood shows up as lag. It costs no extra memory and never stalls the agent permanently."""
@@ -68,7 +68,9 @@ def test_flood_when_it_goes_on_then_memory_stays_flat_and_the_lag_is_told(
     until(lambda: resident(pid) and wire.status()["phase"] == "ready", "it is under way")
     warm = worked(pid) + secs
     until(lambda: worked(pid) >= warm, "the history fills, and with it what it may hold")
-    before, most, lags = resident(pid), 0, list[int]()
+    before = resident(pid)
+    most = 0
+    lags = list[int]()
     end = worked(pid) + secs
     while worked(pid) < end or len(lags) <= 20:  # whoever asks is answered all the while
         time.sleep(0.005)
@@ -82,7 +84,7 @@ def test_flood_when_it_goes_on_then_memory_stays_flat_and_the_lag_is_told(
     assert 2 in {ended.signal, ended.exit, (ended.exit or 0) - 128}, "Ctrl+C ends it at once"
 
 
-def test_flood_when_it_is_over_then_the_screen_comes_to_rest_at_its_end(row: CapsuleRow) -> None:
+def test_screen_settles_on_the_last_output_after_a_flood(row: CapsuleRow) -> None:
     """Nothing is skipped: the agent waits for the model instead, and never for good."""
     wire = row.start_and_connect("sh", "-c", "seq 1 200000; echo the end; exec cat")
     until(lambda: wire.status()["lag"] > 0, "it lags")
@@ -93,7 +95,7 @@ def test_flood_when_it_is_over_then_the_screen_comes_to_rest_at_its_end(row: Cap
     assert history["total"] > 199_000
 
 
-def test_flood_when_it_is_in_one_row_then_another_is_served_at_once(row: CapsuleRow, comm_home: Path) -> None:
+def test_flood_in_one_row_does_not_delay_another(row: CapsuleRow, comm_home: Path) -> None:
     from tests.terminals.capsule.process import CapsuleRow as Row
 
     quiet = Row(comm_home.parent, "ws-2")
@@ -110,7 +112,7 @@ def test_flood_when_it_is_in_one_row_then_another_is_served_at_once(row: Capsule
         quiet.kill_all_processes()
 
 
-def test_agent_when_nobody_looks_for_a_while_then_it_is_never_held_up(row: CapsuleRow) -> None:
+def test_agent_is_never_blocked_while_nobody_watches(row: CapsuleRow) -> None:
     """The pump needs no viewer: the agent writes as much as it likes and ends by itself."""
     row.start("sh", "-c", "seq 1 50000; exit 3")
     assert row.wait_for_end().exit == 3

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.engine.rows import capsule_protocol, run_folder
-from tests.terminals.capsule.process import until
+from tests.support.polling import until
 
 if TYPE_CHECKING:
     from tests.terminals.capsule.process import CapsuleConnection, CapsuleRow
@@ -51,14 +51,14 @@ class Reader:
         os.truncate(self.file, 0)
 
 
-def test_keys_when_pressed_then_the_agent_reads_them_in_order(row: CapsuleRow) -> None:
+def test_agent_reads_the_keys_in_order(row: CapsuleRow) -> None:
     reader = Reader(row)
     answer = reader.wire.ask("keys", keys=[["a", ""], ["up", ""], ["c", "c"], ["enter", "s"], ["f5", ""], ["é", "a"]])
     assert answer["accepted"] is True
     reader.got(b"a\x1b[A\x03\x1b\r\x1b[15~\x1b\xc3\xa9")
 
 
-def test_keys_when_the_agent_has_set_modes_then_they_are_sent_by_them(row: CapsuleRow) -> None:
+def test_keys_are_encoded_for_the_modes_that_the_agent_has_set(row: CapsuleRow) -> None:
     """Only the capsule knows the terminal's modes, so it is the capsule that turns keys into bytes."""
     reader = Reader(row, r"\x1b[?1h\x1b[?2004h\x1b[?1002h\x1b[?1006h")
     wire = reader.wire
@@ -74,12 +74,12 @@ def test_keys_when_the_agent_has_set_modes_then_they_are_sent_by_them(row: Capsu
 
 
 @pytest.mark.guard
-def test_query_when_the_agent_asks_then_its_terminal_answers(row: CapsuleRow) -> None:
+def test_terminal_answers_the_agents_query(row: CapsuleRow) -> None:
     reader = Reader(row, r"\x1b[c\x1b[6n")
     reader.got(b"\x1b[?62;22c\x1b[1;1R")
 
 
-def test_size_when_it_changes_then_the_agent_is_told_and_the_screen_follows(row: CapsuleRow) -> None:
+def test_resize_is_sent_to_the_agent_and_the_screen_follows(row: CapsuleRow) -> None:
     wire = Reader(row).wire
     assert wire.ask("resize", cols=100, lines=40, who="pane 1")["cols"] == 100
     wire.wait_for_text("size 100 40")
@@ -91,7 +91,7 @@ def test_size_when_it_changes_then_the_agent_is_told_and_the_screen_follows(row:
     wire.wait_for_text("size 30 5")
 
 
-def test_size_when_it_is_none_then_it_is_refused_and_nothing_changes(row: CapsuleRow) -> None:
+def test_invalid_size_is_refused_and_changes_nothing(row: CapsuleRow) -> None:
     wire = Reader(row).wire
     for cols, lines in ((0, 24), (80, 0), (1001, 24), (80, 501), (True, 24), ("80", 24), (80.0, 24), (None, 24)):
         assert wire.ask("resize", cols=cols, lines=lines)["code"] == "bad_request"
@@ -99,9 +99,7 @@ def test_size_when_it_is_none_then_it_is_refused_and_nothing_changes(row: Capsul
 
 
 @pytest.mark.parametrize("size", [(1, 1), (capsule_protocol.COLUMNS[1], capsule_protocol.LINES[1])])
-def test_size_when_it_is_the_smallest_or_the_largest_then_the_screen_is_shown(
-    row: CapsuleRow, size: tuple[int, int]
-) -> None:
+def test_screen_is_shown_at_the_smallest_and_the_largest_size(row: CapsuleRow, size: tuple[int, int]) -> None:
     wire = row.start_and_connect("sh", "-c", r"printf '\033[7m%0500d\033[0m' 1; exec cat", size=size)
     until(lambda: wire.status()["revision"] > 1, "it has drawn")
     assert len(wire.rows()) == size[1]
@@ -114,7 +112,7 @@ def stopped(row: CapsuleRow) -> CapsuleConnection:
     return wire
 
 
-def test_input_when_the_agent_does_not_read_then_it_waits_up_to_a_bound_and_is_refused_beyond(row: CapsuleRow) -> None:
+def test_unread_input_is_queued_up_to_a_bound_and_refused_beyond_it(row: CapsuleRow) -> None:
     """Once the queue is full, more input is refused, so the sender never blocks."""
     wire = stopped(row)
     piece = b"x" * 1000
@@ -130,7 +128,7 @@ def test_input_when_the_agent_does_not_read_then_it_waits_up_to_a_bound_and_is_r
     assert wire.status()["queued"] == answer["queued"], "what is refused is refused whole"
 
 
-def test_input_when_the_agent_reads_again_then_everything_that_was_taken_comes_in_order(row: CapsuleRow) -> None:
+def test_all_accepted_input_arrives_in_order_once_the_agent_reads_again(row: CapsuleRow) -> None:
     file = row.root / "read.bin"
     wire = row.start_and_connect(
         "sh", "-c", f"stty raw -echo; echo up; while [ ! -e go ]; do sleep 0.05; done; exec cat >> {file}"
@@ -148,7 +146,7 @@ def test_input_when_the_agent_reads_again_then_everything_that_was_taken_comes_i
     assert wire.status()["queued"] == 0
 
 
-def test_input_when_it_is_more_than_the_bound_at_once_then_it_is_refused_whole(row: CapsuleRow) -> None:
+def test_input_larger_than_the_bound_is_refused_whole(row: CapsuleRow) -> None:
     reader = Reader(row)
     answer = reader.wire.ask("paste", text="x" * (capsule_protocol.QUEUE_LIMIT + 1))
     assert answer["code"] == "input_refused"
@@ -156,7 +154,7 @@ def test_input_when_it_is_more_than_the_bound_at_once_then_it_is_refused_whole(r
     reader.got(b"after")
 
 
-def test_answers_of_the_terminal_when_the_agent_never_reads_then_they_leave_room_for_a_person(row: CapsuleRow) -> None:
+def test_unread_terminal_replies_leave_room_for_the_users_keys(row: CapsuleRow) -> None:
     """An agent that asks without end and never reads must not use up what is meant for a person's keys."""
     script = r"stty raw -echo; echo up; while [ ! -e stop ]; do printf '\033[c\033[c\033[c\033[c'; done; exec sleep 99"
     wire = row.start_and_connect("sh", "-c", script)
@@ -170,7 +168,7 @@ def test_answers_of_the_terminal_when_the_agent_never_reads_then_they_leave_room
     Path(row.root, "stop").touch()
 
 
-def test_keys_when_they_are_none_then_they_are_refused_and_nothing_is_typed(row: CapsuleRow) -> None:
+def test_invalid_keys_are_refused_and_nothing_is_typed(row: CapsuleRow) -> None:
     reader = Reader(row)
     for keys in ([["nosuchkey\x1b", ""]], [["a", "z"]], "a", [["a"]], None):
         assert reader.wire.ask("keys", keys=keys)["code"] == "bad_request"
@@ -184,7 +182,7 @@ def test_keys_when_they_are_none_then_they_are_refused_and_nothing_is_typed(row:
 
 
 @pytest.mark.guard
-def test_paste_when_it_comes_in_parts_then_it_is_one_paste_and_nothing_is_typed_into_it(row: CapsuleRow) -> None:
+def test_paste_in_parts_is_one_paste_and_nothing_is_typed_into_it(row: CapsuleRow) -> None:
     reader = Reader(row, r"\x1b[?2004h")
     other = row.connect()
     assert reader.wire.ask("paste", part="first", text="one\x1b[20")["ok"] is True
@@ -199,7 +197,7 @@ def test_paste_when_it_comes_in_parts_then_it_is_one_paste_and_nothing_is_typed_
 
 @pytest.mark.parametrize("how", ["dropped", "gone"])
 @pytest.mark.guard
-def test_paste_when_it_is_given_up_then_it_is_ended_before_anything_else_is_typed(row: CapsuleRow, how: str) -> None:
+def test_abandoned_paste_is_closed_before_anything_else_is_typed(row: CapsuleRow, how: str) -> None:
     reader = Reader(row, r"\x1b[?2004h")
     other = row.connect()
     assert other.ask("paste", part="first", text="half")["ok"] is True

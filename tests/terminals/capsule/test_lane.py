@@ -19,7 +19,8 @@ from sot_tui.engine.rows import capsule_protocol
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
 from sot_tui.engine.rows.terminal_host import capsule_server
 from sot_tui.engine.rows.terminal_values import KeyPress, MouseInput
-from tests.terminals.capsule.process import CapsuleConnection, alive, until
+from tests.support.polling import until
+from tests.terminals.capsule.process import CapsuleConnection, alive
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -42,7 +43,7 @@ def shell(row: CapsuleRow) -> CapsuleConnection:
 
 
 @pytest.mark.guard
-def test_hello_when_the_version_is_another_then_it_is_told_and_the_status_is_still_answered(row: CapsuleRow) -> None:
+def test_hello_of_another_version_is_told_so_and_status_is_still_answered(row: CapsuleRow) -> None:
     shell(row)
     wire = row.connect(greet=False)
     for version in (2, 0, "1", None, 1.5):
@@ -54,7 +55,7 @@ def test_hello_when_the_version_is_another_then_it_is_told_and_the_status_is_sti
 
 
 @pytest.mark.guard
-def test_request_when_it_is_unknown_then_it_is_refused_and_the_lane_goes_on(row: CapsuleRow) -> None:
+def test_unknown_request_is_refused_and_the_connection_continues(row: CapsuleRow) -> None:
     wire = shell(row)
     assert wire.ask("dance")["code"] == "unknown_op"
     assert wire.ask("snapshot", since="x")["code"] == "bad_request"
@@ -73,7 +74,7 @@ def test_request_when_it_is_unknown_then_it_is_refused_and_the_lane_goes_on(row:
     ],
     ids=lambda line: repr(line[:24]),
 )  # fmt: skip
-def test_line_when_it_is_no_request_then_its_viewer_is_dropped_alone(row: CapsuleRow, line: bytes) -> None:
+def test_invalid_line_drops_only_its_own_viewer(row: CapsuleRow, line: bytes) -> None:
     wire = shell(row)
     other = row.connect()
     with contextlib.suppress(ConnectionError):
@@ -84,7 +85,7 @@ def test_line_when_it_is_no_request_then_its_viewer_is_dropped_alone(row: Capsul
 
 
 @pytest.mark.guard
-def test_viewers_when_they_send_anything_at_all_then_the_agent_never_notices(row: CapsuleRow) -> None:
+def test_agent_is_unaffected_by_whatever_viewers_send(row: CapsuleRow) -> None:
     """Hostile bytes: cut, mixed, huge, binary, half requests, a connection that is gone before it is answered."""
     wire = shell(row)
     mixer = random.Random(20)
@@ -149,7 +150,7 @@ def spoken(path: str) -> bytes:
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as another account")
-def test_account_when_it_is_another_then_it_cannot_connect_nor_read_or_write_anything(row: CapsuleRow) -> None:
+def test_another_account_cannot_connect_read_or_write_anything(row: CapsuleRow) -> None:
     shell(row)
     assert as_nobody(lambda: spoken(row.socket_path)) == b"13"
     run = row.record()
@@ -160,9 +161,7 @@ def test_account_when_it_is_another_then_it_cannot_connect_nor_read_or_write_any
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as another account")
-def test_account_when_it_is_another_and_the_socket_lies_open_then_it_is_dropped_unheard(
-    row: CapsuleRow, comm_home: Path
-) -> None:
+def test_another_account_is_dropped_unread_even_if_the_socket_is_open_to_all(row: CapsuleRow, comm_home: Path) -> None:
     """Even if the socket's mode is wrong, the kernel still identifies the peer."""
     wire = shell(row)
     for folder in (comm_home.parent, *list(row.folder.parents)[:2], row.folder):
@@ -176,7 +175,7 @@ def test_account_when_it_is_another_and_the_socket_lies_open_then_it_is_dropped_
 # -- many viewers, and bad ones ----------------------------------------------------------------------------------------
 
 
-def test_viewers_when_ten_watch_then_each_is_told_once_and_sees_the_same(row: CapsuleRow) -> None:
+def test_ten_viewers_are_each_notified_once_and_see_the_same(row: CapsuleRow) -> None:
     typist = shell(row)
     viewers = [row.connect() for _ in range(10)]
     for viewer in viewers:
@@ -190,7 +189,7 @@ def test_viewers_when_ten_watch_then_each_is_told_once_and_sees_the_same(row: Ca
     assert len(screens) == 1
 
 
-def test_viewer_when_it_does_not_ask_again_then_it_is_told_no_more(row: CapsuleRow) -> None:
+def test_viewer_that_does_not_ask_again_gets_no_more_notices(row: CapsuleRow) -> None:
     """Change notices coalesce: at most one until the reader asks again, so a slow reader costs nothing."""
     typist = shell(row)
     viewer = row.connect()
@@ -208,7 +207,7 @@ def test_viewer_when_it_does_not_ask_again_then_it_is_told_no_more(row: CapsuleR
 
 
 @pytest.mark.guard
-def test_viewers_when_there_are_too_many_then_the_next_is_dropped_and_the_others_go_on(row: CapsuleRow) -> None:
+def test_viewer_over_the_limit_is_dropped_and_the_others_continue(row: CapsuleRow) -> None:
     wire = shell(row)
     for _ in range(capsule_server.VIEWERS_LIMIT - 1):
         row.connect()
@@ -229,7 +228,7 @@ def is_taken(row: CapsuleRow) -> bool:
         return False
 
 
-def test_viewer_when_it_does_not_read_then_it_is_dropped_and_never_makes_anyone_wait(row: CapsuleRow) -> None:
+def test_viewer_that_does_not_read_is_dropped_and_delays_nobody(row: CapsuleRow) -> None:
     wire = row.start_and_connect(
         "sh", "-c", r"stty -echo; printf '\033[41m%039999d\033[0m\n' 1; exec cat", size=(400, 100)
     )
@@ -266,7 +265,7 @@ def resident(pid: int) -> int:
 
 
 @pytest.mark.guard
-def test_viewer_when_it_vanishes_amid_everything_then_nothing_is_left_of_it(row: CapsuleRow) -> None:
+def test_viewer_that_vanishes_midway_leaves_nothing_behind(row: CapsuleRow) -> None:
     wire = shell(row)
     before = descriptors(row.pids[0])
     for _ in range(200):
@@ -307,7 +306,7 @@ async def see(lane: CapsuleClient, words: str) -> Any:
     return snapshot
 
 
-async def test_client_when_the_agent_draws_then_its_screen_is_the_capsules_whole_one(row: CapsuleRow) -> None:
+async def test_clients_screen_equals_the_capsules_whole_screen(row: CapsuleRow) -> None:
     """The client merges changed rows; what it has then equals what a viewer who asks for everything is sent."""
     wire = row.start_and_connect(sys.executable, "-I", "-c", DRAWER, size=(60, 12))
     async with lane_to(row) as lane:
@@ -338,7 +337,7 @@ while True:
 
 
 @pytest.mark.guard
-async def test_client_when_it_types_then_it_is_told_what_was_taken(row: CapsuleRow) -> None:
+async def test_typing_client_is_told_what_was_accepted(row: CapsuleRow) -> None:
     shell(row)
     async with lane_to(row) as lane:
         assert await lane.send_raw_input(b"typed\n") == ""
@@ -354,7 +353,7 @@ async def test_client_when_it_types_then_it_is_told_what_was_taken(row: CapsuleR
         assert history == (0, 0, 0, (), ())
 
 
-async def test_client_when_rows_have_gone_up_then_history_brings_them(row: CapsuleRow) -> None:
+async def test_client_gets_scrolled_off_rows_from_history(row: CapsuleRow) -> None:
     row.start_and_connect("sh", "-c", "seq 1 1200; exec cat")
     async with lane_to(row) as lane:
         await see(lane, "1200")
@@ -363,7 +362,7 @@ async def test_client_when_rows_have_gone_up_then_history_brings_them(row: Capsu
         assert "".join(cell.data for cell in history.rows[0]).rstrip() == "101"
 
 
-async def test_client_when_the_terminal_wraps_a_line_then_its_rows_are_told_on_the_screen_and_in_history(
+async def test_client_learns_of_wrapped_rows_on_the_screen_and_in_history(
     row: CapsuleRow,
 ) -> None:
     row.start_and_connect("sh", "-c", "stty -echo; seq -s ' ' 1 500; seq 1 40; seq -s ' ' 1 50; echo over; exec cat")
@@ -382,7 +381,7 @@ async def test_client_when_the_terminal_wraps_a_line_then_its_rows_are_told_on_t
         ]
 
 
-async def test_client_when_the_run_ends_then_it_is_told(row: CapsuleRow) -> None:
+async def test_client_is_told_when_the_run_ends(row: CapsuleRow) -> None:
     shell(row)
     async with lane_to(row) as lane:
         poked = asyncio.Event()
@@ -396,7 +395,7 @@ async def test_client_when_the_run_ends_then_it_is_told(row: CapsuleRow) -> None
             await lane.fetch_terminal_status()
 
 
-async def test_client_when_the_capsule_is_killed_then_it_is_gone_and_has_not_ended(row: CapsuleRow) -> None:
+async def test_client_reports_a_killed_capsule_as_gone_and_not_as_ended(row: CapsuleRow) -> None:
     shell(row)
     async with lane_to(row) as lane:
         os.kill(row.pids[0], 9)
@@ -431,7 +430,7 @@ async def impostor(path: str, *answers: bytes) -> AsyncIterator[None]:
                 await writer.wait_closed()
 
 
-async def test_client_when_the_version_is_another_then_it_is_foreign(comm_home: Path) -> None:
+async def test_client_reports_another_version_as_incompatible(comm_home: Path) -> None:
     path = str(comm_home.parent / "lane.sock")
     answer = capsule_protocol.encode_line({"id": 1, "error": "another", "code": "lane_version", "lane": 7})
     async with impostor(path, answer):
@@ -451,7 +450,7 @@ async def test_client_when_the_version_is_another_then_it_is_foreign(comm_home: 
     ],
     ids=lambda answer: repr(answer[:20]),
 )
-async def test_client_when_no_capsule_answers_then_it_is_gone_within_its_time(comm_home: Path, answer: bytes) -> None:
+async def test_client_reports_a_silent_capsule_as_gone_within_its_timeout(comm_home: Path, answer: bytes) -> None:
     path = str(comm_home.parent / "lane.sock")
     async with impostor(path, answer):
         with pytest.raises(CapsuleUnreachable):
@@ -476,9 +475,7 @@ async def opened_and_asked(path: str) -> None:
         {"revision": 1, "cols": 2, "lines": 10**9},
     ],
 )
-async def test_client_when_a_screen_cannot_be_read_then_the_lane_is_gone(
-    comm_home: Path, said: dict[str, object]
-) -> None:
+async def test_client_drops_the_connection_if_a_screen_cannot_be_read(comm_home: Path, said: dict[str, object]) -> None:
     path = str(comm_home.parent / "lane.sock")
     async with impostor(
         path,

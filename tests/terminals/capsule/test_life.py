@@ -21,7 +21,8 @@ from sot_tui.comm.home import CommHome
 from sot_tui.engine.rows import last_screen, run_folder
 from sot_tui.engine.rows.capsule import EXIT_REFUSED, EXIT_ROW_LOCKED
 from sot_tui.session import ancestry
-from tests.terminals.capsule.process import CapsuleRow, alive, new_run_id, until
+from tests.support.polling import until
+from tests.terminals.capsule.process import CapsuleRow, alive, new_run_id
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -32,7 +33,7 @@ pytestmark = pytest.mark.e2e
 # -- the start -------------------------------------------------------------------------------------------------------
 
 
-def test_start_when_all_is_well_then_one_process_is_left_that_says_who_it_is(row: CapsuleRow) -> None:
+def test_successful_start_leaves_one_process_that_identifies_itself(row: CapsuleRow) -> None:
     up = row.start("sh", "-c", "echo up; exec cat")
     assert up.code == 0, up
     said = json.loads(up.line)
@@ -48,7 +49,7 @@ def test_start_when_all_is_well_then_one_process_is_left_that_says_who_it_is(row
     assert (record.argv, record.root, record.ended) == (("sh", "-c", "echo up; exec cat"), str(row.root), None)
 
 
-def test_process_when_looked_at_then_it_shows_its_row_as_every_session_inside_looks_for_it(row: CapsuleRow) -> None:
+def test_capsule_command_line_names_its_row_where_sessions_look_for_it(row: CapsuleRow) -> None:
     """ROW-04: sessions recognise their capsule by `sot-capsule` and a `/workspaces/<id>` path ahead of `--`."""
     wire = row.start_and_connect("sh", "-c", "exec sleep 1000")
     words = Path(f"/proc/{row.pids[0]}/cmdline").read_bytes().split(b"\0")
@@ -60,7 +61,7 @@ def test_process_when_looked_at_then_it_shows_its_row_as_every_session_inside_lo
     assert ancestry.analyze_ancestry(walk, "ws-2").verdict is ancestry.TerminalAncestryCheckResult.OTHER_CAPSULE
 
 
-def test_process_when_up_then_it_holds_nothing_of_whoever_started_it(row: CapsuleRow) -> None:
+def test_running_capsule_holds_nothing_from_its_starter(row: CapsuleRow) -> None:
     wire = row.start_and_connect("cat")
     pid = row.pids[0]
     fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
@@ -76,7 +77,7 @@ def test_process_when_up_then_it_holds_nothing_of_whoever_started_it(row: Capsul
     assert wire.status()["phase"] in {"starting", "ready"}
 
 
-def test_files_when_made_then_no_other_account_may_open_any(row: CapsuleRow) -> None:
+def test_no_other_account_may_open_the_capsules_files(row: CapsuleRow) -> None:
     row.start_and_connect("sh", "-c", "echo up; exec cat").wait_for_text("up")
     for folder, _, names in os.walk(row.folder.parent.parent):
         assert os.stat(folder).st_mode & 0o777 == 0o700, folder
@@ -87,7 +88,7 @@ def test_files_when_made_then_no_other_account_may_open_any(row: CapsuleRow) -> 
 # -- what the agent is given -----------------------------------------------------------------------------------------
 
 
-def test_agent_when_started_then_it_has_its_terminal_and_no_other_descriptor(row: CapsuleRow) -> None:
+def test_agent_has_its_terminal_and_no_other_descriptor(row: CapsuleRow) -> None:
     wire = row.start_and_connect("sh", "-c", "ls -l /proc/self/fd; exec cat")
     agent = wire.agent()
     until(lambda: os.readlink(f"/proc/{agent}/exe").endswith("/cat"), "the agent has become a cat")
@@ -96,9 +97,7 @@ def test_agent_when_started_then_it_has_its_terminal_and_no_other_descriptor(row
 
 
 @pytest.mark.parametrize("more", [{}, {"LC_ALL": "C"}, {"LC_ALL": "", "LANG": "C"}, {"BYTES": "\udcff\udcfe"}])
-def test_agent_when_started_then_its_environment_is_the_one_that_was_given(
-    row: CapsuleRow, more: dict[str, str]
-) -> None:
+def test_agent_gets_exactly_the_given_environment(row: CapsuleRow, more: dict[str, str]) -> None:
     """Python adds LC_CTYPE to a plain environment (PEP 538); an agent is not to notice in what it was started."""
     given = {"PATH": os.environ["PATH"], "HOME": os.environ["HOME"], "TERM": "xterm-256color", "EMPTY": "", **more}
     wire = row.start_and_connect("cat", environ=given)
@@ -109,7 +108,7 @@ def test_agent_when_started_then_its_environment_is_the_one_that_was_given(
     assert pairs == given
 
 
-def test_agent_when_started_then_every_signal_is_as_at_a_login(row: CapsuleRow) -> None:
+def test_agent_starts_with_every_signal_as_at_a_login(row: CapsuleRow) -> None:
     """An inherited, ignored SIGPIPE would make `yes | head -1` fail in a row."""
     wire = row.start_and_connect("sh", "-c", "yes | head -1; exec cat")
     wire.wait_for_text("y")
@@ -121,7 +120,7 @@ def test_agent_when_started_then_every_signal_is_as_at_a_login(row: CapsuleRow) 
     assert found == {"SigIgn": 0, "SigBlk": 0, "SigCgt": 0}
 
 
-def test_agent_when_started_then_it_stands_in_the_project_and_leads_its_own_terminal(row: CapsuleRow) -> None:
+def test_agent_starts_in_the_project_and_leads_its_own_terminal(row: CapsuleRow) -> None:
     wire = row.start_and_connect(
         "sh", "-c", 'pwd; tty; umask; stty -a | grep -o "[-]*iutf8"; stty size; exec cat', size=(91, 17)
     )
@@ -155,7 +154,7 @@ def nothing_left(row: CapsuleRow) -> Iterator[CapsuleRow]:
         ("", "refused: is no program that can be run"),
     ],
 )
-def test_start_when_the_program_is_missing_then_it_is_refused_and_nothing_runs(
+def test_start_with_a_missing_program_is_refused_and_nothing_runs(
     nothing_left: CapsuleRow, program: str, why: str
 ) -> None:
     (nothing_left.root / "notes.txt").write_text("no program")
@@ -163,7 +162,7 @@ def test_start_when_the_program_is_missing_then_it_is_refused_and_nothing_runs(
     assert (up.code, up.line, up.stderr) == (EXIT_REFUSED, why, "")
 
 
-def test_start_when_the_program_cannot_be_executed_then_it_is_refused_and_nothing_runs(
+def test_start_with_a_program_that_is_not_executable_is_refused_and_nothing_runs(
     nothing_left: CapsuleRow,
 ) -> None:
     """It looks like a program until the kernel is asked: then the forked child must not go on as a copy of ours."""
@@ -175,14 +174,14 @@ def test_start_when_the_program_cannot_be_executed_then_it_is_refused_and_nothin
     assert up.line == f"refused: {program} cannot be run: Exec format error"
 
 
-def test_start_when_the_interpreter_of_a_script_is_missing_then_it_is_refused(nothing_left: CapsuleRow) -> None:
+def test_start_of_a_script_with_a_missing_interpreter_is_refused(nothing_left: CapsuleRow) -> None:
     program = nothing_left.root / "script"
     program.write_text("#!/no/such/interpreter\n")
     program.chmod(0o755)
     assert nothing_left.start("./script").code == EXIT_REFUSED
 
 
-def test_start_when_the_project_folder_is_gone_then_it_is_refused_and_nothing_runs(nothing_left: CapsuleRow) -> None:
+def test_start_in_a_missing_project_folder_is_refused_and_nothing_runs(nothing_left: CapsuleRow) -> None:
     gone = nothing_left.root / "gone"
     gone.mkdir()
     words = ["--run", new_run_id(), "--cols", "80", "--lines", "24", "--", "cat"]
@@ -214,9 +213,7 @@ def test_start_when_the_project_folder_is_gone_then_it_is_refused_and_nothing_ru
         ("ROW", "--cols", "80", "--lines", "24", "--", "cat"),
     ],
 )
-def test_start_when_the_words_make_no_sense_then_it_is_refused_in_one_line(
-    row: CapsuleRow, words: tuple[str, ...]
-) -> None:
+def test_start_with_invalid_arguments_is_refused_in_one_line(row: CapsuleRow, words: tuple[str, ...]) -> None:
     known = {"ROW": str(row.folder), "RUN": new_run_id()}
     done = subprocess.run(
         [sys.executable, "-P", "-m", "sot_tui.engine.rows.capsule", *(known.get(word, word) for word in words)],
@@ -229,7 +226,7 @@ def test_start_when_the_words_make_no_sense_then_it_is_refused_in_one_line(
     assert not row.folder.exists()
 
 
-def test_start_when_another_capsule_holds_the_row_then_it_says_so_and_the_first_goes_on(row: CapsuleRow) -> None:
+def test_start_says_that_another_capsule_holds_the_row_and_that_one_continues(row: CapsuleRow) -> None:
     """Exit code 70 means that the row already has a capsule."""
     wire = row.start_and_connect("sh", "-c", "echo first; exec cat")
     before = row.record()
@@ -240,7 +237,7 @@ def test_start_when_another_capsule_holds_the_row_then_it_says_so_and_the_first_
     assert row.processes() == row.pids
 
 
-def test_start_when_the_rows_folder_is_a_file_then_it_is_refused(row: CapsuleRow) -> None:
+def test_start_is_refused_if_the_rows_folder_is_a_file(row: CapsuleRow) -> None:
     row.folder.parent.mkdir(parents=True)
     row.folder.write_text("")
     up = row.start("cat")
@@ -249,7 +246,7 @@ def test_start_when_the_rows_folder_is_a_file_then_it_is_refused(row: CapsuleRow
 
 
 @pytest.mark.guard
-def test_start_when_something_else_lies_where_the_socket_belongs_then_it_is_refused(row: CapsuleRow) -> None:
+def test_start_is_refused_if_something_else_is_at_the_socket_path(row: CapsuleRow) -> None:
     row.folder.mkdir(parents=True)
     Path(row.socket_path).write_text("a person's")
     up = row.start("cat")
@@ -261,7 +258,7 @@ def test_start_when_something_else_lies_where_the_socket_belongs_then_it_is_refu
 # -- a path too long for a socket ------------------------------------------------------------------------------------
 
 
-def test_lane_when_the_rows_path_is_too_long_then_it_lies_in_a_private_short_folder(comm_home: Path) -> None:
+def test_socket_moves_to_a_short_private_folder_if_the_rows_path_is_too_long(comm_home: Path) -> None:
     """A socket path may be 107 bytes long; a longer one is replaced by a hashed name under /tmp/sot-<uid>."""
     base = comm_home.parent / ("long" * 20)
     base.mkdir()
@@ -283,9 +280,7 @@ def test_lane_when_the_rows_path_is_too_long_then_it_lies_in_a_private_short_fol
 
 
 @pytest.mark.parametrize(("command", "status"), [("exit 0", 0), ("exit 3", 3)])
-def test_agent_when_it_exits_then_its_status_is_on_disk_and_the_capsule_is_gone(
-    row: CapsuleRow, command: str, status: int
-) -> None:
+def test_exit_status_of_the_agent_is_saved_and_the_capsule_ends(row: CapsuleRow, command: str, status: int) -> None:
     assert row.start("sh", "-c", f"echo the last words; {command}").code == 0
     record = row.wait_for_end()
     assert (record.exit, record.signal, record.reason) == (status, None, "")
@@ -294,14 +289,14 @@ def test_agent_when_it_exits_then_its_status_is_on_disk_and_the_capsule_is_gone(
     assert "the last words" in cast
 
 
-def test_agent_when_it_is_killed_then_the_signal_is_on_disk(row: CapsuleRow) -> None:
+def test_signal_that_killed_the_agent_is_saved(row: CapsuleRow) -> None:
     wire = row.start_and_connect("cat")
     os.kill(wire.agent(), signal.SIGKILL)
     record = row.wait_for_end()
     assert (record.exit, record.signal) == (None, signal.SIGKILL)
 
 
-def test_watcher_when_the_agent_ends_then_it_is_told_so_before_the_lane_closes(row: CapsuleRow) -> None:
+def test_watcher_is_told_of_the_agents_end_before_the_connection_closes(row: CapsuleRow) -> None:
     wire = row.start_and_connect("sh", "-c", "read line; exit 7")
     wire.type("\n")
     said = wire.next()
@@ -312,7 +307,7 @@ def test_watcher_when_the_agent_ends_then_it_is_told_so_before_the_lane_closes(r
     assert record.exit == 7, "it is on disk by the time it is told"
 
 
-def test_end_when_it_is_asked_for_then_the_agent_is_hung_up_on(row: CapsuleRow) -> None:
+def test_end_request_hangs_up_on_the_agent(row: CapsuleRow) -> None:
     wire = row.start_and_connect("sh", "-c", "trap 'echo hung up; exit 5' HUP; echo up; while :; do sleep 0.05; done")
     wire.wait_for_text("up")
     assert wire.ask("end", reason="the row was destroyed")["phase"] == "ending"
@@ -320,7 +315,7 @@ def test_end_when_it_is_asked_for_then_the_agent_is_hung_up_on(row: CapsuleRow) 
     assert (record.exit, record.reason) == (5, "the row was destroyed")
 
 
-def test_end_when_the_agent_will_not_then_it_is_terminated_and_then_killed(row: CapsuleRow) -> None:
+def test_agent_that_will_not_end_is_terminated_and_then_killed(row: CapsuleRow) -> None:
     """SIGHUP at once, SIGTERM after five seconds, SIGKILL after ten."""
     wire = row.start_and_connect(
         "sh", "-c", "trap 'echo HUP' HUP; trap 'echo TERM' TERM; echo up; while :; do sleep 0.05; done"
@@ -334,7 +329,7 @@ def test_end_when_the_agent_will_not_then_it_is_terminated_and_then_killed(row: 
     assert (record.exit, record.signal) == (None, signal.SIGKILL)
 
 
-def test_end_when_the_agent_is_stopped_then_it_is_woken_to_hear_it(row: CapsuleRow) -> None:
+def test_end_request_wakes_a_stopped_agent_to_receive_it(row: CapsuleRow) -> None:
     wire = row.start_and_connect("sh", "-c", "echo up; exec sleep 1000")
     wire.wait_for_text("up")
     os.kill(wire.agent(), signal.SIGSTOP)
@@ -343,7 +338,7 @@ def test_end_when_the_agent_is_stopped_then_it_is_woken_to_hear_it(row: CapsuleR
 
 
 @pytest.mark.guard
-def test_capsule_when_it_is_told_to_stop_then_its_agent_is_ended_and_that_is_on_disk(row: CapsuleRow) -> None:
+def test_capsule_that_is_told_to_stop_ends_its_agent_and_saves_that(row: CapsuleRow) -> None:
     wire = row.start_and_connect("cat")
     wire.status()
     os.kill(row.pids[0], signal.SIGTERM)
@@ -351,10 +346,11 @@ def test_capsule_when_it_is_told_to_stop_then_its_agent_is_ended_and_that_is_on_
     assert (record.signal, record.reason) == (signal.SIGHUP, "its terminal process was told to stop (SIGTERM)")
 
 
-def test_capsule_when_it_is_killed_then_its_agent_is_hung_up_on_and_the_row_can_start_again(row: CapsuleRow) -> None:
+def test_killed_capsule_hangs_up_on_its_agent_and_the_row_can_start_again(row: CapsuleRow) -> None:
     wire = row.start_and_connect("sh", "-c", "echo up; exec sleep 1000")
     wire.wait_for_text("up")
-    agent, run = wire.agent(), row.record()
+    agent = wire.agent()
+    run = row.record()
     os.kill(row.pids[0], signal.SIGKILL)
     until(lambda: not alive(agent), "the agent has ended")
     assert not row.processes()
@@ -368,7 +364,7 @@ def test_capsule_when_it_is_killed_then_its_agent_is_hung_up_on_and_the_row_can_
     assert (record.resumed, record.run != run.run) == (True, True)
 
 
-def test_capsule_when_its_agent_leaves_something_behind_then_it_ends_all_the_same(row: CapsuleRow) -> None:
+def test_capsule_ends_even_if_its_agent_leaves_a_process_behind(row: CapsuleRow) -> None:
     """A program in the background keeps the terminal open and goes on writing; the agent's end is the end."""
     row.start("sh", "-c", "trap '' HUP; (while :; do echo behind; sleep 0.02; done) & exit 4")
     assert row.wait_for_end().exit == 4
@@ -377,7 +373,7 @@ def test_capsule_when_its_agent_leaves_something_behind_then_it_ends_all_the_sam
     assert not row.pids_in_project(), "and nothing of a test's is left"
 
 
-def test_capsule_when_its_agent_lets_go_of_the_terminal_then_it_waits_for_the_agents_end(row, tmp_path):
+def test_capsule_waits_for_an_agent_that_has_closed_its_terminal(row, tmp_path):
     os.mkfifo(release := tmp_path / "release")
     wire = row.start_and_connect("sh", "-c", f"echo up; exec cat {release} </dev/null >/dev/null 2>&1")
     wire.wait_for_text("up")
@@ -394,7 +390,7 @@ def time_of(pid: int) -> int:
     return int(fields[11]) + int(fields[12])
 
 
-def test_end_when_it_cannot_be_written_then_the_capsule_goes_on_answering_and_tries_again(row: CapsuleRow) -> None:
+def test_capsule_keeps_answering_and_retries_if_the_end_cannot_be_written(row: CapsuleRow) -> None:
     """A capsule exits only after it has recorded its agent's end on disk."""
     wire = row.start_and_connect("sh", "-c", "read line; exit 6")
     record = row.record()
@@ -430,7 +426,7 @@ def small_disk(comm_home: Path) -> Iterator[Path]:
     subprocess.run(["umount", "-l", folder], check=True)
 
 
-def test_disk_when_it_is_full_then_the_agent_goes_on_and_its_end_waits_for_room(small_disk: Path) -> None:
+def test_agent_continues_on_a_full_disk_and_its_end_waits_for_room(small_disk: Path) -> None:
     row = CapsuleRow(small_disk)
     try:
         wire = row.start_and_connect("sh", "-c", "while read line; do echo got $line; done; exit 2")
@@ -454,7 +450,7 @@ def test_disk_when_it_is_full_then_the_agent_goes_on_and_its_end_waits_for_room(
         row.kill_all_processes()
 
 
-def test_start_when_the_disk_is_full_then_it_is_refused_and_nothing_runs(small_disk: Path) -> None:
+def test_start_on_a_full_disk_is_refused_and_nothing_runs(small_disk: Path) -> None:
     row = CapsuleRow(small_disk)
     row.folder.mkdir(parents=True, mode=0o700)
     with (small_disk / "ballast").open("wb", buffering=0) as file:
@@ -469,7 +465,7 @@ def test_start_when_the_disk_is_full_then_it_is_refused_and_nothing_runs(small_d
     assert not row.processes()
 
 
-def test_socket_when_a_dead_one_lies_there_then_it_is_replaced(row: CapsuleRow) -> None:
+def test_dead_socket_is_replaced(row: CapsuleRow) -> None:
     row.folder.mkdir(parents=True, mode=0o700)
     dead = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     dead.bind(row.socket_path)
@@ -477,7 +473,7 @@ def test_socket_when_a_dead_one_lies_there_then_it_is_replaced(row: CapsuleRow) 
     assert row.start_and_connect("sh", "-c", "echo up; exec cat").wait_for_text("up")
 
 
-def test_screen_when_the_agent_has_ended_then_its_last_one_lies_in_the_runs_folder(row: CapsuleRow) -> None:
+def test_last_screen_of_an_ended_agent_is_saved_in_the_runs_folder(row: CapsuleRow) -> None:
     """The last screen stays available after the agent has exited."""
     wire = row.start_and_connect(
         "sh", "-c", r"printf '\033[31mthe last words\033[0m'; read line; printf '\r\nand more'", size=(40, 5)
@@ -508,7 +504,7 @@ print(child.read_available_output().decode())
 """
 
 
-def test_agent_when_it_is_quicker_than_its_capsule_then_its_terminal_is_set_up_already():
+def test_terminal_is_already_set_up_for_an_agent_faster_than_its_capsule():
     """A mode that is set after the start comes too late, and may undo what the agent has just set."""
     done = subprocess.run([sys.executable, "-c", SLOW_STARTER], capture_output=True, check=True, timeout=60)
     assert done.stdout.split() == [b"iutf8"]

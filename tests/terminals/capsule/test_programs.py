@@ -14,7 +14,7 @@ import pytest
 from sot_tui.base.disk import Disk
 from sot_tui.engine.rows import capsule_protocol, run_folder
 from tests.support.oracles import RESET_SEQUENCE, Tmux, capture_screen
-from tests.terminals.capsule.process import until
+from tests.support.polling import until
 
 if TYPE_CHECKING:
     from tests.terminals.capsule.process import CapsuleConnection, CapsuleRow
@@ -81,7 +81,10 @@ PROGRAMS = {
         "line 1",
         ((" ", "line 40"), ("b", "line 1"), ("/99\r", "line 99"), ("G", "line 300"), ("kkk", "line 29")),
     ),
-    "htop": Program(("htop", "-d", "100"), "PID", (("\x1b[B\x1b[B", "PID"), ("\x1bOP", "htop"), ("q", "PID"))),
+    # Without --readonly, a key that htop misreads can change the priority of any process on the machine.
+    "htop": Program(
+        ("htop", "--readonly", "-d", "100"), "PID", (("\x1bOB\x1bOB", "PID"), ("\x1bOP", "htop"), ("q", "PID"))
+    ),
     "tmux": Program(
         ("tmux", "-S", "inner", "-f", "/dev/null", "new-session", "bash --norc"),
         "bash-",
@@ -118,7 +121,8 @@ def still(row: CapsuleRow, wire: CapsuleConnection) -> bytes:
 
     def rests() -> bool:
         nonlocal last
-        before, last = last, output(row)
+        before = last
+        last = output(row)
         status = wire.status()
         return last == before and status["lag"] == 0 and not status["synchronizing"]
 
@@ -128,9 +132,7 @@ def still(row: CapsuleRow, wire: CapsuleConnection) -> bytes:
 
 
 @pytest.mark.parametrize("name", PROGRAMS)
-def test_program_when_it_runs_in_a_row_then_its_screen_is_the_one_tmux_shows(
-    row: CapsuleRow, comm_home: Path, name: str
-) -> None:
+def test_screen_of_a_program_in_a_row_matches_tmux(row: CapsuleRow, comm_home: Path, name: str) -> None:
     """Given the same bytes from bash, vim, less, htop, tmux or a Textual app, every cell matches."""
     program = PROGRAMS[name]
     if shutil.which(program.argv[0]) is None:

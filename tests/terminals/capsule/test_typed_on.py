@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from tests.terminals.capsule.process import until
+from tests.support.polling import until
 
 if TYPE_CHECKING:
     from tests.terminals.capsule.process import CapsuleConnection, CapsuleRow
@@ -38,7 +38,7 @@ def _type_on(wire: CapsuleConnection, text: str, seen: dict[str, Any]) -> dict[s
 
 
 @pytest.mark.guard
-def test_type_when_the_screen_is_as_it_was_seen_then_it_is_typed_and_is_no_person_s(row: CapsuleRow) -> None:
+def test_text_is_typed_on_an_unchanged_screen_and_does_not_count_as_the_users(row: CapsuleRow) -> None:
     wire = _up(row)
     seen = wire.ask("snapshot", since=-1)
     assert seen["person_s"] is None
@@ -49,7 +49,7 @@ def test_type_when_the_screen_is_as_it_was_seen_then_it_is_typed_and_is_no_perso
 
 
 @pytest.mark.guard
-def test_type_when_the_screen_is_another_one_then_nothing_is_typed(row: CapsuleRow) -> None:
+def test_nothing_is_typed_if_the_screen_has_changed(row: CapsuleRow) -> None:
     wire = _up(row)
     seen = wire.ask("snapshot", since=-1)
     assert _type_on(wire, "first", seen)["accepted"] is True
@@ -67,7 +67,7 @@ def test_type_when_the_screen_is_another_one_then_nothing_is_typed(row: CapsuleR
         {"op": "paste", "text": "x", "part": "first"},
     ],
 )
-def test_type_when_a_person_typed_since_the_look_then_nothing_is_typed(row: CapsuleRow, typed: dict[str, Any]) -> None:
+def test_nothing_is_typed_if_the_user_has_typed_since_the_snapshot(row: CapsuleRow, typed: dict[str, Any]) -> None:
     """A key that the agent has not drawn yet changes no screen, so it is the count of inputs that tells."""
     wire = _up(row)
     seen = wire.ask("snapshot", since=-1)

@@ -17,7 +17,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from tests.system.e2e.test_sotd import Daemons, asked, until
+from tests.support.polling import until
+from tests.system.e2e.test_sotd import Daemons, asked
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -92,7 +93,7 @@ def types(daemons: Daemons, row: str, line: str) -> None:
     assert answer == {"ok": True, "runtime": "capsule", "bytes": len(line), "enter": "sent"}
 
 
-def test_session_when_its_row_is_spawned_then_it_alone_has_its_handle_until_it_is_despawned(daemons: Daemons) -> None:
+def test_session_of_a_spawned_row_alone_holds_its_handle_until_despawned(daemons: Daemons) -> None:
     daemons.serve()
     box = daemons.box
     row = spawned(daemons, "docs")
@@ -119,12 +120,13 @@ def test_session_when_its_row_is_spawned_then_it_alone_has_its_handle_until_it_i
     assert rows(daemons) == []
 
 
-def test_handle_when_the_daemon_was_killed_then_the_row_has_it_still_and_a_newer_declaration_moves_it(
+def test_row_keeps_its_handle_after_a_daemon_kill_and_a_newer_declaration_moves_it(
     daemons: Daemons,
 ) -> None:
     first = daemons.serve()
     box = daemons.box
-    docs, web = spawned(daemons, "docs"), spawned(daemons, "web")
+    docs = spawned(daemons, "docs")
+    web = spawned(daemons, "web")
     first.send_signal(signal.SIGKILL)
     first.wait()
     daemons.serve()
@@ -148,7 +150,7 @@ def test_handle_when_the_daemon_was_killed_then_the_row_has_it_still_and_a_newer
     assert json.loads((box.comm / "registry.json").read_text())["agents"]["docs-box"]["workspace_id"] == web
 
 
-def test_done_when_a_person_views_the_row_then_it_is_cleared_and_a_mere_look_leaves_it(daemons: Daemons) -> None:
+def test_done_is_cleared_when_the_user_views_the_row_but_not_by_a_mere_read(daemons: Daemons) -> None:
     """WRK-18: `done` is cleared only when a person views the row."""
     daemons.serve()
     box = daemons.box
@@ -164,7 +166,7 @@ def test_done_when_a_person_views_the_row_then_it_is_cleared_and_a_mere_look_lea
     assert ("done" in entry, entry["state"], entry["summary"]) == (False, "idle", "all built")
 
 
-def test_person_s_command_when_a_row_s_session_asks_for_it_then_it_is_refused(daemons: Daemons) -> None:
+def test_user_only_command_from_a_rows_session_is_refused(daemons: Daemons) -> None:
     """Our own op `tui.do` is a person's: a process in a row is shown to be none, whatever it says."""
     daemons.serve()
     row = spawned(daemons, "docs")
@@ -187,7 +189,7 @@ def test_person_s_command_when_a_row_s_session_asks_for_it_then_it_is_refused(da
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="another account can only be acted by root")
-def test_files_when_a_daemon_and_its_rows_run_then_each_has_its_mode_and_another_account_reaches_none(
+def test_files_of_a_daemon_and_its_rows_have_their_modes_and_exclude_other_accounts(
     daemons: Daemons,
 ) -> None:
     """LAY-18: folders get mode 0700 and files 0600, even under a permissive umask."""
@@ -227,7 +229,7 @@ def test_files_when_a_daemon_and_its_rows_run_then_each_has_its_mode_and_another
     assert (ran.stdout, ran.stderr) == (b"", b"")
 
 
-def test_daemon_s_environment_when_it_starts_a_row_then_only_what_a_row_is_told(daemons: Daemons) -> None:
+def test_variables_meant_for_the_daemon_do_not_leak_into_its_rows(daemons: Daemons) -> None:
     """Variables meant for the daemon do not leak into its rows."""
     daemons.serve(NOTIFY_SOCKET="/nowhere", STEWARD_KEY="secret", LISTEN_FDS="3", SOT_RELAY_ENDPOINT="ssh:hub")
     row = spawned(daemons, "docs")

@@ -28,7 +28,7 @@ NO_KEYS = {
 }
 
 
-def test_dashboard_when_the_terminal_sends_what_is_no_key_then_it_goes_on(comm_home: Path) -> None:
+def test_dashboard_survives_input_that_is_not_a_key(comm_home: Path) -> None:
     """One Latin-1 letter ended the dashboard once, and took the draft with it."""
     child = pexpect.spawn(sys.executable, ["-m", "sot_tui"], dimensions=(30, 100), timeout=60, echo=False)
     try:
@@ -52,7 +52,7 @@ def test_dashboard_when_the_terminal_sends_what_is_no_key_then_it_goes_on(comm_h
     assert comm_home.is_dir()
 
 
-def test_dashboard_when_stderr_goes_elsewhere_then_is_drawn_on_the_terminal_all_the_same(tmp_path: Path) -> None:
+def test_dashboard_is_drawn_on_the_terminal_even_if_stderr_is_redirected(tmp_path: Path) -> None:
     """`sot-tui 2>log` drew every frame into the log, and the person saw nothing."""
     log = tmp_path / "log"
     command = f"exec {sys.executable} -m sot_tui 2>{log}"

@@ -14,7 +14,8 @@ import pytest
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.rows.row import NewTerminalSpec, Row
 from sot_tui.engine.service import Engine
-from tests.terminals.rows.real_rows import find_capsules_under, until
+from tests.support.polling import eventually
+from tests.terminals.rows.real_rows import find_capsules_under
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -64,11 +65,11 @@ def with_row(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Calla
 
     async def make(command: tuple[str, ...]) -> None:
         async with Engine(CommHome(str(comm_home)), {**os.environ, "PS1": "$ "}) as engine:
-            await until(lambda: engine.rows is not None)
+            await eventually(lambda: engine.rows is not None)
             assert engine.rows is not None
             row = await engine.rows.create_terminal(NewTerminalSpec("api", str(project), command=command))
             assert isinstance(row, Row), row
-            await until(lambda: engine.fleet.rows[row.id].phase == "ready")
+            await eventually(lambda: engine.fleet.rows[row.id].phase == "ready")
 
     yield lambda *command: asyncio.run(make(command))
     for pid in find_capsules_under(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/"):
@@ -92,7 +93,7 @@ def opened(open_dashboard: Callable[[], Terminal], first_words: str) -> Terminal
     return terminal
 
 
-def test_row_when_opened_then_typed_resized_and_left_by_one_visible_key(
+def test_row_is_opened_typed_into_resized_and_left_by_one_visible_key(
     with_row: Callable[..., None], open_dashboard: Callable[[], Terminal]
 ) -> None:
     """Enter opens the row's live screen, keys go to the agent, and the detach key is shown."""
@@ -114,7 +115,7 @@ def test_row_when_opened_then_typed_resized_and_left_by_one_visible_key(
     terminal.until(lambda: terminal.has_text("ended with 0"), "q quits there")
 
 
-def test_keys_when_the_terminal_sends_them_then_the_agent_gets_their_bytes(
+def test_agent_gets_the_key_bytes_that_the_terminal_sends(
     with_row: Callable[..., None], open_dashboard: Callable[[], Terminal], comm_home: Path
 ) -> None:
     with_row(*logger(comm_home.parent, ""))
@@ -131,7 +132,7 @@ def test_keys_when_the_terminal_sends_them_then_the_agent_gets_their_bytes(
     terminal.until(lambda: r"b'\x1b[25~'" in terminal.text(), "F13")
 
 
-def test_screen_when_the_agent_draws_it_then_the_terminal_shows_its_cells_and_their_looks(
+def test_terminal_shows_the_cells_and_styles_that_the_agent_draws(
     with_row: Callable[..., None],
     open_dashboard: Callable[[], Terminal],
     comm_home: Path,
@@ -146,7 +147,7 @@ def test_screen_when_the_agent_draws_it_then_the_terminal_shows_its_cells_and_th
         assert words in line, line
 
 
-def test_vim_when_it_runs_in_a_row_then_it_is_typed_into_and_writes_its_file(
+def test_vim_in_a_row_takes_input_and_writes_its_file(
     with_row: Callable[..., None], open_dashboard: Callable[[], Terminal], comm_home: Path
 ) -> None:
     file = comm_home.parent / "text"
@@ -166,7 +167,7 @@ def test_vim_when_it_runs_in_a_row_then_it_is_typed_into_and_writes_its_file(
     terminal.until(lambda: terminal.has_text("enter type"), "the nav; vim had its Escape")
 
 
-def test_less_when_it_runs_in_a_row_then_it_pages_searches_and_its_end_is_told(
+def test_less_in_a_row_pages_and_searches_and_its_exit_is_reported(
     with_row: Callable[..., None], open_dashboard: Callable[[], Terminal], comm_home: Path
 ) -> None:
     file = comm_home.parent / "text"
@@ -184,7 +185,7 @@ def test_less_when_it_runs_in_a_row_then_it_pages_searches_and_its_end_is_told(
     terminal.until(lambda: terminal.has_text("a runs it again"), "its end")
 
 
-def test_textual_program_when_it_runs_in_a_row_then_it_has_the_keys_and_the_mouse(
+def test_textual_program_in_a_row_gets_the_keys_and_the_mouse(
     with_row: Callable[..., None], open_dashboard: Callable[[], Terminal], comm_home: Path
 ) -> None:
     script = comm_home.parent / "asks.py"
@@ -197,7 +198,7 @@ def test_textual_program_when_it_runs_in_a_row_then_it_has_the_keys_and_the_mous
     terminal.until(lambda: terminal.has_text("pushed with some words"), "the click arrived in its own cells")
 
 
-def test_paste_when_it_is_of_a_megabyte_then_it_arrives_whole_in_one_bracket(
+def test_megabyte_paste_arrives_whole_in_one_bracket(
     with_row: Callable[..., None], open_dashboard: Callable[[], Terminal], comm_home: Path
 ) -> None:
     into = comm_home.parent / "read.bin"

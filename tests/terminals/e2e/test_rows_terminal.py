@@ -49,7 +49,7 @@ def ended_rows(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 
 
 @KEYS_AND_MOUSE
-def test_row_when_started_answered_ended_run_again_and_removed_then_each_is_seen(
+def test_row_is_shown_as_started_answered_ended_restarted_and_removed(
     comm_home: Path, open_dashboard: Callable[[], Terminal], way: str
 ) -> None:
     folder = comm_home.parent / "src" / "Api"

@@ -26,7 +26,8 @@ pytestmark = [
     pytest.mark.skipif(not shutil.which("tmux"), reason="tmux is what ours is held against"),
 ]
 
-_COLUMNS, _LINES = 80, 24
+_COLUMNS = 80
+_LINES = 24
 _DEADLINE_S = 60.0
 
 _TEXTUAL = """
@@ -101,8 +102,10 @@ _CASES = {
             ("q", "gone"),
         ],
     ),
+    # Without --readonly, a key that htop misreads can change the priority of any process on the machine.
     "htop": _Case(
-        ["htop", "-d", "10"], [("", "PID"), ("\x1b[B\x1b[B", "PID"), ("\x1bOS", "Filter"), ("\r", "PID"), ("q", "gone")]
+        ["htop", "--readonly", "-d", "10"],
+        [("", "PID"), ("\x1bOB\x1bOB", "PID"), ("\x1bOS", "Filter"), ("\r", "PID"), ("q", "gone")],
     ),
     "tmux": _Case(
         ["tmux", "-S", "{inner}", "-f", "{conf}", "new-session"],
@@ -196,9 +199,7 @@ def _no_server_left(socket: Path) -> Iterator[None]:
 
 
 @pytest.mark.parametrize("name", _CASES)
-def test_program_when_it_runs_in_a_terminal_of_ours_then_the_screen_is_as_tmux_shows_it(
-    name: str, tmp_path: Path
-) -> None:
+def test_screen_of_a_program_in_our_terminal_matches_tmux(name: str, tmp_path: Path) -> None:
     case = _CASES[name]
     if not shutil.which(case.argv[0]):
         pytest.skip(f"{name} is not installed")
@@ -212,6 +213,7 @@ def test_program_when_it_runs_in_a_terminal_of_ours_then_the_screen_is_as_tmux_s
         for keys, awaited in case.steps:
             program.press(keys)
             program.until(awaited)
-            ours, shown = _shown(program.written), tmux.show([RESET_SEQUENCE + program.written])[0]
+            ours = _shown(program.written)
+            shown = tmux.show([RESET_SEQUENCE + program.written])[0]
             assert text(ours) == text(shown)
             assert ours == shown

@@ -65,7 +65,9 @@ def _noise(random: Random, size: int) -> bytes:
 
 def _feed_cut(noise: bytes, random: Random, largest: int, check_every: int) -> TerminalEmulator:
     terminal = TerminalEmulator(80, 24)
-    at, now, reads = 0, 0.0, 0
+    at = 0
+    now = 0.0
+    reads = 0
     while at < len(noise):
         size = random.choice((1, 1, 2, 3, random.randint(1, largest)))
         now += random.choice((0.0, 0.01, 0.6))
@@ -81,14 +83,14 @@ def _feed_cut(noise: bytes, random: Random, largest: int, check_every: int) -> T
     return terminal
 
 
-def test_terminal_when_given_noise_cut_anywhere_then_its_screen_stays_whole() -> None:
+def test_screen_stays_valid_for_noise_split_anywhere() -> None:
     random = Random(5)
     _feed_cut(_noise(random, 60_000), random, largest=200, check_every=20)
 
 
 @pytest.mark.torture
 @pytest.mark.timeout(1800)
-def test_terminal_when_given_two_million_bytes_of_noise_then_its_memory_is_bounded(
+def test_memory_stays_bounded_for_two_million_bytes_of_noise(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     random = Random(2_000_000)
@@ -108,7 +110,7 @@ def test_terminal_when_given_two_million_bytes_of_noise_then_its_memory_is_bound
         tracemalloc.stop()
 
 
-def test_recordings_when_read_a_byte_at_a_time_then_they_end_the_same() -> None:
+def test_recordings_end_the_same_when_read_one_byte_at_a_time() -> None:
     for path in sorted(FOLDER.glob("*.cast"))[::7]:
         with path.open(encoding="utf-8") as file:
             head, *events = map(json.loads, file)

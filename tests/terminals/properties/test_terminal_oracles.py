@@ -96,7 +96,7 @@ class _Tally:
         return {kind: self.as_tmux[kind] / self.drawn[kind] for kind in KINDS if self.drawn[kind]}
 
 
-def test_terminal_when_given_random_programs_then_it_shows_what_tmux_shows(tmp_path: Path) -> None:
+def test_terminal_matches_tmux_for_random_programs(tmp_path: Path) -> None:
     tally = _Tally()
     tally.run(tmp_path, 400, seed=2026)
     assert len(tally.odd) / 400 < 1 - _LEAST, tally.odd
@@ -104,10 +104,11 @@ def test_terminal_when_given_random_programs_then_it_shows_what_tmux_shows(tmp_p
 
 @pytest.mark.torture
 @pytest.mark.timeout(1200)
-def test_terminal_when_given_twenty_thousand_programs_then_no_kind_comes_out_otherwise(
+def test_terminal_matches_tmux_for_every_kind_of_twenty_thousand_programs(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    seed, programs = 20_261, 20_000
+    seed = 20_261
+    programs = 20_000
     tally = _Tally()
     tally.run(tmp_path, programs, seed)
     with capsys.disabled():
@@ -116,14 +117,15 @@ def test_terminal_when_given_twenty_thousand_programs_then_no_kind_comes_out_oth
 
 
 @pytest.mark.parametrize("entry", INDEX, ids=lambda entry: entry["file"])
-def test_recording_when_tmux_is_given_the_same_bytes_then_every_cell_has_the_same_text_and_look(
+def test_every_cell_of_a_recording_has_the_same_text_and_style_as_in_tmux(
     tmp_path: Path, entry: dict[str, Any]
 ) -> None:
     """At the same sizes, resized at the same places; what is painted of a row are these cells (see test_cells)."""
     with (FOLDER / entry["file"]).open(encoding="utf-8") as file:
         head, *events = map(json.loads, file)
     terminal = TerminalEmulator(head["width"], head["height"])
-    now, waiting = 0.0, RESET_SEQUENCE
+    now = 0.0
+    waiting = RESET_SEQUENCE
     with Tmux(tmp_path, head["width"], head["height"]) as tmux:
         for now, kind, data in events:
             if kind == "o":
@@ -146,11 +148,11 @@ def test_recording_when_tmux_is_given_the_same_bytes_then_every_cell_has_the_sam
 
 
 @pytest.mark.parametrize(("program", "rows"), INTENDED_DIFFERENCES.values(), ids=INTENDED_DIFFERENCES.keys())
-def test_terminal_when_it_means_to_differ_from_tmux_then_it_shows_this(program: str, rows: list[str]) -> None:
+def test_intended_differences_from_tmux_give_the_expected_screen(program: str, rows: list[str]) -> None:
     assert text(_ours(program.encode())) == rows
 
 
-def test_differences_when_they_are_meant_then_tmux_still_has_them(tmp_path: Path) -> None:
+def test_tmux_still_shows_the_intended_differences(tmp_path: Path) -> None:
     with Tmux(tmp_path, COLUMNS, LINES) as tmux:
         same = [
             why
@@ -179,7 +181,8 @@ def _joined(program: bytes) -> list[str]:
     """Return the lines of our screen and its history, those that were wrapped as one."""
     terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(RESET_SEQUENCE + program, now=0.0)
-    screen, kept = terminal.snapshot(now=9.0), terminal.history_length
+    screen = terminal.snapshot(now=9.0)
+    kept = terminal.history_length
     rows = [*([] if screen.alternate else terminal.get_history_rows(0, kept)), *screen.rows]
     wrapped = [*([] if screen.alternate else terminal.list_history_row_wrap_widths(0, kept)), *screen.wrapped]
     lines = [""]
@@ -191,7 +194,7 @@ def _joined(program: bytes) -> list[str]:
 
 
 @pytest.mark.parametrize("program", _WRAPPED.values(), ids=_WRAPPED.keys())
-def test_wrapped_when_tmux_joins_the_same_rows_then_the_same_lines_come_out(program: str, tmp_path: Path) -> None:
+def test_wrapped_rows_join_into_the_same_lines_as_in_tmux(program: str, tmp_path: Path) -> None:
     """What is copied of a line that the terminal wrapped is what `capture-pane -J` returns of it."""
     with Tmux(tmp_path, COLUMNS, LINES) as tmux:
         tmux.show([RESET_SEQUENCE + program.encode()])

@@ -46,11 +46,12 @@ def seen(terminal, now):
 
 @pytest.mark.timeout(900)
 @few_or_many(50, 5000)
-def test_output_when_fed_whole_then_screen_and_history_are_as_byte_by_byte(examples):
+def test_output_fed_whole_gives_the_same_screen_and_history_as_byte_by_byte(examples):
     for seed in range(examples):
         random = Random(seed)
         size = random.randint(1, 12), random.randint(1, 5)
-        short, long = TerminalEmulator(*size, history=30), TerminalEmulator(*size, history=30)
+        short = TerminalEmulator(*size, history=30)
+        long = TerminalEmulator(*size, history=30)
         for data in reads(random):
             short.feed(data, 0)
             for byte in data:
@@ -66,10 +67,12 @@ def test_output_when_fed_whole_then_screen_and_history_are_as_byte_by_byte(examp
 
 @pytest.mark.timeout(900)
 @few_or_many(50, 5000)
-def test_drawing_when_put_off_then_no_answer_or_title_is_late_and_the_screen_is_the_same(examples):
+def test_deferred_drawing_delays_no_reply_or_title_and_gives_the_same_screen(examples):
     for seed in range(examples):
-        random, now = Random(seed), 0.0
-        short, long = QueuedEmulator(12, 4), TerminalEmulator(12, 4)
+        random = Random(seed)
+        now = 0.0
+        short = QueuedEmulator(12, 4)
+        long = TerminalEmulator(12, 4)
         for data in reads(random):
             now += random.random() / 2
             long.feed(data, now)
@@ -87,7 +90,7 @@ def test_drawing_when_put_off_then_no_answer_or_title_is_late_and_the_screen_is_
 
 
 @pytest.mark.guard
-def test_drawing_when_a_turns_worth_or_a_resize_waits_then_it_is_not_put_off():
+def test_drawing_is_not_deferred_if_a_full_batch_or_a_resize_is_waiting():
     emulation = QueuedEmulator(80, 24)
     assert emulation.try_to_defer_output(b"x" * BATCH_BYTES, 0)
     assert not emulation.try_to_defer_output(b"x", 0)
@@ -96,13 +99,13 @@ def test_drawing_when_a_turns_worth_or_a_resize_waits_then_it_is_not_put_off():
     assert not emulation.try_to_defer_output(b"x", 0)
 
 
-def test_log_when_it_scrolls_by_unseen_then_no_cell_is_made_for_it():
+def test_log_that_scrolls_by_unseen_creates_no_cells():
     terminal = TerminalEmulator(80, 1)
     terminal.feed(b"\r\nthe quick brown fox" * 99 + b"\r\n", 0)
     assert terminal._grid.palette.cells_created == 0
 
 
-def test_history_when_attributes_come_in_several_sequences_then_it_keeps_all_its_rows():
+def test_history_keeps_all_rows_if_attributes_come_in_several_sequences():
     """A style without cells was taken for unknown each time, and so counted against history's bound."""
     terminal = TerminalEmulator(80, 24)
     terminal.feed((b"\x1b[1m\x1b[32mx\x1b[m" * 8 + b"\r\n") * 2100, 0)
@@ -110,6 +113,6 @@ def test_history_when_attributes_come_in_several_sequences_then_it_keeps_all_its
 
 
 @few_or_many(0x20000, sys.maxunicode + 1)
-def test_width_when_taken_from_pythons_tables_then_it_is_wcwidths(examples):
+def test_width_from_pythons_tables_matches_wcwidth(examples):
     differ = {code for code in range(examples) if WIDTHS[chr(code)] != wcwidth(chr(code))}
     assert differ <= set(range(0x1F1E6, 0x1F200)), "only the letters of flags"

@@ -10,7 +10,8 @@ from sot_tui.wake.prompt import InputBoxAvailability
 from sot_tui.wake.screen_lines import is_horizontal_rule, read_screen_lines
 from sot_tui.wake.terminal import TerminalEmulator
 
-COLUMNS, LINES = 40, 8
+COLUMNS = 40
+LINES = 8
 RULE = "─" * COLUMNS
 PIECES = (
     RULE,
@@ -52,7 +53,7 @@ drawn = st.one_of(
 
 
 @given(drawn, st.integers(1, 60), st.integers(1, 12))
-def test_screen_when_anything_is_drawn_then_it_is_read_without_a_fault(text: str, columns: int, lines: int) -> None:
+def test_any_screen_is_read_without_an_error(text: str, columns: int, lines: int) -> None:
     terminal = TerminalEmulator(columns, lines)
     terminal.feed(text.encode("utf-8", "replace"), 0.0)
     screen = terminal.snapshot(0.0)
@@ -63,7 +64,7 @@ def test_screen_when_anything_is_drawn_then_it_is_read_without_a_fault(text: str
 
 
 @given(st.lists(st.sampled_from(PIECES), max_size=30).map("".join))
-def test_screen_when_it_is_taken_for_free_then_the_contract_s_words_hold_for_it(text: str) -> None:
+def test_screen_judged_free_meets_the_contracts_conditions(text: str) -> None:
     """WAK-02: a free prompt has its glyph and no-break space between two rules, no draft, and the cursor in front."""
     terminal = TerminalEmulator(COLUMNS, LINES)
     # A box below whatever is drawn, so that many of the screens come near to a free one.

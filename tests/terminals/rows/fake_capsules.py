@@ -10,8 +10,9 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.engine.rows import capsule_manager, capsule_start, launch, run_folder
+from sot_tui.engine.rows import capsule_manager, capsule_start, run_folder
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleStatus, CapsuleUnreachable
+from sot_tui.engine.rows.environment import agent_environment
 from sot_tui.engine.rows.row import NewTerminalSpec, Row
 from sot_tui.engine.rows.row_manager import RowManager
 from sot_tui.engine.rows.row_monitor import RowMonitor
@@ -55,8 +56,12 @@ class FakeCapsule:
     """A terminal process, which is also its own connection."""
 
     def __init__(self, request):
-        self.request, self.error, self.obeys, self.pid = request, None, True, 0
-        self.closed, self._on_closed = asyncio.Event(), lambda: None
+        self.request = request
+        self.error = None
+        self.obeys = True
+        self.pid = 0
+        self.closed = asyncio.Event()
+        self._on_closed = lambda: None
         self.run_folder = Path(run_folder.run_folder_path(request.folder, request.run))
         self._writer = run_folder.RunFolderWriter(Disk(), request.folder, request.run, recorded=False)
         self._writer.open()
@@ -109,7 +114,9 @@ class RowBench:
     """A row manager, the terminals that it has started, and its log."""
 
     def __init__(self, folder):
-        self.folder, self.disk, self.clock = folder, BreakableDisk(), JumpingClock()
+        self.folder = folder
+        self.disk = BreakableDisk()
+        self.clock = JumpingClock()
         self.home = CommHome(str(folder / "comm"), self.disk, self.clock)
         ensure_comm_home(self.home)
         self.environ = {"HOME": str(folder / "home"), "PATH": f"{folder}/bin:{os.defpath}", "SHELL": "/bin/sh"}
@@ -120,14 +127,16 @@ class RowBench:
         for name in ("claude", "codex"):
             (folder / "bin" / name).write_text("#!/bin/sh\n")
             (folder / "bin" / name).chmod(0o755)
-        self.started, self.log, self.failure = [], [], None
+        self.started = []
+        self.log = []
+        self.failure = None
         self.rows = self._make_manager()
 
     def _make_manager(self):
         rows = RowManager(
             self.home,
             self.environ,
-            launch.make_engine_paths(self.home.path, "box", ""),
+            agent_environment.make_engine_paths(self.home.path, "box", ""),
             blocking=inline,
             starting=inline,
             log=lambda text, _good: self.log.append(text),

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 import signal
 import sys
@@ -14,11 +13,11 @@ import pytest
 
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.executors import SingleThreadExecutor
-from sot_tui.engine.rows import launch as agents
+from sot_tui.engine.rows.environment import agent_environment
 from sot_tui.engine.rows.row_manager import RowManager
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Iterator
+    from collections.abc import AsyncIterator, Iterator
     from contextlib import AbstractAsyncContextManager
 
 DEADLINE_S = 60.0
@@ -40,12 +39,14 @@ def start_row_manager(comm_home: Path) -> Iterator[RowManagerFactory]:
 
     @asynccontextmanager
     async def make(**options: Any) -> AsyncIterator[RowManager]:
-        disk, starts, begins = SingleThreadExecutor("rows"), SingleThreadExecutor("start"), options.pop("begins", True)
+        disk = SingleThreadExecutor("rows")
+        starts = SingleThreadExecutor("start")
+        begins = options.pop("begins", True)
         log_lines: list[str] = []
         rows = RowManager(
             home,
             environ | options.pop("environ", {}),
-            agents.make_engine_paths(home.path, "box", ""),
+            agent_environment.make_engine_paths(home.path, "box", ""),
             blocking=disk.run,
             starting=starts.run,
             log=lambda text, _good: log_lines.append(text),
@@ -98,13 +99,6 @@ def find_capsules_under(folder: str) -> list[int]:
                 if argv[0].endswith(b"/sot-capsule") and any(argument.startswith(folder.encode()) for argument in argv):
                     pids.append(int(entry.name))
     return pids
-
-
-async def until(condition: Callable[[], object], seconds: float = DEADLINE_S) -> None:
-    """Poll `condition` until it is true, or raise TimeoutError."""
-    async with asyncio.timeout(seconds):
-        while not condition():  # noqa: ASYNC110  (polls another process)
-            await asyncio.sleep(0.02)
 
 
 def install_scripted_agents(folder: Path) -> Path:

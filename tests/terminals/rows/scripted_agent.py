@@ -87,7 +87,8 @@ class Agent:
     def wrapped(self, width: int) -> tuple[list[str], tuple[int, int]]:
         """Return the input box's word-wrapped lines, and the cursor's position in them."""
         rows: list[str] = []
-        cursor, place = (0, 0), 0
+        cursor = (0, 0)
+        place = 0
         for paragraph in self.text.split("\n"):
             rest = paragraph
             while True:
@@ -120,7 +121,8 @@ class Agent:
 
     def handle_key(self, key: str) -> None:
         if key == "\x1b[200~":
-            self.is_pasting, self.pasting = True, ""
+            self.is_pasting = True
+            self.pasting = ""
         elif key == "\x1b[201~":
             self.is_pasting = False
             self.insert(self.pasting.replace("\r", "\n"))
@@ -133,12 +135,14 @@ class Agent:
         elif key == "\r":
             self.enter()
         elif key == "\x15":
-            self.text, self.cursor = "", 0
+            self.text = ""
+            self.cursor = 0
         elif key == "\x01":
             self.cursor = 0
         elif key == "\x7f":
             before = self.text[: self.cursor][:-1]
-            self.text, self.cursor = before + self.text[self.cursor :], len(before)
+            self.text = before + self.text[self.cursor :]
+            self.cursor = len(before)
         elif key >= " " and len(key) == 1:
             self.insert(key)
 
@@ -155,9 +159,11 @@ class Agent:
         self.is_asked_to_poll = self.is_asked_to_poll or self.text == WAKE_LINE
         if self.is_asked_to_poll and not self.poll_delay:
             self.poll()
-        self.text, self.cursor = "", 0
+        self.text = ""
+        self.cursor = 0
         if self.state == "free":
-            self.state, self.work_until = "work", time.monotonic() + max(WORK_SECS, self.poll_delay)
+            self.state = "work"
+            self.work_until = time.monotonic() + max(WORK_SECS, self.poll_delay)
 
     def poll(self) -> None:
         """Read the mail, as an agent does by running the poll command."""
@@ -183,7 +189,8 @@ class Agent:
             case ["gone"] if self.state == "dialog":
                 self.state = "free"
             case ["work", seconds]:
-                self.state, self.work_until = "work", time.monotonic() + float(seconds)
+                self.state = "work"
+                self.work_until = time.monotonic() + float(seconds)
             case ["slow", seconds]:
                 self.poll_delay = float(seconds)
         self.log_event(ordered=args)

@@ -13,26 +13,28 @@ from sot_tui.comm.home import CommHome
 from sot_tui.engine.rows.row import NewTerminalSpec
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
-from tests.terminals.rows.real_rows import until
+from tests.support.polling import eventually
 
 pytestmark = pytest.mark.e2e
 
 
 @pytest.mark.usefixtures("start_row_manager")
-async def test_row_when_its_container_clears_the_conversation_then_it_stays_one_line_and_resumes_the_new_one(comm_home):
-    project, script = comm_home.parent / "api", comm_home.parent / "in-container"
+async def test_row_stays_one_line_and_resumes_the_new_conversation_after_a_container_clears_it(comm_home):
+    project = comm_home.parent / "api"
+    script = comm_home.parent / "in-container"
     project.mkdir()
     script.write_text("#!/bin/sh\nprintf '\\033]7501;state=idle:app=claude-code\\007'; exec cat\n")
     script.chmod(0o755)
-    agents, sessions = Path(paths.config_folder(os.environ), "agents"), Path.home() / ".claude/sessions"
+    agents = Path(paths.config_folder(os.environ), "agents")
+    sessions = Path.home() / ".claude/sessions"
     for folder in (agents, sessions):
         folder.mkdir(parents=True, exist_ok=True)
     (agents / "claude.toml").write_text(f'program = "{script}"\n')
     home = CommHome(str(comm_home))
     async with Engine(home, os.environ) as engine:
-        await until(lambda: engine.rows is not None)
+        await eventually(lambda: engine.rows is not None)
         row = await engine.rows.create_terminal(NewTerminalSpec("api", str(project), agent="claude"))
-        await until(lambda: engine.fleet.rows[row.id].report.state)
+        await eventually(lambda: engine.fleet.rows[row.id].report.state)
 
         def recorded():
             return conversations.read_conversation_id(home, paths.row_folder(os.environ, row.id), "claude")
@@ -41,9 +43,9 @@ async def test_row_when_its_container_clears_the_conversation_then_it_stays_one_
             fields = {"sessionId": conversation, "cwd": str(project), "pidDomain": "linux:other:pid:[1]"}
             status = {"status": "idle", "statusUpdatedAt": time.time() * 1000}
             (sessions / "2.json").write_text(json.dumps(fields | status))
-            await until(lambda: [session.id for session in engine.fleet.sessions.values()] == [conversation])
+            await eventually(lambda: [session.id for session in engine.fleet.sessions.values()] == [conversation])
             assert list(engine.fleet.sessions) == [make_terminal_agent_id(row.id)]
 
         await write_session(recorded())
         await write_session("cleared")
-        await until(lambda: recorded() == "cleared")
+        await eventually(lambda: recorded() == "cleared")

@@ -14,7 +14,8 @@ from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import PauseRegistryWrites
 from sot_tui.engine.rows.row import NewTerminalSpec, Row
 from sot_tui.engine.service import Engine
-from tests.terminals.rows.real_rows import find_capsules_under, until
+from tests.support.polling import eventually
+from tests.terminals.rows.real_rows import find_capsules_under
 
 if TYPE_CHECKING:
     from tests.terminals.rows.real_rows import RowManagerFactory
@@ -29,7 +30,7 @@ def last_seen(home: Path, handle: str) -> str:
     return seen
 
 
-async def test_engine_when_it_hosts_then_its_rows_are_in_the_fleet_live_and_outlive_it(
+async def test_rows_of_a_hosting_engine_are_live_in_the_fleet_and_outlive_it(
     start_row_manager: RowManagerFactory, comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """LIV-04, DEL-04: while a row is starting or ready, its daemon refreshes `last_seen` once a minute."""
@@ -39,27 +40,27 @@ async def test_engine_when_it_hosts_then_its_rows_are_in_the_fleet_live_and_outl
     project.mkdir()
     home = CommHome(str(comm_home))
     async with Engine(home, os.environ) as engine:
-        await until(lambda: engine.rows is not None)
+        await eventually(lambda: engine.rows is not None)
         assert engine.rows is not None
         row = await engine.rows.create_terminal(
             NewTerminalSpec("api", str(project), agent_name="api-box", command=SHELL)
         )
         assert isinstance(row, Row)
-        await until(lambda: engine.fleet.rows[row.id].phase == "ready")
+        await eventually(lambda: engine.fleet.rows[row.id].phase == "ready")
         seen = engine.fleet.rows[row.id]
         assert (seen.handle, seen.agent, seen.label) == ("api-box", "sh", "api")
-        await until(lambda: "operator-box" in json.loads((comm_home / "registry.json").read_text())["agents"])
+        await eventually(lambda: "operator-box" in json.loads((comm_home / "registry.json").read_text())["agents"])
         agents = {"api-box": {"host": "box", "workspace_id": row.id, "last_seen": "2020-01-01T00:00:00Z"}}
         (comm_home / "registry.json").write_text(json.dumps({"protocol_version": 1, "agents": agents}))
         assert engine.fleet.rows[row.id].error == ""
     (capsule,) = find_capsules_under(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/")
     async with Engine(home, os.environ) as engine:
-        await until(lambda: engine.fleet.rows and engine.fleet.rows[row.id].phase == "ready")
-        await until(lambda: last_seen(comm_home, "api-box") > "2026")
+        await eventually(lambda: engine.fleet.rows and engine.fleet.rows[row.id].phase == "ready")
+        await eventually(lambda: last_seen(comm_home, "api-box") > "2026")
     assert find_capsules_under(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/") == [capsule]
 
 
-async def test_engine_when_a_recover_dialog_is_open_then_no_row_is_stamped(
+async def test_no_row_is_stamped_while_a_recover_dialog_is_open(
     start_row_manager: RowManagerFactory, comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Duties that write the registry rest while a recover dialog is open: every writer reclaims a dead lock."""
@@ -69,7 +70,7 @@ async def test_engine_when_a_recover_dialog_is_open_then_no_row_is_stamped(
     project = comm_home.parent / "api"
     project.mkdir()
     async with Engine(CommHome(str(comm_home)), os.environ) as engine:
-        await until(lambda: engine.rows is not None and engine.fleet.operator in engine.fleet.agents)
+        await eventually(lambda: engine.rows is not None and engine.fleet.operator in engine.fleet.agents)
         assert engine.rows is not None
         await engine.run_command(PauseRegistryWrites(rest=True))
         agents = {"api-box": {"host": "box", "last_seen": "2020-01-01T00:00:00Z"}}
@@ -78,14 +79,14 @@ async def test_engine_when_a_recover_dialog_is_open_then_no_row_is_stamped(
             NewTerminalSpec("api", str(project), agent_name="api-box", command=SHELL)
         )
         assert isinstance(row, Row)
-        await until(lambda: engine.fleet.rows[row.id].phase == "ready")
+        await eventually(lambda: engine.fleet.rows[row.id].phase == "ready")
         await asyncio.sleep(0.5)
         assert last_seen(comm_home, "api-box") == "2020-01-01T00:00:00Z"
         await engine.run_command(PauseRegistryWrites(rest=False))
-        await until(lambda: last_seen(comm_home, "api-box") > "2026")
+        await eventually(lambda: last_seen(comm_home, "api-box") > "2026")
 
 
-async def test_engine_when_a_stamp_fails_then_the_log_says_so_with_the_handles(
+async def test_failed_stamp_is_logged_with_the_handles(
     start_row_manager: RowManagerFactory, comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """LIV-06: the warning is repeated every minute that stamping fails."""
@@ -96,12 +97,12 @@ async def test_engine_when_a_stamp_fails_then_the_log_says_so_with_the_handles(
     monkeypatch.setenv("SOT_LOCK_WAIT_SECS", "1")
     (comm_home / ".registry.lock").write_text("nobody's record")
     async with Engine(CommHome(str(comm_home)), os.environ) as engine:
-        await until(lambda: engine.rows is not None)
+        await eventually(lambda: engine.rows is not None)
         assert engine.rows is not None
         row = await engine.rows.create_terminal(
             NewTerminalSpec("api", str(project), agent_name="api-box", command=SHELL)
         )
         assert isinstance(row, Row)
         log = Path(os.environ["XDG_STATE_HOME"]) / "sot/tui/events.log"
-        await until(lambda: log.exists() and "row liveness stamp failed" in log.read_text())
+        await eventually(lambda: log.exists() and "row liveness stamp failed" in log.read_text())
         assert "(handles: api-box)" in log.read_text()

@@ -27,6 +27,8 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from tests.support.control_client import hello, request
 from tests.support.forking import preloaded
+from tests.support.polling import until
+from tests.terminals.capsule.process import alive
 from tests.terminals.rows.real_rows import find_capsules_under, kill_capsules_under
 
 if TYPE_CHECKING:
@@ -117,13 +119,6 @@ def daemon(comm_home: Path) -> Iterator[Daemon]:
     kill_capsules_under(f"{found.rows}/")
 
 
-def until(fact: Callable[[], object], what: str, secs: float = DEADLINE_S) -> None:
-    end = time.monotonic() + secs
-    while not fact():
-        assert time.monotonic() < end, f"it never came: {what}"
-        time.sleep(0.05)
-
-
 def child_of(capsule: int) -> int:
     return int(Path(f"/proc/{capsule}/task/{capsule}/children").read_text().split()[0])
 
@@ -171,9 +166,7 @@ def check(daemon: Daemon, before: dict[str, str], untouched: set[str]) -> None:
 
 
 @pytest.mark.stress
-def test_row_when_daemon_capsule_and_agent_are_killed_in_every_order_then_what_should_live_lives(
-    daemon: Daemon, comm_home: Path
-) -> None:
+def test_right_processes_survive_killing_daemon_capsule_and_agent_in_any_order(daemon: Daemon, comm_home: Path) -> None:
     entry = {"host": "box", "last_seen": format_timestamp(time.time()), "root": "/x", "repo": "x"}
     (comm_home / "registry.json").write_text(json.dumps({"protocol_version": 1, "agents": {"post-box": entry}}))
     assert daemon.ask("comm.file", **{"from": "a", "to": "post-box", "text": "before", "broadcast": False}) == {
@@ -197,18 +190,20 @@ def test_row_when_daemon_capsule_and_agent_are_killed_in_every_order_then_what_s
     check(daemon, before, {rows[("daemon",)]})
     assert daemon.capsules(rows[("daemon",)]) == [pids[rows[("daemon",)]][0]]
     gone = [pids[row][1] for order, row in rows.items() if order != ("daemon",)]
-    until(lambda: not any(Path(f"/proc/{pid}").exists() for pid in gone), "no agent outlives its capsule")
+    until(lambda: not any(map(alive, gone)), "no agent outlives its capsule")
     assert (comm_home / "inbox/post-box.jsonl").read_bytes() == filed
 
 
 @pytest.mark.stress
-def test_row_when_killed_while_it_starts_or_ends_then_stands_as_its_record_says(daemon: Daemon) -> None:
-    starting = [daemon.make(f"silent-{victim}") for victim in ("capsule", "agent")]
-    before = {row: daemon.run_of(row) for row in starting}
-    for row, at in zip(starting, (0, 1), strict=True):
-        (capsule,) = daemon.capsules(row)
+def test_row_killed_while_starting_or_ending_matches_its_record(daemon: Daemon) -> None:
+    before = {}
+    for victim in ("capsule", "agent"):
+        # A silent agent counts as ready after two seconds, so each is killed before the next is made.
+        row = daemon.make(f"silent-{victim}")
         assert daemon.phases()[row] == "starting"
-        kill((capsule, child_of(capsule))[at])
+        before[row] = daemon.run_of(row)
+        (capsule,) = daemon.capsules(row)
+        kill(capsule if victim == "capsule" else child_of(capsule))
     ending = [daemon.make(f"stubborn-{victim}") for victim in ("daemon", "capsule", "agent")]
     until(lambda: all(daemon.phases()[row] == "ready" for row in ending), "the others are ready")
     before |= {row: daemon.run_of(row) for row in ending}
@@ -216,7 +211,7 @@ def test_row_when_killed_while_it_starts_or_ends_then_stands_as_its_record_says(
     asked = [threading.Thread(target=_destroyed, args=(daemon, row), daemon=True) for row in ending]
     for one in asked:
         one.start()
-    until(lambda: all(daemon.phases()[row] == "ending" for row in ending), "they are ending")
+    until(lambda: all(daemon.phases()[row] == "ending" for row in ending), "they are ending", max_pause=0.05)
     daemon.kill()
     for row, victim in zip(ending[1:], (0, 1), strict=True):
         kill(pids[row][victim])

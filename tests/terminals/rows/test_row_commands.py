@@ -29,7 +29,8 @@ from sot_tui.engine.client import (
     TerminalDialogContent,
 )
 from sot_tui.engine.service import Engine
-from tests.terminals.rows.real_rows import DEADLINE_S, until
+from tests.support.polling import eventually
+from tests.terminals.rows.real_rows import DEADLINE_S
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -60,7 +61,7 @@ def ended_rows(start_row_manager: RowManagerFactory, monkeypatch: pytest.MonkeyP
 @asynccontextmanager
 async def engine_on(comm_home: Path) -> AsyncIterator[Engine]:
     async with Engine(CommHome(str(comm_home)), os.environ) as engine:
-        await until(lambda: engine.rows is not None and engine.fleet.operator in engine.fleet.agents)
+        await eventually(lambda: engine.rows is not None and engine.fleet.operator in engine.fleet.agents)
         yield engine
 
 
@@ -74,7 +75,7 @@ def project(comm_home: Path, name: str = "api") -> Path:
 async def started(engine: Engine, folder: Path, command: tuple[str, ...] = SHELL) -> str:
     done = await engine.run_command(CreateRow("", str(folder), "none", command=command))
     assert done.good, done
-    await until(lambda: engine.fleet.rows[done.row].phase == "ready")
+    await eventually(lambda: engine.fleet.rows[done.row].phase == "ready")
     return done.row
 
 
@@ -95,7 +96,7 @@ async def shown(engine: Engine, row: str) -> str:
     return "\n".join("".join(cell.data for cell in line).rstrip() for line in seen.screen.rows)  # type: ignore[union-attr]
 
 
-async def test_create_when_asked_below_a_projects_top_then_the_row_is_the_projects(comm_home: Path) -> None:
+async def test_row_created_in_a_subfolder_belongs_to_the_project(comm_home: Path) -> None:
     folder = project(comm_home)
     (folder / "src").mkdir()
     async with engine_on(comm_home) as engine:
@@ -126,7 +127,7 @@ async def test_create_when_asked_below_a_projects_top_then_the_row_is_the_projec
     ],
     ids=lambda one: one if isinstance(one, str) and " " not in one else "",
 )
-async def test_create_when_refused_then_the_daemon_says_why_and_nothing_is_made(
+async def test_refused_create_says_why_and_makes_nothing(
     comm_home: Path, asked: CreateRow, code: str, words: str
 ) -> None:
     folder = project(comm_home)
@@ -153,7 +154,7 @@ async def test_create_when_refused_then_the_daemon_says_why_and_nothing_is_made(
 
 
 @pytest.mark.guard
-async def test_create_when_refused_then_the_cause_needs_no_sentence(comm_home: Path) -> None:
+async def test_cause_of_a_refused_create_does_not_depend_on_its_message(comm_home: Path) -> None:
     script = "git init -q shop; cd shop; git -c user.name=a -c user.email=a@b commit -q --allow-empty -m a"
     await asyncio.to_thread(subprocess.check_call, ["sh", "-ec", f"{script}; git branch wt/go"], cwd=comm_home.parent)
     request = CreateRow("", str(comm_home.parent / "shop"), "none", command=SHELL)
@@ -167,7 +168,7 @@ async def test_create_when_refused_then_the_cause_needs_no_sentence(comm_home: P
             assert (result.is_name_taken, result.is_base_missing, result.missing_program) == expected
 
 
-def test_create_when_a_released_engine_refuses_then_its_sentence_gives_the_cause() -> None:
+def test_cause_of_a_released_engines_refusal_is_read_from_its_message() -> None:
     def refused(sentence: str, code: str = "no_worktree") -> StartRowResult:
         return StartRowResult(good=False, sentence=sentence, code=code)
 
@@ -176,7 +177,7 @@ def test_create_when_a_released_engine_refuses_then_its_sentence_gives_the_cause
     assert refused("nope not found (searched: /bin)", "unsupported_agent_on_this_host").missing_program == "nope"
 
 
-async def test_create_when_the_project_has_a_row_then_it_gets_no_second_one(comm_home: Path) -> None:
+async def test_project_with_a_row_gets_no_second_one(comm_home: Path) -> None:
     folder = project(comm_home)
     async with engine_on(comm_home) as engine:
         row = await started(engine, folder)
@@ -185,7 +186,7 @@ async def test_create_when_the_project_has_a_row_then_it_gets_no_second_one(comm
         assert list(engine.fleet.rows) == [row]
 
 
-async def test_create_when_an_agent_is_asked_for_then_its_derived_handle_is_announced(
+async def test_create_announces_the_derived_handle_of_the_agent(
     comm_home: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """REG-08: an entry's `status` is either `spawning` or `idle`."""
@@ -208,7 +209,7 @@ async def test_create_when_an_agent_is_asked_for_then_its_derived_handle_is_anno
         assert again.code == "handle_in_use"
 
 
-async def test_end_when_the_row_is_kept_then_it_stays_with_its_end_and_runs_again(comm_home: Path) -> None:
+async def test_ended_row_that_is_kept_shows_its_end_and_can_run_again(comm_home: Path) -> None:
     folder = project(comm_home)
     async with engine_on(comm_home) as engine:
         row = await started(engine, folder)
@@ -219,7 +220,7 @@ async def test_end_when_the_row_is_kept_then_it_stays_with_its_end_and_runs_agai
         assert line.text == "/bin/sh -c 'echo up; read x'"
         again = await engine.run_command(ResumeRow(row))
         assert again == CommandOutcome(good=True, sentence="agent 'api' is running again")
-        await until(lambda: engine.fleet.rows[row].phase == "ready")
+        await eventually(lambda: engine.fleet.rows[row].phase == "ready")
         twice = await engine.run_command(ResumeRow(row))
         assert twice == CommandOutcome(good=False, sentence="agent 'api' has not ended (phase: ready)")
         gone = await engine.run_command(StopAgentTerminal(row, remove=True))
@@ -231,7 +232,7 @@ async def test_end_when_the_row_is_kept_then_it_stays_with_its_end_and_runs_agai
         ]
 
 
-async def test_answer_when_the_very_dialog_stands_then_its_key_is_typed_and_the_log_says_so(comm_home: Path) -> None:
+async def test_answer_is_typed_and_logged_if_the_same_dialog_is_still_open(comm_home: Path) -> None:
     folder = project(comm_home)
     async with engine_on(comm_home) as engine:
         row = await started(engine, folder, ASKS)
@@ -280,7 +281,7 @@ async def test_zero_presses_the_dialogs_own_no(comm_home):
                 await asyncio.sleep(0.02)
 
 
-async def test_row_commands_when_nothing_is_hosted_here_then_they_say_why(comm_home: Path) -> None:
+async def test_row_commands_say_why_nothing_is_hosted_here(comm_home: Path) -> None:
     project(comm_home)
     async with Engine(CommHome(str(comm_home)), os.environ, read_only_reason="it only looks") as engine:
         assert (await engine.run_command(CreateRow("", "/"))).sentence == "it only looks; nothing was started"
@@ -290,7 +291,7 @@ async def test_row_commands_when_nothing_is_hosted_here_then_they_say_why(comm_h
         assert (await engine.run_command(ReadTerminalDialog("a"))).fault == "it only looks"
 
 
-async def test_folders_when_a_path_is_begun_then_those_that_fit_are_brought(comm_home: Path) -> None:
+async def test_folders_that_match_a_partial_path_are_returned(comm_home: Path) -> None:
     parent = comm_home.parent / "src"
     for name in ("Api", "api-tools", "web", ".hidden"):
         (parent / name).mkdir(parents=True)

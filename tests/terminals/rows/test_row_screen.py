@@ -76,7 +76,8 @@ class Rowed(NamedTuple):
 
     async def until_address(self, address: str) -> None:
         """Wait until the list shows the terminal's agent with this address, and check that it is selected."""
-        lines, key = self.opened.lines, make_terminal_agent_id(self.row.id)
+        lines = self.opened.lines
+        key = make_terminal_agent_id(self.row.id)
         await self.opened.until(lambda: lines._lines[key].agent.address == address, f"its address is {address!r}")
         assert lines.selected_key == key
 
@@ -125,7 +126,7 @@ def logger(path: Path, modes: str = "") -> tuple[str, ...]:
     return (sys.executable, "-I", str(script), modes)
 
 
-async def test_row_when_opened_then_what_is_typed_is_echoed_and_its_size_is_that_of_the_panel(comm_home: Path) -> None:
+async def test_opened_row_echoes_input_and_has_the_size_of_the_panel(comm_home: Path) -> None:
     """Enter opens the row's live screen, and keys then go to the agent."""
     async with rowed(comm_home, *BASH) as one:
         view = one.view
@@ -144,7 +145,7 @@ async def test_row_when_opened_then_what_is_typed_is_echoed_and_its_size_is_that
         await one.opened.until(one.opened.nav.list_has_focus, "the list")
 
 
-async def test_row_when_a_session_joins_in_it_or_leaves_then_its_terminal_stays(comm_home: Path) -> None:
+async def test_terminal_of_a_row_stays_when_a_session_joins_or_leaves(comm_home: Path) -> None:
     async with rowed(comm_home, *BASH) as one:
         await one.until_shown("$")
         for said, address in (({"workspace_id": one.row.id}, "api-box"), (None, "")):
@@ -156,7 +157,7 @@ async def test_row_when_a_session_joins_in_it_or_leaves_then_its_terminal_stays(
             assert not one.says("known")
 
 
-async def test_selection_when_a_session_joins_in_its_row_or_leaves_then_it_goes_along(comm_home: Path) -> None:
+async def test_selection_follows_a_row_when_a_session_joins_or_leaves(comm_home: Path) -> None:
     put_entries(comm_home, anna={}, zoe={})
     async with rowed(comm_home, *BASH, key="") as one:
         for said, address in (({"workspace_id": one.row.id}, "api-box"), (None, "")):
@@ -164,7 +165,7 @@ async def test_selection_when_a_session_joins_in_its_row_or_leaves_then_it_goes_
             await one.until_address(address)
 
 
-async def test_keys_when_typed_then_each_reaches_the_agent_but_the_one_that_leaves(comm_home: Path) -> None:
+async def test_every_key_but_the_leave_key_reaches_the_agent(comm_home: Path) -> None:
     async with rowed(comm_home, *logger(comm_home)) as one:
         await one.until_shown("up")
         for key, said in {
@@ -178,14 +179,14 @@ async def test_keys_when_typed_then_each_reaches_the_agent_but_the_one_that_leav
         assert one.opened.nav.is_typing_into_agent_terminal
 
 
-async def test_paste_when_it_comes_then_it_is_one_paste_to_the_agent(comm_home: Path) -> None:
+async def test_paste_reaches_the_agent_as_one_paste(comm_home: Path) -> None:
     async with rowed(comm_home, *logger(comm_home, r"\x1b[?2004h")) as one:
         await one.until_shown("up")
         one.opened.app.post_message(events.Paste("two\nlines \x1b[201~rm"))
         await one.until_shown(r"b'\x1b[200~two\rlines rm\x1b[201~'")
 
 
-async def test_mouse_when_the_agent_asks_for_it_then_it_gets_it_in_its_own_columns(comm_home: Path) -> None:
+async def test_agent_that_asks_for_the_mouse_gets_it_in_its_own_columns(comm_home: Path) -> None:
     async with rowed(comm_home, *logger(comm_home, r"\x1b[?1002h\x1b[?1006h")) as one:
         await one.until_shown("up")
         await one.opened.pilot.click(one.view, offset=(5, 2))
@@ -195,7 +196,7 @@ async def test_mouse_when_the_agent_asks_for_it_then_it_gets_it_in_its_own_colum
         await one.until_shown(r"b'\x1b[<64;6;3M'")
 
 
-async def test_wheel_when_the_agent_does_not_ask_then_what_was_scrolled_off_is_looked_at(comm_home: Path) -> None:
+async def test_wheel_scrolls_history_if_the_agent_does_not_ask_for_the_mouse(comm_home: Path) -> None:
     async with rowed(comm_home, "/bin/sh", "-c", "seq -f 'line %g' 300; exec cat") as one:
         view = one.view
         await one.until_shown("line 300")
@@ -209,7 +210,7 @@ async def test_wheel_when_the_agent_does_not_ask_then_what_was_scrolled_off_is_l
         await one.until_shown("line 300")
 
 
-async def test_search_when_looking_then_the_last_place_is_shown_and_further_ones_by_enter(comm_home: Path) -> None:
+async def test_search_shows_the_last_match_and_enter_goes_to_further_ones(comm_home: Path) -> None:
     async with rowed(comm_home, "/bin/sh", "-c", "seq -f 'line %g' 900; exec cat", key="v") as one:
         view = one.view
         await one.until_shown("line 900")
@@ -231,7 +232,7 @@ async def test_search_when_looking_then_the_last_place_is_shown_and_further_ones
         await one.opened.until(one.opened.nav.list_has_focus, "the list")
 
 
-async def test_search_when_the_one_before_was_cancelled_as_it_scrolled_then_the_rows_still_come(comm_home):
+async def test_rows_still_load_if_the_previous_search_was_cancelled_while_scrolling(comm_home):
     """Each key that is typed into the search cancels the search for the keys before."""
     async with rowed(comm_home, "/bin/sh", "-c", "seq -f 'line %g' 900; exec cat", key="v") as one:
         await one.until_shown("line 900")
@@ -243,10 +244,11 @@ async def test_search_when_the_one_before_was_cancelled_as_it_scrolled_then_the_
         assert "line 123" in one.view.visible_text
 
 
-async def test_mark_when_dragged_then_it_is_copied_without_the_blanks_behind_it(comm_home: Path) -> None:
+async def test_dragged_selection_is_copied_without_trailing_blanks(comm_home: Path) -> None:
     async with rowed(comm_home, "/bin/sh", "-c", r"printf 'one 漢 two   \r\nthree four\r\n'; exec cat") as one:
         await one.until_shown("three four")
-        pilot, view = one.opened.pilot, one.view
+        pilot = one.opened.pilot
+        view = one.view
         await pilot.mouse_down(view, offset=(4, 0))
         await pilot.hover(view, offset=(4, 1))
         await pilot.mouse_up(view, offset=(4, 1))
@@ -254,7 +256,7 @@ async def test_mark_when_dragged_then_it_is_copied_without_the_blanks_behind_it(
         assert "Copied 11 characters" in one.opened.app.window_state.last_outcome.sentence
 
 
-async def test_row_when_its_agent_ends_then_its_last_screen_its_end_and_the_way_back_are_shown(comm_home: Path) -> None:
+async def test_ended_row_shows_its_last_screen_its_end_and_the_way_back(comm_home: Path) -> None:
     """After its agent exits, a row still shows the last screen, the exit status and the command to resume."""
     async with rowed(comm_home, "/bin/sh", "-c", "echo the last words; read x; exit 3") as one:
         await one.until_shown("the last words")
@@ -272,7 +274,7 @@ async def test_row_when_its_agent_ends_then_its_last_screen_its_end_and_the_way_
         await one.opened.until(lambda: one.opened.nav.is_typing_into_agent_terminal, "it takes the keys")
 
 
-async def test_size_when_two_look_then_it_is_that_of_who_types(comm_home: Path) -> None:
+async def test_size_follows_whichever_of_two_viewers_types(comm_home: Path) -> None:
     async with rowed(comm_home, *BASH) as one:
         await one.opened.until(lambda: one.agent_size[0] == one.view.size.width, "its own size")
         other = await one.opened.engine.open_viewer(one.row.id)
@@ -285,20 +287,20 @@ async def test_size_when_two_look_then_it_is_that_of_who_types(comm_home: Path) 
         await other.close()
 
 
-async def test_panel_when_it_is_tiny_then_the_agent_keeps_a_size_it_can_draw_on(comm_home: Path) -> None:
+async def test_agent_keeps_a_usable_size_in_a_tiny_panel(comm_home: Path) -> None:
     async with rowed(comm_home, *BASH, size=(18, 8)) as one:
         await one.opened.until(lambda: one.agent_size == (20, 5), "the least size")
         await one.until_shown("$")
 
 
-async def test_row_when_a_flood_runs_in_it_then_keys_are_answered_and_it_can_be_left(comm_home: Path) -> None:
+async def test_flooded_row_answers_keys_and_can_be_left(comm_home: Path) -> None:
     async with rowed(comm_home, "/bin/sh", "-c", "while :; do seq 1 1000; done") as one:
         await one.until_shown("99")
         await one.type("ctrl+right_square_bracket")
         await one.opened.until(one.opened.nav.list_has_focus, "the list")
 
 
-async def test_row_when_looked_at_by_one_who_may_only_look_then_no_key_goes_to_it(comm_home: Path) -> None:
+async def test_read_only_viewer_sends_no_key_to_the_row(comm_home: Path) -> None:
     async with rowed(comm_home, *BASH, key="v") as one:
         before = one.agent_size
         await one.type("X", "y")
@@ -314,7 +316,7 @@ async def test_row_when_looked_at_by_one_who_may_only_look_then_no_key_goes_to_i
         (("less", "-S", "{file}"), ("G",), "row 500"),
     ],
 )
-async def test_program_when_it_fills_the_screen_then_it_is_driven_as_in_any_terminal(
+async def test_full_screen_program_works_as_in_any_terminal(
     comm_home: Path, command: tuple[str, ...], keys: tuple[str, ...], sign: str
 ) -> None:
     file = comm_home.parent / "rows.txt"
@@ -327,7 +329,7 @@ async def test_program_when_it_fills_the_screen_then_it_is_driven_as_in_any_term
         await one.until_shown(sign)
 
 
-async def test_program_when_it_is_a_textual_one_then_its_buttons_are_clicked_and_its_keys_pressed(
+async def test_textual_program_gets_its_button_clicks_and_key_presses(
     comm_home: Path,
 ) -> None:
     script = comm_home.parent / "app.py"

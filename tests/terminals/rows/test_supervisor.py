@@ -18,7 +18,8 @@ from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.engine.rows import orphans
 from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.engine.rows.row_screens import TerminalInputResult
-from tests.terminals.rows.real_rows import find_capsules_under, until
+from tests.support.polling import eventually
+from tests.terminals.rows.real_rows import find_capsules_under
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -47,7 +48,7 @@ async def made(
 ) -> Row:
     row = await rows.create_terminal(NewTerminalSpec(label, str(project), command=command, agent_name=name, task=task))
     assert isinstance(row, Row), row
-    await until(lambda: now(rows, label).phase is TerminalPhase.READY)
+    await eventually(lambda: now(rows, label).phase is TerminalPhase.READY)
     return now(rows, label)
 
 
@@ -78,7 +79,7 @@ def now(rows: RowManager, key: str = "api") -> Row:
 
 
 async def runs_anew(rows: RowManager, run: str) -> None:
-    await until(lambda: now(rows).run != run and now(rows).phase is TerminalPhase.READY)
+    await eventually(lambda: now(rows).run != run and now(rows).phase is TerminalPhase.READY)
 
 
 def agent_of(capsule: int) -> int:
@@ -87,7 +88,7 @@ def agent_of(capsule: int) -> int:
     return int(children[0])
 
 
-async def test_row_when_created_then_its_agent_runs_in_the_folder_with_the_wires_words(
+async def test_new_row_runs_its_agent_in_the_folder_with_the_protocols_arguments(
     start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     async with start_row_manager() as rows:
@@ -110,9 +111,7 @@ async def test_row_when_created_then_its_agent_runs_in_the_folder_with_the_wires
         assert await rows.addresses.read_running_agent_addresses() == ("api-box",)
 
 
-async def test_text_when_typed_with_enter_then_the_agent_has_the_line(
-    start_row_manager: RowManagerFactory, project: Path
-) -> None:
+async def test_agent_gets_a_line_that_is_typed_with_enter(start_row_manager: RowManagerFactory, project: Path) -> None:
     async with start_row_manager() as rows:
         row = await made(rows, project)
         await shows(rows, row, "up")
@@ -123,7 +122,7 @@ async def test_text_when_typed_with_enter_then_the_agent_has_the_line(
 
 
 @pytest.mark.guard
-async def test_create_when_something_speaks_against_it_then_nothing_changes(
+async def test_refused_create_changes_nothing(
     start_row_manager: RowManagerFactory, project: Path, comm_home: Path
 ) -> None:
     """Each refusal has its own message and comes before any change of state."""
@@ -190,7 +189,7 @@ async def test_create_when_something_speaks_against_it_then_nothing_changes(
         assert sorted(Path(os.environ["XDG_CONFIG_HOME"]).rglob("*")) == files
 
 
-async def test_create_when_the_program_cannot_be_run_then_is_rolled_back(
+async def test_create_is_rolled_back_if_the_program_cannot_be_run(
     start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     broken = project / "broken"
@@ -206,7 +205,7 @@ async def test_create_when_the_program_cannot_be_run_then_is_rolled_back(
         assert find_capsules_under(f"{paths.daemon_state_folder(os.environ)}/workspaces/") == []
 
 
-async def test_row_when_destroyed_then_it_has_ended_and_its_entry_and_file_are_gone(
+async def test_destroyed_row_has_ended_and_its_entry_and_file_are_gone(
     start_row_manager: RowManagerFactory, project: Path, comm_home: Path
 ) -> None:
     """This covers the local host's entries that point to the row, and the entry under the row's stored name."""
@@ -233,7 +232,7 @@ async def test_row_when_destroyed_then_it_has_ended_and_its_entry_and_file_are_g
         )
 
 
-async def test_row_when_its_end_cannot_be_written_then_is_not_removed_and_says_why(
+async def test_row_is_not_removed_and_says_why_if_its_end_cannot_be_written(
     start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     """A capsule ends only when its agent's end is on disk: on a full one its row is not removed, and says why."""
@@ -248,11 +247,11 @@ async def test_row_when_its_end_cannot_be_written_then_is_not_removed_and_says_w
         assert refused.sentence.endswith("does not end: its end is not on disk yet: Is a directory")
         assert now(rows).phase is TerminalPhase.ENDING
         os.rmdir(draft)
-        await until(lambda: capsules(row) == [])
+        await eventually(lambda: capsules(row) == [])
         assert isinstance(await rows.stop_and_remove_terminal("api"), Row)
 
 
-async def test_row_when_its_lock_cannot_be_looked_at_then_is_not_removed(
+async def test_row_is_not_removed_if_its_lock_cannot_be_inspected(
     start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     async with start_row_manager() as rows:
@@ -268,19 +267,17 @@ async def test_row_when_its_lock_cannot_be_looked_at_then_is_not_removed(
         assert rows.find_terminal("api") is not None
 
 
-async def test_row_when_its_agent_ends_then_it_stays_and_says_how(
-    start_row_manager: RowManagerFactory, project: Path
-) -> None:
+async def test_row_stays_and_says_how_its_agent_ended(start_row_manager: RowManagerFactory, project: Path) -> None:
     async with start_row_manager() as rows:
         row = await made(rows, project, command=("/bin/sh", "-c", "read x; exit $x"), name="api-box")
         await rows.screens.type_input("api", b"3\r", enter=False)
-        await until(lambda: now(rows).phase is TerminalPhase.ENDED)
+        await eventually(lambda: now(rows).phase is TerminalPhase.ENDED)
         ended = rows.find_terminal("api")
         assert ended is not None
         assert ended.ended == "it exited with 3"
         assert rows.addresses.find_row_id_by_handle("api-box") == ""
         assert await rows.addresses.read_running_agent_addresses() == ()
-        await until(lambda: capsules(row) == [])
+        await eventually(lambda: capsules(row) == [])
         refused = await rows.screens.type_input("api", b"x", enter=False)
         assert refused == TerminalRequestRefused(
             "capsule_not_ready", "capsule row not ready (phase: ended_no_respawn)", (("phase", "ended_no_respawn"),)
@@ -291,7 +288,7 @@ async def test_row_when_its_agent_ends_then_it_stays_and_says_how(
         await runs_anew(rows, row.run)
 
 
-async def test_end_when_told_once_then_no_later_engine_tells_it_anew(
+async def test_reported_end_is_not_reported_again_by_a_later_engine(
     start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     """An end is told once, by the engine that sees it first; one that starts later finds it as it is."""
@@ -299,22 +296,22 @@ async def test_end_when_told_once_then_no_later_engine_tells_it_anew(
     async with start_row_manager() as rows:
         row = await made(rows, project, command=("/bin/sh", "-c", "read x; exit $x"))
         await rows.screens.type_input("api", b"3\r", enter=False)
-        await until(lambda: now(rows).phase is TerminalPhase.ENDED)
+        await eventually(lambda: now(rows).phase is TerminalPhase.ENDED)
         assert rows.log_lines.count(told) == 1  # type: ignore[attr-defined]  # of the test's
     for _ in range(2):
         async with start_row_manager() as rows:
-            await until(lambda: now(rows).phase is TerminalPhase.ENDED)
+            await eventually(lambda: now(rows).phase is TerminalPhase.ENDED)
             assert not [words for words in rows.log_lines if "has ended" in words]  # type: ignore[attr-defined]  # as above
     async with start_row_manager() as rows:
-        await until(lambda: now(rows).phase is TerminalPhase.ENDED)
+        await eventually(lambda: now(rows).phase is TerminalPhase.ENDED)
         assert isinstance(await rows.restarts.restart_agent("api"), Row)
         await runs_anew(rows, row.run)
         await rows.screens.type_input("api", b"3\r", enter=False)
-        await until(lambda: now(rows).phase is TerminalPhase.ENDED)
+        await eventually(lambda: now(rows).phase is TerminalPhase.ENDED)
         assert rows.log_lines.count(told) == 1, "another run has ended"  # type: ignore[attr-defined]  # as above
 
 
-async def test_end_when_no_engine_saw_it_then_the_next_one_tells_it_with_its_age(
+async def test_end_that_no_engine_saw_is_reported_by_the_next_one_with_its_age(
     start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     async with start_row_manager() as rows:
@@ -322,25 +319,23 @@ async def test_end_when_no_engine_saw_it_then_the_next_one_tells_it_with_its_age
     folder = Path(paths.row_folder(os.environ, row.id))
     os.kill(agent_of(capsules(row)[0]), signal.SIGKILL)
     record = folder / "voyages" / row.run / "run.json"
-    await until(lambda: json.loads(record.read_text())["ended"] is not None)
-    await until(lambda: capsules(row) == [])
+    await eventually(lambda: json.loads(record.read_text())["ended"] is not None)
+    await eventually(lambda: capsules(row) == [])
     record.write_text(json.dumps(json.loads(record.read_text()) | {"ended": time.time() - 7200}))
     async with start_row_manager() as rows:
-        await until(lambda: now(rows).phase is TerminalPhase.ENDED)
+        await eventually(lambda: now(rows).phase is TerminalPhase.ENDED)
         assert rows.log_lines == ["agent 'api' has ended: it was ended by signal 9, 2h ago"]  # type: ignore[attr-defined]
 
 
-async def test_agent_when_killed_then_the_row_says_by_what(start_row_manager: RowManagerFactory, project: Path) -> None:
+async def test_row_names_the_signal_that_killed_its_agent(start_row_manager: RowManagerFactory, project: Path) -> None:
     async with start_row_manager() as rows:
         row = await made(rows, project)
         os.kill(agent_of(capsules(row)[0]), signal.SIGKILL)
-        await until(lambda: now(rows).phase is TerminalPhase.ENDED)
+        await eventually(lambda: now(rows).phase is TerminalPhase.ENDED)
         assert now(rows).ended == "it was ended by signal 9"
 
 
-async def test_daemon_when_it_ends_and_starts_again_then_finds_the_row_as_it_was(
-    start_row_manager: RowManagerFactory, project: Path
-) -> None:
+async def test_restarted_daemon_finds_the_row_as_it_was(start_row_manager: RowManagerFactory, project: Path) -> None:
     async with start_row_manager() as rows:
         row = await made(rows, project)
         await rows.screens.type_input("api", b"before", enter=True)
@@ -353,19 +348,19 @@ async def test_daemon_when_it_ends_and_starts_again_then_finds_the_row_as_it_was
         assert "got before" in await text(rows, again)
 
 
-async def test_capsule_when_killed_then_its_run_is_resumed(start_row_manager: RowManagerFactory, project: Path) -> None:
+async def test_run_of_a_killed_capsule_is_resumed(start_row_manager: RowManagerFactory, project: Path) -> None:
     async with start_row_manager(crash_pauses=(0.1, 0.1, 0.1, 0.1, 0.1)) as rows:
         row = await made(rows, project)
         (capsule,) = capsules(row)
         agent = agent_of(capsule)
         os.kill(capsule, signal.SIGKILL)
         await runs_anew(rows, row.run)
-        await until(lambda: not Path(f"/proc/{agent}").exists())
+        await eventually(lambda: not lives(agent))
         assert len(capsules(row)) == 1
         assert any("its terminal process is gone" in line for line in rows.log_lines)  # type: ignore[attr-defined]
 
 
-async def test_restart_when_it_fails_as_nobody_foresaw_then_is_told_and_tried_again(
+async def test_restart_that_fails_unexpectedly_is_reported_and_retried(
     start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     """A box that has no thread left, say: the row's watch goes on, and nobody has to find out by its silence."""
@@ -384,7 +379,7 @@ async def test_restart_when_it_fails_as_nobody_foresaw_then_is_told_and_tried_ag
         assert "agent 'api': RuntimeError: can't start new thread" in rows.log_lines  # type: ignore[attr-defined]
 
 
-async def test_capsule_when_killed_while_no_daemon_runs_then_its_run_is_resumed_at_the_start(
+async def test_capsule_killed_without_a_daemon_is_resumed_when_one_starts(
     start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     async with start_row_manager() as rows:
@@ -398,20 +393,20 @@ async def test_capsule_when_killed_while_no_daemon_runs_then_its_run_is_resumed_
         assert again.run != row.run
 
 
-async def test_run_when_it_ended_while_no_daemon_ran_then_is_not_started_again(
+async def test_run_that_ended_without_a_daemon_is_not_restarted(
     start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     async with start_row_manager() as rows:
         row = await made(rows, project)
     os.kill(agent_of(capsules(row)[0]), signal.SIGTERM)
-    await until(lambda: capsules(row) == [])
+    await eventually(lambda: capsules(row) == [])
     async with start_row_manager() as rows:
         again = rows.find_terminal("api")
         assert again is not None
         assert (again.phase, again.ended, again.run) == (TerminalPhase.ENDED, "it was ended by signal 15", row.run)
 
 
-async def test_capsule_when_it_crashes_too_often_then_the_row_is_given_up(
+async def test_row_is_given_up_if_its_capsule_crashes_too_often(
     start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     """After five restarts in 60 s, the row is left in its terminal state."""
@@ -423,7 +418,7 @@ async def test_capsule_when_it_crashes_too_often_then_the_row_is_given_up(
             await runs_anew(rows, run)
             run = now(rows).run
         os.kill(capsules(row)[0], signal.SIGKILL)
-        await until(lambda: now(rows).phase is TerminalPhase.TERMINAL)
+        await eventually(lambda: now(rows).phase is TerminalPhase.TERMINAL)
         assert "crashed 2 times" in now(rows).activation_error
         assert rows.addresses.find_row_id_by_handle("api-box") == ""
 
@@ -436,7 +431,7 @@ async def orphaned(rows: RowManager, row: Row) -> int:
     (capsule,) = capsules(row)
     agent = agent_of(capsule)
     os.kill(capsule, signal.SIGKILL)
-    await until(lambda: now(rows).phase is TerminalPhase.UNREACHABLE)
+    await eventually(lambda: now(rows).phase is TerminalPhase.UNREACHABLE)
     return agent
 
 
@@ -448,7 +443,7 @@ def lives(pid: int) -> bool:
 
 
 @pytest.mark.parametrize("how", ["end", "destroy"])
-async def test_end_when_the_agent_has_outlived_its_capsule_then_it_is_over_once_the_agent_is(
+async def test_end_of_an_agent_that_outlived_its_capsule_completes_once_it_is_gone(
     start_row_manager: RowManagerFactory, project: Path, how: str
 ) -> None:
     """Not proved dead is alive: that no capsule holds the row says nothing of an agent that ignores its hangup."""
@@ -484,7 +479,7 @@ def other() -> Iterator[subprocess.Popen[bytes]]:
 
 
 @pytest.mark.shorten(orphans, SIGNAL_WAIT_SECS=0.2)
-async def test_end_when_the_agent_that_outlived_its_capsule_does_not_end_then_nobody_claims_it(
+async def test_end_is_not_claimed_if_an_agent_that_outlived_its_capsule_keeps_running(
     start_row_manager: RowManagerFactory, project: Path, other: subprocess.Popen[bytes]
 ) -> None:
     async with start_row_manager(crash_pauses=(0.1,)) as rows:
@@ -496,7 +491,7 @@ async def test_end_when_the_agent_that_outlived_its_capsule_does_not_end_then_no
         ):
             assert await asked == TerminalRequestRefused("capsule_end_not_reached", words)
             assert now(rows).phase not in FINAL_PHASES, "its handle is free, and its agent lives"
-        await until(lambda: now(rows).activation_error == why)  # what a start says
+        await eventually(lambda: now(rows).activation_error == why)  # what a start says
         assert now(rows).phase is TerminalPhase.UNREACHABLE
         other.kill()
         other.wait()
@@ -505,34 +500,32 @@ async def test_end_when_the_agent_that_outlived_its_capsule_does_not_end_then_no
 
 
 @pytest.mark.shorten(orphans, SIGNAL_WAIT_SECS=0.2)
-async def test_row_when_its_agent_does_not_end_then_it_is_not_given_up(
+async def test_row_is_not_given_up_while_its_agent_does_not_end(
     start_row_manager: RowManagerFactory, project: Path, other: subprocess.Popen[bytes]
 ) -> None:
     async with start_row_manager(crash_pauses=()) as rows:
         row = await made(rows, project)
         why = outlived_by(row, other.pid)
-        await until(lambda: f"agent 'api': {why}" in rows.log_lines)  # type: ignore[attr-defined]
+        await eventually(lambda: f"agent 'api': {why}" in rows.log_lines)  # type: ignore[attr-defined]
         assert now(rows).phase is TerminalPhase.UNREACHABLE
         other.kill()
         other.wait()
-        await until(lambda: now(rows).phase is TerminalPhase.TERMINAL)
+        await eventually(lambda: now(rows).phase is TerminalPhase.TERMINAL)
 
 
-async def test_row_when_it_is_given_up_then_no_agent_is_left_of_it(
-    start_row_manager: RowManagerFactory, project: Path
-) -> None:
+async def test_row_that_is_given_up_leaves_no_agent(start_row_manager: RowManagerFactory, project: Path) -> None:
     """A row that is given up holds its handle no more."""
     async with start_row_manager(crash_pauses=()) as rows:
         row = await made(rows, project, command=STUBBORN)
         await shows(rows, row, "up")
         agent = agent_of(capsules(row)[0])
         os.kill(capsules(row)[0], signal.SIGKILL)
-        await until(lambda: now(rows).phase is TerminalPhase.TERMINAL)
+        await eventually(lambda: now(rows).phase is TerminalPhase.TERMINAL)
         assert not lives(agent)
 
 
 @pytest.mark.parametrize("how", ["end", "destroy"])
-async def test_end_when_the_row_was_not_looked_at_yet_then_its_run_is_ended_all_the_same(
+async def test_end_stops_the_run_of_a_row_that_was_not_checked_yet(
     start_row_manager: RowManagerFactory, project: Path, how: str
 ) -> None:
     """A daemon answers as soon as the rows are loaded; many of them are looked at a few at a time."""
@@ -549,21 +542,21 @@ async def test_end_when_the_row_was_not_looked_at_yet_then_its_run_is_ended_all_
         assert capsules(row) == []
 
 
-async def test_capsule_when_it_does_not_answer_then_is_unreachable_and_never_replaced(
+async def test_silent_capsule_is_unreachable_and_never_replaced(
     start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     async with start_row_manager() as rows:
         row = await made(rows, project)
         (capsule,) = capsules(row)
         os.kill(capsule, signal.SIGSTOP)
-        await until(lambda: now(rows).phase is TerminalPhase.UNREACHABLE)
+        await eventually(lambda: now(rows).phase is TerminalPhase.UNREACHABLE)
         assert capsules(row) == [capsule]
         os.kill(capsule, signal.SIGCONT)
-        await until(lambda: now(rows).phase is TerminalPhase.READY)
+        await eventually(lambda: now(rows).phase is TerminalPhase.READY)
         assert now(rows).run == row.run
 
 
-async def test_run_when_it_is_not_ours_then_is_foreign_and_left_alone(
+async def test_run_that_is_not_ours_is_marked_as_such_and_left_alone(
     start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     async with start_row_manager() as rows:
@@ -582,7 +575,7 @@ async def test_run_when_it_is_not_ours_then_is_foreign_and_left_alone(
         assert rows.find_terminal("api") is not None
 
 
-async def test_pointer_when_it_cannot_be_read_then_nothing_is_started(
+async def test_nothing_is_started_if_the_run_pointer_is_unreadable(
     start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     async with start_row_manager() as rows:
@@ -597,7 +590,7 @@ async def test_pointer_when_it_cannot_be_read_then_nothing_is_started(
         assert capsules(row) == []
 
 
-async def test_record_when_it_is_damaged_then_nothing_is_started_and_it_is_told_once(
+async def test_damaged_record_starts_nothing_and_is_reported_once(
     start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     async with start_row_manager() as rows:
@@ -606,7 +599,7 @@ async def test_record_when_it_is_damaged_then_nothing_is_started_and_it_is_told_
     (Path(folder_of(row)) / "voyages" / row.run / "run.json").write_bytes(b"{")
     async with start_row_manager() as rows:
         assert now(rows).phase is TerminalPhase.UNREACHABLE
-        await until(lambda: rows.log_lines)  # type: ignore[attr-defined]
+        await eventually(lambda: rows.log_lines)  # type: ignore[attr-defined]
         await asyncio.sleep(2.5)  # one look and more
         assert [
             line for line in rows.log_lines if "run.json could not be read: it is damaged" in line
@@ -616,14 +609,15 @@ async def test_record_when_it_is_damaged_then_nothing_is_started_and_it_is_told_
         assert capsules(row) == []
 
 
-async def test_handle_when_a_second_row_declares_it_then_the_first_has_it_no_more(
+async def test_first_row_loses_a_handle_that_a_second_row_declares(
     start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     """DEL-06, DEL-07: a handle belongs to whichever row declared it last."""
     two = project.parent / "two"
     two.mkdir()
     async with start_row_manager() as rows:
-        first, second = await made(rows, project, name="h"), await made(rows, two, label="two")
+        first = await made(rows, project, name="h")
+        second = await made(rows, two, label="two")
         assert await rows.assign_mail_address(first.id, "h") is None
         assert rows.addresses.find_row_id_by_handle("h") == first.id
         assert await rows.assign_mail_address(second.id, "h") is None
@@ -641,7 +635,7 @@ async def test_handle_when_a_second_row_declares_it_then_the_first_has_it_no_mor
         assert rows.addresses.find_row_id_by_handle("h") == second.id
 
 
-async def test_row_when_its_label_is_made_again_after_it_never_ran_then_keeps_its_id(
+async def test_row_that_never_ran_keeps_its_id_when_its_label_is_created_again(
     start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     async with start_row_manager() as rows:

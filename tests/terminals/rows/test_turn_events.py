@@ -9,7 +9,7 @@ from sot_tui.engine.rows.row import NewTerminalSpec
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.turns import Turn
 from sot_tui.fleet.values import State
-from tests.terminals.rows.real_rows import until
+from tests.support.polling import eventually
 
 pytestmark = pytest.mark.e2e
 
@@ -20,11 +20,11 @@ done; exec cat"""
 
 
 @pytest.mark.usefixtures("start_row_manager")
-async def test_listeners_when_a_terminal_reports_its_turns_then_each_gets_the_kinds_that_it_chose(comm_home):
+async def test_each_listener_gets_the_kinds_of_turn_event_that_it_chose(comm_home):
     project = comm_home.parent / "api"
     project.mkdir()
     async with Engine(CommHome(str(comm_home)), os.environ) as engine:
-        await until(lambda: engine.rows is not None)
+        await eventually(lambda: engine.rows is not None)
         row = await engine.rows.create_terminal(NewTerminalSpec("api", str(project), command=("sh", "-c", REPORTER)))
         turns = engine.core.turns
         with turns.listen(Turn.STARTED, Turn.ASKS, Turn.ENDED) as steps, turns.listen(Turn.ENDED) as ends:
@@ -35,7 +35,7 @@ async def test_listeners_when_a_terminal_reports_its_turns_then_each_gets_the_ki
                 (State.DONE, Turn.ENDED),
             ):
                 (project / state.value).touch()
-                await until(steps.qsize)
+                await eventually(steps.qsize)
                 event = steps.get_nowait()
                 assert (event.kind, event.state, event.agent.row.id) == (kind, state, row.id)
             assert (steps.qsize(), ends.qsize()) == (0, 2)

@@ -17,7 +17,8 @@ from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.engine.open_terminal import open_terminal_viewer
 from sot_tui.engine.rows import last_screen, run_folder
 from sot_tui.engine.rows.capsule_client import PASTE_CHARS, CapsuleClient
-from tests.terminals.capsule.process import CapsuleRow, alive, until
+from tests.support.polling import until
+from tests.terminals.capsule.process import CapsuleRow, alive
 
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 
@@ -59,7 +60,7 @@ async def live() -> CapsuleClient:
     return found
 
 
-async def test_viewer_when_the_row_runs_then_it_is_its_capsules_own_terminal(row: CapsuleRow) -> None:
+async def test_viewer_of_a_running_row_shows_its_capsules_own_terminal(row: CapsuleRow) -> None:
     row.start_and_connect("sh", "-c", "echo up; exec cat").wait_for_text("up")
     lane = await live()
     assert (await lane.fetch_terminal_status()).row == str(row.folder)
@@ -68,14 +69,14 @@ async def test_viewer_when_the_row_runs_then_it_is_its_capsules_own_terminal(row
 
 
 @pytest.mark.parametrize("row_id", ["ws-2", "../ws-1", "", "a/b"])
-async def test_viewer_when_there_is_no_such_row_then_it_is_refused(row: CapsuleRow, row_id: str) -> None:
+async def test_viewer_of_an_unknown_row_is_refused(row: CapsuleRow, row_id: str) -> None:
     row.start_and_connect("cat")
     found = await open_terminal_viewer(Disk(), os.environ, row_id, in_thread)
     assert isinstance(found, TerminalUnavailable)
     assert found.sentence in {"it has never run", f"unknown workspace: {row_id}"}
 
 
-async def test_viewer_when_the_agent_has_ended_then_its_last_screen_and_its_end_are_told(row: CapsuleRow) -> None:
+async def test_viewer_of_an_ended_agent_gets_its_last_screen_and_its_end(row: CapsuleRow) -> None:
     """After its agent exits, a row stays in the nav with its last screen and exit status."""
     assert row.start("sh", "-c", "echo the last words; exit 3").code == 0  # and no lane: it may be over by then
     row.wait_for_end()
@@ -86,7 +87,7 @@ async def test_viewer_when_the_agent_has_ended_then_its_last_screen_and_its_end_
     assert "".join(cell.data for cell in found.screen.rows[0]).rstrip() == "the last words"
 
 
-async def test_viewer_when_the_last_screen_cannot_be_read_then_that_is_said_and_no_other_one_shown(
+async def test_viewer_reports_an_unreadable_last_screen_and_shows_no_other(
     row: CapsuleRow,
 ) -> None:
     run = row.start("sh", "-c", "echo words").run
@@ -101,7 +102,7 @@ async def test_viewer_when_the_last_screen_cannot_be_read_then_that_is_said_and_
     assert await looked() == TerminalUnavailable("it exited with 0; no screen was kept", None, row.wait_for_end().ended)
 
 
-async def test_viewer_when_the_capsule_was_killed_then_its_end_is_not_made_up(row: CapsuleRow) -> None:
+async def test_viewer_invents_no_end_for_a_killed_capsule(row: CapsuleRow) -> None:
     row.start_and_connect("cat")
     os.kill(row.pids[0], signal.SIGKILL)
     until(lambda: not alive(row.pids[0]), "it is gone")
@@ -109,7 +110,7 @@ async def test_viewer_when_the_capsule_was_killed_then_its_end_is_not_made_up(ro
     assert found == TerminalUnavailable("its terminal process is gone and left no exit status or last screen")
 
 
-async def test_viewer_when_the_capsule_is_there_and_silent_then_it_is_not_taken_for_ended(row: CapsuleRow) -> None:
+async def test_viewer_does_not_take_a_silent_capsule_for_ended(row: CapsuleRow) -> None:
     row.start_and_connect("cat")
     os.kill(row.pids[0], signal.SIGSTOP)
     try:
@@ -125,8 +126,9 @@ async def test_viewer_when_the_capsule_is_there_and_silent_then_it_is_not_taken_
 
 
 @pytest.mark.slow
-async def test_paste_when_it_is_longer_than_a_lane_takes_then_it_arrives_whole(row: CapsuleRow) -> None:
-    script, file = row.root / "reader.py", row.root / "read.bin"
+async def test_paste_longer_than_one_request_arrives_whole(row: CapsuleRow) -> None:
+    script = row.root / "reader.py"
+    file = row.root / "read.bin"
     script.write_text(READER)
     row.start_and_connect(sys.executable, "-I", str(script), str(file)).wait_for_text("up")
     lane = await live()
@@ -142,7 +144,7 @@ async def test_paste_when_it_is_longer_than_a_lane_takes_then_it_arrives_whole(r
     await lane.close()
 
 
-async def test_paste_when_the_agent_stops_reading_then_how_much_went_is_said(
+async def test_paste_says_how_much_was_sent_if_the_agent_stops_reading(
     row: CapsuleRow, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("sot_tui.engine.rows.capsule_client.PASTE_WAIT_SECS", 0.3)

@@ -20,8 +20,8 @@ from sot_tui.engine.rows.row import NewTerminalSpec, Row
 from sot_tui.engine.rows.terminal_values import KeyPress
 from sot_tui.engine.service import Engine
 from sot_tui.wake.prompt import WAKE_LINE
-from tests.support import machine
-from tests.terminals.rows.real_rows import install_scripted_agents, until
+from tests.support.polling import eventually, until
+from tests.terminals.rows.real_rows import install_scripted_agents
 
 if TYPE_CHECKING:
     from tests.terminals.rows.real_rows import RowManagerFactory
@@ -35,7 +35,7 @@ def _submitted(row: Row) -> list[str]:
     return [one["submitted"] for one in said if "submitted" in one]
 
 
-async def test_engine_when_mail_is_sent_to_a_row_then_it_is_woken_and_the_message_says_rung(
+async def test_mail_sent_to_a_row_wakes_it_and_the_message_shows_that(
     start_row_manager: RowManagerFactory,
     comm_home: Path,
     tmp_path: Path,
@@ -50,7 +50,7 @@ async def test_engine_when_mail_is_sent_to_a_row_then_it_is_woken_and_the_messag
     project.mkdir()
     os.mkfifo(project / "orders")
     async with Engine(CommHome(str(comm_home)), os.environ) as engine:
-        await until(lambda: engine.rows is not None and engine.fleet.operator in engine.fleet.agents)
+        await eventually(lambda: engine.rows is not None and engine.fleet.operator in engine.fleet.agents)
         assert engine.rows is not None
         row = await engine.rows.create_terminal(
             NewTerminalSpec("api", str(project), agent="claude", agent_name="api-box")
@@ -60,21 +60,21 @@ async def test_engine_when_mail_is_sent_to_a_row_then_it_is_woken_and_the_messag
         book = json.loads(path.read_text())
         book["agents"]["api-box"] = {"host": "box", "workspace_id": row.id, "last_seen": format_timestamp(time.time())}
         path.write_text(json.dumps(book))
-        await until(lambda: "api-box" in engine.fleet.agents and engine.fleet.rows[row.id].phase == "ready")
+        await eventually(lambda: "api-box" in engine.fleet.agents and engine.fleet.rows[row.id].phase == "ready")
 
         sent = await engine.run_command(SendMessage("api-box", "hello"))
         assert sent.good, sent.sentence
-        await until(lambda: _submitted(row) == [WAKE_LINE])
+        await eventually(lambda: _submitted(row) == [WAKE_LINE])
         page = await engine.run_command(ReadInbox("api-box", poll=False))
         assert [letter.rung for letter in page.letters] == [YesNoUnknown.YES]
 
         lane = engine.rows.get_capsule_client(row.id)
         assert lane is not None
-        await until(lambda: engine.fleet.get_mail("api-box").unread == 0)
+        await eventually(lambda: engine.fleet.get_mail("api-box").unread == 0)
         assert not await lane.send_keys([KeyPress("x")])
         assert (await engine.run_command(SendMessage("api-box", "again"))).good
-        await until(lambda: engine.fleet.unwoken.get("api-box"))
-        await until(lambda: engine.fleet.unwoken["api-box"].reason == "draft in its input box")
+        await eventually(lambda: engine.fleet.unwoken.get("api-box"))
+        await eventually(lambda: engine.fleet.unwoken["api-box"].reason == "draft in its input box")
         page = await engine.run_command(ReadInbox("api-box", poll=False))
         assert [letter.rung for letter in page.letters] == [YesNoUnknown.YES, YesNoUnknown.NO]
 
@@ -83,13 +83,11 @@ async def test_engine_when_mail_is_sent_to_a_row_then_it_is_woken_and_the_messag
             return capfd.readouterr().out
 
         # In a thread, because the command asks the engine on this loop.
-        await asyncio.to_thread(
-            machine.until, lambda: "not told of its messages: draft in its input box" in explained()
-        )
+        await asyncio.to_thread(until, lambda: "not told of its messages: draft in its input box" in explained())
         monkeypatch.setattr(waking, "SPANS_KEPT", 1)
         assert not await lane.send_keys([KeyPress("u", ctrl=True)])
-        await until(lambda: _submitted(row) == [WAKE_LINE] * 2)
-        await until(lambda: not engine.fleet.unwoken)
+        await eventually(lambda: _submitted(row) == [WAKE_LINE] * 2)
+        await eventually(lambda: not engine.fleet.unwoken)
         page = await engine.run_command(ReadInbox("api-box", poll=False))
         assert [letter.rung for letter in page.letters] == [YesNoUnknown.UNKNOWN, YesNoUnknown.YES], (
             "old wakes are forgotten"

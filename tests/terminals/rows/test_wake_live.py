@@ -32,7 +32,8 @@ from sot_tui.engine.rows.terminal_values import KeyPress
 from sot_tui.engine.waking import WakeService
 from sot_tui.wake import policy
 from sot_tui.wake.prompt import WAKE_LINE
-from tests.terminals.rows.real_rows import DEADLINE_S, install_scripted_agents, until
+from tests.support.polling import eventually
+from tests.terminals.rows.real_rows import DEADLINE_S, install_scripted_agents
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping
@@ -53,7 +54,9 @@ class Awake:
     """Some rows with scripted agents, and the wake that watches them."""
 
     def __init__(self, home: CommHome, rows: RowManager, base: Path) -> None:
-        self.home, self.rows, self.base = home, rows, base
+        self.home = home
+        self.rows = rows
+        self.base = base
         self.hint = asyncio.Event()
         self.why: Mapping[str, MailNoticeFailure] = {}
         self.told: list[str] = []
@@ -99,7 +102,9 @@ class Awake:
         made = await self.rows.create_terminal(NewTerminalSpec(name, str(folder), agent=agent, agent_name=name))
         assert isinstance(made, Row), made
         self.edit(name, host="box", workspace_id=made.id, last_seen=format_timestamp(time.time()), status="idle")
-        await until(lambda: (now := self.rows.find_terminal(name)) is not None and now.phase is TerminalPhase.READY)
+        await eventually(
+            lambda: (now := self.rows.find_terminal(name)) is not None and now.phase is TerminalPhase.READY
+        )
         await self.draws(made)
         found = self.rows.find_terminal(name)
         assert found is not None
@@ -184,11 +189,11 @@ async def _awake(start_row_manager: RowManagerFactory, comm_home: Path, tmp_path
 
 
 async def _woken(awake: Awake, row: Row, handle: str) -> None:
-    await until(lambda: awake.unread(handle) == 0)
+    await eventually(lambda: awake.unread(handle) == 0)
     assert awake.submitted(row)[-1] == WAKE_LINE
 
 
-async def test_mail_when_a_row_is_idle_then_it_is_woken_once_and_by_line_and_enter_apart(awake: Awake) -> None:
+async def test_mail_wakes_an_idle_row_once_with_the_line_and_enter_sent_separately(awake: Awake) -> None:
     """WAK-04, WAK-06, WAK-07: each batch of messages gets one notice, with Enter written separately."""
     row = await awake.row("alpha")
     awake.begin()
@@ -201,23 +206,23 @@ async def test_mail_when_a_row_is_idle_then_it_is_woken_once_and_by_line_and_ent
     assert awake.submitted(row) == [WAKE_LINE] * 2
 
 
-async def test_row_when_no_claude_row_then_it_is_never_typed_into_and_says_why(awake: Awake) -> None:
+async def test_row_of_an_agent_other_than_claude_is_never_typed_into_and_says_why(awake: Awake) -> None:
     """CAS-01: the wake skips every agent except Claude Code."""
     row = await awake.row("alpha", agent="codex")
     awake.begin()
     awake.mail("alpha")
-    await until(lambda: awake.why.get("alpha"))
+    await eventually(lambda: awake.why.get("alpha"))
     assert awake.why["alpha"].reason == "codex: never typed into"
     assert not [said for said in awake.log(row) if "got" in said]
 
 
 @pytest.mark.shorten(waking, TICK_SECS=0.2)
-async def test_draft_when_in_the_box_then_it_is_left_and_the_row_is_woken_once_it_is_gone(awake: Awake) -> None:
+async def test_draft_in_the_input_box_is_left_alone_and_the_row_is_woken_once_it_is_gone(awake: Awake) -> None:
     row = await awake.row("alpha")
     await awake.press(row, "half a thought")
     awake.begin()
     awake.mail("alpha")
-    await until(lambda: awake.why.get("alpha") and awake.why["alpha"].reason == "draft in its input box")
+    await eventually(lambda: awake.why.get("alpha") and awake.why["alpha"].reason == "draft in its input box")
     assert awake.unread("alpha") == 1
     await awake.press(row, "\x15")
     await _woken(awake, row, "alpha")
@@ -233,9 +238,7 @@ async def test_draft_when_in_the_box_then_it_is_left_and_the_row_is_woken_once_i
     ],
 )
 @pytest.mark.shorten(waking, TICK_SECS=0.2)
-async def test_vim_when_it_stands_in_the_agent_s_settings_then_nothing_is_typed(
-    awake: Awake, file: str, said: str
-) -> None:
+async def test_nothing_is_typed_if_the_agents_settings_enable_vim_mode(awake: Awake, file: str, said: str) -> None:
     """NORMAL mode shows the very picture of a free prompt, and takes letters for commands."""
     row = await awake.row("alpha")
     path = Path(file.format(home=os.environ["HOME"], project=row.root))
@@ -243,7 +246,7 @@ async def test_vim_when_it_stands_in_the_agent_s_settings_then_nothing_is_typed(
     path.write_text(said)
     awake.begin()
     awake.mail("alpha")
-    await until(lambda: awake.why.get("alpha"))
+    await eventually(lambda: awake.why.get("alpha"))
     assert awake.why["alpha"].reason == "vim mode: never typed into"
     assert not [one for one in awake.log(row) if "got" in one]
     path.write_text(said.replace("vim", "normal"))
@@ -251,34 +254,34 @@ async def test_vim_when_it_stands_in_the_agent_s_settings_then_nothing_is_typed(
 
 
 @pytest.mark.shorten(waking, TICK_SECS=0.2)
-async def test_stop_hook_when_it_runs_then_nothing_is_typed_until_the_mark_is_gone(awake: Awake) -> None:
+async def test_nothing_is_typed_until_the_stop_hooks_mark_is_gone(awake: Awake) -> None:
     """WAK-11: a `stop_at` from the last 60 seconds postpones the wake."""
     row = await awake.row("alpha")
     awake.edit("alpha", stop_at=format_timestamp(time.time()))
     awake.begin()
     awake.mail("alpha")
-    await until(lambda: awake.why.get("alpha"))
+    await eventually(lambda: awake.why.get("alpha"))
     assert awake.why["alpha"].reason == "stop hook running"
     awake.edit("alpha", stop_at=None)
     await _woken(awake, row, "alpha")
 
 
-async def test_daemon_when_it_restarts_then_a_box_that_holds_the_line_gets_enter_alone(awake: Awake) -> None:
+async def test_restarted_daemon_sends_only_enter_if_the_input_box_holds_the_line(awake: Awake) -> None:
     """WAK-10: if the notice is already at the prompt, with nothing else, only Enter is sent."""
     row = await awake.row("alpha")
     await awake.press(row, WAKE_LINE)
     awake.begin()
-    await until(lambda: awake.submitted(row) == [WAKE_LINE])
+    await eventually(lambda: awake.submitted(row) == [WAKE_LINE])
     other = await awake.row("beta")
     await awake.press(other, WAKE_LINE + "!")
     await awake.restart()
     awake.mail("beta")
-    await until(lambda: awake.why.get("beta"))
+    await eventually(lambda: awake.why.get("beta"))
     assert awake.why["beta"].reason == "draft in its input box"
     assert awake.submitted(other) == []
 
 
-async def test_agent_when_it_hangs_then_nothing_is_typed_behind_keys_that_it_has_not_read(awake: Awake) -> None:
+async def test_nothing_is_typed_behind_keys_that_a_hung_agent_has_not_read(awake: Awake) -> None:
     """WAK-02: a draft blocks the wake, even one that is still queued in the terminal and not on screen.
 
     The notice itself can be queued that way, and a restarted daemon must not type it a second time.
@@ -289,7 +292,7 @@ async def test_agent_when_it_hangs_then_nothing_is_typed_behind_keys_that_it_has
     await awake.press(row, "half a thought")
     awake.begin()
     awake.mail("alpha")
-    await until(lambda: awake.why.get("alpha") and awake.why["alpha"].reason == policy.UNREAD_KEYS)
+    await eventually(lambda: awake.why.get("alpha") and awake.why["alpha"].reason == policy.UNREAD_KEYS)
     os.kill(agent, signal.SIGCONT)
     await awake.press(row, "\x15")
     await _woken(awake, row, "alpha")
@@ -297,7 +300,7 @@ async def test_agent_when_it_hangs_then_nothing_is_typed_behind_keys_that_it_has
 
 
 @pytest.mark.shorten(waking, TICK_SECS=0.2)
-async def test_rows_when_two_claim_one_handle_then_neither_is_typed_into(awake: Awake) -> None:
+async def test_neither_of_two_rows_that_claim_one_handle_is_typed_into(awake: Awake) -> None:
     first = await awake.row("alpha")
     second = await awake.row("beta")
     slot = Path(awake.home.path) / "self" / f"box__{second.id}.txt"
@@ -306,12 +309,12 @@ async def test_rows_when_two_claim_one_handle_then_neither_is_typed_into(awake: 
     assert awake.rows.addresses.get_mail_address(second) == "alpha"
     awake.begin()
     awake.mail("alpha")
-    await until(lambda: awake.why.get("alpha"))
+    await eventually(lambda: awake.why.get("alpha"))
     assert awake.why["alpha"].reason == "two agents claim this address"
     assert not [said for row in (first, second) for said in awake.log(row) if "got" in said]
 
 
-async def test_row_when_nothing_hints_then_it_is_looked_at_every_two_seconds(awake: Awake) -> None:
+async def test_row_is_checked_every_two_seconds_without_hints(awake: Awake) -> None:
     """WAK-01: all rows are checked on a two-second tick."""
     row = await awake.row("alpha")
     awake.begin()
@@ -322,23 +325,21 @@ async def test_row_when_nothing_hints_then_it_is_looked_at_every_two_seconds(awa
 
 
 @pytest.mark.shorten(waking, TICK_SECS=0.2)
-async def test_inbox_when_it_is_being_written_then_the_wake_checks_again_at_its_next_tick(awake: Awake) -> None:
+async def test_wake_checks_again_at_its_next_tick_while_the_inbox_is_being_written(awake: Awake) -> None:
     """RDR-06: a busy inbox is retried one tick later."""
     row = await awake.row("alpha")
     awake.mail("alpha")
     with (Path(awake.home.path) / "inbox" / "alpha.lock").open("r+") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         awake.begin()
-        await until(lambda: awake.why.get("alpha"))
+        await eventually(lambda: awake.why.get("alpha"))
         assert awake.why["alpha"].reason == "its inbox is being written"
         assert not [one for one in awake.log(row) if "got" in one]
     await _woken(awake, row, "alpha")
 
 
 @pytest.mark.parametrize("cursor", [b"1", b"1 0-0", b"2020-01-02T03:04:05Z"])
-async def test_cursor_when_of_any_form_then_the_wake_counts_by_it_and_never_writes_it(
-    awake: Awake, cursor: bytes
-) -> None:
+async def test_wake_counts_by_any_form_of_cursor_and_never_writes_it(awake: Awake, cursor: bytes) -> None:
     """FRM-09: the wake understands all cursor formats and leaves the file unchanged."""
     await awake.row("alpha")
     awake.mail("alpha")
@@ -347,12 +348,12 @@ async def test_cursor_when_of_any_form_then_the_wake_counts_by_it_and_never_writ
     path.write_bytes(cursor)
     awake.edit("alpha", stop_at=format_timestamp(time.time()))
     awake.begin()
-    await until(lambda: awake.why.get("alpha"))
+    await eventually(lambda: awake.why.get("alpha"))
     assert awake.why["alpha"].reason == "stop hook running"
     assert path.read_bytes() == cursor
 
 
-async def test_daemon_when_it_restarts_then_read_mail_wakes_nobody_and_new_mail_does(awake: Awake) -> None:
+async def test_only_new_mail_wakes_a_row_after_a_daemon_restart(awake: Awake) -> None:
     """CAS-02: the handle and the cursor both persist, so the wake needs no setting up again."""
     row = await awake.row("alpha")
     awake.begin()
@@ -442,14 +443,14 @@ async def _rounds(awake: Awake, rows: int, rounds: int, disturbances: tuple[str,
     return took
 
 
-async def test_rounds_when_people_and_dialogs_come_between_then_no_line_goes_astray(awake: Awake) -> None:
+async def test_no_line_goes_astray_when_users_and_dialogs_interfere(awake: Awake) -> None:
     took = await _rounds(awake, rows=4, rounds=len(DISTURBANCES))
     assert len(took) == DISTURBANCES.count(""), "each row that was left alone was woken"
 
 
 @pytest.mark.torture
 @pytest.mark.timeout(3000)
-async def test_rounds_when_a_thousand_then_no_line_goes_astray(awake: Awake) -> None:
+async def test_no_line_goes_astray_in_a_thousand_rounds(awake: Awake) -> None:
     took = sorted(await _rounds(awake, rows=16, rounds=1000))
     p99 = took[int(len(took) * 0.99)]
     assert statistics.median(took) < SETTLED_SECS
@@ -458,7 +459,7 @@ async def test_rounds_when_a_thousand_then_no_line_goes_astray(awake: Awake) -> 
 
 @pytest.mark.torture
 @pytest.mark.timeout(900)
-async def test_wakes_when_four_rows_get_mail_at_once_then_the_figures_are_told(awake: Awake) -> None:
+async def test_wake_figures_are_printed_for_four_rows_that_get_mail_at_once(awake: Awake) -> None:
     """With up to four rows at once, a wake takes at most 2 s at the median and 4 s at the 99th percentile."""
     took = sorted(await _rounds(awake, rows=4, rounds=200, disturbances=("",)))
     p99 = took[int(len(took) * 0.99)]

@@ -12,7 +12,8 @@ from sot_tui.screens.requests import guards
 from sot_tui.screens.terminal import question, reserved_keys
 from tests.support.screens.scenes import Scene, open_scene, press
 
-F12, BRACKET = "\x1b[24~", "\x1d"
+F12 = "\x1b[24~"
+BRACKET = "\x1d"
 TWO = {"a": "o", "b": "o"}
 
 
@@ -38,7 +39,7 @@ def typed(one, name):
 
 
 @pytest.mark.parametrize("size", [(50, 20), (120, 40)])
-async def test_burst_when_it_crosses_terminals_a_filter_and_a_letter_then_each_gets_its_own(size):
+async def test_burst_across_terminals_a_filter_and_a_message_gives_each_its_own_keys(size):
     async with open_scene(Slow(TWO), size) as one:
         await burst(one, f"\rqxn\x1b[200~pasted\x1b[201~{BRACKET}j\rcm{F12}/a-\rrnq/\x13")
         assert (typed(one, "a"), typed(one, "b")) == ("qxnpasted", "cm")
@@ -46,10 +47,11 @@ async def test_burst_when_it_crosses_terminals_a_filter_and_a_letter_then_each_g
 
 
 @pytest.mark.parametrize(("size", "key"), [((50, 20), F12), ((120, 40), "\x1b[20~")], ids=["F12", "F9"])
-async def test_keys_when_their_terminal_is_left_before_it_has_taken_them_then_it_still_gets_all(size, key):
+async def test_terminal_gets_all_its_keys_even_if_it_is_left_before_taking_them(size, key):
     async with open_scene({"a": "? make", "b": "o"}, size) as one:
         await press(one, "j", "enter")
-        viewer, takes = one.engine.viewers["b"], asyncio.Event()
+        viewer = one.engine.viewers["b"]
+        takes = asyncio.Event()
 
         async def keys(pressed):
             await takes.wait()
@@ -58,7 +60,8 @@ async def test_keys_when_their_terminal_is_left_before_it_has_taken_them_then_it
         async def close():
             viewer.typed.append(" closed")
 
-        viewer.send_keys, viewer.close = keys, close
+        viewer.send_keys = keys
+        viewer.close = close
         await burst(one, "g")
         await burst(one, f"o!{key}")
         takes.set()
@@ -66,13 +69,13 @@ async def test_keys_when_their_terminal_is_left_before_it_has_taken_them_then_it
         assert (typed(one, "a"), typed(one, "b")) == ("", "go! closed")
 
 
-async def test_burst_when_it_opens_the_form_then_the_rest_is_its_task():
+async def test_rest_of_a_burst_that_opens_the_form_becomes_its_task():
     async with open_scene(TWO) as one:
         await burst(one, "nfix the build")
         assert one.app.focused.text == "fix the build"
 
 
-async def test_burst_when_it_has_a_tab_for_the_folder_then_the_rest_follows_the_completion():
+async def test_rest_of_a_burst_follows_the_tab_completion_of_the_folder():
     async def listed(_):
         await asyncio.sleep(0.1)
         return FolderSuggestions(names=("/srv",))
@@ -83,7 +86,7 @@ async def test_burst_when_it_has_a_tab_for_the_folder_then_the_rest_follows_the_
         assert one.app.focused.value == "/srv/x"
 
 
-async def test_keys_when_what_they_wait_for_hangs_then_they_are_no_commands_and_later_ones_do_not_wait(monkeypatch):
+async def test_keys_waiting_for_something_hung_are_not_commands_and_later_ones_do_not_wait(monkeypatch):
     async def hangs(_):
         await asyncio.Event().wait()
 
@@ -101,7 +104,7 @@ async def test_keys_when_what_they_wait_for_hangs_then_they_are_no_commands_and_
 
 
 @pytest.mark.parametrize("keys", ["fM", "Whq", "U"])
-async def test_next_need_when_other_screens_lie_over_the_list_then_it_is_offered_and_closes_them(keys):
+async def test_next_need_is_offered_over_other_screens_and_closes_them(keys):
     async with open_scene({"a": "? make", "b": "o"}, (50, 20)) as one:
         await burst(one, f"j{keys}")
         assert "1 asks   F9 go" in one.screen_text()
@@ -109,7 +112,7 @@ async def test_next_need_when_other_screens_lie_over_the_list_then_it_is_offered
         assert (one.app.screen, one.lines.selected_key) == (one.nav, "row:a")
 
 
-async def test_number_when_it_was_typed_before_its_question_was_shown_then_it_answers_nothing(monkeypatch):
+async def test_number_typed_before_its_question_was_shown_answers_nothing(monkeypatch):
     monkeypatch.setattr(question, "READ_SECS", 0)
     async with open_scene({"a": "? make", "b": "? rm -r /"}) as one:
         await burst(one, "j1")
@@ -119,13 +122,13 @@ async def test_number_when_it_was_typed_before_its_question_was_shown_then_it_an
 
 
 @pytest.mark.parametrize(("key", "name"), [(F12, "F12"), (BRACKET, "^]"), ("\x1b[57;5u", "^]"), ("\x1b[53;5u", "^]")])
-async def test_leave_key_when_pressed_once_then_it_leaves_and_twice_it_is_typed(key, name):
+async def test_leave_key_leaves_if_pressed_once_and_is_typed_if_pressed_twice(key, name):
     async with open_scene(Slow(TWO), (50, 20)) as one:
         await burst(one, f"\rx{key}{key}y{key}j")
         assert (typed(one, "a"), one.lines.selected_key) == (f"x{name}y", "row:b")
 
 
-async def test_leave_key_when_the_second_comes_late_or_is_the_other_then_nothing_is_typed(monkeypatch):
+async def test_nothing_is_typed_if_the_second_leave_key_is_late_or_a_different_one(monkeypatch):
     async with open_scene(TWO) as one:
         await burst(one, f"\r{F12}{BRACKET}")
         monkeypatch.setattr(reserved_keys, "DOUBLE_PRESS_SECS", 0)
@@ -134,7 +137,7 @@ async def test_leave_key_when_the_second_comes_late_or_is_the_other_then_nothing
         assert (typed(one, "a"), one.nav.is_typing_into_agent_terminal) == ("", False)
 
 
-async def test_leave_key_when_its_agent_is_gone_before_the_second_then_no_other_gets_it(monkeypatch):
+async def test_second_leave_key_goes_to_no_other_agent_if_its_own_is_gone(monkeypatch):
     monkeypatch.setattr(reserved_keys, "DOUBLE_PRESS_SECS", 600)
     async with open_scene(TWO) as one:
         await burst(one, f"\r{F12}")
@@ -144,7 +147,7 @@ async def test_leave_key_when_its_agent_is_gone_before_the_second_then_no_other_
         assert (typed(one, "b"), one.nav.is_typing_into_agent_terminal) == ("", False)
 
 
-async def test_keys_when_the_terminal_ends_under_them_then_they_are_no_commands(monkeypatch):
+async def test_keys_are_not_commands_if_the_terminal_ends_while_they_are_typed(monkeypatch):
     monkeypatch.setattr(guards, "PAUSE_SECS", 600)
     async with open_scene(TWO) as one:
         await burst(one, "\rab")
@@ -161,7 +164,7 @@ def keys_of(**said):
     )
 
 
-async def test_own_keys_when_they_are_set_or_empty_then_the_usual_ones_go_to_the_agent():
+async def test_default_keys_go_to_the_agent_if_the_dashboards_keys_are_changed_or_empty():
     async with open_scene(TWO) as one:
         one.app.window_state.keys, _ = keys_of(leave_key="Ctrl-G", second_leave_key="", next_need_key="")
         await burst(one, f"\r{F12}{BRACKET}\x1b[20~")
@@ -171,7 +174,7 @@ async def test_own_keys_when_they_are_set_or_empty_then_the_usual_ones_go_to_the
 
 
 @pytest.mark.guard
-def test_own_key_when_it_is_set_for_both_jobs_then_it_leaves_and_that_is_said():
+def test_key_set_for_both_jobs_leaves_and_that_is_reported():
     keys, fault = keys_of(leave_key="F9")
     assert (keys.leave_key, keys.next_need_key) == (KeyPress("f9"), None)
     assert "next_need_key" in fault
@@ -179,8 +182,20 @@ def test_own_key_when_it_is_set_for_both_jobs_then_it_leaves_and_that_is_said():
 
 @pytest.mark.parametrize("said", ["q", "enter", "hyper+x", "ctrl+nosuch", "f99"])
 @pytest.mark.guard
-def test_own_key_when_it_is_text_or_no_key_then_the_default_stays_with_a_word(said):
+def test_key_setting_that_is_text_or_invalid_keeps_the_default_with_a_warning(said):
     keys, fault = keys_of(leave_key=said)
     assert keys.leave_key == KeyPress("f12")
     assert f'leave_key = "{said}" is not used' in fault
     assert keys_of() == (reserved_keys.KeysReservedForDashboard(), "")
+
+
+async def test_updates_of_a_short_list_wait_for_late_keys(monkeypatch):
+    monkeypatch.setattr(key_queue, "LATE_SECS", 0.0)
+    monkeypatch.setattr(key_queue, "MAX_POSTPONE_SECS", 0.0)
+    async with open_scene(TWO) as opened:
+        update = opened.app._fleet_update
+        for event in XTermParser().feed("j"):
+            opened.app._keys.enqueue_event(event)
+        opened.app.post_fleet_changed()
+        assert update.is_pending
+        await opened.until(lambda: opened.nav.selected_entry.name == "b" and not update.is_pending)

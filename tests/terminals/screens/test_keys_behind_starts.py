@@ -22,7 +22,7 @@ from tests.terminals.screens.test_key_order import burst, typed
 @pytest.mark.parametrize(
     ("keys", "shown", "start"), [("h\r", "1 found", "\r"), ("", "", "a")], ids=["take up", "run again"]
 )
-async def test_keys_when_typed_behind_a_start_then_the_agent_gets_them(comm_home, monkeypatch, keys, shown, start):
+async def test_agent_gets_the_keys_typed_right_after_its_start(comm_home, monkeypatch, keys, shown, start):
     monkeypatch.setattr(key_queue, "WAIT_SECS", 600)
     write_transcript(comm_home.parent / "home", "claude", "/src/a", "ox")
     async with open_scene({"a": "-"}) as one:

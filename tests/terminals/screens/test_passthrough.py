@@ -10,7 +10,7 @@ from tests.support.screens.scenes import press
 from tests.terminals.screens.test_row import entered
 
 
-async def test_link_when_scrolled_back_to_then_its_address_is_sent_with_its_text():
+async def test_link_in_scrollback_is_sent_with_its_address_and_text():
     viewer = FakeViewer(b"\x1b]8;;https://example.org/7\x07pull\x1b]8;;\x07 after" + b"\r\nx" * 60)
     async with entered(viewer, "v") as (one, view):
         view.action_first()
@@ -26,7 +26,7 @@ async def test_link_when_scrolled_back_to_then_its_address_is_sent_with_its_text
 
 
 @pytest.mark.parametrize("then", ["types", "left", "another-window", "a-dialog", "only-scrolls"])
-async def test_copy_when_the_user_types_in_that_terminal_then_and_only_then_it_reaches_the_clipboard(then):
+async def test_copy_reaches_the_clipboard_only_while_the_user_types_in_that_terminal(then):
     viewer = FakeViewer(b"")
     async with entered(viewer, "v" if then == "only-scrolls" else "enter") as (one, _):
         if then == "left":

@@ -17,7 +17,8 @@ from tests.support.screens.scenes import Scene, open_scene, press
 async def entered(viewer, key, size=(80, 24), theme="sot-dark", does="o", **changes):
     """Go into the terminal of the only agent, and yield the dashboard with its view."""
     scene = Scene({"api": does})
-    scene.viewers["api"], scene.fleet = viewer, scene.fleet._replace(**changes)
+    scene.viewers["api"] = viewer
+    scene.fleet = scene.fleet._replace(**changes)
     async with open_scene(scene, size, theme) as one:
         await press(one, key)
         view = one.nav.pane.view
@@ -30,10 +31,11 @@ def draw(viewer, data):
     viewer.change()
 
 
-async def test_rows_when_one_changed_then_no_other_is_painted_again(monkeypatch):
+async def test_only_the_changed_row_is_repainted(monkeypatch):
     viewer = FakeViewer(b"".join(b"line %d\r\n" % at for at in range(10)) + b"\x1b[?25l")
     async with entered(viewer, "enter") as (one, view):
-        painted, before = [], TerminalView.render_line
+        painted = []
+        before = TerminalView.render_line
         monkeypatch.setattr(TerminalView, "render_line", lambda view, y: painted.append(y) or before(view, y))
         draw(viewer, b"\x1b[4;1Hanother")
         one.app._refresh_screens()
@@ -41,7 +43,7 @@ async def test_rows_when_one_changed_then_no_other_is_painted_again(monkeypatch)
         assert painted == [3]
 
 
-async def test_screen_when_nothing_changes_then_it_is_not_asked_for():
+async def test_unchanged_screen_is_not_requested():
     async with entered(FakeViewer(b"still"), "v") as (one, view):
         first = view.snapshot
         one.app._refresh_screens()
@@ -50,7 +52,7 @@ async def test_screen_when_nothing_changes_then_it_is_not_asked_for():
         assert view.visible_text == "still"
 
 
-async def test_row_when_the_dashboard_may_only_look_then_nothing_is_typed_and_no_size_changed():
+async def test_read_only_dashboard_types_nothing_and_changes_no_size():
     """`--readonly` hosts nothing, joins nobody, writes nothing."""
     viewer = FakeViewer(b"prompt", (120, 40))
     async with entered(viewer, "enter", stance=EngineRole.READ_ONLY, stance_why="it was opened to look") as (one, view):
@@ -66,7 +68,7 @@ async def test_row_when_the_dashboard_may_only_look_then_nothing_is_typed_and_no
         assert one.lines.has_focus
 
 
-async def test_typed_when_many_keys_come_then_they_are_given_in_order_and_pastes_between_them():
+async def test_many_keys_and_the_pastes_between_them_are_sent_in_order():
     viewer = FakeViewer(b"")
     async with entered(viewer, "enter") as (one, _):
         await press(one, "a", "shift+tab")
@@ -82,7 +84,7 @@ async def test_typed_when_many_keys_come_then_they_are_given_in_order_and_pastes
         ]
 
 
-async def test_wheel_when_the_alternate_screen_is_shown_then_it_is_the_agents_and_else_of_the_panel():
+async def test_wheel_goes_to_the_agent_on_the_alternate_screen_and_else_to_the_panel():
     viewer = FakeViewer(b"x\r\n" * 60)
     async with entered(viewer, "enter") as (one, view):
 
@@ -98,7 +100,7 @@ async def test_wheel_when_the_alternate_screen_is_shown_then_it_is_the_agents_an
         assert await turned(events.MouseScrollUp) == (0, [MouseInput("press", 4, 3, "up")])
 
 
-async def test_cells_when_an_agent_draws_anything_then_no_control_of_it_is_painted():
+async def test_no_control_character_that_an_agent_draws_is_painted():
     hostile = "\x1b]0;title \u202e\x07a\u202eb\u2066c\x9b31md\u200be\ufeff\x1b[8;1Hz\u0301\u0301\u0301\u0301\u0301"
     viewer = FakeViewer(hostile.encode())
     async with entered(viewer, "enter") as (one, _):
@@ -112,7 +114,7 @@ LONG = " ".join(str(number) for number in range(60))
 """A line of 169 characters: a terminal of 80 columns wraps it twice, the first time behind a blank."""
 
 
-async def test_marked_when_the_terminal_wrapped_a_line_then_one_line_is_copied():
+async def test_selected_wrapped_line_is_copied_as_one_line():
     """Copying gives the text as the agent wrote it, with wrapped lines joined."""
     viewer = FakeViewer(f"first\r\n{LONG}\r\nlast".encode(), steady=True)
     async with entered(viewer, "v") as (one, view):
@@ -127,7 +129,7 @@ async def test_marked_when_the_terminal_wrapped_a_line_then_one_line_is_copied()
         assert view.visible_text.split("\n")[1] == LONG[:80].rstrip()
 
 
-async def test_copy_when_nothing_is_marked_then_wrapped_lines_are_whole_also_where_one_looks_back():
+async def test_copy_without_a_selection_keeps_wrapped_lines_whole_even_in_scrollback():
     viewer = FakeViewer(f"first\r\n{LONG}\r\n".encode() + b"more\r\n" * 40, steady=True)
     async with entered(viewer, "v") as (one, view):
         await press(one, "home")
@@ -141,7 +143,7 @@ async def test_copy_when_nothing_is_marked_then_wrapped_lines_are_whole_also_whe
         assert one.app.clipboard.startswith(f"first\n{LONG}\nmore\nmore\n")
 
 
-async def test_key_line_when_a_row_has_ended_then_it_names_what_can_be_done_with_it():
+async def test_key_line_names_the_actions_for_an_ended_row():
     async with open_scene({"api": "x"}, (80, 24)) as one:
         await press(one, "enter")
         assert "a run again  x remove  " in one.widget_text("#keys")
@@ -152,7 +154,7 @@ async def test_key_line_when_a_row_has_ended_then_it_names_what_can_be_done_with
         assert one.nav.pane.view.has_focus
 
 
-async def test_key_line_when_the_terminal_is_searched_then_it_names_the_searchs_keys_and_each_is_clicked():
+async def test_key_line_names_the_search_keys_and_each_can_be_clicked():
     async with entered(FakeViewer(b"".join(b"line %d\r\n" % at for at in range(200))), "v") as (one, view):
         for keys, hit in ((("slash", *"line 12"), 11), (("enter", "up"), 9), (("down",), 10)):
             await press(one, *keys)
@@ -166,7 +168,7 @@ async def test_key_line_when_the_terminal_is_searched_then_it_names_the_searchs_
 
 
 @pytest.mark.parametrize(("agent", "whom"), [("none", "shell"), ("make", "command")])
-async def test_key_line_when_a_person_types_then_it_names_what_they_type_to(agent, whom):
+async def test_key_line_names_what_the_user_is_typing_to(agent, whom):
     row = Scene({"api": "o"}).fleet.rows["api"]._replace(agent=agent)
     async with entered(FakeViewer(b"prompt"), "enter", rows={"api": row}) as (one, _):
         assert one.widget_text("#keys") == f"F12 or ^] back to the list  every other key goes to the {whom}"

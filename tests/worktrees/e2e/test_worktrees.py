@@ -88,7 +88,7 @@ def repo(joined: CliSandbox) -> Repository:
 # -- new --------------------------------------------------------------------------------------------------------------
 
 
-def test_new_when_asked_then_it_lies_beside_the_repository_on_its_branch_and_its_session_has_its_name(
+def test_new_worktree_is_beside_the_repository_on_its_branch_and_names_its_session(
     repo: Repository,
 ) -> None:
     """NAM-08: the worktree goes in `worktrees/` beside the repository, and its branch name starts with `wt/`."""
@@ -105,7 +105,7 @@ def test_new_when_asked_then_it_lies_beside_the_repository_on_its_branch_and_its
     assert "alpha-wt-rotation-box" in joined
 
 
-def test_new_when_asked_from_inside_a_worktree_then_it_lies_beside_the_first_and_starts_from_main(
+def test_new_worktree_from_inside_another_is_beside_the_first_and_starts_from_main(
     repo: Repository,
 ) -> None:
     first = repo.new("a")
@@ -116,7 +116,7 @@ def test_new_when_asked_from_inside_a_worktree_then_it_lies_beside_the_first_and
     assert (repo.tree("c") / "more").exists()
 
 
-def test_new_when_the_box_has_a_daemon_then_it_is_asked_for_a_row_there(repo: Repository) -> None:
+def test_new_asks_the_machines_daemon_for_a_row_in_the_worktree(repo: Repository) -> None:
     def made(said: Any) -> object:
         peer.answers["workspace.list"] = {"workspaces": [{**said, **named, "phase": "ready"}]}
         return {**named, "label": said["label"], "project_root": said["project_root"]}
@@ -136,14 +136,14 @@ def test_new_when_the_box_has_a_daemon_then_it_is_asked_for_a_row_there(repo: Re
         assert "start an agent there" in repo.run("worktree-new", "y", "--no-row")[0]
         peer.answers["workspace.create"] = {"error": "no room", "code": "spawn_failed"}
         _, err = repo.run("worktree-new", "z", code=1)
-    assert err.endswith(f"the worktree was kept; to try again, run: sot-tui spawn {repo.tree('z')}\n")
+    assert err.endswith(f"  to start its agent: sot-tui spawn {repo.tree('z')}\n")
     assert repo.tree("z").is_dir()
 
 
 @pytest.mark.parametrize(
     "words", [(), ("a", "b"), ("a/b",), ("a", "--what"), ("--base", "main"), ("a", "--agent", "vim")]
 )
-def test_new_when_its_words_make_no_sense_then_it_says_which_would_and_nothing_is_made(
+def test_new_with_invalid_arguments_names_valid_ones_and_creates_nothing(
     repo: Repository, words: tuple[str, ...]
 ) -> None:
     before = repo.refs()
@@ -151,7 +151,7 @@ def test_new_when_its_words_make_no_sense_then_it_says_which_would_and_nothing_i
     assert repo.refs() == before
 
 
-def test_new_when_branch_folder_or_base_is_in_the_way_then_refused_and_nothing_is_made(repo: Repository) -> None:
+def test_new_is_refused_and_creates_nothing_if_the_branch_folder_or_base_conflicts(repo: Repository) -> None:
     repo.git("branch", "wt/b")
     repo.tree("f").mkdir(parents=True)
     before = repo.refs()
@@ -166,7 +166,7 @@ def test_new_when_branch_folder_or_base_is_in_the_way_then_refused_and_nothing_i
 
 
 @pytest.mark.parametrize("words", [("worktree-new", "n"), ("worktree-clean", "gone"), ("worktree-sync", "--merge")])
-def test_worktree_verb_when_the_process_may_have_no_identity_then_refused_before_any_git_write(
+def test_worktree_verb_refuses_a_process_that_may_have_no_identity_before_any_git_write(
     repo: Repository, words: tuple[str, ...]
 ) -> None:
     """SUB-12: a caller that fails the ancestry check is stopped before git changes anything."""
@@ -178,7 +178,7 @@ def test_worktree_verb_when_the_process_may_have_no_identity_then_refused_before
     assert not repo.tree("n").exists()
 
 
-def test_new_when_a_hook_of_git_has_set_its_variables_then_it_is_this_folders_repository_all_the_same(
+def test_new_uses_this_folders_repository_despite_the_variables_of_a_git_hook(
     repo: Repository,
 ) -> None:
     other = repo.box.comm.parent / "other"
@@ -190,7 +190,7 @@ def test_new_when_a_hook_of_git_has_set_its_variables_then_it_is_this_folders_re
 # -- clean ------------------------------------------------------------------------------------------------------------
 
 
-def test_clean_when_the_work_is_in_its_base_then_folder_and_branch_go(repo: Repository) -> None:
+def test_clean_removes_the_folder_and_branch_if_the_work_is_in_its_base(repo: Repository) -> None:
     tree = repo.worked("done")
     out, _ = repo.run("worktree-clean", "--dry-run")
     assert out == f"would remove {tree} and wt/done\n"
@@ -202,7 +202,7 @@ def test_clean_when_the_work_is_in_its_base_then_folder_and_branch_go(repo: Repo
     assert (repo.work / "of-done").exists()
 
 
-def test_clean_when_anything_could_be_lost_then_it_stays_whole(repo: Repository) -> None:
+def test_clean_keeps_a_worktree_whole_if_anything_could_be_lost(repo: Repository) -> None:
     def kept(name: str, why: str) -> None:
         before = {path: path.read_bytes() for path in repo.tree(name).rglob("*") if path.is_file()}
         out, _ = repo.run("worktree-clean", name, code=1)
@@ -234,7 +234,7 @@ def test_clean_when_anything_could_be_lost_then_it_stays_whole(repo: Repository)
     assert not repo.tree("ignored").exists()
 
 
-def test_clean_when_two_are_merged_into_each_other_then_neither_goes(repo: Repository) -> None:
+def test_clean_removes_neither_of_two_worktrees_merged_into_each_other(repo: Repository) -> None:
     """Each was the other's base and had all of it, so both went, and with them the only branches of their commits."""
     repo.new("b")
     repo.run("worktree-new", "a", "--base", "wt/b", "--no-row")
@@ -249,7 +249,7 @@ def test_clean_when_two_are_merged_into_each_other_then_neither_goes(repo: Repos
     assert f"kept {repo.tree('b')}: {repo.tree('a')} is based on it" in out
 
 
-def test_clean_when_one_is_the_base_of_another_then_both_go_once_it_has_landed(repo: Repository) -> None:
+def test_clean_removes_a_worktree_and_its_base_worktree_once_that_has_landed(repo: Repository) -> None:
     low = repo.new("low")
     repo.commit("X", low)
     repo.run("worktree-new", "up", "--base", "wt/low", "--no-row")
@@ -261,7 +261,7 @@ def test_clean_when_one_is_the_base_of_another_then_both_go_once_it_has_landed(r
     assert sorted(out.splitlines()) == [f"removed {low} and wt/low", f"removed {repo.tree('up')} and wt/up"]
 
 
-def test_clean_when_a_process_works_there_then_it_stays(repo: Repository) -> None:
+def test_clean_keeps_a_worktree_that_a_process_is_using(repo: Repository) -> None:
     tree = repo.worked("x")
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE, cwd=tree) as shell:
         assert f"process {shell.pid} works in it" in repo.run("worktree-clean", "x", code=1)[0]
@@ -270,7 +270,7 @@ def test_clean_when_a_process_works_there_then_it_stays(repo: Repository) -> Non
     assert not tree.exists()
 
 
-def test_clean_when_a_session_is_live_there_then_it_stays_and_goes_once_it_is_stale(repo: Repository) -> None:
+def test_clean_keeps_a_worktree_with_a_live_session_until_that_is_stale(repo: Repository) -> None:
     tree = repo.worked("x")
     repo.run("join", at=tree, SOT_COMM_SELF_FILE=str(repo.box.comm / "self" / "other.txt"))
     assert "@alpha-wt-x-box is running there" in repo.run("worktree-clean", "x", code=1)[0]
@@ -281,7 +281,7 @@ def test_clean_when_a_session_is_live_there_then_it_stays_and_goes_once_it_is_st
     assert not tree.exists()
 
 
-def test_clean_when_the_registry_cannot_be_read_then_nothing_is_removed(repo: Repository) -> None:
+def test_clean_removes_nothing_if_the_registry_is_unreadable(repo: Repository) -> None:
     tree = repo.worked("x")
     repo.box.comm.joinpath("registry.json").write_text("{")
     _, err = repo.run("worktree-clean", "x", code=1)
@@ -289,7 +289,7 @@ def test_clean_when_the_registry_cannot_be_read_then_nothing_is_removed(repo: Re
     assert tree.exists()
 
 
-def test_clean_when_run_inside_it_or_with_an_unknown_name_then_it_stays(repo: Repository) -> None:
+def test_clean_keeps_a_worktree_if_run_inside_it_or_with_an_unknown_name(repo: Repository) -> None:
     tree = repo.worked("x")
     assert "this command is running in it" in repo.run("worktree-clean", "x", at=tree, code=1)[0]
     assert "there is no worktree nope" in repo.run("worktree-clean", "nope", code=1)[1]
@@ -303,7 +303,7 @@ def test_clean_when_run_inside_it_or_with_an_unknown_name_then_it_stays(repo: Re
 # -- status -----------------------------------------------------------------------------------------------------------
 
 
-def test_status_when_asked_then_says_what_each_holds_that_its_base_has_not(repo: Repository) -> None:
+def test_status_says_what_each_worktree_has_that_its_base_lacks(repo: Repository) -> None:
     assert repo.run("worktree-status")[0] == f"{repo.work} has no other worktrees\n"
     tree = repo.new("x")
     repo.commit("mine", tree)
@@ -324,7 +324,7 @@ def test_status_when_asked_then_says_what_each_holds_that_its_base_has_not(repo:
     assert found["stays"] == "2 files are not committed"
 
 
-def test_status_when_something_cannot_be_known_then_it_says_so_and_the_code_too(repo: Repository) -> None:
+def test_status_reports_an_unknown_in_its_output_and_its_exit_code(repo: Repository) -> None:
     tree = repo.new("x")
     repo.box.comm.joinpath("registry.json").write_text("{")
     assert repo.status(code=1)["x"]["fault"] == "the registry could not be read"
@@ -335,7 +335,7 @@ def test_status_when_something_cannot_be_known_then_it_says_so_and_the_code_too(
 # -- sync -------------------------------------------------------------------------------------------------------------
 
 
-def test_sync_when_a_worktree_is_behind_then_its_live_session_is_reminded_once(repo: Repository) -> None:
+def test_sync_reminds_the_live_session_of_an_outdated_worktree_once(repo: Repository) -> None:
     tree = repo.new("x")
     repo.run("join", at=tree, SOT_COMM_SELF_FILE=str(repo.box.comm / "self" / "other.txt"))
     assert repo.run("worktree-sync")[0] == "Reminded 0 session(s).\n"
@@ -346,14 +346,14 @@ def test_sync_when_a_worktree_is_behind_then_its_live_session_is_reminded_once(r
     assert line["msg"].startswith("main moved on: wt/x is 1 commit(s) behind it.")
 
 
-def test_sync_when_the_registry_cannot_be_read_then_nobody_was_reminded(repo: Repository) -> None:
+def test_sync_reminds_nobody_if_the_registry_is_unreadable(repo: Repository) -> None:
     """WRI-19: if the registry is unreadable, the sync fails with `nobody was reminded`."""
     repo.box.comm.joinpath("registry.json").write_text("{")
     _, err = repo.run("worktree-sync", code=1)
     assert err.endswith("FAILED: the registry could not be read; nobody was reminded\n")
 
 
-def test_sync_when_the_base_brings_a_file_that_git_ignores_here_then_that_is_not_written_over(
+def test_sync_does_not_overwrite_an_ignored_file_with_one_from_the_base(
     repo: Repository,
 ) -> None:
     tree = repo.new("x")
@@ -366,7 +366,7 @@ def test_sync_when_the_base_brings_a_file_that_git_ignores_here_then_that_is_not
     assert (tree / "secret.o").read_text() == "mine\n"
 
 
-def test_sync_when_a_folder_has_to_be_where_an_ignored_file_is_then_that_stays(repo: Repository) -> None:
+def test_sync_keeps_an_ignored_file_where_a_folder_has_to_go(repo: Repository) -> None:
     tree = repo.new("x")
     (tree / "out.o").write_text("mine\n")
     (repo.work / "out.o").mkdir()
@@ -377,7 +377,7 @@ def test_sync_when_a_folder_has_to_be_where_an_ignored_file_is_then_that_stays(r
     assert (tree / "out.o").read_text() == "mine\n"
 
 
-def test_sync_when_a_file_was_let_go_by_git_here_then_the_merge_goes_on(repo: Repository) -> None:
+def test_sync_still_merges_if_a_file_was_untracked_here(repo: Repository) -> None:
     repo.commit("conf.ini")
     tree = repo.new("x")
     (tree / ".gitignore").write_text("conf.ini\n")
@@ -388,7 +388,7 @@ def test_sync_when_a_file_was_let_go_by_git_here_then_the_merge_goes_on(repo: Re
     assert (tree / "conf.ini").exists()
 
 
-def test_sync_when_told_to_merge_then_only_a_clean_worktree_and_a_conflict_is_taken_back(repo: Repository) -> None:
+def test_sync_merges_only_a_clean_worktree_and_aborts_on_a_conflict(repo: Repository) -> None:
     tree = repo.new("x")
     repo.commit("two")
     assert "this is not a worktree" in repo.run("worktree-sync", "--merge", code=1)[1]
@@ -413,10 +413,11 @@ def test_sync_when_told_to_merge_then_only_a_clean_worktree_and_a_conflict_is_ta
 @pytest.mark.parametrize(
     ("age", "last_seen", "note"), [(0, None, " (starting)"), (0, 0, ""), (3600, None, " (offline)")]
 )
-def test_status_when_an_agent_has_only_just_started_then_it_is_not_called_offline(
+def test_status_does_not_call_an_agent_that_has_just_started_offline(
     repo: Repository, age: int, last_seen: int | None, note: str
 ) -> None:
-    tree, now = repo.new("x"), time.time()
+    tree = repo.new("x")
+    now = time.time()
     entry = {"root": str(tree), "status": "spawning", "joined": format_timestamp(now - age)}
     entry["last_seen"] = "" if last_seen is None else format_timestamp(now)
     repo.box.comm.mkdir(exist_ok=True)

@@ -3,12 +3,19 @@
 from __future__ import annotations
 
 import os
+import subprocess
+from types import SimpleNamespace
 from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.base.errors import RefusedError
-from sot_tui.work import git
+from sot_tui.base import processes
+from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.work import checkout, git, worktree_journal
+from sot_tui.work.worktrees import Worktree
+from tests.merging.prepared import raising, repo
+
+__all__ = ["repo"]
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -22,9 +29,7 @@ def stand_in(folder: Path, monkeypatch: pytest.MonkeyPatch, text: str) -> None:
     monkeypatch.setenv("PATH", f"{folder}:/usr/bin:/bin")
 
 
-def test_git_when_it_hangs_then_it_is_ended_and_may_take_its_locks_away(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_hung_git_is_terminated_and_may_clean_up_its_locks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     lock = tmp_path / "index.lock"
     lock.touch()
     hang = f"trap 'rm {lock}; exit 1' TERM; echo $$ >{tmp_path}/pid; while :; do sleep 0.05; done"
@@ -37,7 +42,7 @@ def test_git_when_it_hangs_then_it_is_ended_and_may_take_its_locks_away(
 
 
 @pytest.mark.slow
-def test_git_when_it_heeds_no_end_then_it_is_killed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_git_that_ignores_termination_is_killed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(git, "TERMINATE_GRACE_S", 0.2)
     stand_in(tmp_path, monkeypatch, f"trap '' TERM; echo $$ >{tmp_path}/pid; exec <&- >&- 2>&-; while :; do :; done")
     assert not git.run(str(tmp_path), "status", timeout=1).ok
@@ -45,24 +50,110 @@ def test_git_when_it_heeds_no_end_then_it_is_killed(tmp_path: Path, monkeypatch:
         os.kill(int((tmp_path / "pid").read_text()), 0)
 
 
-def test_git_when_there_is_none_then_a_sentence(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_git_is_reported_in_one_sentence(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     assert git.run(str(tmp_path), "status").error == "git could not be run: No such file or directory"
     with pytest.raises(RefusedError, match="there is no repository to look at here: git could not be run"):
         git.find_repository(str(tmp_path))
 
 
-def test_git_when_it_complains_then_its_own_word_is_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_error_of_git_is_reported_in_its_own_words(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     stand_in(tmp_path, monkeypatch, "echo 'hint: x' >&2; echo 'fatal: no room' >&2; echo 'hint: y' >&2; exit 128")
     assert git.run(str(tmp_path), "worktree").error == "fatal: no room"
     stand_in(tmp_path, monkeypatch, "exit 3")
     assert git.run(str(tmp_path), "worktree").error == "git worktree ended with 3"
 
 
-def test_git_when_it_only_looks_then_it_takes_no_lock_and_asks_nobody(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_read_only_git_takes_no_lock_and_never_prompts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     stand_in(tmp_path, monkeypatch, 'echo "$GIT_OPTIONAL_LOCKS $GIT_TERMINAL_PROMPT $LC_ALL [$GIT_DIR]"; cat')
     monkeypatch.setenv("GIT_DIR", "/elsewhere")
     assert git.run(str(tmp_path), "status").out == b"0 0 C []\n"
     assert git.run(str(tmp_path), "merge", timeout=git.WRITE_TIMEOUT_S).out == b" 0 C []\n"
+
+
+@pytest.mark.guard
+def test_no_other_repository_is_used_for_a_broken_or_unreadable_checkout(repo, monkeypatch):
+    monkeypatch.chdir(repo.main)
+    with pytest.raises(RefusedError, match=checkout.NO_FOLDER):
+        checkout.find_checkout(".")
+    repo.write(repo.git_folder, {f"{worktree_journal.JOURNAL_FOLDER}/a": ""})
+    (repo.a / ".git").unlink()
+    with pytest.raises(RefusedError, match="removal not finished"):
+        checkout.find_checkout(str(repo.a))
+    with pytest.raises(UnreadableError, match="took too long"):
+        checkout.find_checkout(str(repo.b), SimpleNamespace(read_output_text=raising(UnreadableError("took too long"))))
+    with pytest.raises(UnreadableError):
+        checkout.add_base_branch_and_status_notes(repo.planned().work_tree._replace(git_folder="/gone"), None)
+
+
+@pytest.mark.guard
+def test_git_run_from_a_hook_uses_the_repository_of_the_folder_detached_and_without_locks(repo, monkeypatch):
+    monkeypatch.setenv("GIT_DIR", str(repo.git_folder))
+    assert git.read_output(str(repo.a), "symbolic-ref", "HEAD") == git.to_full_ref_name("wt/a") == "refs/heads/wt/a"
+    alias = 'alias.x=!kill -s 0 -- "-$PPID" && echo "$GIT_OPTIONAL_LOCKS $GIT_TERMINAL_PROMPT"'
+    assert git.read_output(str(repo.a), "-c", alias, "x") == "0 0"
+
+
+@pytest.mark.guard
+def test_answer_is_unknown_if_git_is_missing_or_fails(tmp_path, monkeypatch):
+    monkeypatch.setenv("PATH", str(tmp_path))
+    assert git.count_files_hidden_from_status(str(tmp_path)) is None
+    with pytest.raises(RefusedError, match="git could not be run"):
+        git.find_repository(str(tmp_path))
+    with pytest.raises(UnreadableError):
+        git.find_path_merge_would_overwrite(str(tmp_path), "main")
+    assert git._flag_worktree_if_locked_or_missing(Worktree(str(tmp_path))).missing
+
+
+@pytest.mark.parametrize("detached", [False, True])
+@pytest.mark.guard
+def test_hung_git_is_asked_to_stop_with_its_children(monkeypatch, detached):
+    def communicate(*_, **__):
+        if not signalled:
+            raise subprocess.TimeoutExpired("git", 1)
+
+    signalled = []
+    hung = SimpleNamespace(pid=0, communicate=communicate, terminate=lambda: signalled.append("git"))
+    monkeypatch.setattr(subprocess, "Popen", lambda *_, **__: hung)
+    monkeypatch.setattr(git.runner, "signal_process_group", lambda *_: signalled.append("children"))
+    assert (git.run("/", "fetch", detached=detached).ok, signalled) == (False, ["git", "children"][: 1 + detached])
+
+
+@pytest.mark.guard
+def test_hidden_or_ignored_files_in_a_worktree_are_still_noticed(repo):
+    repo.git("update-index", "--skip-worktree", "one")
+    assert git.count_files_hidden_from_status(str(repo.main)) == 1
+    repo.commit(repo.a, {"folder/file": ""})
+    for mine, collision in (("a/notes.o", "a"), ("folder", "folder")):
+        repo.write(repo.b, {mine: ""})
+        assert git.find_path_merge_would_overwrite(str(repo.b), "wt/a") == collision
+        repo.write(repo.b, {mine: None})
+
+
+@pytest.mark.parametrize(
+    ("program", "environ", "options", "blocks"),
+    [
+        ("git", {}, {}, True),
+        ("git", {"GIT_OPTIONAL_LOCKS": "0"}, {}, False),
+        ("vim", {"GIT_OPTIONAL_LOCKS": "0"}, {}, True),
+        ("vim", processes.UNKNOWN, {}, True),
+        ("vim", {}, {"ignore_setup": True}, True),
+        ("node", {git.SETUP_VARIABLE: "1"}, {}, True),
+        ("node", {git.SETUP_VARIABLE: "1"}, {"ignore_setup": True}, False),
+        ("claude", {processes.ROW_VARIABLE: "r"}, {"ignored_rows": ["r"]}, False),
+    ],
+)
+@pytest.mark.guard
+def test_process_working_in_a_worktree_counts_unless_it_is_known_to_be_ours(
+    monkeypatch, program, environ, options, blocks
+):
+    def read_variables(_, names):
+        return environ if environ is processes.UNKNOWN else {name: environ[name] for name in names if name in environ}
+
+    monkeypatch.setattr(processes, "read_selected_env_vars", read_variables)
+    monkeypatch.setattr(processes, "read_arguments_or_process_name", lambda pid: [program if pid == -7 else "pytest"])
+    monkeypatch.setattr(processes, "find_row_id_of_process", lambda _: "")
+    monkeypatch.setattr(processes, "find_processes_in_folder", lambda _: [-7])
+    assert git.find_process_in_folder("/src/a", **options) == "-7" * blocks
+    monkeypatch.setattr(processes, "find_processes_in_folder", lambda _: processes.UNKNOWN)
+    assert git.find_process_in_folder("/src/a", **options) == git.UNKNOWN_PROCESS

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import os
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -20,9 +20,6 @@ from sot_tui.work.worktrees import (
     is_valid_worktree_name,
     parse_worktree_list,
 )
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 FREE = WorktreeState(
     Worktree("/p/worktrees/repo-wt-x", "wt/x", "b" * 40),
@@ -40,18 +37,18 @@ FREE = WorktreeState(
 
 
 @pytest.mark.parametrize("name", ["rotation", "a", "v2.1", "A_b-c", "x" * 40])
-def test_shortname_when_of_a_handles_letters_then_taken(name: str) -> None:
+def test_shortname_made_of_a_handles_letters_is_accepted(name: str) -> None:
     assert is_valid_worktree_name(name)
 
 
 @pytest.mark.parametrize(
     "name", ["", ".x", "-x", "_x", "a..b", "a.", "a.lock", "a/b", "a b", "ä", "a\n", "x" * 41, "@{", "a~1", "a:b"]
 )
-def test_shortname_when_it_could_name_no_branch_or_no_file_then_refused(name: str) -> None:
+def test_shortname_that_cannot_name_a_branch_or_a_file_is_refused(name: str) -> None:
     assert not is_valid_worktree_name(name)
 
 
-def test_worktree_when_named_then_lies_beside_its_repository_on_its_branch() -> None:
+def test_named_worktree_is_beside_its_repository_on_its_branch() -> None:
     """NAM-08: the worktree goes in `worktrees/` beside the repository, and its branch name starts with `wt/`."""
     assert worktrees.worktree_path("/srv/MyAnalysis", "rotation") == "/srv/worktrees/MyAnalysis-wt-rotation"
     assert worktrees.branch_name_for_worktree("rotation") == "wt/rotation"
@@ -67,11 +64,11 @@ def test_worktree_when_named_then_lies_beside_its_repository_on_its_branch() -> 
         ("/srv/My-wt-x", "wt/x", ""),
     ],
 )
-def test_shortname_when_place_or_branch_is_another_then_it_has_none(path: str, branch: str, name: str) -> None:
+def test_worktree_in_another_place_or_on_another_branch_has_no_shortname(path: str, branch: str, name: str) -> None:
     assert worktrees.get_standard_worktree_name("/srv/My", Worktree(path, branch)) == name
 
 
-def test_listing_when_read_then_says_of_each_what_git_said() -> None:
+def test_listing_gives_what_git_said_about_each_worktree() -> None:
     listing = (
         b"worktree /p/r\0HEAD 1\0branch refs/heads/main\0\0"
         b"worktree /p/w a\n\xff\0HEAD 2\0detached\0locked\0\0"
@@ -87,7 +84,7 @@ def test_listing_when_read_then_says_of_each_what_git_said() -> None:
     assert parse_worktree_list(b"") == []
 
 
-def test_status_when_counted_then_each_path_counts_once_and_an_old_name_never() -> None:
+def test_status_counts_each_path_once_and_never_an_old_name() -> None:
     text = b" M a\0R  new\0?? old\0!! built/\0?? b\0UU c\0A  d\0"
     assert count_uncommitted_files(text) == UncommittedFileCounts(changed=4, untracked=1, ignored=1)
     assert count_uncommitted_files(b"") == UncommittedFileCounts()
@@ -96,16 +93,16 @@ def test_status_when_counted_then_each_path_counts_once_and_an_old_name_never() 
 @pytest.mark.parametrize(
     "text", ["", "base=main\n", "start=1\n", "base=main\nstart=\n", "base=main\nstart=abc", "junk"]
 )
-def test_mark_when_torn_then_it_is_none(text: str) -> None:
+def test_torn_mark_counts_as_none(text: str) -> None:
     assert worktrees.parse_worktree_origin(text) is None
 
 
 @pytest.mark.parametrize("mark", [WorktreeOrigin("main", "abc"), WorktreeOrigin("", "abc"), WorktreeOrigin("a=b", "1")])
-def test_mark_when_written_then_is_read_as_it_was(mark: WorktreeOrigin) -> None:
+def test_mark_survives_a_round_trip(mark: WorktreeOrigin) -> None:
     assert worktrees.parse_worktree_origin(worktrees.format_worktree_origin(mark)) == mark
 
 
-def test_worktree_when_nothing_would_be_lost_then_it_may_go() -> None:
+def test_worktree_may_be_removed_if_nothing_would_be_lost() -> None:
     assert find_removal_blocker(FREE, "/p/repo", named=False, ignored=False) == ""
 
 
@@ -129,17 +126,17 @@ def test_worktree_when_nothing_would_be_lost_then_it_may_go() -> None:
     ],
 )
 @pytest.mark.parametrize("named", [True, False])
-def test_worktree_when_something_could_be_lost_then_it_stays(change: dict[str, object], why: str, named: bool) -> None:
+def test_worktree_stays_if_something_could_be_lost(change: dict[str, object], why: str, named: bool) -> None:
     assert find_removal_blocker(FREE._replace(**change), "/p/repo", named=named, ignored=False) == why  # type: ignore[arg-type]
 
 
-def test_worktree_when_nothing_was_done_in_it_yet_then_it_goes_only_by_name() -> None:
+def test_unused_worktree_is_removed_only_by_name() -> None:
     fresh = FREE._replace(tree=FREE.tree._replace(head="a" * 40))
     assert "it has no work yet" in find_removal_blocker(fresh, "/p/repo", named=False, ignored=False)
     assert find_removal_blocker(fresh, "/p/repo", named=True, ignored=False) == ""
 
 
-def test_worktree_when_only_ignored_files_are_left_then_a_word_lets_them_go() -> None:
+def test_option_allows_removing_a_worktree_with_only_ignored_files_left() -> None:
     assert (
         find_removal_blocker(
             FREE._replace(changes=UncommittedFileCounts(ignored=3)), "/p/repo", named=False, ignored=True
@@ -149,13 +146,26 @@ def test_worktree_when_only_ignored_files_are_left_then_a_word_lets_them_go() ->
 
 
 @pytest.mark.parametrize("cwd", ["/p/worktrees/repo-wt-x", "/p/worktrees/repo-wt-x/deep/er"])
-def test_worktree_when_this_session_stands_in_it_then_it_stays(cwd: str) -> None:
+def test_worktree_stays_if_this_session_is_in_it(cwd: str) -> None:
     assert find_removal_blocker(FREE, cwd, named=True, ignored=True) == "this command is running in it"
     assert find_removal_blocker(FREE, "/p/worktrees/repo-wt-xy", named=True, ignored=True) == ""
 
 
+@pytest.mark.guard
+def test_worktree_stays_if_its_work_was_reverted_or_we_are_in_it_through_a_link(tmp_path):
+    state = WorktreeState(
+        Worktree(str(tmp_path), "wt/a", "c2"), "a", WorktreeOrigin("main", "c1"), "main",
+        UncommittedFileCounts(), 0, 0, "", (), (), reverted=1,
+    )  # fmt: skip
+    assert state.is_merged is False
+    assert "was reverted" in worktrees.find_removal_blocker(state, "/", named=False, ignored=False)
+    link = Path(os.environ["HOME"], "link")
+    link.symlink_to(tmp_path)
+    assert "running in it" in worktrees.find_removal_blocker(state, str(link), named=True, ignored=False)
+
+
 @pytest.mark.parametrize(("ahead", "merged"), [(None, None), (0, True), (1, False)])
-def test_merged_when_git_did_not_say_then_it_is_not_known(ahead: int | None, merged: bool | None) -> None:
+def test_merged_state_is_unknown_if_git_did_not_say(ahead: int | None, merged: bool | None) -> None:
     assert FREE._replace(ahead=ahead).is_merged is merged
 
 
@@ -163,11 +173,11 @@ def test_merged_when_git_did_not_say_then_it_is_not_known(ahead: int | None, mer
     ("names", "what"),
     [([], ""), (["HEAD", "index"], ""), (["HEAD", "MERGE_HEAD"], "a merge"), (["rebase-merge"], "a rebase")],
 )
-def test_busy_when_git_has_left_a_file_of_it_then_that_goes_on(names: list[str], what: str) -> None:
+def test_git_operation_in_progress_is_detected_by_its_files(names: list[str], what: str) -> None:
     assert worktrees.detect_git_operation_in_progress(names) == what
 
 
-def test_joined_when_entries_name_folders_then_those_of_this_very_one(tmp_path: Path) -> None:
+def test_only_entries_that_name_this_exact_folder_count_as_joined(tmp_path: Path) -> None:
     (tmp_path / "link").symlink_to(tmp_path)
     entries = {
         "a": {"root": str(tmp_path)},
@@ -187,16 +197,21 @@ def on(name: str, base: str) -> WorktreeState:
     return FREE._replace(tree=Worktree(f"/w/{name}", f"wt/{name}", "b" * 40), base=base)
 
 
-def test_worktrees_when_one_is_the_base_of_another_then_the_upper_one_can_go_first() -> None:
-    low, middle, top, other = on("low", "main"), on("middle", "wt/low"), on("top", "wt/middle"), on("other", "main")
+def test_stacked_worktree_can_be_removed_before_its_base() -> None:
+    low = on("low", "main")
+    middle = on("middle", "wt/low")
+    top = on("top", "wt/middle")
+    other = on("other", "main")
     assert worktrees.sort_for_removal([low, middle, other, top]) == [top, middle, low, other]
     every = [low, middle, top, other]
     assert worktrees.find_reason_to_keep_base_worktree(low, every) == "/w/middle is based on it"
     assert [worktrees.find_reason_to_keep_base_worktree(one, every) for one in (top, other)] == ["", ""]
 
 
-def test_worktrees_when_two_are_each_others_base_then_each_keeps_the_other() -> None:
-    one, two, alone = on("one", "wt/two"), on("two", "wt/one"), on("alone", "wt/alone")
+def test_two_worktrees_that_are_each_others_base_keep_each_other() -> None:
+    one = on("one", "wt/two")
+    two = on("two", "wt/one")
+    alone = on("alone", "wt/alone")
     assert worktrees.sort_for_removal([one, two]) == [one, two]
     assert worktrees.find_reason_to_keep_base_worktree(one, [one, two]) == "/w/two is based on it"
     assert worktrees.find_reason_to_keep_base_worktree(two, [one, two]) == "/w/one is based on it"

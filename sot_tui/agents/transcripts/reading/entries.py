@@ -11,12 +11,28 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable
 
-PROMPT, ANSWER, MAIL, CALL, RESULT, NOTE = ENTRY_KINDS = ("prompt", "answer", "mail", "call", "result", "note")
-RAN, READ, EDITED, SEARCHED, USED = "Ran", "Read", "Edited", "Searched", "Used"
-PENDING, TRIED, REFUSED, STOPPED = "Pending:", "Tried", "Refused:", "Stopped:"
-INTERRUPTED, COMPACTED = "Interrupted", "The conversation was compacted"
+PROMPT = "prompt"
+ANSWER = "answer"
+MAIL = "mail"
+CALL = "call"
+RESULT = "result"
+NOTE = "note"
+ENTRY_KINDS = (PROMPT, ANSWER, MAIL, CALL, RESULT, NOTE)
 
-MESSAGE_CHARS, TOOL_CHARS = 200_000, 2000
+RAN = "Ran"
+READ = "Read"
+EDITED = "Edited"
+SEARCHED = "Searched"
+USED = "Used"
+PENDING = "Pending:"
+TRIED = "Tried"
+REFUSED = "Refused:"
+STOPPED = "Stopped:"
+INTERRUPTED = "Interrupted"
+COMPACTED = "The conversation was compacted"
+
+MESSAGE_CHARS = 200_000
+TOOL_CHARS = 2000
 """The maximum length of a message, and of a tool's input or output. Longer text is cut in the middle."""
 
 _VERBS = {
@@ -30,6 +46,7 @@ _VERB_OF_TOOL = {tool: verb for verb, tools in _VERBS.items() for tool in tools.
 _SUBJECT_KEYS = "pattern query file_path filePath notebook_path path dir_path url description input"
 _STRIP_MARKDOWN = str.maketrans("", "", "*`")
 _PATCHED_FILE = re.compile(r"^\*\*\* (?:Add|Update|Delete) File: (.+)", re.MULTILINE)
+"""Captures the path in a patch header such as `*** Update File: src/app.py`."""
 _MAX_PAGES = 200
 _ENTRY_OVERHEAD_CHARS = 20
 
@@ -147,9 +164,13 @@ def truncate_middle(text: str, limit: int) -> str:
 
 def build_tool_call_entry(call_id: str, tool: str, arguments: object) -> TranscriptEntry:
     """Build the entry for a tool call, with a verb such as "Ran" and a subject such as the command."""
-    verb, subject = _VERB_OF_TOOL.get(tool.lower(), USED), _summarize_tool_arguments(arguments)
-    if (tool == "apply_patch" or subject.startswith("apply_patch")) and (files := _PATCHED_FILE.findall(subject)):
-        verb, subject = EDITED, "\n".join(files)
+    verb = _VERB_OF_TOOL.get(tool.lower(), USED)
+    subject = _summarize_tool_arguments(arguments)
+    if tool == "apply_patch" or subject.startswith("apply_patch"):
+        files = _PATCHED_FILE.findall(subject)
+        if files:
+            verb = EDITED
+            subject = "\n".join(files)
     return TranscriptEntry(CALL, f"{tool} {subject}".strip() if verb == USED else subject, id=call_id, verb=verb)
 
 
@@ -175,6 +196,7 @@ def label_tool_call_with_outcome(call: TranscriptEntry, result: TranscriptEntry 
 
 
 def _summarize_tool_arguments(arguments: object) -> str:
+    """Return what a tool call is about: its command, question or other subject, else all its arguments as JSON."""
     if not isinstance(arguments, dict):
         return arguments if isinstance(arguments, str) else ""
     for value in (
@@ -199,22 +221,27 @@ def read_excerpt(log: TranscriptReader, kinds: Collection[str], max_chars: int) 
     """Return the first prompt, and as many of the newest entries of these kinds as fit. Raises OSError."""
     first = _find_first_prompt(log)
     first_text = truncate_middle(first.text, max_chars // 2) if first else ""
-    room, position, has_more = max_chars - len(first_text), None, True
+    room = max_chars - len(first_text)
+    position = None
+    has_more = True
     newest: dict[object, TranscriptEntry] = {}
     results: dict[str, TranscriptEntry] = {}
     for _ in range(_MAX_PAGES):
         page = log.read_page_before(position)
+        # Reading backwards finds each result before its call, and the latest version of an entry first.
         for entry in reversed(page.entries):
             identity = (entry.kind, entry.id or entry.key)
             if entry.kind == RESULT:
                 results.setdefault(entry.id, entry._replace(text=""))
             elif entry.kind in kinds and identity not in newest and (first is None or entry.key > first.key):
                 text = truncate_middle(entry.text, max_chars // 4)
-                if (room := room - len(text) - _ENTRY_OVERHEAD_CHARS) < 0:
+                room -= len(text) + _ENTRY_OVERHEAD_CHARS
+                if room < 0:
                     break
                 labelled = label_tool_call_with_outcome(entry, results.get(entry.id)) if entry.verb else entry
                 newest[identity] = labelled._replace(text=text)
-        position, has_more = page.start, page.has_more
+        position = page.start
+        has_more = page.has_more
         if room < 0 or not has_more:
             break
     return ConversationExcerpt(first_text, tuple(reversed(newest.values())), room < 0 or has_more)

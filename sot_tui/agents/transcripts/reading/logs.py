@@ -25,7 +25,8 @@ if TYPE_CHECKING:
 
     Parser = Callable[[dict[str, Any]], Iterator[TranscriptEntry]]
 
-PAGE_BYTES, PAGE_ROWS = 256 << 10, 20
+PAGE_BYTES = 256 << 10
+PAGE_ROWS = 20
 RECORD_BYTES = 4 << 20
 """A longer record is skipped. Parsing one can take fifteen times its size."""
 
@@ -65,12 +66,15 @@ def _open_regular_file(path: str) -> Iterator[tuple[int, os.stat_result]]:
 
 def find_line_offset(path: str, line: int) -> int:
     """Return the offset at which a line starts, counting from 1; the end of the file if it has fewer."""
-    offset, to_skip = 0, line - 1
+    offset = 0
+    to_skip = line - 1
     with _open_regular_file(path) as (descriptor, _):
         while chunk := os.pread(descriptor, PAGE_BYTES, offset):
-            if (count := chunk.count(b"\n")) >= to_skip:
+            count = chunk.count(b"\n")
+            if count >= to_skip:
                 return offset + len(chunk) - len(chunk.split(b"\n", to_skip)[-1])
-            offset, to_skip = offset + len(chunk), to_skip - count
+            offset += len(chunk)
+            to_skip -= count
     return offset
 
 
@@ -78,7 +82,8 @@ class JsonLinesTranscript(TranscriptReader):
     """Reads a JSON Lines transcript. Positions are byte offsets, and a line is ignored until its newline is written."""
 
     def __init__(self, path: str, parse: Parser) -> None:
-        self._path, self._parse = path, parse
+        self._path = path
+        self._parse = parse
 
     def find_line_offset(self, line: int) -> int:
         return find_line_offset(self._path, line)
@@ -86,11 +91,14 @@ class JsonLinesTranscript(TranscriptReader):
     def read_page_before(self, position: int | None) -> TranscriptPage:
         with _open_regular_file(self._path) as (descriptor, status):
             self._raise_if_replaced(status, position)
-            stop, size = status.st_size if position is None else position, PAGE_BYTES
+            stop = status.st_size if position is None else position
+            size = PAGE_BYTES
+            # Read ever larger blocks until one holds a whole line. The partial lines at its two ends are dropped.
             while True:
                 offset = max(0, stop - size)
                 data = os.pread(descriptor, stop - offset, offset)
-                first, last = data.find(b"\n") + 1 if offset else 0, data.rfind(b"\n") + 1
+                first = data.find(b"\n") + 1 if offset else 0
+                last = data.rfind(b"\n") + 1
                 if first < last or not offset:
                     entries = self._parse_entries(data[first:last], offset + first)
                     return TranscriptPage(entries, offset + first, offset + last, has_more=offset > 0)
@@ -104,17 +112,19 @@ class JsonLinesTranscript(TranscriptReader):
             size = PAGE_BYTES
             while True:
                 data = os.pread(descriptor, max(0, min(size, status.st_size - position)), position)
-                last, has_more = data.rfind(b"\n") + 1, len(data) == size
+                last = data.rfind(b"\n") + 1
+                has_more = len(data) == size
                 if last or not has_more:
                     return TranscriptPage(
                         self._parse_entries(data[:last], position), position, position + last, has_more
                     )
-                if size >= RECORD_BYTES:
+                if size >= RECORD_BYTES:  # the line is too long to parse, so it is skipped
                     return TranscriptPage([], position, position + size, has_more=True)
                 size *= 4
 
     def _raise_if_replaced(self, status: os.stat_result, position: int | None) -> None:
-        previous, self.file_identity = self.file_identity, str(status.st_ino)
+        previous = self.file_identity
+        self.file_identity = str(status.st_ino)
         if position is not None and (position > status.st_size or previous not in {"", self.file_identity}):
             raise LogReplacedError
 
@@ -122,8 +132,10 @@ class JsonLinesTranscript(TranscriptReader):
         entries: list[TranscriptEntry] = []
         for line in data.split(b"\n"):
             if line.startswith(b"{"):
+                # One invalid byte would otherwise lose the whole record.
                 record = parse_json_object(line if line.isascii() else line.decode("utf-8", "replace").encode())
-                if parsed := list(self._parse(record)):
+                parsed = list(self._parse(record))
+                if parsed:
                     entries += prepare_entries_for_display(parsed, position, parse_timestamp(record.get("timestamp")))
             position += len(line) + 1
         return entries
@@ -138,7 +150,8 @@ class OpencodeTranscript(TranscriptReader):
     )
 
     def __init__(self, path: str, conversation: str) -> None:
-        self._path, self._conversation = path, conversation
+        self._path = path
+        self._conversation = conversation
 
     def read_page_before(self, position: int | None) -> TranscriptPage:
         entries, numbers, end = self._query_page("seq < ? ORDER BY seq DESC", 1 << 62 if position is None else position)
@@ -158,7 +171,8 @@ class OpencodeTranscript(TranscriptReader):
         from urllib.parse import quote  # noqa: PLC0415  (as above)
 
         entries: list[TranscriptEntry] = []
-        numbers, last_answer = [], (-1, True)
+        numbers = []
+        last_answer = (-1, True)  # its sequence number, and whether it is complete
         if not stat.S_ISREG(os.stat(self._path).st_mode):
             raise OSError(errno.EINVAL, "it is not a regular file")
         try:
@@ -176,5 +190,6 @@ class OpencodeTranscript(TranscriptReader):
                         last_answer = max(last_answer, (number, bool(get_nested_value(data, "time", "completed"))))
         except sqlite3.Error as error:
             raise OSError(errno.EIO, str(error)) from error
-        end = max(numbers, default=-1) + 1 if last_answer[1] else last_answer[0]
+        answer_number, is_complete = last_answer
+        end = max(numbers, default=-1) + 1 if is_complete else answer_number
         return sorted(entries, key=lambda entry: entry.key), numbers, end

@@ -28,10 +28,12 @@ if TYPE_CHECKING:
     Record = dict[str, Any]
 
 _EXIT_CODE = re.compile(r"^(?:Process exited with code|Exit code:) [1-9]", re.MULTILINE)
+"""A line that reports a failed command, such as `Exit code: 1`."""
 _BY_USER = "(?:aborted|rejected) by user|The user refused this"
 _STOPPED = re.compile(
     r"The user doesn't want to proceed.*was stopped while running|(?:Wall time: .*\n)?aborted by user"
 )
+"""The output of a tool call that the user stopped, such as `aborted by user`."""
 _REFUSED = re.compile(
     r"The user (?:doesn't want to proceed|refused this)|(?:exec command|patch) rejected by user"
     r"""|\w+ failed.*Rejected\(\\?"(?:rejected by user|The user refused this)"""
@@ -52,14 +54,24 @@ def _build_prompt_entry(content: object, entry_id: str = "") -> TranscriptEntry:
 
 
 def _build_tool_result_entries(call_id: str, output: str, *, failed: bool) -> Iterator[TranscriptEntry]:
-    verb = "" if not failed else STOPPED if _STOPPED.match(output) else REFUSED if _REFUSED.match(output) else ""
+    verb = ""
+    if failed and _STOPPED.match(output):
+        verb = STOPPED
+    elif failed and _REFUSED.match(output):
+        verb = REFUSED
     yield TranscriptEntry(RESULT, output, id=call_id, verb=verb, failed=failed)
     for _, message in events.mail_events_from_tool_output(output):
         yield TranscriptEntry(MAIL, message, id=call_id)
 
 
 def parse_claude_record(record: Record) -> Iterator[TranscriptEntry]:
-    kind, content = get_nested_text(record, "type"), get_nested_value(record, "message", "content")
+    """Yield the notes, messages, tool calls and tool results in one record of Claude Code's transcript.
+
+    A sub-agent's records (`isSidechain`) are skipped. Messages come from the parser in `claude_records`, so the
+    transcript and the history agree on what counts as a prompt.
+    """
+    kind = get_nested_text(record, "type")
+    content = get_nested_value(record, "message", "content")
     if record.get("isSidechain"):
         return
     if record.get("isApiErrorMessage"):
@@ -71,7 +83,9 @@ def parse_claude_record(record: Record) -> Iterator[TranscriptEntry]:
     for event, message in claude_records.FORMAT.events(record):
         if event in {events.USER, events.ASSISTANT}:
             yield TranscriptEntry(PROMPT if event == events.USER else ANSWER, message)
-    for block in _extract_content_blocks(content) if kind in {"user", "assistant"} else ():
+    if kind not in {"user", "assistant"}:
+        return
+    for block in _extract_content_blocks(content):
         if block.get("type") == "tool_use":
             yield build_tool_call_entry(
                 get_nested_text(block, "id"), get_nested_text(block, "name"), block.get("input")
@@ -84,8 +98,10 @@ def parse_claude_record(record: Record) -> Iterator[TranscriptEntry]:
 
 
 def parse_codex_record(record: Record) -> Iterator[TranscriptEntry]:
-    kind, role, call_id = (get_nested_text(record, "payload", key) for key in ("type", "role", "call_id"))
     payload = record.get("payload")
+    kind = get_nested_text(payload, "type")
+    role = get_nested_text(payload, "role")
+    call_id = get_nested_text(payload, "call_id")
     if record.get("type") == "compacted":
         yield TranscriptEntry(NOTE, COMPACTED)
     elif role == "user":
@@ -102,6 +118,7 @@ def parse_codex_record(record: Record) -> Iterator[TranscriptEntry]:
     elif kind == "web_search_call":
         yield build_tool_call_entry(call_id, "web_search", get_nested_value(payload, "action"))
     elif kind in {"function_call_output", "custom_tool_call_output"}:
+        # Only the header is searched, because the command's own output could imitate these words.
         header, separator, output = _join_message_texts(get_nested_value(payload, "output")).partition("Output:")
         failed = bool(_EXIT_CODE.search(header) if separator else re.search(_BY_USER, header))
         yield from _build_tool_result_entries(call_id, output.strip() if separator else header, failed=failed)
@@ -111,13 +128,19 @@ def parse_codex_record(record: Record) -> Iterator[TranscriptEntry]:
     elif kind == "turn_aborted":
         yield TranscriptEntry(NOTE, INTERRUPTED)
     elif kind == "task_complete":
+        # After a successful turn this note is empty, and empty notes are not displayed.
         yield TranscriptEntry(
             NOTE, get_nested_text(payload, "error", "message") or get_nested_text(payload, "error"), failed=True
         )
 
 
 def parse_copilot_record(record: Record) -> Iterator[TranscriptEntry]:
-    kind, data = record.get("type"), record.get("data")
+    """Yield the entries for one event in Copilot's log, unless it is a sub-agent's.
+
+    A tool call counts as failed if Copilot says so, or if its shell command had a non-zero exit code.
+    """
+    kind = record.get("type")
+    data = record.get("data")
     if record.get("agentId") or get_nested_value(data, "parentToolCallId"):  # a sub-agent's
         return
     if kind == "user.message":
@@ -142,7 +165,9 @@ def parse_copilot_record(record: Record) -> Iterator[TranscriptEntry]:
 
 def parse_gemini_record(record: Record) -> Iterator[TranscriptEntry]:
     """Parse a Gemini CLI message, which is logged again under the same id whenever it changes."""
-    kind, message_id, content = get_nested_text(record, "type"), get_nested_text(record, "id"), record.get("content")
+    kind = get_nested_text(record, "type")
+    message_id = get_nested_text(record, "id")
+    content = record.get("content")
     if kind == "user" and not _join_message_texts(content).startswith("<session_context>"):
         yield _build_prompt_entry(record.get("displayContent") or content, message_id)
     elif kind == "error":
@@ -159,8 +184,10 @@ def parse_gemini_record(record: Record) -> Iterator[TranscriptEntry]:
 
 
 def parse_pi_record(record: Record) -> Iterator[TranscriptEntry]:
+    """Yield the entries for one record of pi's log. An assistant message holds its tool calls and its stop reason."""
     message = record.get("message")
-    role, content = get_nested_value(message, "role"), get_nested_value(message, "content")
+    role = get_nested_value(message, "role")
+    content = get_nested_value(message, "content")
     if record.get("type") == "compaction":
         yield TranscriptEntry(NOTE, COMPACTED)
     elif role == "user":

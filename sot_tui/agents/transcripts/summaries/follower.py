@@ -16,10 +16,14 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from sot_tui.base.disk import Disk
 
-_ANCHOR_BYTES, _SMALL_BYTES = 256, 1 << 16
+_ANCHOR_BYTES = 256
+_SMALL_BYTES = 1 << 16
+_SEARCH_BYTES = READ_BYTES // 2
 
 
 class _TranscriptReadState(NamedTuple):
+    """How far a transcript has been read, and the summary of it up to there."""
+
     version: tuple[int, int, int] = (0, 0, 0)
     """The file's inode, size and modification time."""
     offset: int = 0
@@ -38,7 +42,8 @@ class TranscriptFollower:
 
     def evict_logs_unused_in_last_scan(self) -> None:
         """Start a new scan, and drop the cached summaries of logs that the previous scan did not ask for."""
-        self._previous, self._current = self._current, {}
+        self._previous = self._current
+        self._current = {}
 
     def read_summary(self, path: str, log: TranscriptSummaryRules) -> ConversationSummary | None:
         """Return the summary of a log, or None if there is no such file or it cannot be read."""
@@ -57,11 +62,19 @@ class TranscriptFollower:
     def _read_new_records(
         self, descriptor: int, old: _TranscriptReadState, version: tuple[int, int, int], log: TranscriptSummaryRules
     ) -> _TranscriptReadState:
+        """Bring `old` up to date with a changed file, reading a bounded number of bytes.
+
+        If more is new than fits in that bound, the middle is skipped: only the first prompt and the tail are read.
+        """
         inode, size, _ = version
-        offset, summary = old.offset, old.summary
+        offset = old.offset
+        summary = old.summary
         has_grown = inode == old.version[0] and size > old.version[1]
+        # A file that has not simply grown was replaced or rewritten, and is read from its start again.
         if not has_grown or self._read_bytes_before_offset(descriptor, offset) != old.anchor:
-            offset, summary = 0, EMPTY
+            offset = 0
+            summary = EMPTY
+        # The first prompt is near the start of the log, which the read of the tail below may skip.
         for length in (_SMALL_BYTES, READ_BYTES):
             if size - offset > length and not summary.first_prompt:
                 head = summarise_records(
@@ -69,16 +82,24 @@ class TranscriptFollower:
                 )
                 summary = summary._replace(first_prompt=head.first_prompt, name=head.name)
         # On the first read a short tail is often enough, which matters to a command that reads sixty logs.
-        lengths = [READ_BYTES] if offset else [_SMALL_BYTES, 4 * _SMALL_BYTES, READ_BYTES]
+        needs_long_tail = offset or self._has_lasting_record(descriptor, size, log)
+        lengths = [READ_BYTES] if needs_long_tail else [_SMALL_BYTES, 4 * _SMALL_BYTES, READ_BYTES]
         while True:
             start = max(offset, size - lengths.pop(0))
             data = self._read_complete_lines(descriptor, start, size)
             # A log only grows during turns, so after skipped bytes the known turn state is out of date.
-            newer = summarise_records(data, log, summary if start == offset else summary.with_turn_started(0.0))
+            before = summary if start == offset else summary.with_turn_started(0.0)
+            newer = summarise_records(data, log, before)
             if start == offset or not lengths or log.is_complete(newer):
-                return _TranscriptReadState(
-                    version, start + len(data), self._read_bytes_before_offset(descriptor, start + len(data)), newer
-                )
+                end = start + len(data)
+                return _TranscriptReadState(version, end, self._read_bytes_before_offset(descriptor, end), newer)
+
+    def _has_lasting_record(self, descriptor: int, size: int, log: TranscriptSummaryRules) -> bool:
+        """Return whether a longer tail has a record that must not be skipped. Searching is much faster than parsing."""
+        if not log.lasting or size <= _SMALL_BYTES:
+            return False
+        data = self._disk.read_at(descriptor, _SEARCH_BYTES, max(0, size - _SEARCH_BYTES))
+        return any(marker in data for marker in log.lasting)
 
     def _read_complete_lines(self, descriptor: int, start: int, end: int) -> bytes:
         """Read a byte range of a transcript, dropping a last line that is still being written."""
@@ -96,7 +117,10 @@ def summarise_records(
     """Apply the JSON Lines records in `data` to a summary. Damaged lines are skipped."""
     is_noise = re.compile(log.noise).match
     for line in data.split(b"\n"):
-        if line and not is_noise(line) and (record := parse_json_object(line)):
+        if not line or is_noise(line):
+            continue
+        record = parse_json_object(line)
+        if record:
             summary = log.step(summary, record)
             if until_prompt and summary.first_prompt:
                 break

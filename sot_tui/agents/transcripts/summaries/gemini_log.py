@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sot_tui.agents.doors.request_form import list_or_empty
+from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries import wording
@@ -21,6 +21,7 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
     kind = get_nested_text(record, "type")
     message = "\n".join(events.extract_message_texts(record.get("content")))
     now = parse_record_timestamp(record)
+    # Every log starts with the session context, which looks like a prompt. Slash commands start no turn either.
     if kind == "user" and message and not message.startswith(("<session_context>", "/")):
         return summary.with_turn_started(now).with_first_prompt(message)
     if kind == "gemini":

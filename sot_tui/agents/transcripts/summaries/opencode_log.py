@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sot_tui.agents.doors.request_form import list_or_empty
+from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.agents.sessions.session import (
     READ_BYTES,
     get_nested_text,
@@ -25,19 +25,18 @@ def summarise_session(database: Connection, session: str, title: str) -> Convers
     """Summarise a session from its latest messages. Raises sqlite3.Error."""
     summary = EMPTY.with_conversation_name(title)
     for kind, created, data in reversed(database.execute(_NEWEST, (READ_BYTES, session)).fetchall()):
-        message, now = parse_json_object(str(data).encode()), parse_timestamp(created, 1000)
+        message = parse_json_object(str(data).encode())
+        now = parse_timestamp(created, 1000)
         if kind == "user":
             summary = summary.with_turn_started(now).with_first_prompt(get_nested_text(message, "text"))
         elif kind == "assistant":
             summary = _apply_assistant_message(summary.with_turn_started_if_idle(now), message.get("content"), now)
         elif get_nested_text(message, "outcome") == "failed":
             summary = summary.with_turn_failed(get_nested_text(message, "error", "message"), now)
+        elif get_nested_text(message, "outcome") == "succeeded":
+            summary = summary.with_turn_finished(now)
         else:
-            summary = (
-                summary.with_turn_finished(now)
-                if get_nested_text(message, "outcome") == "succeeded"
-                else summary.with_turn_interrupted(now)
-            )
+            summary = summary.with_turn_interrupted(now)
     return summary
 
 
@@ -47,10 +46,8 @@ def _apply_assistant_message(summary: ConversationSummary, content: object, now:
     )
     summary = summary.with_assistant_message("\n".join(texts), now)
     for block in list_or_empty(content):
-        if get_nested_value(block, "type") == "tool" and get_nested_text(block, "state", "status") not in {
-            "completed",
-            "error",
-        }:
+        has_ended = get_nested_text(block, "state", "status") in {"completed", "error"}
+        if get_nested_value(block, "type") == "tool" and not has_ended:
             summary = summary.with_tool_call(
                 get_nested_text(block, "id"),
                 get_nested_text(block, "name"),

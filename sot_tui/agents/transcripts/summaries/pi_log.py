@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sot_tui.agents.doors.request_form import list_or_empty
+from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries import wording
@@ -18,7 +18,8 @@ if TYPE_CHECKING:
 
 
 def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
-    message, now = record.get("message"), parse_record_timestamp(record)
+    message = record.get("message")
+    now = parse_record_timestamp(record)
     match get_nested_text(message, "role"):
         case "user":
             return summary.with_turn_started(now).with_first_prompt(
@@ -35,7 +36,9 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
 
 
 def _apply_assistant_message(summary: ConversationSummary, message: object, now: float) -> ConversationSummary:
-    content, stop = get_nested_value(message, "content"), get_nested_text(message, "stopReason")
+    """Add a message of the model's to the summary. Its stop reason says whether the turn goes on, and how it ended."""
+    content = get_nested_value(message, "content")
+    stop = get_nested_text(message, "stopReason")
     if stop == "error":
         return summary.with_turn_failed(wording.extract_error_message(get_nested_text(message, "errorMessage")), now)
     if stop == "aborted":

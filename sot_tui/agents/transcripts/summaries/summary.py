@@ -5,6 +5,7 @@ from __future__ import annotations
 from sot_tui.agents.report import BLOCKED, DONE, ERROR, FILE, IDLE, WORKING, StatusReport
 from sot_tui.agents.sessions.session import INTERRUPTED, get_nested_value, parse_timestamp
 from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
+from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -30,6 +31,14 @@ class PendingToolCall(NamedTuple):
     """The log shows that the call awaits the user's permission."""
 
 
+class WakeUp(NamedTuple):
+    """A timer with which an agent starts a later turn of its own. It ends with the agent's process."""
+
+    id: str
+    set_at: float
+    due_at: float
+
+
 class ConversationSummary(NamedTuple):
     """A conversation's title, last turn, open tool calls and usage, from the part of its transcript that was read."""
 
@@ -39,6 +48,7 @@ class ConversationSummary(NamedTuple):
     turn: str = ""
     """The last turn is `WORKING`, `DONE`, `ERROR` or `INTERRUPTED`; empty before the first."""
     since: float = 0.0
+    """When `turn` took its current value."""
     calls: tuple[PendingToolCall, ...] = ()
     last_step: str = ""
     """The running turn's latest message or action."""
@@ -46,10 +56,20 @@ class ConversationSummary(NamedTuple):
     """The start of the last turn's latest message."""
     error: str = ""
     limit_resets: float = 0.0
+    """When the usage limit that ended the turn is reset; 0 if unknown."""
     usage: SessionUsage = NO_USAGE
     turn_started: float = 0.0
     continues_at_reset: bool = False
     answer_end: str = ""
+    wake_ups: tuple[WakeUp, ...] = ()
+    is_mail_turn: bool = False
+    """Whether a notice of new mail, and not a prompt, started the last turn."""
+    earlier_prompt_at: float = 0.0
+    """`prompted_at` as it was before the last turn."""
+
+    @property
+    def prompted_at(self) -> float:
+        return self.earlier_prompt_at if self.is_mail_turn else self.turn_started
 
     @property
     def name_or_first_prompt(self) -> str:
@@ -59,7 +79,9 @@ class ConversationSummary(NamedTuple):
     @property
     def current_activity_text(self) -> str:
         """A description of the running turn's current step; empty between turns."""
-        return "" if self.turn != WORKING else self.calls[-1].activity if self.calls else self.last_step
+        if self.turn != WORKING:
+            return ""
+        return self.calls[-1].activity if self.calls else self.last_step
 
     @property
     def is_last_turn_outcome_known(self) -> bool:
@@ -72,21 +94,37 @@ class ConversationSummary(NamedTuple):
         A turn from before the agent's process started (`started_at`) is not shown as running or as just finished.
         """
         is_current = self.since >= int(started_at) or not self.since
+        title = "" if wording.is_about_mail_notice(session.title) else session.title
+        is_active = is_current and session.report.state != IDLE
+        is_done = self.turn == DONE
+        answer = self.answer if is_done else ""
+        live_timers = (timer for timer in self.wake_ups if timer.set_at >= int(started_at))
         return session._replace(
-            title=wording.unwrap_hand_over_title(session.title or self.name_or_first_prompt),
-            activity=self.current_activity_text if is_current and session.report.state != IDLE else "",
-            answer=self.answer if self.turn == DONE else "",
-            answer_end=self.answer_end if self.turn == DONE and self.answer else "",
-            finished=self.since if self.turn == DONE and is_current else 0.0,
+            title=wording.unwrap_hand_over_title(title or self.name_or_first_prompt),
+            is_mail_turn=self.is_mail_turn,
+            prompted_at=self.prompted_at,
+            activity=self.current_activity_text if is_active else "",
+            answer=answer,
+            answer_end=self.answer_end if answer else "",
+            finished=self.since if is_done and is_current else 0.0,
             turn_started=self.turn_started if is_current else 0.0,
+            wakes_at=max((timer.due_at for timer in live_timers), default=0.0),
         )
 
+    def with_wake_up(self, timer: WakeUp) -> ConversationSummary:
+        """Set or replace a timer. One that is due at 0 is cancelled."""
+        others = tuple(other for other in self.wake_ups if other.id != timer.id)
+        return self._replace(wake_ups=(*others, timer)[-_MAX_CALLS:] if timer.due_at else others)
+
     def with_conversation_name(self, name: str) -> ConversationSummary:
+        if wording.is_about_mail_notice(name):
+            return self
         return self._replace(name=wording.to_one_line(name, wording.TITLE_CHARS) or self.name)
 
     def with_turn_started(self, now: float) -> ConversationSummary:
         """Start a new turn, clearing the previous turn's calls, answer and error."""
-        return self._replace(
+        summary = self._replace(is_mail_turn=False, earlier_prompt_at=self.prompted_at)
+        return summary._replace(
             turn=WORKING, since=now, turn_started=now, calls=(), last_step="", answer="", error="", limit_resets=0.0
         )
 
@@ -97,15 +135,23 @@ class ConversationSummary(NamedTuple):
         """
         return self if self.turn == WORKING else self.with_turn_started(now)
 
+    def with_user_message(self, parts: list[str]) -> ConversationSummary:
+        """Record what has started the running turn: a notice of new mail, or a prompt."""
+        if events.is_mail_notice(parts):
+            return self._replace(is_mail_turn=True)
+        typed = events.event_from_prompt(parts)[1]
+        return self._replace(is_mail_turn=False).with_first_prompt(typed) if typed else self
+
     def with_first_prompt(self, prompt: str) -> ConversationSummary:
         """Store a prompt as the fallback title if it is the conversation's first. Slash commands are ignored."""
-        if self.first_prompt or prompt.startswith(("/", "<")):
+        if self.first_prompt or prompt.startswith(("/", "<", events.MAIL_NOTICE_TAG)):
             return self
         return self._replace(first_prompt=wording.markdown_to_one_line(prompt, wording.TITLE_CHARS))
 
     def with_assistant_message(self, markdown: str, now: float) -> ConversationSummary:
         """Record a message from the agent as its latest answer."""
-        if not (message := wording.markdown_to_one_line(markdown)):
+        message = wording.markdown_to_one_line(markdown)
+        if not message:
             return self
         summary = self.with_turn_started_if_idle(now)
         return summary._replace(answer=message, last_step=message, answer_end=wording.quote_ending(markdown))
@@ -139,7 +185,8 @@ class ConversationSummary(NamedTuple):
         Set `hides_approvals` for an agent whose log does not record permission requests. For such an agent, a tool call
         without a result may be awaiting approval instead of running.
         """
-        if asking := next((call for call in self.calls if call.question or call.needs_approval), None):
+        asking = next((call for call in self.calls if call.question or call.needs_approval), None)
+        if asking:
             kind = "question" if asking.question else "permission"
             return StatusReport(BLOCKED, asking.question or f"approve: {asking.subject}", FILE, asking.since, kind)
         if self.calls and hides_approvals:
@@ -170,6 +217,8 @@ class TranscriptSummaryRules(NamedTuple):
     """A pattern for the start of lines that need not be parsed."""
     is_complete: Callable[[ConversationSummary], bool] = lambda _: False
     """Returns whether a summary built from a short tail is complete, so that no more needs to be read."""
+    lasting: tuple[bytes, ...] = ()
+    """Substrings of the records that still matter after later ones, so that a short tail must not skip them."""
 
 
 def parse_record_timestamp(record: object) -> float:
@@ -177,5 +226,7 @@ def parse_record_timestamp(record: object) -> float:
     timestamp = get_nested_value(record, "timestamp")
     if not isinstance(timestamp, str):
         return parse_timestamp(timestamp, 1000)
-    seconds, fraction = parse_timestamp(timestamp), timestamp[20:23]
-    return seconds + int(fraction) / 1000 if seconds and timestamp[19:20] == "." and fraction.isdecimal() else seconds
+    seconds = parse_timestamp(timestamp)
+    fraction = timestamp[20:23]
+    has_fraction = timestamp[19:20] == "." and fraction.isdecimal()
+    return seconds + int(fraction) / 1000 if seconds and has_fraction else seconds

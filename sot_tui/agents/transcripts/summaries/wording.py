@@ -7,8 +7,10 @@ import re
 from itertools import dropwhile
 
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_json_object
+from sot_tui.comm.facts import REPORT_LINE
 
-LINE_CHARS, TITLE_CHARS = 300, 80
+LINE_CHARS = 300
+TITLE_CHARS = 80
 
 _WRAPPER = r"(?:(?:/usr/local|/opt/homebrew|/usr)?/bin/)?(?:ba|z|da)?sh -l?c "
 _BLOCK_MARKUP = r"(?m)^[ \t]*(?:(?:```|~~~).*|[-*_=|: ]{3,}$|(?:#{1,6}|[-*+>]) +)"
@@ -26,11 +28,13 @@ _VERBS = (
     ("Delegating:", "agent task spawn_agent", "description task_name"),
 )
 """A verb, the names of the tools that it describes, and the arguments that may hold its object."""
+_MAIL_NOTICE_TITLE = r"(?i)^\[sot-comm\]|^(?:check|read|poll|run)\w* .*(?:comm-poll|sot-tui poll|sot-comm mail)"
 _HAND_OVER_OPENING = "Take over “"
 
 
 def to_one_line(string: str, limit: int = LINE_CHARS) -> str:
     """Collapse whitespace and truncate a string to one line of at most `limit` characters."""
+    # The input may be huge, so it is cut first, with room for the whitespace that collapses.
     line = " ".join(string[: 8 * limit].encode("utf-8", "replace").decode().split())
     return line if len(line) <= limit else f"{line[: limit - 1].rstrip()}…"
 
@@ -42,11 +46,19 @@ def markdown_to_one_line(markdown: str, limit: int = LINE_CHARS) -> str:
 
 
 def quote_ending(markdown: str) -> str:
-    """Return the last sentence of a Markdown text on one line. A question that choices follow counts as the last."""
+    """Return the last sentence of a Markdown text on one line, or the question if the text ends with its choices.
+
+    If its last report line asks or waits, return that whole line instead, wherever it stands.
+    """
+    reports = re.findall(REPORT_LINE, markdown) if "SITREP-" in markdown else []
+    kind, text = reports[-1] if reports else ("", "")
+    if kind:
+        return to_one_line(f"SITREP{kind}: {text.strip(' *')}")
     lines = markdown[-8 * LINE_CHARS :].strip().split("\n")
     prose = list(dropwhile(re.compile(_CHOICE).match, reversed(lines)))
     last = prose[0] if prose and prose[0].rstrip("*_: ").endswith(("?", "？")) else lines[-1]
     *earlier, sentence = re.split(r"(?<=[.!?]) +(?=[A-Z])", markdown_to_one_line(last, 8 * LINE_CHARS))
+    # A question is kept together with a remark that follows it.
     if earlier and earlier[-1].endswith("?"):
         sentence = f"{earlier[-1]} {sentence}"
     return sentence if len(sentence) <= LINE_CHARS else f"…{sentence[1 - LINE_CHARS :]}"
@@ -77,20 +89,24 @@ def extract_error_message(error: str) -> str:
 
 def describe_tool_call(tool: str, arguments: object, default_verb: str = "Using") -> str:
     """Describe a tool call, such as "Running pytest -q" or "Editing rank.py"."""
-    if question := extract_question(arguments):
+    question = extract_question(arguments)
+    if question:
         return f"Asking: {question}"
     command = extract_shell_command(arguments)
-    if (tool == "apply_patch" or command.startswith("apply_patch")) and (
-        patched := re.search(
-            _PATCHED_FILE, command or get_nested_text(arguments, "input") or get_nested_text(arguments)
-        )
-    ):
-        return to_one_line(f"Editing {os.path.basename(patched[1])}")
+    # A patch arrives as a tool call or as a shell command. Either way, the file is named only inside the patch.
+    if tool == "apply_patch" or command.startswith("apply_patch"):
+        patch = command or get_nested_text(arguments, "input") or get_nested_text(arguments)
+        patched = re.search(_PATCHED_FILE, patch)
+        if patched:
+            return to_one_line(f"Editing {os.path.basename(patched[1])}")
     for verb, tools, keys in _VERBS:
         if tool.lower() in tools.split():
-            subject = command or next(filter(None, (get_nested_text(arguments, key) for key in keys.split())), "")
+            values = (get_nested_text(arguments, key) for key in keys.split())
+            subject = command or next((value for value in values if value), "")
             if subject:
-                return to_one_line(f"{verb} {os.path.basename(subject) if 'path' in keys and not command else subject}")
+                is_path = "path" in keys and not command
+                return to_one_line(f"{verb} {os.path.basename(subject) if is_path else subject}")
+    # Any other tool is shown by name. An MCP tool's name has the form `mcp__server__tool`.
     return to_one_line(f"{default_verb} {tool.removeprefix('mcp__').replace('__', ' ')}") if tool else ""
 
 
@@ -110,10 +126,15 @@ def extract_question(arguments: object) -> str:
     return to_one_line(get_nested_text(questions[0], "question")) if isinstance(questions, list) and questions else ""
 
 
+def is_about_mail_notice(title: str) -> bool:
+    """Return whether an agent has titled its conversation after our notice of new mail, which says nothing about it."""
+    return bool(re.search(_MAIL_NOTICE_TITLE, title))
+
+
 def format_hand_over_opening(title: str) -> str:
     return f"{_HAND_OVER_OPENING}{title}”" if title else "Take over this work"
 
 
 def unwrap_hand_over_title(title: str) -> str:
-    """Return the first agent's title for one that was taken from its successor's first prompt."""
+    """Return the original task's title if `title` was taken from a hand-over prompt, otherwise `title` itself."""
     return title.removeprefix(_HAND_OVER_OPENING).partition("”")[0] if title.startswith(_HAND_OVER_OPENING) else title

@@ -8,19 +8,25 @@ from __future__ import annotations
 import re
 import textwrap
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from typing import TYPE_CHECKING
 
 from markdown_it import MarkdownIt
 
 from sot_tui.base.errors import UsageError
+from sot_tui.engine.planned.lists import vocabulary
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterator, Mapping
 
-HEADING, LABEL, ITEM, TEXT = "heading", "label", "item", "text"
+HEADING = "heading"
+LABEL = "label"
+ITEM = "item"
+TEXT = "text"
 """The kinds of block. A label is a line such as `Later:` or `**Phase 1**`, which heads only the list below it."""
 
-_MAX_BLOCKS, _MAX_DEPTH = 3000, 60
+_MAX_BLOCKS = 3000
+_MAX_DEPTH = 60
 _BULLET = re.compile(
     r"^(?:(?:[-*+•◦▪‣●○–—]|\d{1,3}[.)])(?:\s+|$)(?![-*] [-*])"
     r"|[-*](?=\[.?\])|-(?=[^\W\d]{2}|\w$)|(?=\[[ xX]\] |[☐⬜☑☒✅]))"
@@ -31,15 +37,36 @@ _BOX = re.compile(
 )
 _LABEL = re.compile(r"(\*\*|__)[^*]{1,80}\1[^\w]{0,3}|.{1,80}[:：][*_]*")
 _FRONT_MATTER = re.compile(r"\A(\s*)---(\n\w[\w-]*:.*?\n)---(?=\n)", re.DOTALL)
+_TABLE_RULE = re.compile(r"(?=.*\|)(?=.*-)[\s|:-]+")
+
+
+class Box(Enum):
+    OPEN = auto()
+    TICKED = auto()
+    CANCELLED = auto()
+
+
+def _read_box(mark: str, number: str) -> Box:
+    if mark.strip() in set("xX✓✔✅☑"):
+        return Box.TICKED
+    # Kiro marks a numbered task that is under way with `[-]`. Others mean "cancelled" by it.
+    if mark in {"-", "☒"} and not number:
+        return Box.CANCELLED
+    return Box.OPEN
 
 
 @dataclass(eq=False)
 class Block:
+    """A node of the outline: a heading, a label, a list item or a piece of text, with the blocks nested in it.
+
+    Blocks compare by identity, so they serve as keys although they are mutable.
+    """
+
     kind: str
     line: int
-    """Counted from 1. It is 0 for the whole document."""
+    """The number of the block's first line, counted from 1. The root, which is the whole document, has 0."""
     lines: dict[int, str]
-    """Its own lines by number, without those of its children."""
+    """The block's own lines by number, without those of its children."""
     depth: int = 0
     """A heading's level, or an item's indentation."""
     parent: Block | None = None
@@ -47,13 +74,33 @@ class Block:
 
     def __post_init__(self) -> None:
         first = self.lines.get(self.line, "")
-        words = re.sub({ITEM: _BULLET.pattern, HEADING: r"^#+\s*"}.get(self.kind, "^$"), "", first.lstrip())
+        words = first.lstrip()
+        if self.kind == ITEM:
+            words = _BULLET.sub("", words)
+        elif self.kind == HEADING:
+            words = words.lstrip("#").lstrip()
+        self._margin = len(first) - len(words) if self.kind == ITEM else 0
         box = _BOX.match(words)
         self.words = words[box.end() if box else 0 :].strip()
         """The first line, without its marker and checkbox."""
-        self.box = box and ((box["mark"] or box["sign"] or "").strip() or " ")
+        self.number = vocabulary.read_number(self.words)
+        """The number in the block's text, such as `2.1` or `T004`. An ordered list's own numbers do not count."""
+        self.box = _read_box(box["mark"] or box["sign"] or "", self.number) if box else None
         self.is_starred = bool(box and box["star"])
-        self._margin = len(first) - len(words) if self.kind == ITEM else 0
+        """Whether a star follows the checkbox, which marks the task as optional."""
+        self.is_title = False
+        """Whether this heading spans the whole list. A title such as "Ideas" or "Notes" leaves nothing out."""
+
+    @property
+    def is_section(self) -> bool:
+        return self.kind in {HEADING, LABEL}
+
+    @property
+    def is_table(self) -> bool:
+        return self.kind == TEXT and bool(_TABLE_RULE.fullmatch(self.lines.get(self.line + 1, "")))
+
+    def begins_with(self, pattern: re.Pattern[str]) -> bool:
+        return pattern.match(vocabulary.to_plain(self.words)) is not None
 
     def walk(self) -> Iterator[Block]:
         """Yield the blocks below this one, in the order of the text."""
@@ -89,8 +136,12 @@ class Block:
 
 def join_lines(lines: Mapping[int, str], margin: int = 0) -> str:
     """Join numbered lines, with an empty one wherever some are missing."""
-    dedented = {number: re.sub(rf"^ {{0,{margin}}}", "", line) for number, line in sorted(lines.items())}
-    return "\n".join("\n" * (number - 1 not in lines) + line for number, line in dedented.items()).strip("\n")
+    joined = []
+    for number, line in sorted(lines.items()):
+        if number - 1 not in lines:
+            joined.append("")
+        joined.append(re.sub(rf"^ {{0,{margin}}}", "", line))
+    return "\n".join(joined).strip("\n")
 
 
 def split_lines(text: str) -> list[str]:
@@ -106,27 +157,40 @@ def split_lines(text: str) -> list[str]:
 def parse_outline(lines: list[str]) -> Block:
     """Return the document as a block. Comments and rules are dropped. Raises UsageError."""
     root = Block(HEADING, 0, {})
-    path, blocks = [root], _find_blocks(lines)
+    # The path from the root to the last block. A new block goes below the deepest one that can contain it.
+    path = [root]
+    blocks = _find_blocks(lines)
     if len(blocks) > _MAX_BLOCKS:
         raise UsageError(f"the list has more than {_MAX_BLOCKS:,} items and paragraphs; split it")
     for block, following in zip(blocks, [*blocks[1:], root], strict=False):
-        if block.kind == TEXT and following.kind == ITEM and _LABEL.fullmatch(last := block.lines[max(block.lines)]):
-            label = Block(LABEL, max(block.lines), {max(block.lines): last})
-            del block.lines[label.line]
-            parts = [block, label] if block.lines else [label]
-        else:
-            parts = [block]
-        for part in parts:
+        for part in _split_off_label(block, following):
             while len(path) > 1 and not _can_contain(path[-1], part):
                 path.pop()
             if len(path) > _MAX_DEPTH:
                 raise UsageError(f"line {part.line} is nested too deeply")
             path[-1].adopt(part)
             path.append(part)
+    outermost = [block for block in root.children if block.kind != TEXT]
+    if len(outermost) == 1 and outermost[0].is_section:
+        outermost[0].is_title = True
     return root
 
 
+def _split_off_label(block: Block, following: Block) -> list[Block]:
+    """Make a paragraph's last line a block of its own, if it heads the list that follows."""
+    number = max(block.lines)
+    if not (block.kind == TEXT and following.kind == ITEM and _LABEL.fullmatch(block.lines[number])):
+        return [block]
+    label = Block(LABEL, number, {number: block.lines.pop(number)})
+    return [block, label] if block.lines else [label]
+
+
 def _can_contain(outer: Block, inner: Block) -> bool:
+    """Return whether `inner`, which comes later in the text, is nested in `outer`.
+
+    A heading contains everything up to the next heading of its level. A label contains only items. An item contains
+    what is indented below it, and a code fence at any indentation.
+    """
     if outer.kind == HEADING:
         return inner.kind != HEADING or inner.depth > outer.depth
     if outer.kind == TEXT or inner.kind == HEADING:
@@ -138,7 +202,11 @@ def _can_contain(outer: Block, inner: Block) -> bool:
 
 
 def _find_blocks(lines: list[str]) -> list[Block]:
-    """The parser sees each line without its indentation, and every item as `- `."""
+    """Return the blocks in the order of the text, not yet nested. Raises UsageError.
+
+    The Markdown parser sees each line without its indentation and every bullet as `- `, so it only finds where blocks
+    begin and end. Front matter is disguised as a code fence.
+    """
     source = "\n".join(_BULLET.sub("- ", line.lstrip()) for line in lines)
     source = _FRONT_MATTER.sub(r"\1````\2````", _TIGHT_HEADING.sub(r"\1 ", source))
     blocks: list[Block] = []
@@ -149,9 +217,11 @@ def _find_blocks(lines: list[str]) -> list[Block]:
         start, end = token.map
         own = {number + 1: lines[number] for number in range(start, min(end, len(lines)))}
         indent = len(lines[start]) - len(lines[start].lstrip())
+        # An unclosed fence would silently swallow the headings and items after it.
         is_unclosed = token.type == "fence" and end - start - len(token.content.splitlines()) < 2
         if is_unclosed and re.search(r"(?m)^[-#]+ ", token.content):
             raise UsageError(f"the code block on line {start + 1} is not closed")
+        # A token that begins inside the previous block, such as an item's paragraph, only extends that block.
         if blocks and start + 1 in blocks[-1].lines:
             blocks[-1].lines |= own
         elif token.type == "list_item_open":

@@ -10,7 +10,14 @@ def _compile(pattern: str) -> re.Pattern[str]:
     return re.compile(pattern, re.IGNORECASE)
 
 
-DONE, STRUCK, OPTIONAL, POSTPONED, CHECKPOINT = "done", "struck out", "optional", "postponed", "a checkpoint"
+DONE = "done"
+STRUCK = "struck out"
+OPTIONAL = "optional"
+POSTPONED = "postponed"
+CHECKPOINT = "a checkpoint"
+PLACEHOLDER = "no task"
+NOTES = "notes"
+CRITERION = "criteria"
 """Why something is left out."""
 
 _DONE = r"done|completed?|finished|shipped|fixed|resolved|implemented|已完成"
@@ -45,39 +52,54 @@ SECTIONS = {
         r"|ideas|wish ?list|won'?t|not (?:doing|planned|in scope)|long[- ]term)\b"
     ),
     OPTIONAL: _compile(r"(?:optional|nice[- ]to[- ]haves?|stretch)\b"),
+    PLACEHOLDER: _compile(rf"(?:(?:status|task|priority) )?(?:legend|template){_END}|(?:status )?key:?$"),
 }
 """What the start of a heading says about everything below it."""
 
-RULES = _compile(
-    r"(?:[\w-]+ )?(?:(?<!release )notes?|(?<!lint )rules|conventions|guidelines|constraints|principles|instructions"
-    rf"|legend|criteria|assumptions)(?:{_END}| (?:for|by)\b)|definition of done|done when|acceptance{_END}"
-    r"|success metrics|notes\b|how to\b|checkpoint"
+EMPTY_ITEM = _compile(
+    r"|…|n/?a|tb[ad]|empty|(?:none|nothing)(?: \w+){0,3}|no (?:\w+ )?(?:tasks|items|bugs|issues)(?: \w+){0,3}"
+    r"|\[[^]]*\]|<[^>]*>|add (?:\w+ ){0,2}(?:tasks?|items?) here|(?:last )?updated?:.*|last updated .*"
+    r"|=? ?(?:to ?do|not started|pending|in progress|completed|blocked)"
 )
-"""A heading whose items are never tasks."""
-BACKGROUND = _compile(
-    r"(?:[\w-]+ ){0,2}(?:context|overview|background|summary|goals?|objectives?|purpose|scope|dependencies|references?"
-    r"|resources|links|architecture|stack|risks?|decisions|questions|requirements|prerequisites|strategy|approach"
-    rf"|format|files|structure|state|status|timeline|contents|verification|problem|examples?){_END}|files to\b"
+"""A whole item that stands for no work: a placeholder, a footer, or a line of a legend."""
+CRITERIA = _compile(
+    rf"(?:[\w-]+ )?criteria{_END}|definition of done|done when|acceptance{_END}|success metrics|checkpoint"
 )
-"""A heading whose plain items are tasks only if they read like tasks."""
+NOTES_SECTION = _compile(
+    r"(?:(?:additional|coding|current|design|development|file|general|global|ground|implementation|important|key|open"
+    r"|project|relevant|tech|technical) )?"
+    r"(?:notes?|rules|conventions|guidelines|constraints|principles|instructions|assumptions|context|overview"
+    r"|background|summary|goals?|objectives?|purpose|scope|dependencies|references?|resources|links|architecture"
+    r"|stack|risks?|decisions|questions|requirements|prerequisites|strategy|approach|format|files|structure"
+    rf"|state|status|timeline|verification|problem|examples?)(?:{_END}| (?:for|by|to)\b)"
+    rf"|(?:table of )?contents$|how to\b|{CRITERIA.pattern}"
+)
+"""A heading whose plain items are not tasks."""
 
 PHASE = _compile(
-    r"(?:phase|stage|milestone|sprint|wave|part|week|day|fase|etapa|阶段)\s*(?:\d|[A-Z]\b|[IVX]+\b)|M\d+\b|第.{1,3}阶段"
+    r"(?:phase|stage|milestone|sprint|wave|part|week|day|fase|etapa|阶段)(?:\s*\d|\s+(?:[A-Z]|[IVX]+)\b)"
+    r"|M\d+\b|第.{1,3}阶段"
 )
 TASK_HEADING = _compile(r"(?:task|step|story|ticket|issue|任务)[ #-]*[A-Z]?\d|(?-i:[A-Z]{1,5}-\d+|T\d+)\b|#\d+")
-NUMBER = re.compile(r"(?:(?P<id>\d+(?:\.\d+)+|T\d+\w?)[.:)]?|(?P<whole>\d+)[.)])(?:\s+[-–—])?\s+")
-TAGS = re.compile(r"^(?:\[(?:P|US\d+)\]\s*)+")
+_NUMBER = re.compile(r"(?:(?P<id>\d+(?:\.\d+)+|T\d+\w?)[.:)]?|(?P<whole>\d+)[.)])(?:\s+[-–—])?\s+")
+_TAGS = re.compile(r"^(?:\[(?:P|US\d+)\]\s*)+")
 STEP_NUMBER = _compile(r"\W*(?:\d+[.)]|(?:task|step) \d|T\d)")
 PRIORITY = _compile(r"P\d\b|.*\bpriority\b")
-DEPENDENCY = _compile(r"\b(?:depends on|blocked by)\W+?((?:task |[A-Z]+-?|#)?\d[\d.]*\b)")
-LAST_STEP = _compile(
-    r"run (?:\S+ ){0,3}`?tests?\b|(?:verify|test) (?:that )?(?:all|everything|the (?:fix|change))|commit\b"
+DEPENDENCY = _compile(
+    r"\b(?:(?:depend(?:s|ent)? (?:up)?on|blocked (?:by|on)|builds on|depends:|dependenc(?:y|ies):|prerequisites?:)"
+    r"(?!\W*(?:none|nothing|n/a|$))|(?:after|requires|needs) (?:task |step |item |#|T|[A-Z]+-)\d"
+    r"|(?:needs|requires) [^.\n]{1,40} first\b"
+    r"|(?:after|once) [^.\n]{1,40} (?:is|are) (?:done|merged|finished|in place))"
 )
 ORDER = _compile(
-    r"\b(?:work|do|complete|implement|execute|run|go|follow|tackle)\w* (?:\w+ ){0,4}(?:in (?:this |the )?order\b(?! to)"
-    r"|sequential|top to bottom)|# [^#]{0,60}\bimplementation (?:plan|steps|order)|# steps\b"
+    r"\b(?:work|do|complete|implement|execute|run|go|follow|tackle)\w* (?:\w+ ){0,4}"
+    r"(?:in (?:this |the )?order\b(?! to)|sequential|top to bottom)"
+    r"|# [^#]{0,60}\bimplementation (?:plan|steps|order)|# steps\b"
 )
 TASK_TABLE = _compile(r"(?=.*\|\W*(?:task|item|todo|title)\W*\|)(?=.*\|\W*(?:status|id|#|priority|done)\W*\|)")
+"""The head of a table with one task in each row."""
+TASK_COLUMN = _compile(r"(?:^|\|)\W*(?:task|item|todo|status|priority)\W*(?:\||$)")
+BOX_IN_CELL = re.compile(r"\[ \]|[☐⬜🔲]")
 VERB = _compile(
     r"(?:add|adjust|allow|build|change|check|clean|configure|convert|create|define|delete|deploy|design|disable|document"
     r"|drop|e-?mail|enable|expose|export|extend|extract|finish|fix|generate|handle|hide|implement|import|improve"
@@ -90,6 +112,8 @@ DETAIL = _compile(
     r"(?:files?|acceptance|notes?|goal|why|tests?|requirements?|depends on|priority|status|estimate|details?|see)"
     r"\b[\w ]{0,12}:|(?:must|should|do not|don't|never|only|use|keep|it|this|e\.g)\b"
 )
+FIELD = re.compile(r"[*_]+[^*_]+(?::[*_]|[*_]+:)")
+"""A name in bold or italics, such as `**Files:**`."""
 SEQUEL = _compile(r"(?:and )?(?:then|afterwards|after that|once)\b")
 OUTWARD = _compile(
     r"\bgit push\b|\b(?:npm|cargo|poetry|uv) publish\b|\b(?:terraform|kubectl) apply\b"
@@ -100,19 +124,45 @@ OUTWARD = _compile(
 )
 """A step that reaches beyond the worktree."""
 MUST_FAIL = _compile(r"\bfailing tests?\b|\b(?:must|should|they) fail\b")
+_MARKUP = re.compile(
+    r"""
+    (?P<code>`[^`\n]+`)
+    | \[(?P<label>[^]\[]+)\]\([^)]*\)
+    # Only a pair is emphasis. The signs in 2**8, src/**/a.py and f(**a, **b) are text.
+    | (?<![A-Za-z0-9/])(?P<sign>\*\*|~~)
+      (?P<emphasized>(?:`[^`\n]*`|[^`\n]){1,1000}?)
+      (?:(?<=\S)(?P=sign)(?![A-Za-z0-9])|(?P=sign)(?![\w/]))
+    | <!--.*?-->
+    | \s\#+$
+    """,
+    re.VERBOSE,
+)
 
 
 def strip_markup(text: str) -> str:
-    text = re.sub(r"\[([^]\[]+)\]\([^)]*\)", r"\1", text)
-    return re.sub(r"\*\*|~~|<!--.*?-->|\s#+$", "", text).strip()
+    """Remove links, bold and struck-out marks, comments and a heading's closing signs. Code is kept as it is."""
+
+    def keep_words(match: re.Match[str]) -> str:
+        if match["code"]:
+            return match["code"]
+        return _MARKUP.sub(keep_words, match["label"] or match["emphasized"] or "")
+
+    return _MARKUP.sub(keep_words, text).strip()
+
+
+def read_number(words: str) -> str:
+    number = _NUMBER.match(strip_markup(words))
+    if not number:
+        return ""
+    return number["id"] or number["whole"]
 
 
 @lru_cache(4096)
 def to_plain(text: str) -> str:
     """Return a line's words without markup, leading signs, its number and tags such as `[P]`."""
     text = re.sub(r"^(?:[^\w\x21-\x7e]|[*_](?=\w))+", "", strip_markup(text))
-    number = NUMBER.match(text)
-    return TAGS.sub("", text[number.end() if number else 0 :])
+    number = _NUMBER.match(text)
+    return _TAGS.sub("", text[number.end() if number else 0 :])
 
 
 def make_title(words: str) -> str:

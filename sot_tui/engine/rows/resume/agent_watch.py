@@ -66,24 +66,29 @@ class PermissionModeRecorder:
     """Saves the permission mode shown on the agent's screen whenever it changes."""
 
     def __init__(self, disk: Disk, row_folder: str) -> None:
-        self._disk, self._row_folder = disk, row_folder
+        self._disk = disk
+        self._row_folder = row_folder
         self._stored = ("", "")
         self._revision = -1
 
     def record_from_screen(self, program: str, screen: Callable[[], ScreenSnapshot]) -> None:
         """Read the permission mode from the screen's footer, if `program` is an agent that shows one."""
-        table = catalog.find_agent_by_program(program)
-        if table is None or not table.modes or (shown := screen()).revision == self._revision:
+        definition = catalog.find_agent_by_program(program)
+        if definition is None or not definition.modes:
+            return
+        shown = screen()
+        if shown.revision == self._revision:
             return
         lines: list[str] = []
         for row in reversed(shown.rows):
-            if line := join_cell_text(row).rstrip():
+            line = join_cell_text(row).rstrip()
+            if line:
                 lines.insert(0, line)
             if len(lines) == permission_modes.FOOTER_LINES:
                 break
-        mode = permission_modes.read_permission_mode_from_screen(table, lines)
+        mode = permission_modes.read_permission_mode_from_screen(definition, lines)
         with suppress(OSError):  # retried at the next poll
-            if mode and (table.key, mode) != self._stored:
-                permission_modes.store_permission_mode(self._disk, self._row_folder, table, mode)
-                self._stored = (table.key, mode)
+            if mode and (definition.key, mode) != self._stored:
+                permission_modes.store_permission_mode(self._disk, self._row_folder, definition, mode)
+                self._stored = (definition.key, mode)
             self._revision = shown.revision

@@ -134,6 +134,7 @@ class AgentRun:
             self.child.send_terminal_query_reply(self.emulation.process_queued_output_batch(self.clock.monotonic()))
         if (
             self.emulation.has_queued_output
+            # Unread keys will change the screen as soon as the agent takes them.
             or self.is_mid_frame()
             or self.child.unread_input_byte_count
             or inputs != self.inputs
@@ -186,6 +187,7 @@ class AgentRun:
         now = self.clock.monotonic()
         if self.emulation.has_queued_output:
             self.child.send_terminal_query_reply(self.emulation.process_queued_output_batch(now))
+        # The emulator was replaced after an error, and has lost the screen.
         if self.emulation.error_count != self._emulator_errors:
             self._emulator_errors = self.emulation.error_count
             self.child.request_redraw()
@@ -195,7 +197,8 @@ class AgentRun:
             self._modes.record_from_screen(self.foreground.signs.program, self.get_screen_snapshot)
         self.suspend_guard.send_sigcont_if_due(now)
         if self._reopen_poll_at is not None and now >= self._reopen_poll_at and self.child.exit_status is None:
-            self._hung_up, self._reopen_poll_at = False, None
+            self._hung_up = False
+            self._reopen_poll_at = None
             self.read_output()
         if self._stop_requested_at is not None and self._next_signal_at is not None and now >= self._next_signal_at:
             next_delay = self.child.send_due_stop_signals(now - self._stop_requested_at)
@@ -207,7 +210,9 @@ class AgentRun:
     def _handle_exit(self, ended: AgentExitStatus, now: float) -> None:
         """After the agent exits, write the exit record, drain the remaining output and save the last screen."""
         if self._ended_at is None:
-            self._ended_at = self._quiet_since = self._write_at = now
+            self._ended_at = now
+            self._quiet_since = now
+            self._write_at = now
             self._reopen_poll_at = None
             self.record = self.record._replace(ended=self.clock.now(), exit=ended.exit, signal=ended.signal)
         if not self._is_written and self._write_at is not None and now >= self._write_at:
@@ -215,12 +220,15 @@ class AgentRun:
                 self._run_writer.write_record(self.record)
             except FileNotFoundError:
                 # The run's folder was removed, so nothing would read the record.
-                self._is_written, self._write_at = True, None
+                self._is_written = True
+                self._write_at = None
             except OSError as error:
                 self.write_error = f"its end is not on disk yet: {error.strerror}"
                 self._write_at = now + RETRY_SECS
             else:
-                self._is_written, self._write_at, self.write_error = True, None, ""
+                self._is_written = True
+                self._write_at = None
+                self.write_error = ""
         if not self.emulation.has_queue_space:
             self._quiet_since = now  # reading is paused, so silence proves nothing
         is_quiet = self._hung_up or now - self._quiet_since >= DRAIN_SECS or now - self._ended_at >= DRAIN_LIMIT_SECS
@@ -244,5 +252,5 @@ class AgentRun:
             self.suspend_guard.next_sigcont_time,
         ]
         if self._ended_at is not None and not self._is_drained:
-            deadlines += [min(self._quiet_since + DRAIN_SECS, self._ended_at + DRAIN_LIMIT_SECS)]
+            deadlines.append(min(self._quiet_since + DRAIN_SECS, self._ended_at + DRAIN_LIMIT_SECS))
         return min((deadline for deadline in deadlines if deadline is not None), default=None)

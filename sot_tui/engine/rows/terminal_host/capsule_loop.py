@@ -29,7 +29,7 @@ _FRAME_SECS = 1.0
 
 
 class CapsuleLoop:
-    """The terminal host process's event loop. One selector watches the terminal, the client sockets and signals."""
+    """The capsule's event loop. One selector watches the terminal, the client sockets and signals."""
 
     def __init__(self, run: AgentRun, listener: socket.socket, identity: CapsuleIdentity) -> None:
         self._run = run
@@ -64,15 +64,20 @@ class CapsuleLoop:
 
     def _wait_and_handle_events(self) -> None:
         run = self._run
-        reads = selectors.EVENT_READ if run.should_read_output else 0
-        self._set_terminal_selector_events(reads | (selectors.EVENT_WRITE if run.child.pending_input else 0))
+        terminal_events = 0
+        if run.should_read_output:
+            terminal_events |= selectors.EVENT_READ
+        if run.child.pending_input:
+            terminal_events |= selectors.EVENT_WRITE
+        self._set_terminal_selector_events(terminal_events)
         for key, events in self._wait_for_events():
             key.data(events)
         if self._got_sigterm:
             run.request_stop("its terminal process was told to stop (SIGTERM)")
         run.feed_emulator_and_check_exit()
-        if copy := run.emulation.take_clipboard_copy():
-            self._server.broadcast_clipboard(copy)
+        copied = run.emulation.take_clipboard_copy()
+        if copied:
+            self._server.broadcast_clipboard(copied)
         self._server.resume_accepting_and_serve_clients(run.clock.monotonic())
         self._server.broadcast_status(run.foreground.signs)
         if self._server.has_waiting_viewers:
@@ -83,14 +88,22 @@ class CapsuleLoop:
 
         While nobody views the terminal, its output is read in batches, which is cheaper.
         """
-        run, timeout = self._run, self._seconds_until_next_deadline()
+        run = self._run
+        timeout = self._seconds_until_next_deadline()
         if not timeout or self._server.has_waiting_viewers:
             return self._selector.select(timeout)
         end = run.clock.monotonic() + timeout
         try:
-            while (remaining := min(end, run.foreground.due or end) - run.clock.monotonic()) > 0:
+            while True:
+                remaining = min(end, run.foreground.due or end) - run.clock.monotonic()
+                if remaining <= 0:
+                    break
                 ready = self._selector.select(remaining)
-                if len(ready) != 1 or ready[0][0].fd != run.child.fd or ready[0][1] != selectors.EVENT_READ:
+                # Anything other than the terminal's output needs a full pass of the main loop.
+                if len(ready) != 1:
+                    return ready
+                key, events = ready[0]
+                if key.fd != run.child.fd or events != selectors.EVENT_READ:
                     return ready
                 if not run.read_output(unseen=True):
                     break

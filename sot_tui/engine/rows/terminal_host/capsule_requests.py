@@ -1,4 +1,4 @@
-"""The terminal host process's request handlers, one per operation of the capsule protocol.
+"""The capsule's request handlers, one per operation of the capsule protocol.
 
 The protocol is private and versioned (see `capsule_protocol`). A client of another version gets an error, but can still
 request `status`, which every version supports. Requests are validated here, and a client that sends a malformed line is
@@ -38,7 +38,7 @@ _REASON_LIMIT = 500
 
 
 class CapsuleIdentity(NamedTuple):
-    """Identifies a terminal host process and its agent terminal (row) to clients."""
+    """Identifies a capsule and its agent terminal (row) to clients."""
 
     row: str
     """The row's folder."""
@@ -52,7 +52,9 @@ class CapsuleRequestRefused(Exception):
 
     def __init__(self, code: str, message: str, **more: object) -> None:
         super().__init__(message)
-        self.code, self.message, self.extra_fields = code, message, more
+        self.code = code
+        self.message = message
+        self.extra_fields = more
 
 
 class _PasteInProgress(NamedTuple):
@@ -66,7 +68,7 @@ class _PasteInProgress(NamedTuple):
 
 
 class CapsuleRequestHandler:
-    """Handles the requests that clients send to one terminal host process."""
+    """Handles the requests that clients send to one capsule."""
 
     def __init__(self, run: AgentRun, identity: CapsuleIdentity) -> None:
         self._run = run
@@ -134,6 +136,7 @@ class CapsuleRequestHandler:
         """
         if not pid and processes.has_procfs():  # pid 0 is outside this pid namespace, so in none of its rows
             return True
+        # The daemon's lock file holds the engine's pid.
         with suppress(OSError), open(f"{self._identity.row}/../../daemon.lock", "rb") as lock:
             if lock.readline(32) == b"%d\n" % pid:
                 return True
@@ -191,7 +194,8 @@ class CapsuleRequestHandler:
     def _subscribe_to_screen(
         self, viewer: CapsuleClientConnection, _message: dict[str, Any]
     ) -> Iterator[dict[str, object]]:
-        viewer.watches = viewer.waits = True
+        viewer.watches = True
+        viewer.waits = True
         yield {}
 
     def _subscribe_to_status(
@@ -218,7 +222,8 @@ class CapsuleRequestHandler:
         since = capsule_protocol.get_int(message, "since", -1, 1 << 53, -1)
         run = self._run
         screen = run.get_screen_snapshot()
-        viewer.seen, viewer.waits = screen.revision, viewer.watches
+        viewer.seen = screen.revision
+        viewer.waits = viewer.watches
         response: dict[str, object] = {
             **encode_screen_metadata(screen),
             "phase": run.lifecycle_phase,
@@ -264,7 +269,8 @@ class CapsuleRequestHandler:
         )
 
     def _handle_paste(self, viewer: CapsuleClientConnection, message: dict[str, Any]) -> Iterator[dict[str, object]]:
-        part, text = capsule_protocol.get_string(message, "part", "whole"), capsule_protocol.get_string(message, "text")
+        part = capsule_protocol.get_string(message, "part", "whole")
+        text = capsule_protocol.get_string(message, "text")
         if part not in capsule_protocol.PASTE_PARTS:
             raise capsule_protocol.MalformedCapsuleMessage(
                 "a paste is whole, or the first, the next or the last part of one, or dropped"
@@ -292,6 +298,7 @@ class CapsuleRequestHandler:
         try:
             response = self._queue_agent_input(keys.sanitize_paste(text) + (pasting.end if part == "last" else b""))
         except CapsuleRequestRefused:
+            # A refused part may be sent again, so the paste stays open.
             self._pasting = pasting
             raise
         if part == "next":
@@ -324,9 +331,11 @@ class CapsuleRequestHandler:
             raise CapsuleRequestRefused("ended", "its agent has ended; nothing was typed", accepted=False, queued=0)
         pasting = self._pasting
         if pasting is not None:
+            # A paste is abandoned once its sender has disconnected or is overdue.
             if pasting.viewer.connection.fileno() >= 0 and run.clock.monotonic() < pasting.until:
                 raise CapsuleRequestRefused("pasting", "somebody is pasting; nothing was typed", accepted=False)
-            self._pasting, self._pending_paste_end = None, self._pending_paste_end + pasting.end
+            self._pasting = None
+            self._pending_paste_end += pasting.end
         if run.child.queue_input(self._pending_paste_end + data):
             self._pending_paste_end = b""
             run.suspend_guard.schedule_sigcont_on_ctrl_z(data, run.clock.monotonic())
@@ -355,5 +364,6 @@ def _split_response_into_messages(
 ) -> Iterator[dict[str, object]]:
     """Split a response with screen rows into several messages. All but the last have `more` set."""
     parts = list(capsule_protocol.encode_rows(rows))
-    for index, part in enumerate(parts, 1):
-        yield {**(response if index == 1 else {}), **part, "more": index < len(parts)}
+    for number, part in enumerate(parts, 1):
+        header = response if number == 1 else {}
+        yield {**header, **part, "more": number < len(parts)}

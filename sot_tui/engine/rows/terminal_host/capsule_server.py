@@ -1,4 +1,4 @@
-"""The terminal host process's socket server: accepts clients of the same user and buffers their requests and responses.
+"""The capsule's socket server: accepts clients of the same user and buffers their requests and responses.
 
 As on the control socket (docs/reference/socket.md), a connection from another user is closed unread, and a client that
 stops reading is dropped after ten seconds. A client's next request is not read until its previous response has been
@@ -44,13 +44,13 @@ _UMASK = 0o177
 
 
 class CapsuleListenFailure(NamedTuple):
-    """The terminal host process's socket could not be created."""
+    """The capsule's socket could not be created."""
 
     reason: str
 
 
 def create_listening_socket(disk: Disk, row: str) -> tuple[socket.socket, str] | CapsuleListenFailure:
-    """Create a terminal host process's listening socket, and return it with its path.
+    """Create a capsule's listening socket, and return it with its path.
 
     The caller must hold the terminal's lock. An existing socket file is replaced: since the caller got the lock, the
     process that created the file is gone.
@@ -69,6 +69,7 @@ def create_listening_socket(disk: Disk, row: str) -> tuple[socket.socket, str] |
                 return CapsuleListenFailure(f"{path} is there, and is no socket")
             disk.unlink(path)
         listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+        # bind creates the file, and only the umask can make it private from the start.
         old_umask = os.umask(_UMASK)
         try:
             listener.bind(path)
@@ -100,7 +101,8 @@ class CapsuleClientConnection:
     )
 
     def __init__(self, connection: socket.socket, pid: int = 0) -> None:
-        self.connection, self.pid = connection, pid
+        self.connection = connection
+        self.pid = pid
         self.may_act = False
         """Whether the client is allowed to send input."""
         self.incoming = bytearray()
@@ -140,7 +142,7 @@ class CapsuleServer:
         self._monotonic = monotonic
         self._viewers: dict[int, CapsuleClientConnection] = {}
         self._accepts_at: float | None = None
-        self._signs_at: float | None = None
+        self._next_status_at: float | None = None
         self._is_open = False
         self._start_accepting_clients()
 
@@ -157,7 +159,7 @@ class CapsuleServer:
     def next_work_due_at(self) -> float | None:
         """Return when to call `resume_accepting_and_serve_clients` next (monotonic time), or None if not needed."""
         stalls = [viewer.stalled_at for viewer in self._viewers.values() if viewer.stalled_at is not None]
-        return min([*stalls, *(at for at in (self._accepts_at, self._signs_at) if at is not None)], default=None)
+        return min([*stalls, *(at for at in (self._accepts_at, self._next_status_at) if at is not None)], default=None)
 
     def resume_accepting_and_serve_clients(self, now: float) -> None:
         """Resume accepting connections if that is due, drop stalled clients and handle buffered requests."""
@@ -185,12 +187,13 @@ class CapsuleServer:
 
         Clients that have not read all earlier output yet are skipped.
         """
-        if self._signs_at is not None and self._monotonic() < self._signs_at:
+        if self._next_status_at is not None and self._monotonic() < self._next_status_at:
             return
-        self._signs_at = None
+        self._next_status_at = None
         for viewer in list(self._viewers.values()):
             if viewer.signs is not None and viewer.signs != signs and not viewer.outgoing:
-                viewer.signs, self._signs_at = signs, self._monotonic() + STATUS_INTERVAL_SECS
+                viewer.signs = signs
+                self._next_status_at = self._monotonic() + STATUS_INTERVAL_SECS
                 self._send_to_client(viewer, [capsule_protocol.encode_line({"event": "signs", "signs": signs})])
 
     def broadcast_clipboard(self, payload: str) -> None:
@@ -211,7 +214,10 @@ class CapsuleServer:
             if not viewer.outgoing:
                 self._disconnect(viewer)
         deadline = self._monotonic() + SHUTDOWN_SECS
-        while self._viewers and (remaining := deadline - self._monotonic()) > 0:
+        while self._viewers:
+            remaining = deadline - self._monotonic()
+            if remaining <= 0:
+                break
             for key, _ in self._selector.select(remaining):
                 waiting = self._viewers.get(key.fd)
                 if waiting is None:
@@ -245,28 +251,32 @@ class CapsuleServer:
             self._accepts_at = self._monotonic() + _FULL_PAUSE_SECS
             return
         try:
-            is_own, pid = peers.is_peer_same_user(connection), peers.get_peer_pid(connection)
+            is_own = peers.is_peer_same_user(connection)
+            pid = peers.get_peer_pid(connection)
         except OSError:
-            is_own, pid = False, 0
+            is_own = False
+            pid = 0
         if not is_own or not self._evict_client_if_at_limit(pid):
             connection.close()
             return
         connection.setblocking(False)
-        viewer = self._viewers[connection.fileno()] = CapsuleClientConnection(connection, pid)
+        viewer = CapsuleClientConnection(connection, pid)
+        self._viewers[connection.fileno()] = viewer
         self._selector.register(connection, selectors.EVENT_READ, lambda events: self._on_socket_ready(viewer, events))
 
     def _evict_client_if_at_limit(self, pid: int) -> bool:
+        """Try to make room for a connection from `pid`, and return whether there is room."""
         viewers = list(self._viewers.values())
-        if (
-            len(viewers) >= VIEWERS_LIMIT
-            and (index := processes.choose_connection_to_evict([viewer.pid for viewer in viewers], pid)) is not None
-        ):
-            self._disconnect(viewers[index])
+        if len(viewers) >= VIEWERS_LIMIT:
+            index = processes.choose_connection_to_evict([viewer.pid for viewer in viewers], pid)
+            if index is not None:
+                self._disconnect(viewers[index])
         return len(self._viewers) < VIEWERS_LIMIT
 
     def _on_socket_ready(self, viewer: CapsuleClientConnection, events: int) -> None:
         if events & selectors.EVENT_WRITE:
             self._flush_client_output(viewer)
+        # The flush above may have disconnected the client.
         if events & selectors.EVENT_READ and viewer.connection.fileno() in self._viewers:
             self._read_from_client(viewer)
 
@@ -321,6 +331,7 @@ class CapsuleServer:
             self._disconnect(viewer)
             return
         if viewer.outgoing:
+            # A slow client is kept as long as it reads something.
             if viewer.stalled_at is None or len(viewer.outgoing) < size_before:
                 viewer.stalled_at = self._monotonic() + STALL_SECS
             self._set_selector_events(viewer, selectors.EVENT_WRITE)

@@ -36,7 +36,9 @@ class ForegroundJobTracker:
     """Tracks the foreground job of one terminal and the status that it has reported."""
 
     def __init__(self, clock: Clock, child: AgentProcess, argv: Sequence[str]) -> None:
-        self._clock, self._child, self._argv = clock, child, argv
+        self._clock = clock
+        self._child = child
+        self._argv = argv
         self._job = child.pid
         self._job_status = {self._job: NO_TERMINAL_STATUS}
         """The reported status of each recent job, by process group."""
@@ -55,11 +57,10 @@ class ForegroundJobTracker:
 
         It is longer if the terminal runs the agent directly, because the foreground program then rarely changes.
         """
-        return (
-            JOB_POLL_SECS
-            if self._job == self._child.pid and not self._running.at_prompt and self._running.program
-            else POLL_DELAY_SECS
+        runs_agent_directly = (
+            self._job == self._child.pid and not self._running.at_prompt and bool(self._running.program)
         )
+        return JOB_POLL_SECS if runs_agent_directly else POLL_DELAY_SECS
 
     def record_terminal_activity(self) -> None:
         """Schedule a check of the foreground program after terminal input or output."""
@@ -82,25 +83,24 @@ class ForegroundJobTracker:
             return
         self._poll_foreground_job()
         job, agent = self._wrapped
+        # The wrapped agent has exited, so its report no longer applies.
         if agent and not processes.read_arguments_or_process_name(agent):
-            self._job_status[job], self._wrapped = NO_TERMINAL_STATUS, (0, 0)
-        if (
-            reports
-            and (job != self._job or not self._job_status[job].report.state)
-            and not catalog.find_agent_by_program(self._running.program)
-        ):
+            self._job_status[job] = NO_TERMINAL_STATUS
+            self._wrapped = (0, 0)
+        # The job may wrap an agent. Its pid is noted, so that the report can expire when the agent exits.
+        is_new_reporter = reports and (job != self._job or not self._job_status[job].report.state)
+        if is_new_reporter and not catalog.find_agent_by_program(self._running.program):
             self._wrapped = (self._job, 0 if self._running.at_prompt else _find_agent_pid(self._job))
         if is_due:
-            pause = (
-                self._foreground_poll_delay
-                if self._had_activity
-                else JOB_POLL_SECS
-                if self._job != self._child.pid or self._wrapped[1]
-                else None
-            )
+            pause: float | None = None
+            if self._had_activity:
+                pause = self._foreground_poll_delay
+            elif self._job != self._child.pid or self._wrapped[1]:
+                pause = JOB_POLL_SECS
             if self._running.at_prompt:
                 self._job_status[self._job] = NO_TERMINAL_STATUS
-            self.due, self._had_activity = None if pause is None else self._clock.monotonic() + pause, False
+            self.due = None if pause is None else self._clock.monotonic() + pause
+            self._had_activity = False
         for kind, text in reports:
             self._job_status[self._job] = terminal_status.update_terminal_status(
                 self._job_status[self._job], kind, text, self._clock.now()
@@ -126,14 +126,14 @@ class ForegroundJobTracker:
                     for group, status in self._job_status.items()
                     if group == job or _process_group_exists(group)
                 }
-        running = (catalog.program_name_from_argv(argv)[:NAME_LIMIT], catalog.is_interactive_shell(argv))
-        if running != (self._running.program, self._running.at_prompt):
-            self._running = NO_TERMINAL_STATUS._replace(
-                program=running[0], at_prompt=running[1], since=self._clock.now()
-            )
+        program = catalog.program_name_from_argv(argv)[:NAME_LIMIT]
+        at_prompt = catalog.is_interactive_shell(argv)
+        if (program, at_prompt) != (self._running.program, self._running.at_prompt):
+            self._running = NO_TERMINAL_STATUS._replace(program=program, at_prompt=at_prompt, since=self._clock.now())
 
     def _recompute_foreground_status(self) -> None:
-        status, running = self._job_status[self._job], self._running
+        status = self._job_status[self._job]
+        running = self._running
         self.signs = (
             running
             if running.at_prompt
@@ -144,6 +144,7 @@ class ForegroundJobTracker:
 def _find_agent_pid(job: int) -> int:
     """Return the pid of the nearest known agent in a job's process tree, or 0."""
     pids = [job]
+    # The list grows during the loop, which makes this a breadth-first search.
     for pid in islice(pids, _MAX_DESCENDANTS):
         if catalog.find_agent_by_program(catalog.program_name_from_argv(processes.read_arguments_or_process_name(pid))):
             return pid

@@ -49,7 +49,8 @@ class OwnCodeFinder:
     """An import hook that replaces a top-level module of another checkout by the worktree's own."""
 
     def __init__(self, own: str, others: Sequence[str]) -> None:
-        self._own, self._others = own, others
+        self._own = own
+        self._others = others
         self._searching: set[str] = set()
 
     def redirect(self, path: str) -> str:
@@ -60,6 +61,10 @@ class OwnCodeFinder:
         return self._own + real[len(other) :] if other and not is_library else path
 
     def find_spec(self, name: str, path: object = None, _target: object = None) -> ModuleSpec | None:
+        """Let the other finders locate a top-level module, and redirect what they find.
+
+        Submodules follow by themselves.
+        """
         if path is not None or name in self._searching:  # another hook may delegate as this one does
             return None
         self._searching.add(name)
@@ -73,6 +78,8 @@ class OwnCodeFinder:
             self._searching.discard(name)
 
     def _redirect_spec(self, spec: ModuleSpec) -> ModuleSpec | None:
+        """Return a spec that loads the worktree's version of a module. Raises ModuleNotFoundError if it has none."""
+        # A namespace package has no file, only folders to search.
         if not spec.has_location or not spec.origin:
             folders = list(spec.submodule_search_locations or ())
             redirected = [self.redirect(folder) for folder in folders]
@@ -91,12 +98,18 @@ class OwnCodeFinder:
     def _find_source_of_installed_copy(self, origin: str) -> str:
         """Return the worktree's file for one that a plain `pip install .` copied from another checkout, or ""."""
         before, site, name = origin.rpartition("/site-packages/")
-        for source in (f"{self._own}/src/{name}", f"{self._own}/{name}") if site else ():
+        if not site:
+            return ""
+        for source in (f"{self._own}/src/{name}", f"{self._own}/{name}"):
             if os.path.isfile(source) and has_install_from(before + site, self._own, self._others):
                 return source
         return ""
 
     def _refuse_to_change_users_environment(self) -> None:
+        """Exit if pip is about to change an environment that is in another checkout, or has an install from one.
+
+        The worktree's own venv is allowed, and so is an overlay, which lies in a git folder.
+        """
         if not _PIP_WRITES.intersection(sys.argv) or any(word.startswith(_PIP_WRITES_ELSEWHERE) for word in sys.argv):
             return
         prefix = os.path.realpath(sys.prefix)
@@ -110,6 +123,7 @@ class OwnCodeFinder:
 
 
 def _redirect_imports() -> None:
+    """Point `sys.path` and editable installs at the worktree, and install the import hook."""
     own, *others = os.environ.get(CHECKOUTS_VARIABLE, "").split("\n")
     # Whoever changes to another checkout means to run it. Our own hooks never run a worktree's code.
     is_ours = os.path.basename(getattr(sys, "argv", [""])[0]) in {"sot-tui", "sotd"}

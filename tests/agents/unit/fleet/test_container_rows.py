@@ -35,8 +35,9 @@ CLEARED = OWN._replace(id="cleared", folder="/src/shop")
         pytest.param(ENDED, OWN._replace(report=StatusReport(BLOCKED, since=990.0)), "own", id="resumed-elsewhere"),
     ],
 )
-def test_session_when_it_is_in_a_container_then_it_is_on_one_line(comm_home, row, session, where):
-    home, environ = get_current_comm_home(), {"HOME": str(comm_home.parent)}
+def test_session_in_a_container_is_listed_on_one_line(comm_home, row, session, where):
+    home = get_current_comm_home()
+    environ = {"HOME": str(comm_home.parent)}
     conversations.store_conversation_id(home, paths.row_folder(environ, row.id), "claude", "started")
     agents = {"shop-box": Agent("shop-box", host="box", workspace_id=row.id)}
     fleet = Fleet(host="box", agents=agents, rows={row.id: row})
@@ -53,11 +54,13 @@ def test_session_when_it_is_in_a_container_then_it_is_on_one_line(comm_home, row
     )
 
 
-def test_links_when_most_agents_have_no_terminal_here_then_their_folders_are_not_looked_for(comm_home, monkeypatch):
-    home, environ = get_current_comm_home(), {"HOME": str(comm_home.parent)}
+def test_folders_are_not_looked_up_for_the_many_agents_without_a_terminal_here(comm_home, monkeypatch):
+    home = get_current_comm_home()
+    environ = {"HOME": str(comm_home.parent)}
     conversations.store_conversation_id(home, paths.row_folder(environ, "ws-1"), "claude", "started")
     agents = {f"agent-{number}": Agent(f"agent-{number}", workspace_id=f"ws-{number}") for number in range(100)}
-    listed, listdir = [], os.listdir
+    listed = []
+    listdir = os.listdir
     monkeypatch.setattr(os, "listdir", lambda path: listed.append(path) or listdir(path))
     links = handle_links.read_address_to_session_links(home, environ, agents)
     assert {handle: link.session for handle, link in links.items()} == {"agent-1": "started"}

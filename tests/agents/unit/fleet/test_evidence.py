@@ -25,10 +25,8 @@ REPORTS = json.loads((SESSIONS / "reports.json").read_text())
 NOW = 10_000.0
 DIALOG = StatusReport("blocked", "Bash command", "screen", 1)
 HELPER = BackgroundTask("a", "working", "Read on", 1)
-BUILD, SERVER = (
-    BackgroundTask("b", "working", "make", NOW - 599, True),
-    BackgroundTask("b", "working", "serve", NOW - 600, True),
-)
+BUILD = BackgroundTask("b", "working", "make", NOW - 599, True)
+SERVER = BackgroundTask("b", "working", "serve", NOW - 600, True)
 UNSURE = StatusReport("working", "ls", "session file", unsure=True)
 RESTING = StatusReport("idle", "", "session file")
 SEEN = Session("claude", "s", answer="missed", finished=NOW - 9, turn_started=NOW - 19.5)
@@ -98,16 +96,17 @@ CASES = [
 
 
 @pytest.mark.parametrize(("known", "line"), CASES, ids=[line for _, line in CASES])
-def test_evidence_when_weighed_then_the_first_that_fits_decides(known, line):
+def test_first_matching_piece_of_evidence_decides_the_state(known, line):
     found = derive_agent_state(known, Moment(NOW))
     assert f"{found.state.value}: {found.summary} ({found.source})" == line
 
 
 @pytest.mark.parametrize("name", REPORTS)
-def test_session_when_replayed_then_each_moment_has_the_reported_state_and_words(name, capsys):
+def test_replayed_session_has_the_reported_state_and_text_at_each_moment(name, capsys):
     assert cli.main(["screen", str(SESSIONS / name), "--every", "--json"]) == 0
     printed = [json.loads(line) for line in capsys.readouterr().out.splitlines()]
-    by_moment, standing = {round(line["at"], 3): line for line in printed}, {}
+    by_moment = {round(line["at"], 3): line for line in printed}
+    standing = {}
     for one in REPORTS[name]:
         standing[one.get("id")] = one
         states = {key: last["state"] for key, last in standing.items() if last["state"] != "clear"}
@@ -131,7 +130,7 @@ def told(*texts):
     return found
 
 
-def test_command_when_it_alone_still_runs_then_it_is_work_for_ten_minutes_and_holds_no_wake_back():
+def test_lone_background_command_counts_as_work_for_ten_minutes_and_blocks_no_wake():
     found = terminal_status.terminal_status_to_status_report(
         told("state=working:id=by15vslu7", "state=working:app=claude-code:msg=MSBzaGVsbCBzdGlsbCBydW5uaW5n")
     )
@@ -155,14 +154,14 @@ def test_command_when_it_alone_still_runs_then_it_is_work_for_ten_minutes_and_ho
         (["state=working", "state=blocked:id=a", "state=clear"], "codex", ""),
     ],
 )
-def test_signs_when_read_by_an_agents_table_then_they_mean_this(texts, agent, state):
+def test_status_signals_are_interpreted_by_the_table_of_each_agent(texts, agent, state):
     found = terminal_status.terminal_status_to_status_report(told(*texts), catalog.BUILT_IN[agent])
     assert (found.state, found.parts) == (state, ())
 
 
 @given(st.lists(st.tuples(st.sampled_from([*report.STATES, "clear"]), st.text(), st.text()), max_size=60))
 @pytest.mark.slow
-def test_reports_when_of_any_text_then_they_stay_within_bounds_and_cross_whole(fields):
+def test_reports_of_any_text_stay_within_bounds_and_survive_a_json_round_trip(fields):
     found = told(*(f"state={state}:id={name}:msg={words * 500}" for state, name, words in fields))
     assert len(found.report.says) <= report.TEXT_LIMIT
     assert len(found.report.parts) <= report.PARTS_LIMIT
@@ -186,7 +185,7 @@ HERE = Session("claude", "s", pid=7)
         ("claude", HERE, said("done", "", SERVER._replace(since=1.0)), 9, False),
     ],
 )
-def test_need_when_no_hook_has_pushed_it_then_the_engine_does(agent, session, reported, ended_ago, pushed):
+def test_engine_pushes_a_need_that_no_hook_has_pushed(agent, session, reported, ended_ago, pushed):
     entry = facts(host="box", workspace_id="r", done=True, status_at=format_timestamp(NOW - ended_ago))
     row = RowSnapshot("r", "r", "r", "/", agent, "ready", report=reported)
     fleet = Fleet(host="box", agents={"h": entry}, rows={"r": row}, sessions={"row:r": session} if session else {})
@@ -194,7 +193,7 @@ def test_need_when_no_hook_has_pushed_it_then_the_engine_does(agent, session, re
 
 
 @pytest.mark.parametrize(("session", "pushed"), [(HERE, 0), (None, 1), (HERE._replace(elsewhere=True), 1)])
-def test_dialog_when_its_row_runs_a_container_then_the_engine_pushes_it_despite_the_hooks(session, pushed):
+def test_engine_pushes_a_dialog_from_a_container_despite_the_hooks(session, pushed):
     row = RowSnapshot("r", "r", "r", "/", "claude", "ready", report=said("blocked"))
     fleet = Fleet(host="box", rows={"r": row}, sessions={"row:r": session} if session else {})
     assert len(list(unhooked_needs.build_pushes_for_waiting_agents(fleet, "box", NOW, lambda _: True))) == pushed
@@ -213,7 +212,7 @@ def test_dialog_when_its_row_runs_a_container_then_the_engine_pushes_it_despite_
         ("name = ", "Invalid value"),
     ],
 )
-def test_own_file_when_it_has_a_fault_then_one_sentence_names_it_and_nothing_of_it_is_used(tmp_path, text, words):
+def test_invalid_custom_agent_file_is_reported_in_one_sentence_and_not_used(tmp_path, text, words):
     (tmp_path / "sot/agents").mkdir(parents=True)
     (tmp_path / "sot/agents/codex.toml").write_text(text)
     known = custom_agents.load_agent_definitions(Disk(), {"XDG_CONFIG_HOME": str(tmp_path)})

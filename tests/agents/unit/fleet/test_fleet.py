@@ -109,7 +109,7 @@ IDLE = entry(state="idle", summary="")
         pytest.param(IDLE | {"last_seen": "now"}, State.STALE, "stale", "never seen", True, id="stamp-of-no-shape"),
     ],
 )  # fmt: skip
-def test_line_when_derived_then_says_what_the_entry_says(
+def test_line_shows_the_state_and_summary_of_its_entry(
     said: object, state: State, word: str, summary: str, doubtful: bool
 ) -> None:
     fleet = fleet_of({"a": said})
@@ -117,7 +117,7 @@ def test_line_when_derived_then_says_what_the_entry_says(
     assert (shown.state, shown.word, shown.summary, shown.doubtful) == (state, word, summary, doubtful)
 
 
-def test_line_of_the_operator_when_derived_then_says_you_and_the_mail() -> None:
+def test_line_of_the_operator_shows_you_and_the_mail() -> None:
     fleet = fleet_of({"me": entry(at=None)}, {"me": 2})
     shown = build_display_status(fleet, get_roster(fleet).find("me"), NOW)
     assert (shown.state, shown.summary, shown.since) == (State.YOU, "2 messages for you", NOW - 60)
@@ -147,20 +147,22 @@ def test_line_of_the_operator_when_derived_then_says_you_and_the_mail() -> None:
         pytest.param([], 0, None, id="no-object-and-no-mail"),
     ],
 )
-def test_need_when_asked_then_is_the_one_predicate(said: object, unread: int, why: AttentionReason | None) -> None:
+def test_one_predicate_decides_why_an_agent_needs_the_user(
+    said: object, unread: int, why: AttentionReason | None
+) -> None:
     fleet = fleet_of({"a": said}, {"a": unread})
     found = get_reason_agent_needs_user(fleet, get_roster(fleet).find("a"), NOW)
     assert (found.why if found else None) is why
 
 
-def test_need_of_the_operator_when_mail_is_there_then_is_mail() -> None:
+def test_operator_with_mail_has_mail_as_the_reason_for_attention() -> None:
     fleet = fleet_of({"me": entry(at=None)}, {"me": 1})
     assert get_reason_agent_needs_user(fleet, get_roster(fleet).find("me"), NOW) == AttentionItem(
         get_roster(fleet).find("me"), AttentionReason.MAIL, NOW - 60
     )
 
 
-def test_needs_when_listed_then_the_lock_comes_first_and_then_the_oldest() -> None:
+def test_needs_are_listed_with_the_lock_first_and_then_the_oldest() -> None:
     lock = RegistryLockState(RegistryLockPhase.HELD, age_s=4, looks=2, looked_at=NOW)
     entries: dict[str, object] = {
         "new": BLOCKED | {"status_at": format_timestamp(NOW - 5)},
@@ -179,7 +181,7 @@ def test_needs_when_listed_then_the_lock_comes_first_and_then_the_oldest() -> No
     ]
 
 
-def test_order_when_nothing_is_needed_then_goes_by_state_and_name() -> None:
+def test_agents_that_need_nothing_are_ordered_by_state_and_name() -> None:
     entries: dict[str, object] = {
         "z-idle": IDLE, "me": entry(at=None), "stale": IDLE | {"last_seen": ""}, "b-works": WORKING, "A-works": WORKING,
         "waits": WAITING, "silent": entry(at=None), "blocked": BLOCKED, "far": DONE | {"host": "far"},
@@ -190,7 +192,7 @@ def test_order_when_nothing_is_needed_then_goes_by_state_and_name() -> None:
     )  # fmt: skip
 
 
-def test_counts_when_taken_then_name_every_state_and_the_operators_mail() -> None:
+def test_counts_cover_every_state_and_the_mail_of_the_operator() -> None:
     fleet = fleet_of({"a": BLOCKED, "b": WORKING, "c": WORKING, "me": entry()}, {"me": 3})
     found = compute_dashboard_header_counts(fleet, NOW)
     assert isinstance(found, DashboardHeaderCounts)
@@ -213,7 +215,7 @@ def test_counts_when_taken_then_name_every_state_and_the_operators_mail() -> Non
         pytest.param(RegistryLockState(), False, id="not-looked-at"),
     ],
 )
-def test_lock_when_held_past_two_seconds_then_is_wedged(lock: RegistryLockState, wedged: bool) -> None:
+def test_lock_held_for_over_two_seconds_counts_as_stuck(lock: RegistryLockState, wedged: bool) -> None:
     assert lock.is_stuck is wedged
 
 
@@ -225,12 +227,12 @@ def test_lock_when_held_past_two_seconds_then_is_wedged(lock: RegistryLockState,
         (180, "probably: it was last seen 3m in the future, so its clock or this machine's is wrong"),
     ],
 )
-def test_explanation_when_another_boxs_clock_is_ahead_then_says_so(ahead: int, told: str) -> None:
+def test_explanation_says_that_the_clock_of_another_machine_is_ahead(ahead: int, told: str) -> None:
     fleet = fleet_of({"far": DONE | {"host": "far", "last_seen": format_timestamp(NOW + ahead)}})
     assert dict(explain_agent_state(fleet, get_roster(fleet).find("far"), NOW))["live"] == told
 
 
-def test_explanation_when_asked_then_says_which_fact_and_since_when() -> None:
+def test_explanation_names_the_deciding_fact_and_its_start_time() -> None:
     fleet = fleet_of({"a": BLOCKED, "far": DONE | {"host": "far"}}, {"a": 2})
     told = dict(explain_agent_state(fleet, get_roster(fleet).find("a"), NOW))
     assert told["why"].startswith("its agent shows a dialog, 8s ago (at ")
@@ -258,12 +260,12 @@ def test_explanation_when_asked_then_says_which_fact_and_since_when() -> None:
         (["x"], "its entry in the address book is not a JSON object"),
     ],
 )
-def test_why_when_told_then_names_the_evidence(said: object, words: str) -> None:
+def test_reason_names_its_evidence(said: object, words: str) -> None:
     fleet = fleet_of({"a": said})
     assert words in dict(explain_agent_state(fleet, get_roster(fleet).find("a"), NOW))["why"]
 
 
-def test_entry_when_its_fields_have_wrong_types_then_they_count_as_not_said() -> None:
+def test_entry_fields_of_the_wrong_type_count_as_missing() -> None:
     odd: dict[str, object] = {
         "host": 1,
         "repo": None,
@@ -277,13 +279,13 @@ def test_entry_when_its_fields_have_wrong_types_then_they_count_as_not_said() ->
     assert parse_agent("a", odd) == Agent("a")
 
 
-def test_liveness_when_the_bound_is_another_then_follows_it() -> None:
+def test_liveness_follows_the_configured_time_limit() -> None:
     fleet = fleet_of({"a": IDLE | {"last_seen": format_timestamp(NOW - 60)}}, live_secs=30)
     assert not get_roster(fleet).find("a").is_live(NOW)
     assert get_roster(fleet._replace(live_secs=61)).find("a").is_live(NOW)
 
 
-def test_mail_that_could_not_be_counted_when_explained_then_is_not_zero() -> None:
+def test_mail_that_could_not_be_counted_is_not_explained_as_zero() -> None:
     fleet = fleet_of({"a": IDLE})._replace(
         mail=MappingProxyType({"a": InboxSummary(MailCountStatus.FAULT, words="Permission denied")})
     )
@@ -299,7 +301,7 @@ def aside(fleet: Fleet, *handles: str) -> Fleet:
     )
 
 
-def test_need_when_set_aside_then_is_none_anywhere_and_the_detail_says_so() -> None:
+def test_snoozed_need_counts_nowhere_and_the_detail_says_so() -> None:
     fleet = aside(fleet_of({"a": BLOCKED, "b": WORKING, "z": DONE}, {"me": 0}), "a")
     assert [wanted.agent.address for wanted in collect_attention_items(fleet, NOW)] == ["z"]
     assert compute_dashboard_header_counts(fleet, NOW).needs == 1
@@ -321,7 +323,7 @@ def test_need_when_set_aside_then_is_none_anywhere_and_the_detail_says_so() -> N
         pytest.param(BLOCKED, 0, True, id="its-mail-was-read"),
     ],
 )
-def test_need_that_was_set_aside_when_something_changes_then_needs_the_person_again(
+def test_snoozed_agent_needs_the_user_again_when_something_changes(
     said: dict[str, object], unread: int, again: bool
 ) -> None:
     before = aside(fleet_of({"a": BLOCKED}, {"a": 1}), "a")
@@ -329,7 +331,7 @@ def test_need_that_was_set_aside_when_something_changes_then_needs_the_person_ag
     assert (get_reason_agent_needs_user(after, get_roster(after).find("a"), NOW) is not None) is again
 
 
-def test_mail_that_was_set_aside_when_as_much_new_mail_came_then_needs_the_person_again() -> None:
+def test_snoozed_mail_needs_the_user_again_if_it_is_newer_even_at_the_same_count() -> None:
     before = aside(fleet_of({"me": entry(at=None)}, {"me": 2}), "me")
     assert collect_attention_items(before, NOW) == ()
     newer = MappingProxyType({"me": InboxSummary(MailCountStatus.COUNTED, 2, format_timestamp(NOW - 1))})
@@ -373,7 +375,7 @@ ALL: dict[str, object] = {
         pytest.param("state:nothing", [], id="nobody"),
     ],
 )  # fmt: skip
-def test_filter_when_given_then_every_word_must_fit(text: str, names: list[str]) -> None:
+def test_every_word_of_a_filter_must_match(text: str, names: list[str]) -> None:
     fleet = fleet_of(ALL)
     lines = overview.build_agent_list_snapshot(fleet, UserMarks(), NOW).entries
     assert [line.agent.wire_key for line in filter_agent_list(fleet, map(lines.get, ALL), text, NOW)] == names
@@ -388,14 +390,12 @@ def test_filter_when_given_then_every_word_must_fit(text: str, names: list[str])
         pytest.param(fleet_of({}, host=""), "sot: nobody needs you", id="no-host"),
     ],
 )
-def test_title_when_made_then_holds_the_headers_counts(fleet: Fleet, words: str) -> None:
+def test_title_contains_the_counts_of_the_header(fleet: Fleet, words: str) -> None:
     read = fleet._replace(registry=RegistryReadResult(RegistryReadStatus.PRESENT, NOW))
     seen = overview.build_agent_list_snapshot(read, UserMarks(), NOW)
     assert overview.format_window_title(read, seen) == words
-    unreadable, nobody = (
-        read._replace(registry=RegistryReadResult(RegistryReadStatus.UNREADABLE)),
-        overview.AgentListSnapshot({}, 0),
-    )
+    unreadable = read._replace(registry=RegistryReadResult(RegistryReadStatus.UNREADABLE))
+    nobody = overview.AgentListSnapshot({}, 0)
     assert overview.format_window_title(unreadable, nobody).endswith(": the address book cannot be read")
     assert overview.format_window_title(unreadable, overview.AgentListSnapshot({}, 1)).endswith(
         ": 1 needs you, the address book cannot be read"
@@ -403,7 +403,7 @@ def test_title_when_made_then_holds_the_headers_counts(fleet: Fleet, words: str)
     assert overview.format_window_title(read._replace(registry=RegistryReadResult()), nobody) in {"sot box", "sot"}
 
 
-def test_explain_when_the_row_is_of_this_box_then_says_where_its_run_stands() -> None:
+def test_explanation_gives_the_run_state_of_a_terminal_on_this_machine() -> None:
     row = RowSnapshot("ws-a-1", "a", "a", "/a", "none", "ended_no_respawn", "a", ended="exit 3")
     fleet = fleet_of({"a": entry(workspace_id="ws-a-1")}, rows=MappingProxyType({row.id: row}))
     said = dict(explain_agent_state(fleet, get_roster(fleet).find("a"), NOW))
@@ -416,11 +416,11 @@ def test_explain_when_the_row_is_of_this_box_then_says_where_its_run_stands() ->
     ("agent", "kind"),
     [("claude", "agent"), ("codex", "agent"), ("", "agent"), ("none", "shell"), ("shell", "shell"), ("vim", "command")],
 )
-def test_kind_when_something_runs_in_a_row_then_is_an_agent_a_shell_or_a_command(agent: str, kind: str) -> None:
+def test_terminal_is_classed_as_an_agent_a_shell_or_a_command(agent: str, kind: str) -> None:
     assert classify_terminal_program(RowSnapshot("ws-a-1", "a", "a", "/a", agent, "ready", "a")) == kind
 
 
-def test_explain_when_nobody_woke_it_then_says_why_and_since_when_and_always_its_root() -> None:
+def test_explanation_says_why_and_since_when_an_agent_was_not_woken_and_gives_its_root() -> None:
     fleet = fleet_of({"a": IDLE | {"root": "/src/a"}, "b": IDLE})
     fleet = fleet._replace(unwoken=MappingProxyType({"a": MailNoticeFailure("it types", NOW - 120)}))
     told = {reason.label: reason.text for reason in explain_agent_state(fleet, get_roster(fleet).find("a"), NOW)}
@@ -429,14 +429,14 @@ def test_explain_when_nobody_woke_it_then_says_why_and_since_when_and_always_its
     assert ("wake" in told, told["root"]) == (False, "unknown")
 
 
-def test_line_when_a_stale_one_has_mail_then_says_how_much_first() -> None:
+def test_line_of_a_stale_agent_starts_with_its_unread_count() -> None:
     fleet = fleet_of({"a": IDLE | {"last_seen": format_timestamp(NOW - 600)}}, {"a": 2})
     assert build_display_status(fleet, get_roster(fleet).find("a"), NOW).summary.startswith(
         "2 unread · last seen 10m ago"
     )
 
 
-def test_expertise_when_it_holds_other_things_than_texts_then_they_are_left_out() -> None:
+def test_expertise_values_that_are_not_strings_are_left_out() -> None:
     assert parse_agent("a", entry(expertise=["x", 7, None, ["y"], "z"])).expertise == ("x", "z")
     assert parse_agent("a", entry(expertise="x")).expertise == ()
 
@@ -451,5 +451,5 @@ def test_expertise_when_it_holds_other_things_than_texts_then_they_are_left_out(
         ("!hots:y", "hots:"),
     ],
 )
-def test_filter_when_a_word_names_no_field_then_the_first_is_told(text: str, wrong: str) -> None:
+def test_filter_reports_the_first_word_that_names_an_unknown_field(text: str, wrong: str) -> None:
     assert describe_unknown_filter_field(text) == (f"Unknown filter {wrong}; try state:, is:, host:" if wrong else "")

@@ -59,7 +59,7 @@ def fleet_of(*rows: RowSnapshot, **entries: dict[str, object]) -> Fleet:
         pytest.param(API._replace(handle="api-box"), {"api_box": entry(host="mac")}, True, id="its handle elsewhere"),
     ],
 )
-def test_row_when_an_entry_stands_for_it_then_has_no_line_of_its_own(
+def test_terminal_with_a_registry_entry_has_no_separate_line(
     row: RowSnapshot, said: dict[str, dict[str, object]], alone: bool
 ) -> None:
     fleet = fleet_of(row, **said)
@@ -84,7 +84,7 @@ def test_row_when_an_entry_stands_for_it_then_has_no_line_of_its_own(
     ],
     ids=lambda one: one.phase if isinstance(one, RowSnapshot) else "",
 )
-def test_line_when_no_session_has_joined_then_is_never_idle(row: RowSnapshot, state: State, summary: str) -> None:
+def test_line_is_never_idle_if_no_session_has_joined(row: RowSnapshot, state: State, summary: str) -> None:
     """Without evidence of a state, the nav says what is missing and never shows idle."""
     fleet = fleet_of(row)
     one = get_roster(fleet).find_in_terminal(row.id)
@@ -103,7 +103,7 @@ def test_line_when_no_session_has_joined_then_is_never_idle(row: RowSnapshot, st
     assert "live" not in said
 
 
-def test_line_when_its_rows_run_is_over_then_it_has_ended_whatever_it_said() -> None:
+def test_line_shows_ended_once_its_run_is_over_whatever_it_last_reported() -> None:
     fleet = fleet_of(OVER, web_box=entry(workspace_id=OVER.id, state="working", summary="at it", floor="user"))
     shown = build_display_status(fleet, get_roster(fleet).find("web-box"), NOW)
     assert (shown.state, shown.summary, shown.doubtful) == (State.ENDED, "its run has ended: exit 3", True)
@@ -112,7 +112,7 @@ def test_line_when_its_rows_run_is_over_then_it_has_ended_whatever_it_said() -> 
     assert [need.agent.address for need in collect_attention_items(old, NOW)] == []
 
 
-def test_need_when_a_blocked_ones_run_is_over_then_nobody_is_asked_any_more() -> None:
+def test_blocked_agent_no_longer_needs_the_user_once_its_run_is_over() -> None:
     blocked = entry(workspace_id=OVER.id, state="blocked", summary="which?", question="which?")
     assert collect_attention_items(fleet_of(OVER, web_box=blocked), NOW) == ()
     going = OVER._replace(phase="ready", ended="")
@@ -121,8 +121,9 @@ def test_need_when_a_blocked_ones_run_is_over_then_nobody_is_asked_any_more() ->
     ]
 
 
-def test_order_when_rows_have_no_entry_then_they_stand_among_the_others_by_state_and_name() -> None:
-    silent, ended = API, OVER._replace(handle="")
+def test_terminals_without_an_entry_sort_among_the_others_by_state_and_name() -> None:
+    silent = API
+    ended = OVER._replace(handle="")
     fleet = fleet_of(silent, ended, zeta=entry(), anna=entry(state="idle"), gone=entry(7200))
     assert tuple(agent.wire_key for agent in sort_agents(fleet, NOW)) == (
         "anna",
@@ -143,7 +144,7 @@ def test_order_when_rows_have_no_entry_then_they_stand_among_the_others_by_state
         ("!api", ["anna", make_terminal_agent_id(OVER.id)]),
     ],
 )
-def test_filter_when_rows_have_no_entry_then_finds_them_by_the_same_words(text: str, found: list[str]) -> None:
+def test_filter_finds_terminals_without_an_entry_by_the_same_words(text: str, found: list[str]) -> None:
     fleet = fleet_of(API, OVER._replace(handle=""), anna=entry(state="idle"))
     every = overview.build_agent_list_snapshot(fleet, UserMarks(), NOW).entries.values()
     assert [line.agent.wire_key for line in filter_agent_list(fleet, every, text, NOW)] == found
@@ -161,13 +162,13 @@ def test_filter_when_rows_have_no_entry_then_finds_them_by_the_same_words(text: 
     ],
     ids=["nobody", "joined", "announced", "stale", "another box", "another row"],
 )
-def test_joined_when_a_live_session_of_the_row_has_said_so_then_is_its_handle(
+def test_terminal_has_the_address_of_the_live_session_that_joined_in_it(
     said: dict[str, dict[str, object]], handle: str
 ) -> None:
     assert get_roster(fleet_of(API, **said)).find_live_address_in_terminal(API.id, NOW) == handle
 
 
-def test_row_of_when_asked_of_an_entry_then_is_the_row_of_this_box_alone() -> None:
+def test_entry_is_matched_only_to_a_terminal_on_this_machine() -> None:
     bound = entry(workspace_id="ws-api-1")
     fleet = fleet_of(API, OVER, a=bound, b=entry(host="mac", workspace_id="ws-api-1"), c=entry(), web_box=entry())
     assert [get_roster(fleet).find(handle).row for handle in ("a", "b", "c", "web-box")] == [
@@ -180,7 +181,7 @@ def test_row_of_when_asked_of_an_entry_then_is_the_row_of_this_box_alone() -> No
     assert [describe_how_program_ended(row) for row in (API, None)] == ["", ""]
 
 
-def test_json_when_a_row_has_no_entry_then_is_a_line_without_a_handle() -> None:
+def test_json_lists_a_terminal_without_an_entry_as_a_line_without_a_handle() -> None:
     fleet = fleet_of(API, anna=entry(state="idle"))
     said = json.loads(json.dumps(as_json.serialize_fleet(fleet, NOW)))
     anna, row = said["agents"]
@@ -190,7 +191,7 @@ def test_json_when_a_row_has_no_entry_then_is_a_line_without_a_handle() -> None:
     assert (said["counts"]["no signal"], said["counts"]["ended"]) == (1, 0)
 
 
-def test_line_when_its_key_is_no_row_then_is_nothing() -> None:
+def test_key_that_names_no_terminal_finds_no_line() -> None:
     fleet = fleet_of(API)
     assert get_roster(fleet).find("row:ws-none-1") is None
     assert get_roster(fleet).find("ws-api-1") is None
@@ -209,13 +210,15 @@ def test_line_when_its_key_is_no_row_then_is_nothing() -> None:
         (None, None),
     ],
 )
-def test_json_when_a_version_is_no_number_that_every_reader_holds_then_is_null(version: object, told: object) -> None:
+def test_json_gives_null_for_a_version_that_not_every_reader_can_hold_as_a_number(
+    version: object, told: object
+) -> None:
     fleet = fleet_of()
     fleet = fleet._replace(registry=fleet.registry._replace(version=version))
     assert as_json.serialize_fleet(fleet, NOW)["protocol_version"] == told
 
 
-def test_json_when_mail_was_not_counted_then_is_null_and_says_why_and_never_0() -> None:
+def test_json_gives_null_and_a_reason_instead_of_0_for_uncounted_mail() -> None:
     mail = {
         "me": InboxSummary(MailCountStatus.FAULT, words="no such disk"),
         "anna": InboxSummary(MailCountStatus.COUNTED, 3),
@@ -230,7 +233,7 @@ def test_json_when_mail_was_not_counted_then_is_null_and_says_why_and_never_0() 
     assert as_json.serialize_fleet(fleet._replace(mail=MappingProxyType(mail)), NOW)["counts"]["mail"] == 2
 
 
-def test_json_when_the_registry_lock_is_free_then_it_has_no_age() -> None:
+def test_json_gives_no_age_for_a_free_registry_lock() -> None:
     fleet = fleet_of()
     for phase, age in ((RegistryLockPhase.FREE, None), (RegistryLockPhase.HELD, 42)):
         lock = RegistryLockState(phase, age_s=30.0, looked_at=NOW - 12)
@@ -252,7 +255,7 @@ UNREAD = MappingProxyType({"web-box": InboxSummary(trust=MailCountStatus.COUNTED
         pytest.param([NEW._replace(phase="starting", started=0.0)], entry(7200, workspace_id=NEW.id), id="no run yet"),
     ],
 )
-def test_agent_when_just_started_then_it_is_starting_and_needs_nobody(rows, fields):
+def test_newly_started_agent_is_starting_and_needs_nobody(rows, fields):
     fleet = fleet_of(*rows, web_box=fields)._replace(mail=UNREAD)
     line = overview.build_agent_list_snapshot(fleet, UserMarks(), NOW).entries[get_roster(fleet).find("web-box").id]
     assert (line.state_label, line.why) == ("Starting", None)
@@ -270,27 +273,29 @@ def test_agent_when_just_started_then_it_is_starting_and_needs_nobody(rows, fiel
         (NEW._replace(phase="ended_no_respawn", ended="exit 3"), REGISTERED, 0, "Ended"),
     ],
 )
-def test_new_agent_when_it_stays_silent_or_ends_then_it_is_no_longer_starting(row, fields, age, label):
+def test_new_agent_is_no_longer_starting_if_it_stays_silent_or_ends(row, fields, age, label):
     listed = overview.build_agent_list_snapshot(fleet_of(row, web_box=fields), UserMarks(), NOW + age)
     assert listed.entries["row:ws-web-2"].state_label == label
 
 
-def test_start_time_when_read_from_the_id_of_a_run_then_it_is_when_the_id_was_made():
+def test_start_time_is_the_creation_time_of_the_run_id():
     times = [
         Row("i", "s", "l", "/r", 0, run=run).started_at for run in (generate_run_id(NOW + 0.5, bytes(10)), "", "run-1")
     ]
     assert times == [NOW + 0.5, 0.0, 0.0]
 
 
-def test_id_when_an_agent_joins_and_leaves_in_its_terminal_then_it_stays() -> None:
-    alone, joined = get_roster(fleet_of(API)), get_roster(fleet_of(API, a=entry(workspace_id=API.id)))
-    before, after = alone.find_in_terminal(API.id), joined.find("a")
+def test_id_stays_the_same_when_an_agent_joins_and_leaves_in_its_terminal() -> None:
+    alone = get_roster(fleet_of(API))
+    joined = get_roster(fleet_of(API, a=entry(workspace_id=API.id)))
+    before = alone.find_in_terminal(API.id)
+    after = joined.find("a")
     assert (before.id, before.address, after.id, after.address) == ("row:ws-api-1", "", "row:ws-api-1", "a")
     assert (joined.refresh(before), alone.refresh(after)) == (after, before)
     assert get_roster(fleet_of()).refresh(after).row is None
 
 
-def test_view_when_only_another_agent_changes_then_its_state_is_not_derived_again() -> None:
+def test_state_of_an_agent_is_not_derived_again_when_only_another_agent_changes() -> None:
     first = get_roster(fleet_of(API, a=entry(state="idle"))).find_in_terminal(API.id)
     second = get_roster(fleet_of(API, a=entry(state="working"))).find_in_terminal(API.id)
     assert first.status(NOW) is second.status(NOW + 1)

@@ -8,15 +8,22 @@ from sot_tui.comm import names
 from sot_tui.comm.home import CommHome
 from sot_tui.fleet import as_json, labels, overview
 from sot_tui.fleet.agent_keys import make_conversation_key
-from sot_tui.fleet.queries import filters
+from sot_tui.fleet.planned.values import PlannedTask
+from sot_tui.fleet.queries import agent_names, filters
+from sot_tui.fleet.queries.agent_names import resolve_agent
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values import Agent, Fleet, RowSnapshot
 from sot_tui.verbs.shared import agent_lookup
+from tests.agents.unit.fleet.sample_agents import session
+from tests.support.screens.fleets import agents, entry, fleet
+from tests.support.state_scene import make_entry, make_fleet, make_row
 
 SHOP = Session("claude", "aaaa-1111", "/src/shop", "shop-83", pid=4101)
 CODEX = Session("codex", "bbbb-2222", "/src/shop", pid=4102, title="Rate limiter", place="tmux 2:api")
 ROW = RowSnapshot("ws-shop-9f31", "shop", "shop", "/src/shop", "claude", "ready", is_agent=True)
+TASK = PlannedTask("task:1", "go", "/shop", "/shop", "/shop-wt-tax", "tax", "claude")
+OUTSIDE = "session:claude:s"
 
 
 @pytest.fixture
@@ -42,7 +49,7 @@ def listed(*parts, **more):
 @pytest.mark.parametrize("host", ["box", "Anns-MacBook-Pro", "build.example.org", "Büro PC", "a-b-c-d-e-f-g-h"])
 @pytest.mark.parametrize("tier", names.TIERS)
 @pytest.mark.parametrize("folder", ["shop", "a project with a rather long name"])
-def test_name_when_the_address_is_derived_then_it_is_the_folder(host, tier, folder):
+def test_agent_with_a_derived_address_is_named_after_its_folder(host, tier, folder):
     entry = Agent(names.derive_handle(f"/src/{folder}", host, tier), host.lower(), root=f"/src/{folder}")
     assert listed(entry, host=host.lower()) == [folder]
     assert listed(entry, host="another") == [folder]
@@ -51,12 +58,12 @@ def test_name_when_the_address_is_derived_then_it_is_the_folder(host, tier, fold
 @pytest.mark.parametrize(
     ("handle", "name"), [("reviewer", "reviewer"), ("shop-reviewer-box", "shop-reviewer"), ("box", "box")]
 )
-def test_name_when_somebody_chose_the_address_then_it_stays(handle, name):
+def test_chosen_address_is_kept_as_the_name(handle, name):
     assert listed(Agent(handle, "box", root="/src/shop")) == [name]
 
 
 @pytest.mark.parametrize("folder", ["/src/shop", "/src/shop/web"])
-def test_name_when_a_session_is_titled_cleared_or_joins_then_it_stays(folder):
+def test_name_stays_when_a_session_is_titled_cleared_or_joins(folder):
     session = SHOP._replace(folder=folder)
     before = listed(session)
     assert before == [folder.rpartition("/")[2]]
@@ -67,9 +74,24 @@ def test_name_when_a_session_is_titled_cleared_or_joins_then_it_stays(folder):
 
 
 @pytest.mark.parametrize(("handle", "name"), [("shop-cx-box", "shop"), ("reviewer", "reviewer")])
-def test_name_when_a_row_joins_then_it_stays(handle, name):
+def test_name_stays_when_a_terminal_joins(handle, name):
     row = ROW._replace(handle=handle)
     assert listed(row) == listed(row, Agent(handle, "box", row.id, root=row.root)) == [name]
+
+
+@pytest.mark.guard
+def test_name_that_could_mean_two_agents_or_an_unstarted_task_is_refused():
+    rows = (make_row(name=name, label=f"{name}-wt-tax") for name in ("a", "b"))
+    with pytest.raises(RefusedError, match="several agents are called tax"):
+        agent_names.resolve_agent_or_task(make_fleet(*rows), UserMarks(), "tax")
+    with pytest.raises(RefusedError, match="not started"):
+        agent_names.resolve_agent(make_fleet(planned={TASK.id: TASK}), UserMarks(), "shop/tax")
+
+
+@pytest.mark.guard
+def test_name_that_is_an_address_means_that_agent():
+    shown = fleet(agents=agents({"api": entry(root="/a/api"), "api-box": entry(root="/b/api")}))
+    assert labels.display_name(shown, resolve_agent(shown, UserMarks(), "api")) == "api"
 
 
 @pytest.mark.parametrize(
@@ -86,14 +108,14 @@ def test_name_when_a_row_joins_then_it_stays(handle, name):
         ((Agent("shop", "box", root="/src/shop"), ROW), ["shop", "shop~9f31"]),
     ],
 )
-def test_names_when_they_would_clash_then_each_gets_its_own_and_commands_find_it(parts, expected, home):
+def test_clashing_names_are_made_unique_and_commands_find_them(parts, expected, home):
     fleet = fleet_of(*parts)
     assert [labels.display_name(fleet, agent) for agent in get_roster(fleet)] == expected
     assert tuple(agent_lookup.resolve_agent(home, fleet, f"@{name}") for name in expected) == tuple(get_roster(fleet))
 
 
 @pytest.mark.parametrize("machine", ["vm", "Anns-MacBook-Pro"])
-def test_names_when_the_declared_host_is_not_the_one_in_addresses_then_neither_is_shown(machine):
+def test_names_show_no_host_if_the_declared_host_differs_from_the_one_in_addresses(machine):
     root = "/src/worktrees/shop-wt-coupons"
     row = ROW._replace(label="shop-wt-coupons", root=root, handle=names.derive_handle(root, machine, 1))
     outside = Agent(f"notes-term-{names.build_handle_host_suffix(machine)}", "box", root="/src/notes")
@@ -104,28 +126,36 @@ def test_names_when_the_declared_host_is_not_the_one_in_addresses_then_neither_i
 
 @pytest.mark.parametrize("folder", ["/src/shop", "/src/shop/web"])
 @pytest.mark.parametrize("other", [CODEX, SHOP._replace(id="bbbb", pid=4207, terminal="pts/4")])
-def test_names_and_order_when_one_of_two_is_restarted_and_joins_then_they_stay(folder, other):
+def test_names_and_order_stay_when_one_of_two_agents_restarts_and_joins(folder, other):
     def shown(fleet):
         entries = overview.build_agent_list_snapshot(fleet, UserMarks(), 0).entries.values()
         return [(entry.name, entry.agent.session.id) for entry in entries]
 
-    first, other = SHOP._replace(folder=folder, terminal="pts/3"), other._replace(folder=folder)
+    first = SHOP._replace(folder=folder, terminal="pts/3")
+    other = other._replace(folder=folder)
     entry = Agent("shop-term-box", "box", root="/src/shop")
     restarted = fleet_of(entry, other, joined={entry.handle: first._replace(pid=5000)})
     assert shown(restarted) == shown(fleet_of(first, other))
 
 
-def test_suffix_when_a_session_is_cleared_then_it_stays():
+@pytest.mark.guard
+def test_names_stay_unique_if_a_qualified_name_equals_another_name():
+    rows = [make_row(name=name, label="api", root=f"/{name}/api") for name in ("a", "b")]
+    names = labels.get_display_names_by_key(make_fleet(*rows, make_row(name="c", label="a/api")))
+    assert len(set(names.values())) == 3
+
+
+def test_suffix_stays_when_a_session_is_cleared():
     other = SHOP._replace(id="other", pid=4207)
     assert listed(SHOP._replace(id="new"), other) == listed(SHOP, other)
 
 
-def test_command_when_a_project_has_two_agents_then_it_refuses_and_names_both(home):
+def test_command_refuses_a_project_with_two_agents_and_names_both(home):
     with pytest.raises(RefusedError, match="shop~claude, shop~codex"):
         agent_lookup.resolve_agent(home, fleet_of(SHOP, CODEX), "@shop")
 
 
-def test_title_when_the_user_has_named_the_line_then_that_wins_and_the_name_stays():
+def test_title_set_by_the_user_wins_and_the_name_stays():
     fleet = fleet_of(CODEX)
     (agent,) = get_roster(fleet)
     assert labels.build_agent_label(fleet, agent).name_and_title == "shop · Rate limiter"
@@ -135,7 +165,7 @@ def test_title_when_the_user_has_named_the_line_then_that_wins_and_the_name_stay
     )
 
 
-def test_json_and_filter_when_a_line_has_a_title_then_they_have_it_too():
+def test_json_and_the_filter_include_the_title_of_a_line():
     fleet = fleet_of(CODEX, SHOP._replace(folder="/src/docs"))
     described = next(line for line in as_json.serialize_fleet(fleet, 0)["sessions"] if line["agent"] == "codex")
     assert [described[key] for key in ("listed_as", "title", "place")] == ["shop", "Rate limiter", "tmux 2:api"]
@@ -144,3 +174,10 @@ def test_json_and_filter_when_a_line_has_a_title_then_they_have_it_too():
         assert [line.label.kind_and_location for line in filters.filter_agent_list(fleet, lines, text, 0)] == [
             "Codex in tmux 2:api"
         ]
+
+
+@pytest.mark.guard
+def test_address_does_not_inherit_the_marks_of_another_open_conversation():
+    fleet = make_fleet(make_entry(), sessions={"h": session(id="new"), OUTSIDE: session()})
+    marks = UserMarks({"h": {"name": "Mine", "conversation": OUTSIDE}})
+    assert [labels.get_user_marks(fleet, agent, marks).name for agent in get_roster(fleet)] == ["", "Mine"]

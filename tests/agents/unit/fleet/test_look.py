@@ -47,7 +47,7 @@ def read(entries: dict[str, object], indent: int | None = None) -> Registry:
 
 
 @given(st.lists(st.tuples(ENTRIES, st.sampled_from([None, 2])), max_size=6))
-def test_agents_when_looked_at_again_and_again_then_are_those_of_a_first_look(
+def test_repeated_scans_give_the_same_agents_as_a_fresh_scan(
     looks: list[tuple[dict[str, object], int | None]],
 ) -> None:
     named = from_registry.ParsedRegistryAgents()
@@ -56,14 +56,14 @@ def test_agents_when_looked_at_again_and_again_then_are_those_of_a_first_look(
         assert list(named.agents.items()) == list(from_registry.parse_registry_agents(read(entries)).agents.items())
 
 
-def test_agents_when_one_entry_changes_then_the_others_are_the_very_same() -> None:
+def test_other_agents_stay_the_same_objects_when_one_entry_changes() -> None:
     first = from_registry.parse_registry_agents(read({"a": {"summary": "x"}, "b": {"summary": "x"}}))
     after = from_registry.parse_registry_agents(read({"a": {"summary": "x"}, "b": {"summary": "y"}}), first)
     assert after.agents["a"] is first.agents["a"]
     assert after.agents["b"].summary == "y"
 
 
-def test_agents_when_an_entry_was_changed_in_hand_then_its_old_text_says_nothing() -> None:
+def test_entry_changed_in_memory_is_not_looked_up_by_its_old_text() -> None:
     book = read({"a": {"summary": "x"}})
     first = from_registry.parse_registry_agents(read({"a": {"summary": "x"}}))
     book.entries_by_handle["a"]["summary"] = "y"
@@ -84,13 +84,13 @@ def home(comm_home: Path) -> CommHome:
     return mail_home(comm_home, clock=JumpingClock())
 
 
-def test_fleet_when_there_is_no_registry_then_it_is_no_fleet(home: CommHome) -> None:
+def test_missing_registry_gives_no_fleet(home: CommHome) -> None:
     found = scan.read_snapshot_of_all_agents(home, os.environ, config.load_config(os.environ))
     assert isinstance(found, registry.RegistryReadFailed)
     assert found.missing
 
 
-def test_fleet_when_read_then_each_agent_is_named_and_mail_counted_of_those_that_can_have_an_inbox(
+def test_fleet_names_every_agent_and_counts_mail_for_those_that_can_have_an_inbox(
     home: CommHome,
 ) -> None:
     Path(home.registry_path).write_text(json.dumps({"protocol_version": 1, "agents": {"a": {}, "b": {}, "../x": {}}}))
@@ -103,7 +103,7 @@ def test_fleet_when_read_then_each_agent_is_named_and_mail_counted_of_those_that
 @pytest.mark.parametrize(
     ("age_s", "looks"), [(None, 1), (0.0, 1), (STUCK_LOCK_SECS - 0.5, 1), (STUCK_LOCK_SECS, 2), (600.0, 2)]
 )
-def test_fleet_when_the_lock_has_been_held_for_long_then_it_is_looked_at_twice_and_else_once(
+def test_lock_is_checked_twice_if_it_has_long_been_held_and_otherwise_once(
     home: CommHome, age_s: float | None, looks: int
 ) -> None:
     """One look alone may meet a write of a moment on a file server whose clock is another."""
@@ -118,7 +118,7 @@ def test_fleet_when_the_lock_has_been_held_for_long_then_it_is_looked_at_twice_a
     assert (found.lock.phase is RegistryLockPhase.FREE) is (age_s is None)
 
 
-def test_list_before_the_engine_when_none_runs_then_it_has_the_sessions_and_what_is_snoozed(home, monkeypatch):
+def test_startup_list_has_the_sessions_and_snoozes_if_no_engine_runs(home, monkeypatch):
     monkeypatch.setenv("SOT_SELF_HOST", "box")
     settings = config.load_config(os.environ)
     assert from_registry.build_startup_agent_snapshot(home, os.environ, settings) is None

@@ -50,11 +50,12 @@ _HOLDER = (
     "        os._exit(0)\n"
     "sys.stdin.read()\n"
 )
-_WRITER, _READER = "2", "1"
+_WRITER = "2"
+_READER = "1"
 DEADLINE_SECS = 60.0
 
 
-def test_list_when_parsed_then_holders_waiters_and_kinds_are_told_apart() -> None:
+def test_parsed_lock_list_distinguishes_holders_waiters_and_kinds() -> None:
     assert lock_table.parse_proc_locks(LISTING) == (
         KernelLockEntry("FLOCK", True, 4121, (0xFE, 0), 131339, False),
         KernelLockEntry("FLOCK", True, 4200, (0xFE, 0), 131339, True),
@@ -117,7 +118,9 @@ def until_waits(home: CommHome, pid: int) -> InboxLockScan:
     raise AssertionError(f"{pid} never waited: {proc_locks.scan_inbox_locks(home)}")
 
 
-def test_look_when_a_writer_holds_and_another_waits_then_both_are_named(home: CommHome, lockers: list[Locker]) -> None:
+def test_scan_names_both_the_writer_that_holds_a_lock_and_the_one_that_waits(
+    home: CommHome, lockers: list[Locker]
+) -> None:
     path = inbox_file(home, "Docs-box.lock")
     lockers.append(holder := Locker(path, _WRITER))
     assert holder.says() == "held"
@@ -134,7 +137,7 @@ def test_look_when_a_writer_holds_and_another_waits_then_both_are_named(home: Co
     assert f"kill {holder.pid}" in proc_locks.suggest_fix_for_stuck_lock(hold)
 
 
-def test_look_when_readers_share_a_lock_then_each_is_named(home: CommHome, lockers: list[Locker]) -> None:
+def test_scan_names_each_reader_that_shares_a_lock(home: CommHome, lockers: list[Locker]) -> None:
     path = inbox_file(home, "Docs-box.lock")
     for _ in range(2):
         lockers.append(Locker(path, _READER))
@@ -144,7 +147,7 @@ def test_look_when_readers_share_a_lock_then_each_is_named(home: CommHome, locke
     assert not any(one.writes for one in hold.holders)
 
 
-def test_look_when_the_taker_has_ended_then_its_child_is_said_to_hold_on(home: CommHome, lockers: list[Locker]) -> None:
+def test_scan_says_that_a_child_holds_a_lock_whose_taker_has_ended(home: CommHome, lockers: list[Locker]) -> None:
     """A flock goes with its open file, which a fork shares; the kernel still names the one that took it."""
     if home.procs.pid_namespace() != proc_locks.FIRST_PID_NAMESPACE:
         pytest.skip("in a container, the kernel lists no lock whose taker has ended")
@@ -164,7 +167,7 @@ def test_look_when_the_taker_has_ended_then_its_child_is_said_to_hold_on(home: C
         os.kill(child, 9)
 
 
-def test_look_when_another_file_is_locked_or_none_is_then_nothing_is_told(
+def test_scan_reports_nothing_if_no_file_or_an_unrelated_file_is_locked(
     home: CommHome, lockers: list[Locker], tmp_path: Path
 ) -> None:
     inbox_file(home, "Docs-box.lock").touch()
@@ -173,7 +176,7 @@ def test_look_when_another_file_is_locked_or_none_is_then_nothing_is_told(
     assert proc_locks.scan_inbox_locks(home).held == ()
 
 
-def test_look_when_made_then_no_lock_is_taken_and_no_file_is_opened(home: CommHome, lockers: list[Locker]) -> None:
+def test_scan_takes_no_lock_and_opens_no_file(home: CommHome, lockers: list[Locker]) -> None:
     """Holders are looked up in /proc/locks; no lock is taken to find out."""
 
     class Watching(MountedDisk):
@@ -227,26 +230,24 @@ UNSEEN = [
 
 
 @pytest.mark.parametrize(("mountinfo", "namespace", "words"), UNSEEN)
-def test_look_when_some_holders_cannot_be_seen_then_says_whose(
-    home: CommHome, mountinfo: bytes, namespace: str, words: str
-) -> None:
+def test_scan_says_which_holders_it_cannot_see(home: CommHome, mountinfo: bytes, namespace: str, words: str) -> None:
     """Unknown is said: an empty list is no proof that nobody holds a lock."""
     procs = FakeMachine(namespace=namespace).start()
     seen = proc_locks.scan_inbox_locks(home._replace(disk=Told(b"", mountinfo), procs=procs))
     assert (seen.held, seen.unknown, seen.unseen) == ((), "", words)
 
 
-def test_look_when_the_list_cannot_be_read_then_nothing_is_known(home: CommHome) -> None:
+def test_locks_are_unknown_if_the_lock_list_cannot_be_read(home: CommHome) -> None:
     seen = proc_locks.scan_inbox_locks(home._replace(disk=Told(None)))
     assert (seen.held, seen.unknown) == ((), "the kernel's list could not be read: Permission denied")
 
 
-def test_look_when_the_system_is_another_then_nothing_is_known(home: CommHome, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_locks_are_unknown_on_another_operating_system(home: CommHome, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "platform", "darwin")
     assert proc_locks.scan_inbox_locks(home).unknown == "this system does not tell who holds a file lock"
 
 
-def test_look_when_the_mount_names_another_device_than_stat_then_both_are_looked_for(home: CommHome) -> None:
+def test_scan_looks_for_both_devices_if_the_mount_and_stat_disagree(home: CommHome) -> None:
     """On btrfs and on overlays stat tells another device than the kernel's own list does."""
     path = f"{home.inbox_folder}/Docs-box.lock"
     os.close(os.open(path, os.O_CREAT | os.O_WRONLY))
@@ -262,9 +263,10 @@ def test_look_when_the_mount_names_another_device_than_stat_then_both_are_looked
     assert proc_locks.scan_inbox_locks(home._replace(disk=Told(listing), procs=machine.start())).held == ()
 
 
-def test_hold_when_the_same_is_seen_again_then_its_age_grows_and_a_new_holder_starts_anew() -> None:
+def test_age_of_a_hold_grows_while_it_lasts_and_restarts_with_a_new_holder() -> None:
     clock = JumpingClock()
-    one, other = ProcessUsingInboxLock(5, writes=True), ProcessUsingInboxLock(6, writes=True)
+    one = ProcessUsingInboxLock(5, writes=True)
+    other = ProcessUsingInboxLock(6, writes=True)
     first = InboxLockScan(
         (InboxLockHolders("a", (one,), (), 1000.0), InboxLockHolders("b", (one,), (), 1000.0)), mono=1000.0
     )
@@ -278,7 +280,7 @@ def test_hold_when_the_same_is_seen_again_then_its_age_grows_and_a_new_holder_st
     assert [hold.waiters for hold in seen.held] == [(other,), ()]
 
 
-def test_process_when_the_kernel_does_not_name_it_then_is_said_so() -> None:
+def test_process_that_the_kernel_does_not_name_is_described_as_such() -> None:
     assert (
         proc_locks.describe_process(ProcessUsingInboxLock(0, writes=True)) == "a process that the kernel does not name"
     )
@@ -288,7 +290,7 @@ def test_process_when_the_kernel_does_not_name_it_then_is_said_so() -> None:
     assert proc_locks.describe_lock_holders(hold) == "its holder is not shown; somebody waits for it"
 
 
-def test_look_when_the_kernel_names_no_pid_then_no_process_is_asked_about_and_nothing_is_to_be_killed(
+def test_lock_without_a_pid_leads_to_no_process_lookup_and_no_advice_to_kill(
     home: CommHome,
 ) -> None:
     """Signal and start of pid 0 are those of this process's own group: it must never be taken for a holder's pid."""

@@ -15,13 +15,11 @@ if TYPE_CHECKING:
     import pytest
 
 
-def test_rows_when_no_daemon_is_there_then_there_are_none(comm_home: Path) -> None:
+def test_there_are_no_terminals_if_there_is_no_daemon(comm_home: Path) -> None:
     assert scan.fetch_terminals_from_daemon(CommHome(str(comm_home)), os.environ, "box") == ()
 
 
-def test_rows_when_the_daemon_does_not_answer_then_they_are_not_known(
-    comm_home: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_terminals_are_unknown_if_the_daemon_does_not_answer(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(scan, "ROWS_TIMEOUT_SECS", 0.1)
     path = str(comm_home.parent / "mute.sock")
     with socket.socket(socket.AF_UNIX) as mute:

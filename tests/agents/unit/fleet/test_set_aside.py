@@ -24,7 +24,7 @@ def home(comm_home: Path) -> CommHome:
     return CommHome(str(comm_home))
 
 
-def test_marks_when_written_then_are_read_back_after_a_restart_and_are_private(home: CommHome) -> None:
+def test_snoozes_are_private_and_are_read_back_after_a_restart(home: CommHome) -> None:
     assert snoozes.write_snoozes(home, os.environ, {"MyRepo-box": MARK}) == ""
     assert snoozes.read_snoozes(home, os.environ) == ({"MyRepo-box": MARK}, "")
     path = paths.snoozed_agents_file_path(os.environ)
@@ -34,12 +34,12 @@ def test_marks_when_written_then_are_read_back_after_a_restart_and_are_private(h
     assert os.listdir(paths.tui_state_folder(os.environ)) == ["aside.json"]
 
 
-def test_marks_when_there_is_no_file_then_nothing_is_aside_and_nothing_is_made(home: CommHome) -> None:
+def test_missing_file_means_no_snoozes_and_is_not_created(home: CommHome) -> None:
     assert snoozes.read_snoozes(home, os.environ) == ({}, "")
     assert not os.path.exists(paths.daemon_state_folder(os.environ))
 
 
-def test_marks_of_another_comm_home_when_written_then_both_stand(home: CommHome) -> None:
+def test_snoozes_of_two_comm_homes_are_both_kept(home: CommHome) -> None:
     other = home._replace(path="/elsewhere")
     snoozes.write_snoozes(home, os.environ, {"a": MARK})
     snoozes.write_snoozes(other, os.environ, {"b": MARK})
@@ -56,7 +56,7 @@ def test_marks_of_another_comm_home_when_written_then_both_stand(home: CommHome)
 
 
 @pytest.mark.parametrize("data", [b"{", b"[]", b"\xff", b'{"x": NaN}'], ids=["torn", "no-object", "no-text", "nan"])
-def test_file_when_it_cannot_be_read_then_nothing_is_hidden_and_it_is_left_alone(home: CommHome, data: bytes) -> None:
+def test_unreadable_snooze_file_hides_nothing_and_is_left_alone(home: CommHome, data: bytes) -> None:
     snoozes.write_snoozes(home, os.environ, {"a": MARK})
     path = paths.snoozed_agents_file_path(os.environ)
     with open(path, "wb") as file:
@@ -70,7 +70,7 @@ def test_file_when_it_cannot_be_read_then_nothing_is_hidden_and_it_is_left_alone
 
 
 @pytest.mark.parametrize("said", ['{"state": 1}', '{"unread": true}', '{"oldest": []}', "7", "null"])
-def test_mark_when_it_is_of_another_shape_then_it_alone_counts_as_none(home: CommHome, said: str) -> None:
+def test_only_the_malformed_snooze_is_ignored(home: CommHome, said: str) -> None:
     snoozes.write_snoozes(home, os.environ, {})
     paths.make_tui_state_folder(home.disk, os.environ)
     with open(paths.snoozed_agents_file_path(os.environ), "w", encoding="utf-8") as file:
@@ -79,7 +79,7 @@ def test_mark_when_it_is_of_another_shape_then_it_alone_counts_as_none(home: Com
 
 
 @pytest.mark.parametrize("step", ["open", "write", "flush", "rename", "mkdir"])
-def test_write_when_a_step_fails_then_is_said_and_what_stood_stands(home: CommHome, step: str) -> None:
+def test_failed_write_is_reported_and_keeps_the_old_snoozes(home: CommHome, step: str) -> None:
     class Failing(MountedDisk):
         def __getattribute__(self, name: str) -> object:
             if name == step:

@@ -5,17 +5,23 @@ from __future__ import annotations
 import json
 import os
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
+from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UnreadableError
 from sot_tui.comm.home import CommHome
 from sot_tui.fleet import unopened_mail
 from sot_tui.fleet.unopened_mail import UnopenedMessage
 from sot_tui.fleet.values import InboxSummary, MailCountStatus
+from tests.support.state_scene import scene
 
-ONE, TWO = UnopenedMessage(3, "1-10", "2026-01-02T03:04:05Z"), UnopenedMessage(7, "2-10", "2026-01-02T03:04:06Z")
+__all__ = ["scene"]
+
+ONE = UnopenedMessage(3, "1-10", "2026-01-02T03:04:05Z")
+TWO = UnopenedMessage(7, "2-10", "2026-01-02T03:04:06Z")
 
 
 @pytest.fixture
@@ -36,7 +42,7 @@ def whole(state: str) -> dict[str, object]:
     return found
 
 
-def test_waits_when_written_then_they_are_read_back_and_who_has_none_is_not_named(home: CommHome, state: str) -> None:
+def test_unopened_messages_are_read_back_and_addresses_without_any_are_left_out(home: CommHome, state: str) -> None:
     assert unopened_mail.read_unopened_messages(home, state) == {}
     unopened_mail.write_unopened_messages(home, state, {"a": [ONE, TWO], "b": []})
     assert unopened_mail.read_unopened_messages(home, state) == {"a": (ONE, TWO)}
@@ -44,9 +50,7 @@ def test_waits_when_written_then_they_are_read_back_and_who_has_none_is_not_name
     assert os.stat(state).st_mode & 0o777 == 0o700
 
 
-def test_waits_of_another_comm_home_when_written_then_both_stand_and_an_empty_one_goes(
-    home: CommHome, state: str
-) -> None:
+def test_unopened_mail_of_two_comm_homes_is_kept_and_an_empty_list_is_removed(home: CommHome, state: str) -> None:
     other = home._replace(path=home.path.replace("comm", "other"))
     unopened_mail.write_unopened_messages(home, state, {"a": [ONE]})
     unopened_mail.write_unopened_messages(other, state, {"a": [TWO]})
@@ -58,7 +62,7 @@ def test_waits_of_another_comm_home_when_written_then_both_stand_and_an_empty_on
     assert list(whole(state)) == [other.path]
 
 
-def test_waits_when_the_file_holds_something_else_then_only_what_is_one_counts(home: CommHome, state: str) -> None:
+def test_only_valid_entries_of_the_unopened_mail_file_count(home: CommHome, state: str) -> None:
     os.makedirs(state)
     odd = [[0, "m", "t"], ["1", "m", "t"], [1, 2, "t"], [True, "m", "t"], [1, "m"], "x", list(ONE)]
     for said, found in (({"a": odd, "b": "x", "c": {}}, {"a": (ONE,)}), ([], {}), ("x", {})):
@@ -68,7 +72,7 @@ def test_waits_when_the_file_holds_something_else_then_only_what_is_one_counts(h
     assert unopened_mail.read_unopened_messages(home, state) == {}
 
 
-def test_write_when_the_disk_fails_then_it_is_said_and_what_stood_stands(home: CommHome, state: str) -> None:
+def test_disk_failure_is_reported_and_keeps_the_old_unopened_mail(home: CommHome, state: str) -> None:
     class Full(Disk):
         def write(self, descriptor: int, data: bytes) -> None:
             raise OSError(28, "No space left on device", f"{descriptor} {len(data)}")
@@ -80,7 +84,7 @@ def test_write_when_the_disk_fails_then_it_is_said_and_what_stood_stands(home: C
     assert unopened_mail.read_unopened_messages(home, state) == {"a": (ONE,)}
 
 
-def test_counted_when_an_inbox_has_become_shorter_then_a_line_it_has_no_more_waits_for_nobody() -> None:
+def test_line_that_a_shortened_inbox_no_longer_has_is_not_counted_as_unopened() -> None:
     mail = InboxSummary(MailCountStatus.COUNTED, total=7)
     assert unopened_mail.with_unopened_message_count(mail, (ONE, TWO))[5:7] == (2, ONE.at)
     assert unopened_mail.with_unopened_message_count(mail._replace(total=6), (ONE, TWO))[5:7] == (1, ONE.at)
@@ -91,3 +95,11 @@ def test_counted_when_an_inbox_has_become_shorter_then_a_line_it_has_no_more_wai
         2,
         ONE.at,
     )
+
+
+@pytest.mark.guard
+def test_line_addressed_to_somebody_else_is_not_recorded_as_unopened_mail(scene):
+    lines = [json.dumps({"from": "peer", "to": to, "msg": "hi"}).encode() for to in ("other", "me")]
+    state = paths.tui_state_folder(scene.environ)
+    unopened_mail.record_messages_as_unopened(scene.home, state, "me", SimpleNamespace(lines=lines, start=0))
+    assert [message.line for message in unopened_mail.read_unopened_messages(scene.home, state)["me"]] == [2]

@@ -23,7 +23,7 @@ AGENT = Agent("shop-box", "box", ROW.id, root="/src/shop")
         ("/src/shop-2", "/src/shop-2"),
     ],
 )
-def test_work_folder_when_the_conversation_is_in_another_project_then_it_follows(conversation_folder, work_folder):
+def test_work_folder_follows_a_conversation_in_another_project(conversation_folder, work_folder):
     session = Session("codex", "thread", conversation_folder, door=BY_SERVER)
     fleet = Fleet(
         host="box",

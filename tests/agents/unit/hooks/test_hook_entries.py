@@ -45,9 +45,7 @@ OTHERS: list[dict[str, Any]] = [
 
 @pytest.mark.parametrize("agent", AGENTS)
 @pytest.mark.parametrize("settings", OTHERS, ids=[str(number) for number in range(len(OTHERS))])
-def test_entries_when_installed_and_taken_out_then_the_settings_are_as_before(
-    settings: dict[str, Any], agent: str
-) -> None:
+def test_installing_and_removing_entries_restores_the_settings(settings: dict[str, Any], agent: str) -> None:
     before = copy.deepcopy(settings)
     there = hook_entries.with_hooks_installed(settings, agent, "sot-tui")
     again = hook_entries.with_hooks_installed(there, agent, "sot-tui")
@@ -63,14 +61,14 @@ def test_entries_when_installed_and_taken_out_then_the_settings_are_as_before(
 
 
 @pytest.mark.parametrize("settings", [{"hooks": {}}, {"hooks": {"Stop": []}}])
-def test_entries_when_taken_out_of_what_was_an_empty_table_then_that_goes_too(settings: dict[str, Any]) -> None:
+def test_removing_entries_also_removes_a_table_that_was_empty_before(settings: dict[str, Any]) -> None:
     """It says nothing, and whether it stood there before is not known any more."""
     assert hook_entries.with_hooks_removed(settings) == settings
     assert hook_entries.with_hooks_removed(hook_entries.with_hooks_installed(settings, "claude", "sot-tui")) == {}
 
 
 @pytest.mark.parametrize("agent", AGENTS)
-def test_entries_when_of_another_place_or_version_then_an_install_puts_the_right_ones_in_their_stead(
+def test_install_replaces_entries_of_another_path_or_version(
     agent: str,
 ) -> None:
     older = hook_entries.with_hooks_installed({}, agent, "'/old place/bin/sot-tui'")
@@ -84,7 +82,7 @@ def test_entries_when_of_another_place_or_version_then_an_install_puts_the_right
     assert commands(hook_entries.with_hooks_removed(older)) == [("Stop", "", "mine")]
 
 
-def test_entries_when_doubled_then_an_install_leaves_one() -> None:
+def test_install_reduces_duplicate_entries_to_one() -> None:
     there = hook_entries.with_hooks_installed({}, "claude", "sot-tui")
     doubled = copy.deepcopy(there)
     doubled["hooks"]["Stop"] *= 2
@@ -96,7 +94,7 @@ def test_entries_when_doubled_then_an_install_leaves_one() -> None:
     [{"hooks": []}, {"hooks": "x"}, {"hooks": None}, {"hooks": {"Stop": {}}}, {"hooks": {"Stop": ["x"]}},
      {"hooks": {"Other": [{"hooks": {}}]}}],
 )  # fmt: skip
-def test_settings_when_of_another_shape_then_they_are_refused_and_not_repaired(settings: dict[str, Any]) -> None:
+def test_malformed_settings_are_refused_and_not_repaired(settings: dict[str, Any]) -> None:
     for act in (
         lambda: hook_entries.with_hooks_installed(settings, "claude", "sot-tui"),
         lambda: hook_entries.with_hooks_removed(settings),
@@ -106,7 +104,7 @@ def test_settings_when_of_another_shape_then_they_are_refused_and_not_repaired(s
             act()
 
 
-def test_claudes_entries_when_listed_then_they_are_the_contracts_and_the_subagents_guard() -> None:
+def test_claude_entries_are_those_of_the_contract_plus_the_subagent_guard() -> None:
     """WRK-14, SUB-02: Claude Code gets hooks for prompts, questions, turn ends, heartbeats and subagent commands."""
     assert commands(hook_entries.with_hooks_installed({}, "claude", "sot-tui")) == [
         ("SessionStart", "", "sot-tui hook session-start"),
@@ -125,7 +123,7 @@ def test_claudes_entries_when_listed_then_they_are_the_contracts_and_the_subagen
     ]
 
 
-def test_codexs_entries_when_listed_then_they_are_the_contracts_and_nothing_stands_beside_them() -> None:
+def test_codex_entries_are_exactly_those_of_the_contract() -> None:
     """WRK-10: in Codex, a permission request sets `dialog` and the next heartbeat clears it.
 
     Codex rejects a file with any top-level key other than `hooks`.
@@ -158,7 +156,7 @@ def pushes(settings: dict[str, Any]) -> list[tuple[str, str, str]]:
 BARE = [entry for entry in WITH_HOOKS["claude"].hooks if entry.event != "Stop"]
 
 
-def test_notifiers_entries_when_asked_for_then_claude_has_three_and_codex_none() -> None:
+def test_notifier_has_three_entries_for_claude_and_none_for_codex() -> None:
     """NFR-13: the notifier knows two harnesses, `claude-code` and `pi`.
 
     Finished turns and needs cause a push; subagents do not, so SubagentStop has no entry. One entry both checks and
@@ -180,7 +178,7 @@ def test_notifiers_entries_when_asked_for_then_claude_has_three_and_codex_none()
 
 
 @pytest.mark.parametrize("settings", [one for one in OTHERS if one != {"hooks": {"Notification": []}}])
-def test_notifiers_entries_when_installed_and_taken_out_then_the_settings_are_as_before(
+def test_installing_and_removing_notifier_entries_restores_the_settings(
     settings: dict[str, Any],
 ) -> None:
     before = copy.deepcopy(settings)
@@ -201,7 +199,7 @@ def test_notifiers_entries_when_installed_and_taken_out_then_the_settings_are_as
     assert hook_entries.with_hooks_removed(plain, only_notify=True) == plain
 
 
-def test_notifiers_entries_when_they_stand_and_nobody_asks_then_an_install_keeps_and_renews_them() -> None:
+def test_install_keeps_and_renews_existing_notifier_entries_without_being_asked() -> None:
     older = hook_entries.with_hooks_installed({}, "claude", "/old/sot-tui", notify=True)
     assert pushes(hook_entries.with_hooks_installed(older, "claude", "sot-tui")) == PUSHES
     assert len(hook_entries.find_missing_hook_entries(older, "claude", "sot-tui")) == 15
@@ -225,7 +223,7 @@ def test_notifiers_entries_when_they_stand_and_nobody_asks_then_an_install_keeps
         "cd /x; ~/bin/sot-tui notify --harness claude-code || true",
     ],
 )
-def test_notifiers_entry_when_another_pushes_at_its_event_then_it_stays_away_and_the_others_come(command: str) -> None:
+def test_only_the_notifier_entry_whose_event_another_tool_pushes_is_left_out(command: str) -> None:
     """Each need causes one push."""
     settings = {"hooks": {"Stop": [{"hooks": [hook(command)]}]}}
     before = copy.deepcopy(settings)
@@ -246,7 +244,7 @@ def test_notifiers_entry_when_another_pushes_at_its_event_then_it_stays_away_and
      "sot-tui notify --harness claude-code --dry-run", "sot-tui notify test", "sot-tui notify", "my-sot-tui notify x",
      "sot-tui notifyd --harness pi", "echo steward notifyd", "notify-send done"],
 )  # fmt: skip
-def test_entry_when_it_only_looks_like_the_notifiers_then_it_is_the_persons_own(command: str) -> None:
+def test_entry_that_only_resembles_a_notifier_entry_belongs_to_the_user(command: str) -> None:
     settings = {"hooks": {"Notification": [{"hooks": [hook(command)]}]}}
     there = hook_entries.with_hooks_installed(settings, "claude", "sot-tui")
     assert ("Notification", "", command) in commands(there)
@@ -263,3 +261,13 @@ def test_install_without_the_optional_form_hook_is_still_complete() -> None:
     assert hook_entries.find_missing_hook_entries(earlier, "claude", "sot-tui") == []
     assert hook_entries.are_required_hooks_installed(earlier, "claude", "sot-tui")
     assert hook_entries.with_hooks_installed(earlier, "claude", "sot-tui") == current
+
+
+@pytest.mark.guard
+def test_hook_that_the_user_wrapped_or_moved_does_not_count_as_ours():
+    def under(event, command):
+        return {"hooks": {event: [{"hooks": [{"type": "command", "command": command}]}]}}
+
+    wrapped = under("UserPromptSubmit", "make lint && /bin/sot-tui hook prompt")
+    assert hook_entries.with_hooks_removed(wrapped) == wrapped
+    assert hook_entries.find_installed_entries(under("Stop", "/bin/sot-tui hook prompt"), "claude") == []

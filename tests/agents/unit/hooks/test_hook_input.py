@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import tracemalloc
 from typing import TYPE_CHECKING
 
 import pytest
@@ -11,9 +12,12 @@ from sot_tui.base.clock import SystemClock
 from sot_tui.hooks import hook_input
 from sot_tui.hooks.hook_input import HookInput, InvalidHookInput
 from tests.support.fake_system import JumpingClock
+from tests.support.state_scene import scene
 
 if TYPE_CHECKING:
     from pathlib import Path
+
+__all__ = ["scene"]
 
 
 @pytest.mark.parametrize(
@@ -33,7 +37,7 @@ if TYPE_CHECKING:
         b'{"a":' + b"[" * 200 + b"]" * 200 + b"}",
     ],
 )
-def test_input_when_it_is_not_one_strict_object_then_it_is_refused_with_a_reason(data: bytes) -> None:
+def test_input_that_is_not_one_strict_json_object_is_refused_with_a_reason(data: bytes) -> None:
     found = hook_input.parse_hook_input(data)
     assert isinstance(found, InvalidHookInput)
     assert found.reason
@@ -50,13 +54,13 @@ def test_input_when_it_is_not_one_strict_object_then_it_is_refused_with_a_reason
         (rb"\ud83d\ud83d\ude00", "\ufffd\U0001f600"),
     ],
 )
-def test_input_when_an_agent_cut_a_sign_in_half_then_the_half_is_replaced(escaped: bytes, text: str) -> None:
+def test_half_of_a_character_that_an_agent_cut_is_replaced(escaped: bytes, text: str) -> None:
     found = hook_input.parse_hook_input(b'{"prompt":"' + escaped + b'"}')
     assert isinstance(found, HookInput)
     assert found.get_str("prompt") == text
 
 
-def test_fields_when_of_another_kind_then_they_count_as_missing() -> None:
+def test_fields_of_the_wrong_type_count_as_missing() -> None:
     found = HookInput({"text": 7, "flag": "true", "below": [], "list": {"a": 1}, "mixed": [1, {"a": "b"}, None]})
     assert (found.get_str("text"), found.has_str("text"), found.is_field_true("flag")) == ("", False, False)
     assert found.get_object_field("below").get_str("x") == ""
@@ -72,11 +76,11 @@ def _piped(data: bytes) -> int:
     return reader
 
 
-def test_input_when_the_pipe_ends_then_all_of_it_came() -> None:
+def test_input_is_read_in_full_when_the_pipe_ends() -> None:
     assert hook_input.read_hook_input(_piped(b'{"a":1}'), SystemClock()) == b'{"a":1}'
 
 
-def test_input_when_nothing_comes_or_it_cannot_be_read_then_it_is_refused() -> None:
+def test_empty_or_unreadable_input_is_refused() -> None:
     assert isinstance(hook_input.read_hook_input(_piped(b""), SystemClock()), InvalidHookInput)
     closed = _piped(b"x")
     os.close(closed)
@@ -91,7 +95,7 @@ class _Late(JumpingClock):
         return super().monotonic()
 
 
-def test_input_when_the_pipe_is_never_closed_then_what_came_by_the_deadline_counts() -> None:
+def test_input_received_by_the_deadline_is_used_if_the_pipe_never_closes() -> None:
     reader, writer = os.pipe()
     os.write(writer, b'{"a":1}')
     assert hook_input.read_hook_input(reader, _Late()) == b'{"a":1}'
@@ -99,7 +103,7 @@ def test_input_when_the_pipe_is_never_closed_then_what_came_by_the_deadline_coun
     os.close(reader)
 
 
-def test_input_when_it_is_too_long_then_it_is_refused_and_read_to_its_end(
+def test_oversized_input_is_refused_and_read_to_its_end(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(hook_input, "MAX_INPUT_BYTES", 10)
@@ -109,7 +113,7 @@ def test_input_when_it_is_too_long_then_it_is_refused_and_read_to_its_end(
 
 
 @pytest.mark.parametrize(("size", "whole"), [(9, True), (10, True), (11, False)])
-def test_input_when_just_as_long_as_it_may_be_then_it_is_taken(
+def test_input_of_exactly_the_maximum_length_is_accepted(
     monkeypatch: pytest.MonkeyPatch, size: int, *, whole: bool
 ) -> None:
     monkeypatch.setattr(hook_input, "MAX_INPUT_BYTES", 10)
@@ -120,8 +124,30 @@ def test_input_when_just_as_long_as_it_may_be_then_it_is_taken(
     assert isinstance(found, InvalidHookInput) is not whole
 
 
-def test_input_when_the_deadline_is_just_there_then_nothing_more_is_taken(tmp_path: Path) -> None:
+def test_no_more_input_is_read_once_the_deadline_is_reached(tmp_path: Path) -> None:
     (tmp_path / "x").write_bytes(b"x" * hook_input._CHUNK_BYTES * 9)
     reader = os.open(tmp_path / "x", os.O_RDONLY)
     assert hook_input.read_hook_input(reader, _Late()) == b"x" * hook_input._CHUNK_BYTES * 2
     os.close(reader)
+
+
+@pytest.mark.guard
+def test_same_tool_call_from_another_process_or_subagent_has_a_different_mark():
+    call = {"tool_name": "Bash", "tool_input": {"command": "ls"}}
+    events = [call, call | {"agent_id": "a"}, call | {"tool_name": "Read"}, call | {"tool_input": {"command": "rm"}}]
+    assert len({HookInput(event).tool_call_hash({"CLAUDE_PID": pid}) for event in events for pid in "12"}) == 8
+
+
+@pytest.mark.guard
+@pytest.mark.shorten(hook_input, MAX_INPUT_BYTES=1 << 16)
+def test_oversized_input_is_neither_used_nor_kept(scene):
+    os.truncate(path := scene.write("input", "{}"), 64 << 20)
+    tracemalloc.start()
+    try:
+        with path.open() as file:
+            result = hook_input.read_hook_input(file.fileno(), scene.clock)
+        _, peak = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert isinstance(result, hook_input.InvalidHookInput)
+    assert peak < 48 << 20

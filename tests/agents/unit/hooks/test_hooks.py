@@ -10,8 +10,10 @@ import pytest
 
 from sot_tui.base.clock import Timestamp
 from sot_tui.comm import facts
+from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.hooks import heartbeat, hook_events
 from sot_tui.session import joining, scratch, start, turns
+from sot_tui.session.entry_updates import StatusUpdate, apply_status_updates
 from sot_tui.session.joining import JoinRequest
 from tests.support.fake_session import NOW, FakeSession
 from tests.support.joined_session import KEY, MAIL, JoinedSession
@@ -37,7 +39,7 @@ def session(comm_home: Path) -> JoinedSession:
         "Stop hook feedback:\nx",
     ],
 )
-def test_prompt_when_no_person_typed_it_then_the_turn_is_a_machines(session: JoinedSession, prompt: str) -> None:
+def test_prompt_that_no_user_typed_starts_a_machine_turn(session: JoinedSession, prompt: str) -> None:
     session.register(question="q?", done=True)
     assert session.prompt(prompt) == ""
     assert (session.own_entry["floor"], session.own_entry["question"], session.own_entry["done"]) == (
@@ -50,7 +52,7 @@ def test_prompt_when_no_person_typed_it_then_the_turn_is_a_machines(session: Joi
 @pytest.mark.parametrize(
     "prompt", ["", "go", "[note] hello", "you have mail: run comm-poll.sh", " [sot-comm] x", "a Stop hook feedback: b"]
 )
-def test_prompt_when_it_may_be_a_persons_then_the_turn_is_theirs(session: JoinedSession, prompt: str) -> None:
+def test_prompt_that_may_come_from_the_user_starts_a_user_turn(session: JoinedSession, prompt: str) -> None:
     session.register(question="q?", done=True)
     assert session.prompt(prompt) == ""
     assert session.own_entry["floor"] == "user"
@@ -58,9 +60,7 @@ def test_prompt_when_it_may_be_a_persons_then_the_turn_is_theirs(session: Joined
 
 
 @pytest.mark.parametrize("notice", [f"Stop hook feedback:\n- {MAIL}", MAIL])
-def test_prompt_when_it_is_the_notice_of_a_hold_then_the_turn_that_runs_goes_on(
-    session: JoinedSession, notice: str
-) -> None:
+def test_hold_notice_as_a_prompt_continues_the_running_turn(session: JoinedSession, notice: str) -> None:
     """WAK-15: the turn continues across the notice that holds it."""
     session.register(floor="user", note="n")
     session.write_transcript()
@@ -72,7 +72,7 @@ def test_prompt_when_it_is_the_notice_of_a_hold_then_the_turn_that_runs_goes_on(
     assert session.read_scratch_file(f"stop-feedback-{KEY}.jsonl")
 
 
-def test_prompt_when_the_session_is_no_agent_yet_then_its_join_finds_the_turn_running(
+def test_join_finds_the_turn_that_was_prompted_before_the_session_became_an_agent(
     comm_home: Path, session: JoinedSession
 ) -> None:
     """LAY-16: `turn-<self slot>` lasts for the turn, even when its prompt arrives before the session has joined."""
@@ -86,9 +86,7 @@ def test_prompt_when_the_session_is_no_agent_yet_then_its_join_finds_the_turn_ru
 
 
 @pytest.mark.parametrize("key", ["other", ""])
-def test_join_when_the_turn_that_runs_is_another_sessions_then_it_says_nothing(
-    session: JoinedSession, key: str
-) -> None:
+def test_join_ignores_the_running_turn_of_another_session(session: JoinedSession, key: str) -> None:
     session.self_file.unlink()
     session.prompt("go")
     session.environ[scratch.SESSION_ID_VARIABLE] = key
@@ -96,7 +94,7 @@ def test_join_when_the_turn_that_runs_is_another_sessions_then_it_says_nothing(
     assert "floor" not in session.agents()[handle]
 
 
-def test_turn_when_its_note_is_torn_then_there_is_none(session: JoinedSession) -> None:
+def test_truncated_turn_note_means_that_no_turn_runs(session: JoinedSession) -> None:
     slot = session.who_am_i().self_file
     for text in ("", "user", f"user when {KEY}", "user 2026-01-02T03:04:05Z", "\0\0"):
         scratch.write_file(session.home, "turn-box-a__nopane", text)
@@ -119,16 +117,14 @@ def ask(session: JoinedSession, tool_input: object, **more: object) -> str:
         (None, "a question is open"),
     ],
 )
-def test_question_when_asked_then_it_stands_and_the_turn_rests(
-    session: JoinedSession, tool_input: object, question: str
-) -> None:
+def test_question_is_recorded_and_pauses_the_turn(session: JoinedSession, tool_input: object, question: str) -> None:
     session.register(floor="user")
     assert ask(session, tool_input, tool_use_id="toolu_1") == ""
     assert (session.own_entry["state"], session.own_entry["summary"]) == ("blocked", question)
     assert not {"floor", "done"} & set(session.own_entry)
 
 
-def test_answer_when_it_is_to_the_question_then_the_turn_goes_on_as_the_users(session: JoinedSession) -> None:
+def test_answer_to_the_question_resumes_the_turn_as_a_user_turn(session: JoinedSession) -> None:
     session.register(floor="machine")
     ask(session, {"questions": [{"question": "q?"}]}, tool_use_id="toolu/1 x")
     assert session.read_scratch_file("askq-toolu_1_x.marker") == ""
@@ -148,9 +144,7 @@ def test_answer_when_it_is_to_the_question_then_the_turn_goes_on_as_the_users(se
     assert session.read_scratch_file("askq-toolu_1_x.marker") is None
 
 
-def test_answer_when_it_cannot_be_stamped_then_its_mark_stays(
-    session: JoinedSession, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_marker_stays_if_the_answer_cannot_be_stamped(session: JoinedSession, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SOT_LOCK_WAIT_SECS", "0")
     ask(session, {}, tool_use_id="t")
     here = session.who_am_i()
@@ -162,7 +156,7 @@ def test_answer_when_it_cannot_be_stamped_then_its_mark_stays(
 # -- a dialog ---------------------------------------------------------------------------------------------------------
 
 
-def test_dialog_when_codex_asks_for_a_permission_then_it_reads_red_until_a_tool_ran(session: JoinedSession) -> None:
+def test_codex_permission_dialog_shows_red_until_a_tool_has_run(session: JoinedSession) -> None:
     """WRK-10: in Codex, a permission request sets `dialog` and the next heartbeat clears it."""
     session.register(floor="user", note="n")
     here = session.who_am_i()
@@ -191,7 +185,7 @@ def test_dialog_when_codex_asks_for_a_permission_then_it_reads_red_until_a_tool_
         ({"floor": "user", "status_at": 7}, True),
     ],
 )
-def test_heartbeat_when_a_turn_runs_then_its_stamp_is_renewed_after_a_minute(
+def test_heartbeat_renews_the_stamp_of_a_running_turn_after_a_minute(
     session: JoinedSession, entry: dict[str, Any], stamped: bool
 ) -> None:
     age = entry.pop("age", None)
@@ -210,7 +204,7 @@ def test_heartbeat_when_a_turn_runs_then_its_stamp_is_renewed_after_a_minute(
     assert session.own_entry == ({**before, **now} if stamped else before)
 
 
-def test_heartbeat_when_it_looked_just_then_then_it_is_not_due(session: JoinedSession) -> None:
+def test_heartbeat_is_not_due_right_after_a_check(session: JoinedSession) -> None:
     assert heartbeat.is_heartbeat_due(session.home, KEY)
     hook_events.record_heartbeat(session.home, session.who_am_i(), KEY, resumes=False)
     tick = Path(session.home.state_folder, f"hb-{KEY}.tick")
@@ -220,7 +214,7 @@ def test_heartbeat_when_it_looked_just_then_then_it_is_not_due(session: JoinedSe
     assert heartbeat.is_heartbeat_due(session.home, "")
 
 
-def test_heartbeat_when_it_looks_again_then_its_tick_is_new(session: JoinedSession) -> None:
+def test_heartbeat_renews_its_tick_file_at_each_check(session: JoinedSession) -> None:
     tick = Path(session.home.state_folder, f"hb-{KEY}.tick")
     heartbeat.record_heartbeat_check_time(session.home, KEY)
     os.utime(tick, (1, 1))
@@ -228,7 +222,7 @@ def test_heartbeat_when_it_looks_again_then_its_tick_is_new(session: JoinedSessi
     assert tick.stat().st_mtime > 1
 
 
-def test_heartbeat_when_the_lock_is_held_then_it_makes_one_try_and_is_silent(session: JoinedSession) -> None:
+def test_heartbeat_tries_a_held_lock_once_and_stays_silent(session: JoinedSession) -> None:
     """WRI-06, BND-05: the heartbeat tries the registry lock once, without waiting or complaining."""
     session.register(floor="user")
     Path(session.home.registry_lock_path).write_text("box-b:m:b:1:1:1\n")
@@ -240,11 +234,12 @@ def test_heartbeat_when_the_lock_is_held_then_it_makes_one_try_and_is_silent(ses
 # -- who is no agent --------------------------------------------------------------------------------------------------
 
 
-def test_hooks_when_the_session_is_no_agent_then_they_stamp_nothing_and_leave_nothing(
+def test_hooks_stamp_and_leave_nothing_for_a_session_that_is_not_an_agent(
     session: JoinedSession,
 ) -> None:
     session.self_file.unlink()
-    here, before = session.who_am_i(), session.agents()
+    here = session.who_am_i()
+    before = session.agents()
     hook_events.record_question(session.home, here, session.event(tool_use_id="t"))
     hook_events.record_question_answered(session.home, here, session.event(tool_use_id="t"))
     hook_events.record_permission_dialog(session.home, here, session.event(tool_name="Bash"), "s")
@@ -263,9 +258,7 @@ def greet(session: FakeSession, source: str) -> str:
 
 
 @pytest.mark.parametrize("source", ["startup", "resume", "clear", "compact", ""])
-def test_start_when_joined_outside_a_row_then_the_session_is_told_who_it_is(
-    session: JoinedSession, source: str
-) -> None:
+def test_session_joined_outside_a_row_is_told_who_it_is_at_start(session: JoinedSession, source: str) -> None:
     session.register(dialog="d", stop_at=session.timestamp_ago(0), note="n")
     assert greet(session, source).startswith("You are @h on sot-comm")
     gone = source not in {"clear", "compact"}
@@ -273,7 +266,7 @@ def test_start_when_joined_outside_a_row_then_the_session_is_told_who_it_is(
     assert session.own_entry["note"] == "n"
 
 
-def test_start_when_outside_a_row_and_no_agent_then_nothing_is_said_or_joined(session: JoinedSession) -> None:
+def test_start_outside_a_row_says_and_joins_nothing_for_a_session_that_is_not_an_agent(session: JoinedSession) -> None:
     session.self_file.unlink()
     before = session.agents()
     assert greet(session, "startup") == ""
@@ -281,21 +274,31 @@ def test_start_when_outside_a_row_and_no_agent_then_nothing_is_said_or_joined(se
 
 
 @pytest.mark.parametrize("source", ["startup", "compact"])
-def test_start_when_in_a_row_then_it_joins(comm_home: Path, source: str) -> None:
+def test_session_in_a_row_joins_at_start(comm_home: Path, source: str) -> None:
     session = FakeSession(comm_home.parent).in_row("ws-1")
     text = greet(session, source)
     assert "BOOTSTRAP-ARM handle=alpha-Box-A identity=ok WAKE: daemon\nYou are @alpha-Box-A on sot-comm" in text
     assert session.agents()["alpha-Box-A"]["workspace_id"] == "ws-1"
 
 
-def test_start_when_a_row_may_not_join_then_it_is_told_why(comm_home: Path) -> None:
+@pytest.mark.parametrize(("source", "kept"), [("resume", "for the refunds task"), ("startup", None)])
+def test_declared_wait_outlasts_a_restart_of_the_same_conversation(comm_home, source, kept):
+    session = FakeSession(comm_home.parent).in_row("ws-1")
+    greet(session, "startup")
+    wait = StatusUpdate(facts.StatusSubcommand.WAITING, "for the refunds task")
+    apply_status_updates(session.home, "alpha-Box-A", "ws-1", [wait], RegistryLockTimeout.RULED)
+    greet(session, source)
+    assert session.agents()["alpha-Box-A"].get("waiting") == kept
+
+
+def test_row_that_may_not_join_is_told_why_at_start(comm_home: Path) -> None:
     session = FakeSession(comm_home.parent).in_row("ws-1").write_self_file("x\nrepo=other\nroot=/elsewhere\n")
     text = greet(session, "startup")
     assert text.startswith("BOOTSTRAP-ARM handle=none identity=FAIL WAKE: n/a\n")
     assert "REFUSED: " in text
 
 
-def test_start_when_a_process_before_it_died_in_a_turn_then_no_turn_runs(session: JoinedSession) -> None:
+def test_start_clears_the_turn_of_an_earlier_process_that_died_in_it(session: JoinedSession) -> None:
     session.prompt("go")
     session.environ[scratch.SESSION_ID_VARIABLE] = KEY
     greet(session, "resume")
@@ -310,7 +313,7 @@ def joined_anew(session: FakeSession) -> dict[str, Any]:
     return entry
 
 
-def test_stamps_when_renewed_then_state_and_summary_follow_the_facts() -> None:
+def test_renewed_stamps_update_the_state_and_summary_from_the_facts() -> None:
     entry = {"floor": "user", "note": "n", "state": "odd", "summary": "odd"}
     after = facts.refresh_entry_timestamps(entry, Timestamp("2026-01-02T03:04:05Z"))
     assert (after["state"], after["summary"]) == ("working", "n")

@@ -34,7 +34,7 @@ def event(command: object, **more: object) -> HookInput:
         "sot-tui session-start",
     ],
 )
-def test_command_when_it_uses_mail_then_a_subagent_is_denied_it_and_a_session_is_not(command: str) -> None:
+def test_mail_command_is_denied_to_a_subagent_but_not_to_a_session(command: str) -> None:
     why = subagent.subagent_denial_reason(event(command, agent_id="a1"))
     assert why is not None
     assert why.startswith("A subagent uses no mail: `")
@@ -45,7 +45,7 @@ def test_command_when_it_uses_mail_then_a_subagent_is_denied_it_and_a_session_is
 
 
 @pytest.mark.parametrize("agent_id", [7, ["a"], {"a": 1}, "a", True])
-def test_subagent_when_its_id_is_of_another_kind_then_it_is_one_all_the_same(agent_id: object) -> None:
+def test_subagent_is_recognized_whatever_the_type_of_its_id(agent_id: object) -> None:
     assert subagent.subagent_denial_reason(event("comm-poll.sh", agent_id=agent_id))
 
 
@@ -69,11 +69,11 @@ def test_subagent_when_its_id_is_of_another_kind_then_it_is_one_all_the_same(age
         None,
     ],
 )
-def test_command_when_it_uses_no_mail_then_a_subagent_may_run_it(command: object) -> None:
+def test_subagent_may_run_a_command_that_uses_no_mail(command: object) -> None:
     assert subagent.subagent_denial_reason(event(command, agent_id="a1")) is None
 
 
-def test_verbs_when_one_is_new_then_it_is_known_whether_a_subagent_may_use_it() -> None:
+def test_every_verb_is_classified_as_allowed_or_denied_for_subagents() -> None:
     """A verb that is named nowhere here would be open to subagents by forgetting."""
     of_a_person = {"explain", "doctor", "info", "hook", "hooks", "install", "service", *cli.EXTERNAL_MODULES}
     of_a_person |= {"notify", "notifyd", "session-metadata", "needs", "away", "find", "finished", "changes"}
@@ -83,7 +83,7 @@ def test_verbs_when_one_is_new_then_it_is_known_whether_a_subagent_may_use_it() 
     assert not named & of_a_person
 
 
-def test_subagent_when_its_shell_runs_a_verb_then_the_walk_takes_it_for_its_session() -> None:
+def test_ancestry_walk_cannot_tell_a_subagent_from_its_session() -> None:
     """LIM-07: ancestry cannot tell a subagent from its session.
 
     In Claude Code a hook blocks the subagent. In Codex, only its instructions hold it back.

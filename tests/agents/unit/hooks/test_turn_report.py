@@ -12,10 +12,13 @@ from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.home import CommHome
 from sot_tui.hooks import stop_feedback, turn_report
 from sot_tui.hooks.turn_report import TurnReportMarker, find_last_report_marker
+from tests.support.state_scene import scene
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
     from pathlib import Path
+
+__all__ = ["scene"]
 
 HELD = "New sot-comm mail for @h — run comm-poll.sh now, act on it, then end the turn."
 
@@ -43,7 +46,7 @@ HELD = "New sot-comm mail for @h — run comm-poll.sh now, act on it, then end t
         ("SITREP: " + "x" * 3000, TurnReportMarker(StatusSubcommand.DONE, "x" * 1999 + "…")),
     ],
 )
-def test_marker_when_a_message_has_one_then_the_last_with_its_text(text: str, marker: TurnReportMarker) -> None:
+def test_last_marker_in_a_message_is_found_with_its_text(text: str, marker: TurnReportMarker) -> None:
     assert turn_report.find_last_report_marker(text) == marker
 
 
@@ -52,7 +55,7 @@ def test_marker_when_a_message_has_one_then_the_last_with_its_text(text: str, ma
     ["", "no marker", "a SITREP: in the line", "> SITREP: quoted", "`SITREP: code`", "SITREP", "SITREP-DONE: x",
      "sitrep: x", "MYSITREP: x"],
 )  # fmt: skip
-def test_marker_when_a_message_has_none_then_nothing(text: str) -> None:
+def test_message_without_a_marker_gives_none(text: str) -> None:
     assert turn_report.find_last_report_marker(text) is None
 
 
@@ -82,21 +85,22 @@ def marker(folder: Path, lines: Iterable[dict[str, Any] | str], last: str = "", 
     path = folder / "transcript.jsonl"
     path.write_text("".join((line if isinstance(line, str) else json.dumps(line)) + "\n" for line in lines))
     home = CommHome(str(folder / "comm"))
-    since, told = more.get("since", ""), more.get("told", ())
+    since = more.get("since", "")
+    told = more.get("told", ())
     return turn_report.find_turn_report_marker(home, str(path), last, since, told)
 
 
-def test_marker_when_anywhere_in_the_turn_then_the_last_one(tmp_path: Path) -> None:
+def test_last_marker_anywhere_in_the_turn_is_used(tmp_path: Path) -> None:
     """WAK-15: the turn's latest marker sets the state, once the turn is allowed to end."""
     lines = [user(), says("SITREP: early"), RESULT, says("SITREP-QUESTION: late"), RESULT, says("anything else?")]
     assert marker(tmp_path, lines) == TurnReportMarker(StatusSubcommand.BLOCKED, "late")
 
 
-def test_marker_when_it_stands_before_the_turn_then_it_does_not_count(tmp_path: Path) -> None:
+def test_marker_from_before_the_turn_is_ignored(tmp_path: Path) -> None:
     assert marker(tmp_path, [user("a"), says("SITREP: old"), user("b"), says("nothing")]) is None
 
 
-def test_marker_when_the_agents_last_message_has_one_then_it_wins_over_the_transcript(tmp_path: Path) -> None:
+def test_marker_in_the_last_message_of_the_agent_wins_over_the_transcript(tmp_path: Path) -> None:
     assert marker(tmp_path, [user(), says("SITREP: early")], "SITREP-WAITING: late") == TurnReportMarker(
         StatusSubcommand.WAITING, "late"
     )
@@ -122,9 +126,7 @@ def test_marker_when_the_agents_last_message_has_one_then_it_wins_over_the_trans
         '["user","SITREP-WAITING: x"]',
     ],
 )
-def test_turn_when_something_stands_in_it_that_is_no_prompt_then_it_goes_on_before_that(
-    tmp_path: Path, aside: dict[str, Any] | str
-) -> None:
+def test_record_that_is_not_a_prompt_does_not_start_a_new_turn(tmp_path: Path, aside: dict[str, Any] | str) -> None:
     """WAK-15: the turn continues across the notice that holds it."""
     assert marker(tmp_path, [user(), says("SITREP: kept"), aside], told=[HELD]) == TurnReportMarker(
         StatusSubcommand.DONE, "kept"
@@ -132,13 +134,13 @@ def test_turn_when_something_stands_in_it_that_is_no_prompt_then_it_goes_on_befo
 
 
 @pytest.mark.parametrize("prompt", [user("[sot-comm] you have mail: run comm-poll.sh"), user([{"type": "image"}])])
-def test_turn_when_a_prompt_of_any_kind_starts_it_then_what_is_before_does_not_count(
+def test_prompt_of_any_kind_starts_a_turn_and_earlier_markers_are_ignored(
     tmp_path: Path, prompt: dict[str, Any]
 ) -> None:
     assert marker(tmp_path, [user(), says("SITREP: old"), prompt, says("x")], told=[HELD]) is None
 
 
-def test_turn_when_it_is_known_when_it_began_then_nothing_older_counts(tmp_path: Path) -> None:
+def test_nothing_older_than_the_known_start_of_the_turn_counts(tmp_path: Path) -> None:
     """So a prompt of a form that no reader knows cannot bring an old marker back."""
     lines = [
         user(timestamp="2026-01-02T03:04:05.000Z"),
@@ -151,7 +153,7 @@ def test_turn_when_it_is_known_when_it_began_then_nothing_older_counts(tmp_path:
     assert marker(tmp_path, lines, since="2026-01-02T03:04:09Z") == TurnReportMarker(StatusSubcommand.DONE, "old")
 
 
-def test_turn_when_it_is_codexs_then_its_messages_are_read_too(tmp_path: Path) -> None:
+def test_messages_of_a_codex_turn_are_read_too(tmp_path: Path) -> None:
     lines = [
         codex("user", "a"),
         codex("assistant", "SITREP: old"),
@@ -167,14 +169,14 @@ def test_turn_when_it_is_codexs_then_its_messages_are_read_too(tmp_path: Path) -
     [1, 100, turn_report._FIRST_BLOCK_BYTES - 60, turn_report._FIRST_BLOCK_BYTES, turn_report._FIRST_BLOCK_BYTES * 3],
 )
 @pytest.mark.slow
-def test_transcript_when_it_is_longer_than_a_look_then_no_line_is_lost(tmp_path: Path, at: int) -> None:
+def test_no_line_is_lost_in_a_transcript_longer_than_one_read(tmp_path: Path, at: int) -> None:
     filler = {"type": "assistant", "message": {"role": "assistant", "content": "x" * at}}
     lines = [user(), says("SITREP: far"), *[filler] * 5]
     assert marker(tmp_path, lines) == TurnReportMarker(StatusSubcommand.DONE, "far")
     assert marker(tmp_path, [says("SITREP: first"), *[filler] * 5]) == TurnReportMarker(StatusSubcommand.DONE, "first")
 
 
-def test_transcript_when_it_is_longer_than_the_bound_then_only_its_end_counts(
+def test_only_the_end_of_a_transcript_over_the_size_limit_counts(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(turn_report, "MAX_TRANSCRIPT_BYTES", 3000)
@@ -185,7 +187,7 @@ def test_transcript_when_it_is_longer_than_the_bound_then_only_its_end_counts(
     )
 
 
-def test_transcript_when_it_cannot_be_read_then_there_is_no_marker(tmp_path: Path) -> None:
+def test_unreadable_transcript_gives_no_marker(tmp_path: Path) -> None:
     import os
 
     home = CommHome(str(tmp_path))
@@ -194,13 +196,13 @@ def test_transcript_when_it_cannot_be_read_then_there_is_no_marker(tmp_path: Pat
         assert turn_report.find_turn_report_marker(home, path, "", "", ()) is None
 
 
-def test_notice_when_a_prompt_only_looks_close_then_it_is_a_prompt() -> None:
+def test_prompt_that_only_resembles_a_hold_notice_is_a_prompt() -> None:
     assert not stop_feedback.is_stop_hook_feedback("please read the Stop hook feedback: it says")
     assert not stop_feedback.is_stop_hook_feedback("New sot-comm mail", [HELD])
     assert stop_feedback.is_stop_hook_feedback(f"x {HELD} y", [HELD])
 
 
-def test_marker_when_its_text_is_as_long_as_a_shown_line_then_it_is_whole_and_a_longer_one_cut() -> None:
+def test_marker_text_is_kept_whole_up_to_the_line_length_and_cut_beyond_it() -> None:
     for length, said in (
         (MAX_LINE_CHARS, "x" * MAX_LINE_CHARS),
         (MAX_LINE_CHARS + 1, "x" * (MAX_LINE_CHARS - 1) + "…"),
@@ -208,3 +210,9 @@ def test_marker_when_its_text_is_as_long_as_a_shown_line_then_it_is_whole_and_a_
         found = find_last_report_marker("SITREP: " + "x" * length)
         assert found is not None
         assert found.text == said
+
+
+@pytest.mark.guard
+def test_report_marker_counts_only_if_the_agent_wrote_it(scene):
+    record = {"type": "user", "isMeta": True, "message": {"role": "user", "content": "SITREP: done"}}
+    assert turn_report.find_turn_report_marker(scene.home, str(scene.write("log", record)), "", "", ()) is None

@@ -47,12 +47,13 @@ def scan_session(comm_home):
 @pytest.fixture
 def searches(monkeypatch):
     """Return a list that grows with each search of all projects."""
-    calls, find = [], conversations.find_transcript_files
+    calls = []
+    find = conversations.find_transcript_files
     monkeypatch.setattr(conversations, "find_transcript_files", lambda *args: calls.append(args) or find(*args))
     return calls
 
 
-def test_session_when_resumed_in_another_folder_then_it_has_its_transcript_title_and_answer(scan_session, searches):
+def test_session_resumed_in_another_folder_has_its_transcript_title_and_answer(scan_session, searches):
     path = write_transcript("-src-removed-worktree")
     for since in range(1, 4):
         write_session(since=10**since)
@@ -61,7 +62,7 @@ def test_session_when_resumed_in_another_folder_then_it_has_its_transcript_title
     assert len(searches) == 1
 
 
-def test_transcript_when_moved_before_or_after_the_session_changes_folder_then_it_is_followed(scan_session):
+def test_transcript_is_followed_if_moved_before_or_after_the_session_changes_folder(scan_session):
     path = write_transcript("-src-shop")
     assert scan_session().transcript == str(path)
     for project in ("-src-first", "-src-second"):
@@ -73,7 +74,7 @@ def test_transcript_when_moved_before_or_after_the_session_changes_folder_then_i
     assert scan_session().transcript == str(path)
 
 
-def test_session_when_it_has_no_transcript_then_projects_are_searched_once_per_status_change(scan_session, searches):
+def test_projects_are_searched_for_a_missing_transcript_once_per_status_change(scan_session, searches):
     assert [scan_session().transcript for _ in range(5)] == [""] * 5
     assert len(searches) == 1
     path = write_transcript("-src-other")
@@ -81,7 +82,7 @@ def test_session_when_it_has_no_transcript_then_projects_are_searched_once_per_s
     assert scan_session().transcript == str(path)
 
 
-def test_transcript_when_several_projects_have_it_then_the_working_folders_wins_else_the_newest(scan_session):
+def test_transcript_in_the_working_folder_wins_and_otherwise_the_newest(scan_session):
     for project, written in (("-a", 1), ("-b", 3), ("-c", 2)):
         os.utime(write_transcript(project, answer=project[1]), (written, written))
     transcript_path("-d").symlink_to("missing")

@@ -56,8 +56,10 @@ def call(command):
 
 
 @pytest.mark.parametrize(("name", "log"), [("claude-2.1.358", claude_transcripts), ("codex-0.177.3", codex_files)])
-def test_recorded_log_when_it_grows_in_any_pieces_then_each_step_is_told(tmp_path, name, log):
-    data, path, follower = (RECORDED / f"{name}.jsonl").read_bytes(), tmp_path / "log", TranscriptFollower(Disk())
+def test_each_step_of_a_recorded_log_is_reported_however_the_log_grows(tmp_path, name, log):
+    data = (RECORDED / f"{name}.jsonl").read_bytes()
+    path = tmp_path / "log"
+    follower = TranscriptFollower(Disk())
     activities = set()
     for start in range(0, len(data), 211):
         with path.open("ab") as file:
@@ -75,8 +77,9 @@ def test_recorded_log_when_it_grows_in_any_pieces_then_each_step_is_told(tmp_pat
     assert any(words.startswith("Running echo") for words in activities)
 
 
-def test_log_when_huge_then_its_ends_are_read_and_afterwards_only_what_is_appended(tmp_path):
-    path, disk = tmp_path / "log", CountingDisk()
+def test_huge_log_is_read_at_its_ends_and_then_only_where_it_grows(tmp_path):
+    path = tmp_path / "log"
+    disk = CountingDisk()
     follower = TranscriptFollower(disk)
     with path.open("wb") as file:
         file.write(lines(prompt("Limit by key")))
@@ -98,15 +101,17 @@ def test_log_when_huge_then_its_ends_are_read_and_afterwards_only_what_is_append
     assert disk.count < 2000
 
 
-def test_log_when_long_records_surround_prompt_and_answer_then_both_are_found(tmp_path):
-    path, filler = tmp_path / "log", {"type": "attachment", "content": "x" * 400_000}
+def test_prompt_and_answer_are_found_among_long_records(tmp_path):
+    path = tmp_path / "log"
+    filler = {"type": "attachment", "content": "x" * 400_000}
     path.write_bytes(lines(filler, prompt("Limit by key"), *[filler] * 5, answer("Done."), filler))
     summary = TranscriptFollower(Disk()).read_summary(str(path), claude_transcripts.FORMAT)
     assert (summary.name_or_first_prompt, summary.turn, summary.answer) == ("Limit by key", "done", "Done.")
 
 
-def test_log_when_rewritten_longer_then_nothing_of_the_old_one_stays(tmp_path):
-    path, follower = tmp_path / "log", TranscriptFollower(Disk())
+def test_nothing_of_the_old_log_remains_after_it_is_rewritten_longer(tmp_path):
+    path = tmp_path / "log"
+    follower = TranscriptFollower(Disk())
     path.write_bytes(lines(prompt("old"), answer("Old.")))
     follower.read_summary(str(path), claude_transcripts.FORMAT)
     path.write_bytes(lines(prompt("a newer conversation"), call("ls")))
@@ -123,7 +128,7 @@ def test_log_when_rewritten_longer_then_nothing_of_the_old_one_stays(tmp_path):
         {"type": "system", "subtype": "turn_duration", "timestamp": "2026-12-25T10:21:27.000Z"},
     ],
 )
-def test_claude_record_when_it_is_no_turn_then_the_last_answer_stands(record):
+def test_claude_record_that_is_not_a_turn_leaves_the_last_answer_in_place(record):
     before = summarise_records(lines(prompt("go"), answer("Done.")), claude_transcripts.FORMAT)
     assert summarise_records(lines(record), claude_transcripts.FORMAT, before) == before
 
@@ -164,7 +169,7 @@ def copilot(kind, **data):
         (copilot_files, [copilot("assistant.message", content="Done.", toolRequests=[])], "done", "Done."),
     ],
 )
-def test_other_agents_log_when_read_then_it_tells_the_turn(log, records, turn, words):
+def test_turn_is_read_from_the_logs_of_other_agents(log, records, turn, words):
     summary = summarise_records(lines(*records), log.FORMAT)
     assert (summary.turn, summary.current_activity_text or summary.error or summary.answer) == (turn, words)
 
@@ -193,7 +198,7 @@ ANY_JSON = st.recursive(
 
 @given(st.sampled_from(LOGS), st.lists(st.dictionaries(KEYS, ANY_JSON), max_size=5), st.binary())
 @pytest.mark.slow
-def test_records_when_of_any_shape_then_the_words_are_valid_text(log, records, damage):
+def test_records_of_any_shape_give_valid_text(log, records, damage):
     summary = summarise_records(damage + b"\n" + lines(*records), log.FORMAT)
     assert len(f"{summary.name_or_first_prompt}{summary.current_activity_text}{summary.answer}".encode()) < 2000
 
@@ -208,11 +213,11 @@ def test_records_when_of_any_shape_then_the_words_are_valid_text(log, records, d
         ("bash -lc 'ls", None),
     ],
 )
-def test_command_when_only_a_shell_wraps_it_then_the_wrapper_goes(command, shown):
+def test_plain_shell_wrapper_is_stripped_from_a_command(command, shown):
     assert wording.strip_shell_wrapper(command) == (shown or command)
 
 
-def test_answer_when_markdown_then_its_start_is_plain():
+def test_start_of_a_markdown_answer_is_shown_as_plain_text():
     markdown = "## Done\n\n- **Limits** apply, see [docs](http://x) and `**/*.ts`\n```py\n__init__.py\n```"
     assert wording.markdown_to_one_line(markdown) == "Done Limits apply, see docs and **/*.ts __init__.py"
 
@@ -231,7 +236,7 @@ FIRST, SECOND = (
         ([FIRST, SECOND._replace(argv=("pi", "--session", "old"))], [("old", 1, 600)], {2: "old"}),
     ],
 )
-def test_conversations_when_processes_share_a_folder_then_only_certain_owners_count(running, stored, owned):
+def test_conversation_is_matched_only_to_a_certain_owner_if_processes_share_a_folder(running, stored, owned):
     found = match_conversations_to_processes(running, [StoredConversation(*fields) for fields in stored])
     assert {process.pid: conversation.id for process, conversation in found.items()} == owned
 
@@ -239,7 +244,8 @@ def test_conversations_when_processes_share_a_folder_then_only_certain_owners_co
 @pytest.mark.parametrize(("words", "listed"), [((), []), (("--resume", "latest"), ["old"])])
 def test_old_log_that_a_new_gemini_only_adds_notes_to_is_not_its_conversation(comm_home, words, listed):
     store = comm_home.parent / "gemini"
-    (logs := store / "tmp/p/chats").mkdir(parents=True)
+    logs = store / "tmp/p/chats"
+    logs.mkdir(parents=True)
     (store / "projects.json").write_text(json.dumps({"projects": {"/p": "p"}}))
     said = (
         {"type": "user", "content": "go"},

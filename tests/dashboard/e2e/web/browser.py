@@ -16,6 +16,7 @@ import aiohttp
 import pyte
 
 from tests.support.e2e.terminal import CLICK_GAP_SECS
+from tests.support.polling import eventually
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -65,11 +66,7 @@ class Browser:
         return self.results[number]
 
     async def until(self, condition: Callable[[], object], description: str) -> None:
-        loop = asyncio.get_running_loop()
-        end = loop.time() + DEADLINE_S
-        while not condition():
-            assert loop.time() < end, f"timed out waiting for: {description}\n" + "\n".join(self.screen.display)
-            await asyncio.sleep(0.2)
+        await eventually(condition, lambda: "\n".join([description, *self.screen.display]), pause=0.2)
 
     def row_of(self, text: str) -> int:
         return next((index for index, line in enumerate(self.screen.display) if text in line), -1)
@@ -88,9 +85,7 @@ class Browser:
 
     async def until_true(self, expression: str) -> None:
         """Wait until a JavaScript expression is truthy."""
-        async with asyncio.timeout(DEADLINE_S):
-            while not await self.evaluate(f"Boolean({expression})"):  # noqa: ASYNC110  (polls another process)
-                await asyncio.sleep(0.2)
+        await eventually(lambda: self.evaluate(f"Boolean({expression})"), expression, pause=0.2)
 
     async def wait_for_text(self, text: str) -> None:
         await self.until(lambda: self.row_of(text) >= 0, text)
@@ -108,7 +103,8 @@ class Browser:
     async def locate(self, text: str) -> dict[str, float]:
         """Return the page coordinates of the middle of `text` in the terminal."""
         await self.wait_for_text(text)
-        box, row = await self.bounding_box("document.querySelector('.xterm-screen')"), self.row_of(text)
+        box = await self.bounding_box("document.querySelector('.xterm-screen')")
+        row = self.row_of(text)
         column = self.screen.display[row].index(text) + len(text) / 2
         return {
             "x": box["left"] + column * box["width"] / self.screen.columns,
@@ -154,7 +150,8 @@ class Browser:
     async def _click(self, row: int) -> None:
         box = "JSON.stringify(document.querySelector('.xterm-screen').getBoundingClientRect())"
         bounds = json.loads((await self.call_devtools("Runtime.evaluate", expression=box))["result"]["value"])
-        x, y = bounds["left"] + 100, bounds["top"] + (row + 0.5) * bounds["height"] / self.screen.lines
+        x = bounds["left"] + 100
+        y = bounds["top"] + (row + 0.5) * bounds["height"] / self.screen.lines
         for kind in ("mousePressed", "mouseReleased"):
             await self.call_devtools("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
 
@@ -202,7 +199,8 @@ async def browser(address: str, folder: Path, *, phone: bool = False) -> AsyncIt
 @asynccontextmanager
 async def tunnel(address: str) -> AsyncIterator[str]:
     """Forward another loopback port to the server, and return the address as it is opened there, on `localhost`."""
-    target, connections = urlsplit(address), set()
+    target = urlsplit(address)
+    connections = set()
 
     async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:

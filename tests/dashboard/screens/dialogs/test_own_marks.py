@@ -23,7 +23,7 @@ def file(comm_home):
     return UserPreferencesFile(CommHome(str(comm_home)), os.environ)
 
 
-def test_contrast_when_the_colours_are_known_then_it_is_wcags():
+def test_contrast_of_known_colours_follows_wcag():
     assert [round(contrast_ratio(Color.parse(one), Color.parse("white")), 2) for one in ("black", "#767676")] == [
         21,
         4.54,
@@ -31,7 +31,7 @@ def test_contrast_when_the_colours_are_known_then_it_is_wcags():
 
 
 @pytest.mark.parametrize("theme", COLOURED, ids=lambda theme: theme.name)
-def test_terminal_when_any_of_the_sixteen_stands_on_any_other_then_it_can_be_read(theme):
+def test_each_of_the_sixteen_terminal_colours_is_readable_on_every_other(theme):
     palette = themes.get_terminal_palette_for_theme(theme)
     assert (
         min(contrast_ratio(*palette.resolve_cell_colours(*pair)) for pair in product([None, *range(16)], repeat=2))
@@ -42,11 +42,12 @@ def test_terminal_when_any_of_the_sixteen_stands_on_any_other_then_it_can_be_rea
     assert contrast_ratio(*palette.resolve_cell_colours(None, Color.parse("#225c2b"))) >= 4.5
 
 
-async def test_themes_when_one_moves_through_all_then_each_is_shown_readable_and_only_enter_keeps_one(file):
+async def test_theme_picker_previews_each_theme_readably_and_only_enter_keeps_one(file):
     scene = Scene({"a": "o"})
     scene.viewers["a"] = terminal("".join(f"\x1b[{code}m¤" for code in (*range(30, 38), *range(90, 98))))
     async with open_scene(scene, (80, 20)) as one:
-        one.app.window_state.marks_file, seen = file, set()
+        one.app.window_state.marks_file = file
+        seen = set()
         await press(one, "T", "g")
         for _ in one.app.available_themes:
             seen.add(one.app.theme)
@@ -63,7 +64,7 @@ async def test_themes_when_one_moves_through_all_then_each_is_shown_readable_and
     assert file.read().get_saved_preference("theme") == "sot-light"
 
 
-async def test_name_note_and_pin_when_given_then_they_are_shown_found_and_kept_beside_another_windows(file):
+async def test_name_note_and_pin_are_shown_found_and_kept_beside_those_of_another_window(file):
     async with open_scene({"a": "o", "b": "o"}) as one:
         one.app.window_state.marks_file = file
         assert not file.update_preferences("row:a", {"note": "from there", "colour": "of a later version"})
@@ -78,7 +79,7 @@ async def test_name_note_and_pin_when_given_then_they_are_shown_found_and_kept_b
     assert file.read().get_saved_preference("colour", "row:a") == "of a later version"
 
 
-async def test_marks_when_their_file_is_damaged_then_it_stays_and_that_is_said(file):
+async def test_damaged_marks_file_is_kept_and_reported(file):
     file.update_preferences("row:a", {"note": "mine"})
     cut = Path(file.path).read_bytes()[:-3]
     Path(file.path).write_bytes(cut)
@@ -89,7 +90,7 @@ async def test_marks_when_their_file_is_damaged_then_it_stays_and_that_is_said(f
     assert Path(file.path).read_bytes() == cut
 
 
-async def test_theme_when_the_window_is_read_only_then_no_file_is_made(file):
+async def test_read_only_window_creates_no_theme_file(file):
     async with open_scene({"a": "o"}) as one:
         one.app.window_state.marks_file = file
         one.engine.show(one.fleet._replace(stance=EngineRole.READ_ONLY, stance_why="Read-only"))

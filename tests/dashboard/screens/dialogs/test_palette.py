@@ -14,6 +14,7 @@ from sot_tui.screens import actions
 from sot_tui.screens.actions import TABLE, KeyContext
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.changes.comment_actions import CommentActions
+from sot_tui.screens.changes.decisions import TaskDecisions
 from sot_tui.screens.changes.navigation import DiffNavigation
 from sot_tui.screens.changes.reloading import DiffReloader
 from sot_tui.screens.changes.screen import ChangesScreen
@@ -100,7 +101,7 @@ async def choose(opened: OpenDashboard) -> None:
     await opened.until(lambda: not is_open(opened), "it is closed")
 
 
-async def test_palette_when_opened_then_lists_every_action_that_works_here_and_every_handle(comm_home: Path) -> None:
+async def test_palette_lists_every_available_action_and_every_address(comm_home: Path) -> None:
     put_entries(comm_home, anna=WORKING, bob=WORKING)
     async with joined_dashboard(comm_home, (120, 60)) as opened:
         names = "\n".join(await open_palette(opened))
@@ -114,7 +115,7 @@ async def test_palette_when_opened_then_lists_every_action_that_works_here_and_e
             assert handle in names
 
 
-async def test_palette_when_a_handle_is_chosen_then_goes_there_whatever_the_filter_says(comm_home: Path) -> None:
+async def test_palette_goes_to_the_chosen_address_despite_the_filter(comm_home: Path) -> None:
     put_entries(comm_home, anna=WORKING, bob=WORKING)
     async with joined_dashboard(comm_home) as opened:
         await opened.pilot.press("slash", *"anna", "enter")
@@ -126,7 +127,7 @@ async def test_palette_when_a_handle_is_chosen_then_goes_there_whatever_the_filt
         await opened.until(lambda: opened.lines.selected_key == "bob")
 
 
-async def test_palette_when_an_action_is_chosen_then_it_is_done(comm_home: Path) -> None:
+async def test_palette_runs_the_chosen_action(comm_home: Path) -> None:
     put_entries(comm_home, anna=WORKING)
     async with joined_dashboard(comm_home) as opened:
         await open_palette(opened, "locks")
@@ -134,7 +135,7 @@ async def test_palette_when_an_action_is_chosen_then_it_is_done(comm_home: Path)
         await opened.until(lambda: isinstance(opened.app.screen, LocksScreen))
 
 
-async def test_palette_when_an_action_can_do_nothing_then_it_says_why_before_and_after(comm_home: Path) -> None:
+async def test_palette_says_why_an_action_is_unavailable_before_and_after_it_is_chosen(comm_home: Path) -> None:
     put_entries(comm_home, anna=WORKING)
     async with joined_dashboard(comm_home) as opened:
         opened.nav.select("anna")
@@ -145,7 +146,7 @@ async def test_palette_when_an_action_can_do_nothing_then_it_says_why_before_and
         await opened.until(lambda: opened.widget_text("#message") == "anna has no finished work to mark as seen")
 
 
-async def test_palette_when_a_summary_is_hostile_then_shows_it_inert(comm_home: Path) -> None:
+async def test_palette_shows_a_hostile_summary_as_inert_text(comm_home: Path) -> None:
     hostile = "[/]\x1b]2;x\x07[@click=app.quit]"
     home = put_entries(comm_home, anna={"state": "waiting", "waiting": "x", "summary": hostile})
 
@@ -163,7 +164,7 @@ async def test_palette_when_a_summary_is_hostile_then_shows_it_inert(comm_home: 
             await opened.until(lambda: not is_open(opened))
 
 
-async def test_palette_when_keys_come_in_one_burst_then_enter_takes_what_the_letters_find():
+async def test_enter_in_a_burst_of_keys_takes_what_the_typed_letters_find_in_the_palette():
     async with open_scene(MANY_AGENTS) as opened:
         for key in ("ctrl+p", *"idle07", "enter", "ctrl+p", *"events", "enter", "slash", *"mail"):
             opened.app.post_message(Key(key, key if len(key) == 1 else None))
@@ -178,24 +179,26 @@ async def test_palette_when_keys_come_in_one_burst_then_enter_takes_what_the_let
 @pytest.mark.parametrize(
     "action", [action for action in TABLE if action.where in SCREENS], ids=lambda a: f"{a.where.name}-{a.name}"
 )
-def test_action_when_it_is_in_the_table_then_its_screen_can_do_it(action: actions.UserAction) -> None:
+def test_every_action_in_the_table_is_implemented_by_its_screen(action: actions.UserAction) -> None:
     in_list = (OpeningActions, AgentActions, PaneActions, ListActions, ReplyActions)
     groups = {
         KeyContext.AGENTS: in_list,
         KeyContext.TERMINAL: in_list,
-        KeyContext.CHANGES: (CommentActions, DiffNavigation, DiffReloader),
+        KeyContext.CHANGES: (CommentActions, DiffNavigation, DiffReloader, TaskDecisions),
     }
     owners = [SCREENS[action.where], *groups.get(action.where, ())]
     assert sum(callable(getattr(owner, f"action_{action.name}", None)) for owner in owners) == 1
-    assert SCREENS[action.where].WHERE is {KeyContext.ACCOUNT: KeyContext.HAND_OVER}.get(action.where, action.where)
+    assert SCREENS[action.where].KEY_CONTEXT is {KeyContext.ACCOUNT: KeyContext.HAND_OVER}.get(
+        action.where, action.where
+    )
 
 
 @pytest.mark.parametrize("action", actions.actions_for_context(KeyContext.EVERYWHERE), ids=lambda action: action.name)
-def test_action_when_it_works_everywhere_then_the_app_can_do_it(action: actions.UserAction) -> None:
+def test_every_global_action_is_implemented_by_the_app(action: actions.UserAction) -> None:
     assert callable(getattr(SotApp, f"action_{action.name}"))
 
 
-def test_key_when_it_means_something_then_it_means_the_same_everywhere() -> None:
+def test_key_means_the_same_on_every_screen() -> None:
     """A key does the same thing on every screen, though its label may differ."""
     meanings: dict[str, set[str]] = {}
     for action in TABLE:
@@ -231,7 +234,7 @@ def test_key_when_it_means_something_then_it_means_the_same_everywhere() -> None
         if action.name == "confirm_alternative":
             keys.discard("A")  # labels a confirmation's third button, as y and n do the other two
         if action.where is KeyContext.PLAN and action.label:
-            keys.discard(action.label[0])  # a choice in a dialog, by the first letter of its label
+            keys -= {action.label[0], action.name[0]}  # a choice in a dialog, by the first letter of its label or name
         for key in keys:
             meanings.setdefault(key, set()).add(_meaning(action))
     assert {key: names for key, names in meanings.items() if len(names) > 1} == {}
@@ -259,7 +262,7 @@ def _meaning(action: actions.UserAction) -> str:
 
 
 @pytest.mark.parametrize("where", [KeyContext.AGENTS, KeyContext.LOCKS, KeyContext.EVENTS])
-async def test_help_when_asked_then_shows_the_keys_of_this_screen_alone(comm_home: Path, where: KeyContext) -> None:
+async def test_help_shows_only_the_keys_of_the_current_screen(comm_home: Path, where: KeyContext) -> None:
     put_entries(comm_home, anna=WORKING)
     async with joined_dashboard(comm_home, (120, 140)) as opened:
         if where is not KeyContext.AGENTS:
@@ -282,9 +285,7 @@ async def test_help_when_asked_then_shows_the_keys_of_this_screen_alone(comm_hom
 
 
 @pytest.mark.parametrize("width", [50, 80, 120, 200])
-async def test_key_line_when_there_is_little_room_then_leaves_out_what_is_wanted_least(
-    comm_home: Path, width: int
-) -> None:
+async def test_narrow_key_line_drops_the_least_important_keys(comm_home: Path, width: int) -> None:
     put_entries(comm_home, anna=WORKING)
     async with joined_dashboard(comm_home, (width, 30)) as opened:
         told = opened.widget_text("#keys").split("  ")

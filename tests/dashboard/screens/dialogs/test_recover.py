@@ -32,7 +32,7 @@ def flat(opened: OpenDashboard) -> str:
     return " ".join(opened.screen_text().replace("│", " ").split())
 
 
-async def test_lock_of_a_live_holder_when_looked_at_then_no_key_clears_it(comm_home: Path) -> None:
+async def test_no_key_in_the_dialog_clears_the_lock_of_a_live_holder(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
         holder = hold_lock(home)
@@ -71,7 +71,7 @@ UNPROVABLE = [
 
 
 @pytest.mark.parametrize(("record", "words"), UNPROVABLE)
-async def test_lock_that_nobody_can_prove_when_looked_at_then_the_failed_lines_own_next_step_is_given(
+async def test_dialog_for_an_unprovable_lock_gives_the_next_step_from_the_failed_line(
     comm_home: Path, record: str | None, words: str
 ) -> None:
     home = put_entries(comm_home, anna=IDLE)
@@ -91,7 +91,7 @@ async def test_lock_that_nobody_can_prove_when_looked_at_then_the_failed_lines_o
         assert lock.exists()
 
 
-async def test_dialog_when_another_writer_is_first_then_says_so(comm_home: Path) -> None:
+async def test_dialog_says_that_another_writer_was_first(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
         kill(hold_lock(home))
@@ -104,7 +104,7 @@ async def test_dialog_when_another_writer_is_first_then_says_so(comm_home: Path)
         assert opened.app.screen is opened.nav
 
 
-async def test_dialog_when_another_process_holds_the_lock_meanwhile_then_says_so_until_free(comm_home: Path) -> None:
+async def test_dialog_shows_that_another_process_took_the_lock_until_it_is_free(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
         kill(hold_lock(home))
@@ -122,7 +122,7 @@ async def test_dialog_when_another_process_holds_the_lock_meanwhile_then_says_so
         await opened.until(lambda: "another writer cleared it: " in flat(opened))
 
 
-async def test_recover_when_another_writer_is_first_at_the_key_press_then_says_so(comm_home: Path) -> None:
+async def test_recover_says_that_another_writer_was_first_at_the_key_press(comm_home: Path) -> None:
     """Both begin at once; whoever is second finds the marker, and waits for the first."""
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
@@ -141,7 +141,7 @@ async def test_recover_when_another_writer_is_first_at_the_key_press_then_says_s
         assert await other.wait() == 0
 
 
-async def test_own_writes_when_a_dialog_is_open_then_rest(comm_home: Path) -> None:
+async def test_our_own_writes_pause_while_the_dialog_is_open(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
         kill(hold_lock(home))
@@ -151,7 +151,7 @@ async def test_own_writes_when_a_dialog_is_open_then_rest(comm_home: Path) -> No
         await opened.until(opened.engine.core.may_write.is_set, "the writes go on")
 
 
-async def test_lock_when_free_then_there_is_nothing_to_recover(comm_home: Path) -> None:
+async def test_free_lock_offers_nothing_to_recover(comm_home: Path) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
         await opened.until(lambda: opened.fleet.lock.phase.value == "free")
@@ -159,7 +159,7 @@ async def test_lock_when_free_then_there_is_nothing_to_recover(comm_home: Path) 
         await opened.until(lambda: "The address book is not locked" in opened.widget_text("#message"))
 
 
-def test_write_of_a_moment_when_looked_at_twice_then_is_no_wedge(comm_home: Path) -> None:
+def test_lock_held_briefly_for_a_write_is_not_stuck_on_a_second_look(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE)
     held = registry_lock.acquire_registry_lock(home, registry_lock.RegistryLockTimeout.RULED)
     assert isinstance(held, registry_lock.HeldRegistryLock)

@@ -96,7 +96,7 @@ def selected_row(opened: OpenDashboard) -> str:
 # -- with rows of this box --------------------------------------------------------------------------------------------
 
 
-async def test_new_when_filled_by_keys_then_its_row_runs_and_is_selected(comm_home: Path) -> None:
+async def test_form_filled_by_keys_starts_a_terminal_and_selects_it(comm_home: Path) -> None:
     folder = project(comm_home)
     project(comm_home, "Web")
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -118,7 +118,7 @@ async def test_new_when_filled_by_keys_then_its_row_runs_and_is_selected(comm_ho
         assert opened.app.window_state.last_outcome.sentence == f"Started Api in {folder}"
 
 
-async def test_new_when_filled_by_clicks_then_its_row_runs(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_form_filled_by_clicks_starts_a_terminal(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     folder = project(comm_home)
     monkeypatch.setenv("SHELL", "/bin/sh")
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -139,8 +139,9 @@ async def test_new_when_filled_by_clicks_then_its_row_runs(comm_home: Path, monk
         assert opened.fleet.rows[row].agent == "none"
 
 
-async def test_new_when_the_folder_is_taken_then_a_worktree_is_proposed_and_each_refusal_keeps_the_form(comm_home):
-    folder, tree = comm_home.parent / "Api", comm_home.parent / "worktrees/Api-wt-fix-login"
+async def test_form_proposes_a_worktree_for_a_folder_in_use_and_stays_open_after_each_refusal(comm_home):
+    folder = comm_home.parent / "Api"
+    tree = comm_home.parent / "worktrees/Api-wt-fix-login"
     folder.mkdir()
     for words in ("init", "commit --allow-empty -m first", "branch wt/command-2"):
         git = ["git", "-c", "user.name=a", "-c", "user.email=a@b", *words.split()]
@@ -180,7 +181,7 @@ async def test_new_when_the_folder_is_taken_then_a_worktree_is_proposed_and_each
 @pytest.mark.parametrize(
     ("keys", "base"), [("enter", ""), ("down enter", "v2"), ("n / v tab", "origin/v2"), ("v 2 enter", "v2")]
 )
-async def test_base_when_a_worktree_is_chosen_then_it_is_shown_and_completed_and_warnings_are_told(keys, base):
+async def test_worktree_base_is_shown_and_completed_and_its_warnings_appear(keys, base):
     async with open_scene({"a": "o"}, (50, 20)) as opened:
         opened.engine.answers[ListFolders] = FolderSuggestions(project="/src/a", in_git=True)
         opened.engine.answers[CreateRow] = StartRowResult(
@@ -197,7 +198,7 @@ async def test_base_when_a_worktree_is_chosen_then_it_is_shown_and_completed_and
         assert opened.engine.commands_of_type(CreateRow)[0].base == base
 
 
-async def test_folder_when_the_form_opens_then_is_the_selected_project_above_the_recent_ones():
+async def test_form_opens_with_the_selected_project_above_the_recent_folders():
     async with open_scene({"a": "o", "b": "o"}, (50, 20)) as opened:
         opened.engine.answers[ListFolders] = FolderSuggestions(
             recent=("/old",), agents=(("copilot", "GitHub Copilot CLI"),)
@@ -225,9 +226,7 @@ async def test_folder_when_the_form_opens_then_is_the_selected_project_above_the
         ("t shift+tab", "/plain", False),
     ],
 )
-async def test_worktree_when_the_folder_is_corrected_then_it_stays_if_the_user_had_gone_on(
-    keys, folder, makes_worktree
-):
+async def test_worktree_choice_survives_a_folder_correction_if_the_user_had_moved_on(keys, folder, makes_worktree):
     async def listed(asked):
         is_project = asked.prefix in {"/src/a", folder}
         return FolderSuggestions(project=asked.prefix * is_project, in_git=is_project and "src" in asked.prefix)
@@ -247,7 +246,8 @@ async def test_worktree_when_the_folder_is_corrected_then_it_stays_if_the_user_h
 
 
 async def test_where_is_unmarked_until_the_folder_is_known_and_a_new_worktree_names_its_repository():
-    name, go = "worktrees/shop-wt-cart", asyncio.Event()
+    name = "worktrees/shop-wt-cart"
+    go = asyncio.Event()
 
     async def listed(asked):
         await go.wait()
@@ -271,10 +271,11 @@ async def test_where_is_unmarked_until_the_folder_is_known_and_a_new_worktree_na
         await opened.until(lambda: "This folder is in use" in opened.screen_text())
 
 
-async def test_keys_when_typed_behind_the_start_then_wait_for_the_new_agent(monkeypatch):
+async def test_keys_typed_right_after_the_start_wait_for_the_new_agent(monkeypatch):
     monkeypatch.setattr("sot_tui.screens.key_queue.WAIT_SECS", 600)
     async with open_scene({"a": "o"}) as opened:
-        scene, go = opened.engine, asyncio.Event()
+        scene = opened.engine
+        go = asyncio.Event()
 
         async def made(_):
             await go.wait()
@@ -290,10 +291,11 @@ async def test_keys_when_typed_behind_the_start_then_wait_for_the_new_agent(monk
         assert (scene.commands_of_type(CreateRow)[0].task, scene.viewers["a"].typed) == ("t", [])
 
 
-async def test_form_when_an_agent_has_ended_there_then_a_task_starts_the_same_agent_and_arguments(
+async def test_task_starts_the_same_agent_and_arguments_in_a_folder_whose_agent_has_ended(
     comm_home,
 ):
-    folder, log = project(comm_home), comm_home.parent / "starts"
+    folder = project(comm_home)
+    log = comm_home.parent / "starts"
     program = comm_home.parent / "home/.local/bin/pi"
     program.parent.mkdir(parents=True)
     program.write_text(f'#!/bin/sh\nprintf "%s|" "$@" >> {log}; echo >> {log}\n')
@@ -315,7 +317,7 @@ async def test_form_when_an_agent_has_ended_there_then_a_task_starts_the_same_ag
         await opened.until(lambda: len(opened.fleet.rows) == 1 and first not in opened.fleet.rows, "a new row")
 
 
-async def test_arguments_when_typed_then_another_projects_do_not_replace_them() -> None:
+async def test_typed_arguments_are_not_replaced_by_those_of_another_project() -> None:
     client = FakeClient(fleet_with_rows())
     remembered = (("claude", ("--model", "opus")), ("codex", ("--search",)))
     client.answers[ListFolders] = FolderSuggestions(project="/a", arguments=remembered)
@@ -360,7 +362,7 @@ async def test_arguments_when_typed_then_another_projects_do_not_replace_them() 
         ),
     ],
 )
-async def test_new_when_nobody_can_be_asked_then_says_what_is_missing(filled, field, words):
+async def test_incomplete_form_says_what_is_missing_and_starts_nothing(filled, field, words):
     client = FakeClient(fleet_with_rows())
     client.answers[ListFolders] = FolderSuggestions(project="/a")
     app = SotApp(client)
@@ -382,9 +384,7 @@ async def test_new_when_nobody_can_be_asked_then_says_what_is_missing(filled, fi
         ("persist_failed", StartAgentForm("/a"), "task"),
     ],
 )
-async def test_new_when_refused_then_the_field_that_the_refusal_is_about_has_the_keys(
-    code: str, filled: StartAgentForm, field: str
-) -> None:
+async def test_field_that_a_refusal_is_about_gets_focus(code: str, filled: StartAgentForm, field: str) -> None:
     client = FakeClient(fleet_with_rows())
     client.answers[CreateRow] = StartRowResult(good=False, sentence="no", code=code)
     app = SotApp(client)
@@ -397,7 +397,7 @@ async def test_new_when_refused_then_the_field_that_the_refusal_is_about_has_the
         assert "no" in str(app.screen.query_one("#spawn-result", SanitizedTextWidget).content)
 
 
-async def test_help_when_a_field_has_the_keys_then_f1_shows_it_and_the_key_line_says_so() -> None:
+async def test_f1_shows_the_help_while_a_field_has_focus_and_the_key_line_says_so() -> None:
     app = SotApp(FakeClient(fleet_with_rows()))
     async with app.run_test(size=(50, 20)) as pilot:
         await pilot.pause()
@@ -413,7 +413,7 @@ async def test_help_when_a_field_has_the_keys_then_f1_shows_it_and_the_key_line_
         assert isinstance(app.screen, StartAgentDialog)
 
 
-async def test_folder_when_it_is_completed_then_the_next_tab_goes_into_it(comm_home: Path) -> None:
+async def test_next_tab_descends_into_a_completed_folder(comm_home: Path) -> None:
     folder = project(comm_home)
     (folder / "docs").mkdir()
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -427,9 +427,10 @@ async def test_folder_when_it_is_completed_then_the_next_tab_goes_into_it(comm_h
         await opened.until(lambda: form(opened).focused.id == "spawn-task", "nothing lies in that one")
 
 
-async def test_folder_when_an_older_list_comes_after_tab_then_none_of_it_is_taken() -> None:
+async def test_outdated_folder_list_that_arrives_after_tab_is_ignored() -> None:
     """Who typed a whole path and pressed Tab at once got another folder now and then, and an agent ran there."""
-    client, held = FakeClient(fleet_with_rows()), asyncio.Event()
+    client = FakeClient(fleet_with_rows())
+    held = asyncio.Event()
 
     async def listed(asked: ListFolders) -> FolderSuggestions:
         if asked.prefix == "/new":
@@ -452,17 +453,15 @@ async def test_folder_when_an_older_list_comes_after_tab_then_none_of_it_is_take
         assert app.focused is screen.query_one("#spawn-task")
 
 
-async def test_account_when_there_are_several_then_one_is_chosen_as_a_folder_is(comm_home: Path) -> None:
+async def test_one_of_several_accounts_is_chosen_the_same_way_as_a_folder(comm_home: Path) -> None:
     folder = project(comm_home)
     for name in ("work", "wife"):
         (comm_home.parent / "home" / ".claude-auth" / name).mkdir(parents=True)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await opened.pilot.press("n")
         await until_open(opened)
-        account, known = (
-            form(opened).query_one("#spawn-account", Input),
-            form(opened).query_one("#spawn-accounts", LineList),
-        )
+        account = form(opened).query_one("#spawn-account", Input)
+        known = form(opened).query_one("#spawn-accounts", LineList)
         await opened.until(lambda: form(opened).query_one("#spawn-account-line").display, "the accounts are known")
         await opened.pilot.press("shift+tab", *f"{folder}", "enter", "tab", "enter")
         await opened.until(lambda: form(opened).focused is account, "the account")
@@ -479,7 +478,7 @@ async def test_account_when_there_are_several_then_one_is_chosen_as_a_folder_is(
         assert form(opened).focused is form(opened).query_one("#spawn-arguments")
 
 
-async def test_account_when_there_is_only_one_then_none_is_asked_for() -> None:
+async def test_form_asks_for_no_account_if_there_is_only_one() -> None:
     client = FakeClient(fleet_with_rows())
     client.answers[ListFolders] = FolderSuggestions(accounts=("default",))
     app = SotApp(client)
@@ -501,11 +500,13 @@ async def test_account_when_there_is_only_one_then_none_is_asked_for() -> None:
     ],
 )
 @pytest.mark.guard
-def test_form_when_whole_then_asks_for_what_its_agent_has(filled: StartAgentForm, wish: CreateRow) -> None:
+def test_complete_form_builds_a_request_with_the_options_that_its_agent_has(
+    filled: StartAgentForm, wish: CreateRow
+) -> None:
     assert filled.build_request(FolderSuggestions()) == wish
 
 
-async def test_new_when_its_folder_cannot_be_listed_then_says_why_and_can_be_started() -> None:
+async def test_form_says_why_its_folder_cannot_be_listed_and_can_still_start() -> None:
     client = FakeClient(fleet_with_rows())
     client.answers[ListFolders] = FolderSuggestions(fault="/x: Permission denied")
     client.answers[CreateRow] = StartRowResult(good=True, sentence="", row=next(iter(client.fleet.rows)))
@@ -518,7 +519,7 @@ async def test_new_when_its_folder_cannot_be_listed_then_says_why_and_can_be_sta
         assert isinstance(app.screen, AgentListScreen)
 
 
-async def test_task_when_the_form_opens_then_has_focus_and_is_kept() -> None:
+async def test_task_field_has_focus_when_the_form_opens_and_its_text_is_kept() -> None:
     app = SotApp(FakeClient(fleet_with_rows()))
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("n")
@@ -530,7 +531,7 @@ async def test_task_when_the_form_opens_then_has_focus_and_is_kept() -> None:
 
 
 @pytest.mark.parametrize("typed", [False, True], ids=["suggested", "typed"])
-async def test_branch_when_its_name_is_taken_then_only_a_suggested_one_gets_a_number(tmp_path, typed):
+async def test_only_a_suggested_branch_name_gets_a_number_if_it_is_taken(tmp_path, typed):
     """The form knows the first name. The others are taken by a leftover folder and by a branch that it has not seen."""
     repo = tmp_path / "shop"
     (tmp_path / "worktrees/shop-wt-go-2").mkdir(parents=True)
@@ -560,7 +561,7 @@ async def test_branch_when_its_name_is_taken_then_only_a_suggested_one_gets_a_nu
 
 
 @pytest.mark.parametrize(("chars", "kept"), [(150_000, 150_000), (600_000, 0)])
-async def test_paste_when_it_is_long_then_it_is_taken_whole_or_not_at_all(chars, kept):
+async def test_long_paste_is_taken_whole_or_not_at_all(chars, kept):
     client = FakeClient(fleet_with_rows())
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
@@ -573,7 +574,7 @@ async def test_paste_when_it_is_long_then_it_is_taken_whole_or_not_at_all(chars,
         assert not client.commands_of_type(CreateRow)
 
 
-async def test_form_when_the_shell_cannot_be_honoured_then_it_says_so_before_the_start():
+async def test_form_warns_before_the_start_if_the_shell_choice_cannot_be_honoured():
     async with open_scene({"a": "o"}, (80, 24)) as opened:
         opened.engine.answers[ListFolders] = FolderSuggestions(project="/src/a", in_git=True)
         opened.engine.answers[ListShellWarnings] = CommandOutcome(good=True, sentence="Run direnv allow")

@@ -35,7 +35,7 @@ def test_every_confirmation_has_y_n_and_the_arrows():
             assert key in find_action(context, name).keys, context
 
 
-async def test_y_when_typed_before_the_question_is_drawn_then_it_must_be_pressed_again():
+async def test_y_typed_before_the_question_is_drawn_must_be_pressed_again():
     async with open_scene({"api": "o"}, (80, 24)) as one:
         for event in [Key(letter, letter) for letter in "xy"]:
             one.app.post_message(event)
@@ -46,7 +46,7 @@ async def test_y_when_typed_before_the_question_is_drawn_then_it_must_be_pressed
 
 
 @pytest.mark.parametrize("text", ["yz", "ity"], ids=["a letter follows", "letters came first"])
-async def test_y_when_part_of_a_word_then_nothing_is_confirmed(text, monkeypatch):
+async def test_y_inside_a_word_confirms_nothing(text, monkeypatch):
     monkeypatch.setattr(yes_no, "NEXT_LETTER_SECS", 3600.0)
     async with open_scene({"api": "o"}, (80, 24)) as one:
         await press(one, "x")
@@ -58,7 +58,7 @@ async def test_y_when_part_of_a_word_then_nothing_is_confirmed(text, monkeypatch
 
 
 @pytest.mark.parametrize("keys", [["y"], ["ctrl+r"], ["right", "enter"]], ids="+".join)
-async def test_lock_when_confirmed_in_any_way_then_it_is_cleared(keys):
+async def test_every_way_of_confirming_clears_the_lock(keys):
     scene = Scene({"api": "o"})
     scene.show(scene.fleet._replace(lock=DEAD_HOLDER_LOCK))
     async with open_scene(scene, (50, 20)) as one:
@@ -68,7 +68,7 @@ async def test_lock_when_confirmed_in_any_way_then_it_is_cleared(keys):
         await one.until(lambda: scene.commands_of_type(ClearStaleRegistryLock))
 
 
-async def test_buttons_when_the_keys_are_rebound_then_they_name_the_new_ones():
+async def test_buttons_name_the_rebound_keys():
     async with open_scene({"api": "o"}, (80, 24)) as one:
         await press(one, "x")
         await one.until(lambda: "Yes, end (y)" in one.screen_text())
@@ -79,7 +79,7 @@ async def test_buttons_when_the_keys_are_rebound_then_they_name_the_new_ones():
         await one.until(lambda: ended(one) == ["api"])
 
 
-async def test_long_confirmation_when_the_window_is_small_then_it_scrolls_and_keeps_its_buttons():
+async def test_long_confirmation_scrolls_and_keeps_its_buttons_in_a_small_window():
     async with open_scene({"api": "o"}, (50, 20)) as one:
         lines = tuple(("", f"item {number}.") for number in range(20))
         await one.app.push_screen(ConfirmDialog(one.app.window_state, "Do it?", lines, "Do"))
@@ -90,7 +90,7 @@ async def test_long_confirmation_when_the_window_is_small_then_it_scrolls_and_ke
 
 
 @pytest.mark.parametrize(("key", "button"), [("M", "Yes, merge (y)"), ("ctrl+r", "Yes, clear lock (y)")])
-async def test_confirmation_when_a_button_names_its_key_then_no_second_key_is_shown(key, button):
+async def test_confirmation_shows_no_second_key_if_a_button_names_its_own(key, button):
     scene = MergeScene()
     scene.show(scene.fleet._replace(lock=DEAD_HOLDER_LOCK))
     async with open_scene(scene) as one:
@@ -100,7 +100,7 @@ async def test_confirmation_when_a_button_names_its_key_then_no_second_key_is_sh
 
 
 @pytest.mark.parametrize("fault", ["", "There is no merge to undo"])
-async def test_merge_dialog_when_opened_then_it_offers_undo_only_if_there_is_a_merge_to_undo(fault):
+async def test_merge_dialog_offers_undo_only_if_there_is_a_merge_to_undo(fault):
     scene = MergeScene()
     scene.answers[PlanMergeUndo] = MergeUndoPreview(fault=fault)
     async with open_scene(scene, (200, 60)) as one:
@@ -111,7 +111,7 @@ async def test_merge_dialog_when_opened_then_it_offers_undo_only_if_there_is_a_m
         assert ("undo" in one.widget_text("#keys")) == (not fault)
 
 
-async def test_third_button_when_its_key_is_pressed_then_it_is_guarded_like_y():
+async def test_key_of_the_third_button_is_guarded_like_y():
     async with open_scene({"api": "o"}, (50, 20)) as one:
         for event in [Key(letter, letter) for letter in "xA"]:
             one.app.post_message(event)
@@ -132,9 +132,7 @@ async def test_third_button_when_its_key_is_pressed_then_it_is_guarded_like_y():
         (ChoiceDialog, ("Claude Code", "Codex"), "Cancel (n) Claude Code (1) Codex (2)", "y", 1),
     ],
 )
-async def test_button_when_shown_then_its_key_is_from_its_label_and_the_old_key_works_too(
-    dialog, verbs, buttons, key, choice
-):
+async def test_button_takes_its_key_from_its_label_and_the_old_key_still_works(dialog, verbs, buttons, key, choice):
     async with open_scene({"api": "o"}, (80, 24)) as one:
         choices = []
         await one.app.push_screen(dialog(one.app.window_state, "Well?", (("a", "b"),), *verbs), choices.append)
@@ -144,14 +142,14 @@ async def test_button_when_shown_then_its_key_is_from_its_label_and_the_old_key_
 
 
 @pytest.mark.parametrize(("state", "variant"), [("o", "error"), ("x", "primary")], ids=["running", "ended"])
-async def test_main_button_when_it_destroys_nothing_then_it_is_not_red(state, variant):
+async def test_main_button_is_not_red_if_it_destroys_nothing(state, variant):
     async with open_scene({"api": state}, (80, 24)) as one:
         await press(one, "x")
         await one.until(lambda: "Cancel (n)" in one.screen_text())
         assert one.app.screen.query_one("#confirm-yes").variant == variant
 
 
-async def test_third_button_when_there_is_none_then_its_key_counts_as_typed_text():
+async def test_key_of_an_absent_third_button_counts_as_typed_text():
     async with open_scene({"api": "x"}, (80, 24)) as one:
         await press(one, "x")
         await one.until(lambda: "Yes, remove (y)" in one.screen_text())
@@ -160,7 +158,7 @@ async def test_third_button_when_there_is_none_then_its_key_counts_as_typed_text
         assert not ended(one)
 
 
-async def test_x_when_pressed_in_the_prompt_queue_then_it_asks_to_remove_the_prompt():
+async def test_x_in_the_prompt_queue_asks_to_remove_the_prompt():
     scene = Scene({"api": "* Working"})
     scene.queue("api", "first")
     async with open_scene(scene, (80, 24)) as one:

@@ -15,7 +15,7 @@ def selected(one):
     return one.lines.selected_key, one.nav.selected_entry.agent.address
 
 
-async def test_selection_when_its_agent_loses_its_terminal_then_it_stays_on_the_address():
+async def test_selection_stays_on_the_address_when_its_agent_loses_its_terminal():
     async with open_scene(IDLE) as one:
         one.nav.select("row:m")
         one.engine.put("b", "* Busy")  # so that the old position is another agent's
@@ -24,17 +24,18 @@ async def test_selection_when_its_agent_loses_its_terminal_then_it_stays_on_the_
         assert selected(one) == ("m-box", "m-box")
 
 
-async def test_selection_when_a_second_address_joins_in_its_terminal_then_it_stays_on_the_first():
+async def test_selection_stays_on_the_first_address_when_a_second_joins_in_its_terminal():
     async with open_scene(IDLE) as one:
         one.nav.select("row:m")
-        before, guest = one.fleet.agents, agents({"guest": entry(state="idle", workspace_id="m", root="/src/m")})
+        before = one.fleet.agents
+        guest = agents({"guest": entry(state="idle", workspace_id="m", root="/src/m")})
         await show(one, {"row:a", "row:m", "m-box", "row:z"}, agents={**guest, **before})
         assert selected(one) == ("m-box", "m-box")
         await show(one, {"row:a", "row:m", "row:z"}, agents=before)
         assert selected(one) == ("row:m", "m-box")
 
 
-async def test_marking_when_an_agent_loses_its_terminal_then_its_line_keeps_its_place(monkeypatch):
+async def test_line_keeps_its_place_during_marking_when_its_agent_loses_its_terminal(monkeypatch):
     monkeypatch.setattr("sot_tui.screens.list.agent_list.MARKING_HOLD_SECS", 3600)
     async with open_scene(IDLE | {"z": "* Busy"}) as one:
         one.nav.select("row:a")

@@ -45,9 +45,10 @@ async def test_picture_in(theme, svg, txt):
 
 
 @SIZES
-async def test_forty_agents_when_eleven_need_me_then_each_takes_two_keys_at_most_and_no_scrolling(size):
+async def test_eleven_needs_among_forty_agents_take_at_most_two_keys_each_and_no_scrolling(size):
     async with open_scene(MANY_AGENTS, size) as one:
-        desk, counts = one.app.window_state, []
+        desk = one.app.window_state
+        counts = []
         for left in range(11, 0, -1):
             assert desk.agents_on_this_machine.needs == left
             keys = [] if one.nav.selected_entry.why else ["space"]
@@ -63,7 +64,7 @@ async def test_forty_agents_when_eleven_need_me_then_each_takes_two_keys_at_most
 
 
 @SIZES
-async def test_mouse_when_it_is_all_there_is_then_it_answers_clears_undoes_types_and_filters(size):
+async def test_mouse_alone_can_answer_clear_undo_type_and_filter(size):
     async with open_scene({"api": "? make", "docs": "+ Links work", "shop": "* Cart"}, size) as one:
         if size[0] < 60:
             await click_words(one, "1 show question")
@@ -85,18 +86,16 @@ async def test_mouse_when_it_is_all_there_is_then_it_answers_clears_undoes_types
 
 
 @pytest.mark.parametrize("size", [(80, 24), (120, 24)])
-async def test_needs_when_the_cursor_is_at_the_end_then_they_are_still_in_sight(size):
+async def test_needs_stay_visible_when_the_cursor_is_at_the_end(size):
     async with open_scene(MANY_AGENTS, size) as one:
         await press(one, "G")
         assert [name for name in list(MANY_AGENTS)[:11] if name not in one.screen_text()] == []
 
 
 @given(st.lists(st.sampled_from(AgentListSection), min_size=1, max_size=60), st.integers(1, 50), st.data())
-def test_rows_when_any_line_is_selected_then_it_is_in_sight_and_folds_count_all_others(sections, height, data):
-    lines, rows = (
-        [AgentListRow(ListRowKind.LINE, one, f"k{at}") for at, one in enumerate(sorted(sections))],
-        layout.AgentListRowArranger(),
-    )
+def test_selected_line_is_always_visible_and_folds_count_all_the_others(sections, height, data):
+    lines = [AgentListRow(ListRowKind.LINE, one, f"k{at}") for at, one in enumerate(sorted(sections))]
+    rows = layout.AgentListRowArranger()
     for chosen in data.draw(st.lists(st.sampled_from(lines), max_size=4)):
         slots = rows.arrange_rows(lines, height, chosen.key)
         seen = [slot.key for slot in slots if slot.kind in {ListRowKind.LINE, ListRowKind.FIRST}]
@@ -114,7 +113,7 @@ def test_rows_when_any_line_is_selected_then_it_is_in_sight_and_folds_count_all_
     ("size", "typed"),
     [((50, 20), (50, 16)), ((80, 24), (80, 20)), ((100, 50), (99, 26)), ((120, 40), (80, 36)), ((200, 60), (120, 50))],
 )
-async def test_size_when_a_terminal_is_looked_at_then_it_stays_and_typing_sets_it(size, typed):
+async def test_viewing_a_terminal_keeps_its_size_and_typing_into_it_sets_the_size(size, typed):
     async with open_scene({"a": "o", "b": "o"}, size) as one:
         await press(one, "j", "k", "v", "Z", "escape", "w", "escape")
         viewer = one.engine.viewers["a"]
@@ -126,7 +125,7 @@ async def test_size_when_a_terminal_is_looked_at_then_it_stays_and_typing_sets_i
         assert size_of(viewer) == one.nav.pane.view.size == (size[0], size[1] - 4)
 
 
-async def test_size_when_a_banner_shows_then_a_new_terminal_ignores_it_and_a_focused_one_follows_it():
+async def test_banner_changes_the_size_of_a_focused_terminal_but_not_of_a_new_one():
     async with open_scene({"a": "o"}, (200, 60)) as one:
         free = one.engine.fleet
         one.engine.show(free._replace(lock=free.lock._replace(phase=RegistryLockPhase.UNREADABLE, looks=2, age_s=3.0)))
@@ -138,7 +137,7 @@ async def test_size_when_a_banner_shows_then_a_new_terminal_ignores_it_and_a_foc
         await one.until(lambda: size_of(one.engine.viewers["a"]) == (120, 50))
 
 
-async def test_cursor_when_it_passes_ten_lines_then_none_of_their_terminals_is_opened(monkeypatch):
+async def test_moving_the_cursor_past_ten_lines_opens_none_of_their_terminals(monkeypatch):
     async with open_scene(MANY_AGENTS) as one:
         monkeypatch.setattr(live, "DEBOUNCE_SECS", 600)
         await one.pilot.press(*"j" * 10)
@@ -149,8 +148,9 @@ async def test_cursor_when_it_passes_ten_lines_then_none_of_their_terminals_is_o
         await one.until(lambda: "busy00 says: it moves" in one.screen_text())
 
 
-async def test_question_when_a_part_lies_outside_the_view_then_the_first_key_shows_it():
-    size, command = (80, 24), "   true\n" * 10 + "   rm -r /"
+async def test_first_key_reveals_a_question_that_is_partly_out_of_view():
+    size = (80, 24)
+    command = "   true\n" * 10 + "   rm -r /"
     scene = Scene(TYPICAL_AGENTS)
     scene.viewers["infra"] = terminal("", (160, 40))
     scene.put("infra", f"? {command}", 9000)
@@ -162,7 +162,7 @@ async def test_question_when_a_part_lies_outside_the_view_then_the_first_key_sho
         assert "rm -r /" in one.widget_text("#whole-text")
 
 
-async def test_number_when_it_is_pressed_twice_then_the_next_agents_question_is_not_answered(monkeypatch):
+async def test_number_pressed_twice_does_not_answer_the_question_of_the_next_agent(monkeypatch):
     async with open_scene() as one:
         monkeypatch.setattr(question, "READ_SECS", 600)
         await press(one, "j")
@@ -174,7 +174,7 @@ async def test_number_when_it_is_pressed_twice_then_the_next_agents_question_is_
         assert "only just appeared" in one.widget_text("#message")
 
 
-async def test_finished_work_when_it_is_cleared_then_it_stays_until_the_cursor_leaves_and_backspace_brings_it_back():
+async def test_cleared_work_stays_until_the_cursor_leaves_and_backspace_brings_it_back():
     async with open_scene({"z": "+ Done", "a": "* Busy"}) as one:
         await press(one, "d")
         assert one.lines.line_keys[0] == "row:z"
@@ -190,7 +190,7 @@ async def test_finished_work_when_it_is_cleared_then_it_stays_until_the_cursor_l
 
 
 @pytest.mark.parametrize(("keys", "seen"), [((), False), (("enter",), True), (("v",), True)])
-async def test_turn_when_it_ends_then_it_is_seen_only_in_a_terminal_that_was_entered(keys, seen):
+async def test_finished_turn_counts_as_seen_only_in_a_terminal_that_was_entered(keys, seen):
     async with open_scene({"a": "* Busy"}) as one:
         await press(one, *keys)
         one.engine.put("a", "+ Done")
@@ -198,7 +198,7 @@ async def test_turn_when_it_ends_then_it_is_seen_only_in_a_terminal_that_was_ent
         assert bool(one.engine.commands_of_type(MarkTurnSeen)) == seen
 
 
-async def test_lines_when_the_pointer_is_over_them_then_none_moves_until_it_has_left():
+async def test_lines_do_not_move_while_the_pointer_is_over_them():
     async with open_scene({"a": "* Busy", "b": "* Busy", "c": "o"}) as one:
         await one.pilot.hover(one.lines, (5, one.lines.get_visible_row_of_line_key("row:b")))
         one.engine.put("c", "? make")
@@ -209,7 +209,7 @@ async def test_lines_when_the_pointer_is_over_them_then_none_moves_until_it_has_
         await one.until(lambda: one.lines.line_keys[0] == "row:c")
 
 
-async def test_top_bar_when_any_screen_is_open_then_it_counts_and_f9_goes_to_the_need():
+async def test_top_bar_shows_counts_on_every_screen_and_f9_goes_to_the_need():
     async with open_scene({"a": "? make", "b": "o"}) as one:
         for keys in ("enter", "Z", "m", "e", "l", "u", "w", "n", "I", "T", "x", "question_mark", "slash", "r h i"):
             await press(one, "j", *keys.split())
@@ -220,7 +220,7 @@ async def test_top_bar_when_any_screen_is_open_then_it_counts_and_f9_goes_to_the
         assert one.engine.viewers["b"].typed == []
 
 
-async def test_wall_when_states_change_then_terminals_keep_their_places_and_a_need_gets_one():
+async def test_wall_keeps_terminals_in_place_as_states_change_and_gives_a_need_a_tile():
     async with open_scene({f"a{at}": "* Busy" for at in range(10)}) as one:
         await press(one, "w")
         before = one.app.screen.shown
@@ -237,7 +237,7 @@ async def test_wall_when_states_change_then_terminals_keep_their_places_and_a_ne
         assert one.app.screen.shown == after
 
 
-async def test_marked_agents_when_written_to_then_each_gets_it_once_and_the_wall_shows_them():
+async def test_each_marked_agent_gets_a_message_once_and_the_wall_shows_them():
     async with open_scene({"a": "o", "b": "* Busy", "c": "o"}) as one:
         one.engine.make_peers("a", "c")
         fails = ["c-box"]
@@ -259,7 +259,7 @@ async def test_marked_agents_when_written_to_then_each_gets_it_once_and_the_wall
         assert one.app.screen.shown == ["row:a", "row:c"]
 
 
-async def test_terminal_when_its_row_ends_and_runs_again_then_the_pane_follows():
+async def test_pane_follows_a_terminal_that_ends_and_runs_again():
     async with open_scene({"a": "x"}) as one:
         assert "Crashed (exit 134), 50m ago" in one.widget_text("#ask")
         assert isinstance(one.engine.viewers.pop("a"), TerminalUnavailable)
@@ -267,14 +267,14 @@ async def test_terminal_when_its_row_ends_and_runs_again_then_the_pane_follows()
         await one.until(lambda: "a says: again" in one.screen_text())
 
 
-async def test_wall_when_only_one_is_marked_then_those_who_matter_stand_beside_it():
+async def test_wall_shows_the_agents_that_matter_beside_a_single_marked_one():
     async with open_scene({"a": "* Busy", "b": "o", "c": "o"}) as one:
         await press(one, "j", "j", "plus", "w")
         assert one.app.screen.shown == ["row:c", "row:a"]
 
 
 @pytest.mark.parametrize("joined", [True, False])
-async def test_projects_when_they_have_one_name_then_the_list_tells_them_apart_and_each_has_its_terminal(joined):
+async def test_projects_with_the_same_name_are_told_apart_and_each_has_its_terminal(joined):
     scene = Scene(dict.fromkeys(("1111", "2222", "3333", "4444"), "o"))
     roots = ("/client-a/web", "/client-b/web", "/x/src/web", "/y/src/web")
     was = scene.fleet
@@ -290,7 +290,7 @@ async def test_projects_when_they_have_one_name_then_the_list_tells_them_apart_a
 
 @pytest.mark.parametrize("size", [(50, 20), (120, 40)], ids="{0[0]}x{0[1]}".format)
 @pytest.mark.usefixtures("one_time_zone")
-async def test_details_when_open_then_they_follow_their_agent(size, svg, txt):
+async def test_open_details_follow_their_agent(size, svg, txt):
     async with open_scene({"a": "? make", "b": "o"}, size) as one:
         await press(one, "I")
         assert_snapshot(one.pilot, svg, txt)
@@ -302,7 +302,7 @@ async def test_details_when_open_then_they_follow_their_agent(size, svg, txt):
         assert one.app.screen is one.nav
 
 
-async def test_wall_when_a_marked_agent_finds_no_room_then_it_is_named():
+async def test_wall_names_a_marked_agent_that_does_not_fit():
     async with open_scene({"a": "* One", "b": "* Two", "c": "* Three"}, (50, 20)) as one:
         await press(one, *"+j+j+w")
         assert "No room or no terminal here for Claude Code in c" in one.screen_text()
@@ -310,7 +310,7 @@ async def test_wall_when_a_marked_agent_finds_no_room_then_it_is_named():
 
 @given(st.integers(0, 4), st.integers(0, 6), st.integers(1, 6), st.integers(3, 14))
 @pytest.mark.guard
-def test_list_when_it_folds_then_no_heading_stands_without_a_line(needs, working, quiet, height):
+def test_folded_list_shows_no_heading_without_a_line(needs, working, quiet, height):
     lines = [
         AgentListRow(ListRowKind.LINE, part, f"{part}{at}")
         for part, count in (
@@ -324,7 +324,7 @@ def test_list_when_it_folds_then_no_heading_stands_without_a_line(needs, working
     assert (ListRowKind.HEADING, ListRowKind.FOLD) not in pairwise(kinds)
 
 
-async def test_filter_when_a_whole_name_is_typed_then_that_line_is_selected():
+async def test_typing_a_whole_name_in_the_filter_selects_that_line():
     async with open_scene({"docs": "o", "docs2": "* Links"}) as one:
         await press(one, "slash", *"docs", "enter")
         assert one.lines.selected_key == "row:docs"

@@ -28,7 +28,7 @@ async def test_top_bar_counts_each_kind_of_need(width, text):
         assert opened.widget_text("#top").strip() == text
 
 
-async def test_selection_when_the_last_question_is_answered_then_it_stays():
+async def test_selection_stays_after_the_last_question_is_answered():
     async with open_scene({"asks": "? make", "done": "+ Fixed"}) as opened:
         await press(opened, "j", "k")
         await opened.until(lambda: opened.nav.pane.shown_question.fully_visible)
@@ -50,9 +50,10 @@ async def test_mail_takes_no_line_until_there_is_a_message_but_m_opens_it(comm_h
         await opened.until(lambda: "◇ You" in opened.screen_text())
 
 
-async def test_heading_when_narrow_then_it_drops_what_the_list_says_before_any_fact():
+async def test_narrow_heading_first_drops_what_the_list_already_shows():
     async with open_scene({"tax": "o"}) as opened:
-        line, state = opened.nav.selected_entry, opened.app.window_state
+        line = opened.nav.selected_entry
+        state = opened.app.window_state
         line = line._replace(label=line.label._replace(title="Round per line"))
         git = ("wt/tax", "3 files changed", "1 ahead of main")
         narrow, wide = (format_pane_header(state.fleet, line, state.now(), "", width, git).plain for width in (58, 120))

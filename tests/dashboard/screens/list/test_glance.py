@@ -48,9 +48,7 @@ def says(pilot: Pilot[None], selector: str) -> str:
     ],
 )
 @pytest.mark.slow
-async def test_help_when_asked_then_explains_the_signs_of_this_screen(
-    keys: tuple[str, ...], told: str, untold: str
-) -> None:
+async def test_help_explains_the_symbols_of_the_current_screen(keys: tuple[str, ...], told: str, untold: str) -> None:
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=(80, 60)) as pilot:
         await pilot.pause()
@@ -64,7 +62,7 @@ async def test_help_when_asked_then_explains_the_signs_of_this_screen(
         assert untold not in " ".join(text.split())
 
 
-async def test_search_when_a_broadcast_lies_in_many_inboxes_then_it_is_one_line(comm_home: Path) -> None:
+async def test_search_shows_a_broadcast_in_many_inboxes_as_one_line(comm_home: Path) -> None:
     names = [f"h{number}" for number in range(9)]
     home = put_entries(comm_home, **dict.fromkeys(names, IDLE))
     for age, name in enumerate(names):
@@ -81,7 +79,7 @@ async def test_search_when_a_broadcast_lies_in_many_inboxes_then_it_is_one_line(
 
 @pytest.mark.parametrize("width", [120, 50])
 @pytest.mark.slow
-async def test_need_when_set_aside_then_its_line_looks_another(width: int) -> None:
+async def test_line_of_a_snoozed_agent_says_snoozed(width: int) -> None:
     shown = fleet()
     one = get_roster(shown).find("MyRepo-box")
     aside = shown._replace(aside=MappingProxyType({"MyRepo-box": capture_state_for_snooze(one)}))
@@ -93,7 +91,7 @@ async def test_need_when_set_aside_then_its_line_looks_another(width: int) -> No
 
 
 @pytest.mark.slow
-async def test_stale_when_it_has_unread_mail_then_its_line_says_what_to_do() -> None:
+async def test_line_of_a_stale_agent_with_unread_mail_says_what_to_do() -> None:
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=SIZE) as pilot:
         await pilot.pause()
@@ -103,7 +101,7 @@ async def test_stale_when_it_has_unread_mail_then_its_line_says_what_to_do() -> 
 
 
 @pytest.mark.slow
-async def test_line_when_nothing_was_heard_of_a_working_one_then_it_says_so() -> None:
+async def test_line_says_that_a_working_agent_has_been_silent() -> None:
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=(160, 40)) as pilot:
         await pilot.pause()
@@ -112,7 +110,7 @@ async def test_line_when_nothing_was_heard_of_a_working_one_then_it_says_so() ->
 
 
 @pytest.mark.slow
-async def test_selection_when_the_first_sessions_come_after_the_person_then_the_first_need_is_selected() -> None:
+async def test_first_need_is_selected_if_the_first_sessions_appear_after_the_user() -> None:
     alone = {"operator-box": ENTRIES["operator-box"]}
     client = FakeClient(fleet(agents=agents(alone), mail=MappingProxyType({"operator-box": unread_summary(0)})))
     app = SotApp(client)
@@ -124,7 +122,7 @@ async def test_selection_when_the_first_sessions_come_after_the_person_then_the_
         assert lines.selected_key == lines.line_keys[0] == "MyRepo-box"
 
 
-async def test_broadcast_when_it_reached_some_then_it_is_no_failure_and_names_the_way_to_the_others() -> None:
+async def test_partly_delivered_broadcast_is_not_a_failure_and_says_how_to_reach_the_others() -> None:
     client = FakeClient(fleet())
     client.answers[SendBroadcast] = BroadcastResult(
         good=False, sentence="Broadcast to 8 of 9 agent(s).", failed=("FAILED -> @x: no",), left=("x",), reached=8
@@ -143,7 +141,7 @@ async def test_broadcast_when_it_reached_some_then_it_is_no_failure_and_names_th
 
 
 @pytest.mark.slow
-async def test_ctrl_c_when_pressed_then_names_the_key_that_closes() -> None:
+async def test_ctrl_c_names_the_key_that_quits() -> None:
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=SIZE) as pilot:
         await pilot.press("ctrl+c")
@@ -152,7 +150,7 @@ async def test_ctrl_c_when_pressed_then_names_the_key_that_closes() -> None:
 
 
 @pytest.mark.slow
-async def test_palette_when_open_then_its_emoji_is_not_shown() -> None:
+async def test_palette_does_not_show_its_emoji() -> None:
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=SIZE) as pilot:
         await pilot.press("ctrl+p")
@@ -161,7 +159,7 @@ async def test_palette_when_open_then_its_emoji_is_not_shown() -> None:
 
 
 @pytest.mark.slow
-async def test_fault_when_a_duty_fails_then_says_whether_the_list_is_still_true() -> None:
+async def test_service_failure_says_whether_the_list_is_still_accurate() -> None:
     fault = ServiceFailure("watch", "No such file or directory (/c/inbox); next try in 1 s", NOW)
     app = SotApp(FakeClient(fleet(faults=(fault,))))
     async with app.run_test(size=SIZE) as pilot:
@@ -171,7 +169,7 @@ async def test_fault_when_a_duty_fails_then_says_whether_the_list_is_still_true(
 
 
 @pytest.mark.slow
-async def test_blocked_when_answered_then_quotes_the_question_and_says_that_it_was_answered() -> None:
+async def test_answer_to_a_blocked_agent_quotes_the_question_and_shows_it_as_answered() -> None:
     client = FakeClient(fleet())
     client.answers[SendMessage] = CommandOutcome(good=True, sentence="Sent to @MyRepo-box (filed)")
     app = SotApp(client)

@@ -31,7 +31,7 @@ def handles(opened: OpenDashboard) -> list[str]:
 # -- the line ---------------------------------------------------------------------------------------------------------
 
 
-async def test_line_when_there_is_much_unread_mail_then_its_count_is_whole():
+async def test_large_unread_count_is_shown_in_full():
     """Ten thousand were shown as `100…`."""
     scene = Scene({"a": "* " + "long " * 30, "b": "o"})
     mail = {"a-box": InboxSummary(MailCountStatus.COUNTED, 10_000), "b-box": InboxSummary(MailCountStatus.BUSY, 1999)}
@@ -44,7 +44,7 @@ async def test_line_when_there_is_much_unread_mail_then_its_count_is_whole():
 # -- the filter -------------------------------------------------------------------------------------------------------
 
 
-async def test_filter_when_typed_then_shows_what_fits_and_says_so_and_esc_shows_all(comm_home: Path) -> None:
+async def test_filter_shows_the_matches_and_says_so_and_esc_shows_all(comm_home: Path) -> None:
     """`/` sets a filter (`state:blocked`, `host:box`, `!text`), which gets its own line; Esc clears it."""
     put_entries(comm_home, asks=BLOCKED, ready=DONE, busy=WORKING, far={"host": "laptop", **WORKING})
     async with joined_dashboard(comm_home) as opened:
@@ -62,14 +62,14 @@ async def test_filter_when_typed_then_shows_what_fits_and_says_so_and_esc_shows_
         assert not opened.app.screen.query_one("#filter").display
 
 
-async def test_filter_when_a_slash_is_typed_into_it_then_it_is_a_sign(comm_home: Path) -> None:
+async def test_slash_typed_into_the_filter_is_an_ordinary_character(comm_home: Path) -> None:
     put_entries(comm_home, aa={**WORKING, "summary": "a/b"}, bb=WORKING)
     async with joined_dashboard(comm_home) as opened:
         await opened.pilot.press("slash", "a", "slash", "b")
         await opened.until(lambda: handles(opened) == ["aa"])
 
 
-async def test_filter_when_it_counts_then_new_handles_come_and_go_by_it(comm_home: Path) -> None:
+async def test_agents_appear_and_disappear_according_to_the_active_filter(comm_home: Path) -> None:
     put_entries(comm_home, aa=WORKING)
     async with joined_dashboard(comm_home) as opened:
         await opened.pilot.press("slash", *"!state:you built", "down")
@@ -82,7 +82,7 @@ async def test_filter_when_it_counts_then_new_handles_come_and_go_by_it(comm_hom
         await opened.until(lambda: handles(opened) == [], "and goes")
 
 
-async def test_filter_when_it_hides_all_who_need_a_person_then_space_says_so(comm_home: Path) -> None:
+async def test_space_says_that_the_filter_hides_all_who_need_the_user(comm_home: Path) -> None:
     put_entries(comm_home, asks=BLOCKED, busy=WORKING)
     async with joined_dashboard(comm_home) as opened:
         await opened.pilot.press("slash", *"busy", "enter", "space")
@@ -92,7 +92,7 @@ async def test_filter_when_it_hides_all_who_need_a_person_then_space_says_so(com
         assert opened.lines.selected_key == "busy"
 
 
-async def test_space_when_a_filter_hides_some_who_need_a_person_then_goes_round_the_others(comm_home: Path) -> None:
+async def test_space_cycles_through_the_needs_that_the_filter_does_not_hide(comm_home: Path) -> None:
     put_entries(comm_home, aa=BLOCKED, bb=DONE, busy=WORKING)
     async with joined_dashboard(comm_home) as opened:
         await opened.pilot.press("slash", *"!aa", "enter")
@@ -102,7 +102,7 @@ async def test_space_when_a_filter_hides_some_who_need_a_person_then_goes_round_
             assert opened.lines.selected_key == "bb"
 
 
-async def test_filter_when_empty_words_are_entered_then_there_is_none(comm_home: Path) -> None:
+async def test_blank_filter_text_sets_no_filter(comm_home: Path) -> None:
     put_entries(comm_home, busy=WORKING)
     async with joined_dashboard(comm_home) as opened:
         await opened.pilot.press("slash", "enter")
@@ -110,7 +110,7 @@ async def test_filter_when_empty_words_are_entered_then_there_is_none(comm_home:
         assert opened.app.focused is opened.lines
 
 
-async def test_filter_when_hostile_text_is_pasted_then_none_of_its_controls_is_taken(comm_home: Path) -> None:
+async def test_control_characters_pasted_into_the_filter_are_dropped(comm_home: Path) -> None:
     put_entries(comm_home, busy=WORKING)
     async with joined_dashboard(comm_home) as opened:
         await opened.pilot.press("slash")
@@ -127,7 +127,7 @@ async def test_filter_when_hostile_text_is_pasted_then_none_of_its_controls_is_t
 # -- aside ------------------------------------------------------------------------------------------------------------
 
 
-async def test_need_when_set_aside_then_is_out_of_the_way_until_something_changes(comm_home: Path) -> None:
+async def test_snoozed_need_stays_out_of_the_way_until_something_changes(comm_home: Path) -> None:
     put_entries(comm_home, asks=BLOCKED, busy=WORKING)
     async with joined_dashboard(comm_home) as opened:
         opened.nav.select("asks")
@@ -146,7 +146,7 @@ async def test_need_when_set_aside_then_is_out_of_the_way_until_something_change
 # -- copy -------------------------------------------------------------------------------------------------------------
 
 
-async def test_copy_when_the_name_is_no_handle_then_says_why(comm_home: Path) -> None:
+async def test_copy_says_why_a_name_that_is_not_an_address_cannot_be_copied(comm_home: Path) -> None:
     """What stands in a registry is foreign: pasted into a shell it could be a command."""
     home = put_entries(comm_home)
 
@@ -166,7 +166,7 @@ async def test_copy_when_the_name_is_no_handle_then_says_why(comm_home: Path) ->
 # -- the wheel -----------------------------------------------------------------------------------------------------
 
 
-async def test_wheel_when_turned_then_moves_the_list_only_over_the_list():
+async def test_wheel_scrolls_the_list_only_when_the_pointer_is_over_it():
     async with open_scene(MANY_AGENTS) as one:
         for over in ("#fleet", "#terminal"):
             await one.pilot._post_mouse_events([MouseScrollDown], over, offset=(5, 3))

@@ -20,7 +20,7 @@ async def mark_one_while_others_change(opened):
 
 
 @pytest.mark.parametrize("key", ["escape", "space", "r"])
-async def test_order_when_agents_change_during_marking_then_it_holds_until_the_user_goes_on(key):
+async def test_order_holds_during_marking_until_the_user_moves_on(key):
     async with open_scene(AGENTS) as opened:
         await mark_one_while_others_change(opened)
         assert order(opened) == "api blog docs shop"
@@ -29,14 +29,14 @@ async def test_order_when_agents_change_during_marking_then_it_holds_until_the_u
         await opened.until(lambda: order(opened).startswith("shop blog"))
 
 
-async def test_order_when_the_user_has_left_the_marks_alone_then_it_is_updated(monkeypatch):
+async def test_order_is_updated_once_the_user_has_left_the_marks_alone(monkeypatch):
     async with open_scene(AGENTS) as opened:
         await mark_one_while_others_change(opened)
         monkeypatch.setattr(agent_list, "MARKING_HOLD_SECS", 0.0)
         await opened.until(lambda: order(opened).startswith("shop blog"))
 
 
-async def test_headings_when_entries_are_held_then_those_that_changed_are_counted_apart():
+async def test_headings_count_held_entries_that_changed_separately():
     async with open_scene(AGENTS) as opened:
         await mark_one_while_others_change(opened)
         await opened.until(lambda: "1 working · 1 held while you mark" in opened.screen_text())

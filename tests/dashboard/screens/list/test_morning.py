@@ -34,7 +34,7 @@ def pane_text(opened):
 
 @pytest.mark.parametrize("spread", [False, True], ids=["one project", "three on two machines"])
 @pytest.mark.slow
-async def test_lines_when_the_window_has_120_columns_then_each_has_30_characters_that_tell_it_apart(spread):
+async def test_each_line_has_30_distinguishing_characters_at_120_columns(spread):
     async with open_night((120, 40), spread=spread) as opened:
         rows = rows_of(opened)
         titles = [re.split(r"  | passed", row[3:])[0].rpartition(" · ")[2] for row in rows if row[1] in "◆✓✗●◌"]
@@ -47,7 +47,7 @@ async def test_lines_when_the_window_has_120_columns_then_each_has_30_characters
         assert ("api on atlas" in map(str.strip, rows), "shop" in map(str.strip, rows)) == (spread, spread)
 
 
-async def test_lines_when_two_have_one_title_then_their_vendors_tell_them_apart():
+async def test_vendor_distinguishes_two_lines_with_the_same_title():
     night = Night([(name, "Round tax", "+ Done", "") for name in ("a", "b")])
     sessions = night.fleet.sessions
     night.show(
@@ -59,14 +59,14 @@ async def test_lines_when_two_have_one_title_then_their_vendors_tell_them_apart(
 
 @given(st.lists(st.text("ab 世/", min_size=1, max_size=60), min_size=1, max_size=5), st.integers(0, 70))
 @pytest.mark.slow
-def test_title_when_it_is_shortened_then_it_fits_and_is_whole_if_it_can_be(titles, cells):
+def test_shortened_title_fits_and_stays_whole_where_possible(titles, cells):
     for title, parts in headings._split_where_they_differ(set(titles)).items():
         shown = headings.Heading(parts).fit_title(cells)
         assert show.cell_width(shown) <= cells
         assert shown == title.rstrip() or show.cell_width(title) > cells
 
 
-async def test_result_when_the_agent_has_since_resolved_a_conflict_then_it_still_answers_the_task():
+async def test_result_still_answers_the_task_after_the_agent_has_resolved_a_conflict():
     night = Night()
     night.conversations["let-coupons"] += [CONFLICT, "I merged main."]
     async with open_scene(night) as opened:
@@ -79,7 +79,7 @@ async def test_result_when_the_agent_has_since_resolved_a_conflict_then_it_still
         await opened.until(lambda: "214 passed" in opened.screen_text())
 
 
-async def test_exchanges_when_the_log_has_many_pages_then_the_task_and_the_last_request_are_found():
+async def test_task_and_last_request_are_found_in_a_log_of_many_pages():
     kinds = {"P": PROMPT, "A": ANSWER, "M": MAIL}
     log = ["P/model", "Ptask", "Astep", "Adone", "Pmore", "Aok", "Plast", "Afine", f"P{CONFLICT}", "Ano", "Mhi", "Ano"]
     entries = [TranscriptEntry(kinds[text[0]], text[1:], key=(at, 0)) for at, text in enumerate(log)]
@@ -95,24 +95,24 @@ async def test_exchanges_when_the_log_has_many_pages_then_the_task_and_the_last_
 
 
 @pytest.mark.slow
-async def test_work_when_it_was_seen_but_not_merged_then_it_stays_above_the_working_agents():
+async def test_seen_but_unmerged_work_stays_above_the_working_agents():
     night = Night(TASKS[4:5] + TASKS[16:17])
     agents = {key: one._replace(done=False, state=None) for key, one in night.fleet.agents.items()}
     night.show(night.fleet._replace(agents=agents))
     async with open_scene(night) as opened:
         assert [row.split()[:2] for row in rows_of(opened) if row.strip()][:3] == [
-            ["1", "unmerged"],
+            ["To", "review"],
             ["▌✓", "Let"],
             ["1", "working"],
         ]
-        git = {folder: one._replace(can_merge=False) for folder, one in night.fleet.git.items()}
+        git = {folder: one._replace(can_merge=False, is_merged=True) for folder, one in night.fleet.git.items()}
         night.show(night.fleet._replace(git=git))
         opened.lines.allow_immediate_reordering()
         await opened.until(lambda: "1 inactive" in opened.screen_text())
 
 
 @pytest.mark.slow
-async def test_merge_key_when_it_would_only_commit_then_it_says_so():
+async def test_merge_key_says_so_if_it_would_only_commit():
     scene = Scene({"shop": "o"})
     git = GitStatus(NOW, "/src/shop", "/src/shop/.git", "main", base="origin/main", can_merge=True)
     scene.show(scene.fleet._replace(git={git.top: git}))
@@ -120,33 +120,65 @@ async def test_merge_key_when_it_would_only_commit_then_it_says_so():
         assert "M commit" in opened.widget_text("#keys")
 
 
-@pytest.mark.slow
-async def test_top_bar_when_a_check_has_failed_then_it_is_not_counted_as_passed():
-    async with open_night((80, 24)) as opened:
-        assert opened.widget_text("#top").strip() == "1 asks, 1 failed, 14 to review"
+async def test_list_is_the_phases_and_neither_a_look_nor_the_cursor_moves_anything():
+    night = Night(TASKS[:4] + TASKS[15:17])
+    key = "row:shop-wt-raise-vat"
+    check = night.fleet.checks[key]._replace(changed_tests=("test_vat.py",))
+    night.show(night.fleet._replace(checks={**night.fleet.checks, key: check}))
+    async with open_scene(night) as opened:
+        rows = rows_of(opened)
+        assert opened.widget_text("#top").split() == ["shop", "·", "main", "2", "need", "you", "3", "to", "review"]
+        assert opened.app.title.endswith("2 need you, 3 to review, 1 working")
+        assert [row.strip() for row in rows if row[1].isalnum()] == ["Needs you", "To review", "1 working"]
+        states = [re.search("failed|passed|tests changed", row) for row in rows if row[1] in "✓✗"]
+        assert (len({state.start() for state in states}), states[-1][0]) == (1, "tests changed")
+        assert len({row.rindex("+") for row in rows if row[1] in "✓✗"}) == 1
+        width = opened.lines.size.width
+        await opened.click_line("row:shop-wt-cart-py")
+        await opened.until(lambda: not opened.nav.selected_entry.why)
+        await press(opened, "G")
+        assert ([row[3:58] for row in rows_of(opened)][3:9], opened.lines.size.width) == (
+            [row[3:58] for row in rows][3:9],
+            width,
+        )
+        opened.nav.select("row:shop-wt-cart-py")
+        await press(opened, "plus", "j")
+        opened.lines.allow_immediate_reordering()
+        await opened.until(lambda: " Accepted" in opened.screen_text())
+        assert "2 to review   1 accepted" in opened.widget_text("#top")
 
 
-def test_agent_when_its_task_has_not_reached_it_then_it_is_starting_and_not_idle():
+@pytest.mark.parametrize("size", [(30, 20), (50, 20), (80, 24)])
+async def test_warning_is_never_shortened_to_ok(size):
+    night = Night(TASKS[2:3])
+    key = "row:shop-wt-cart-py"
+    night.show(night.fleet._replace(checks={key: night.fleet.checks[key]._replace(changed_tests=("test_cart.py",))}))
+    async with open_scene(night, size) as opened:
+        assert "tests changed" in opened.line_of(key)
+
+
+def test_agent_is_starting_rather_than_idle_until_its_task_reaches_it():
     scene = Scene({"shop": "o"})
     row = scene.fleet.rows["shop"]._replace(
         task="Round tax", started=NOW - 1, report=StatusReport(IDLE, "", REPORT, NOW)
     )
     fleet = scene.fleet._replace(rows={"shop": row})
     lines = [build_agent_list_snapshot(fleet, UserMarks(), now).entries["row:shop"] for now in (NOW, NOW + 300)]
-    assert [(line.state_label, line.sort_key[0].label) for line in lines] == [
+    assert [(line.state_label, line.sort_key.section.label) for line in lines] == [
         ("Starting", "working"),
         ("Idle", "inactive"),
     ]
 
 
-def test_review_when_it_could_not_finish_then_that_is_no_verdict_and_ends_with_the_next_turn():
-    review, session = AgentReview(state=FAILED, error="no login", failed_at=NOW), Night().fleet.sessions[COUPONS]
+def test_unfinished_review_is_not_a_verdict_and_is_cleared_by_the_next_turn():
+    review = AgentReview(state=FAILED, error="no login", failed_at=NOW)
+    session = Night().fleet.sessions[COUPONS]
     assert review.format_badge(None, session) == "not reviewed"
     assert review.format_badge(None, session._replace(turn_started=NOW + 1)) == ""
 
 
 @pytest.mark.parametrize(("key", "command"), [("a", ResumeRow), ("x", StopAgentTerminal)])
-async def test_ended_agent_when_nothing_can_be_lost_then_no_dialog_asks(key, command):
+async def test_no_dialog_asks_about_an_ended_agent_if_nothing_can_be_lost(key, command):
     async with open_scene({"api": "-"}) as opened:
         await press(opened, key)
         await opened.until(lambda: opened.engine.commands_of_type(command))

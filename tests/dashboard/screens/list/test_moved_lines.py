@@ -35,7 +35,7 @@ async def lay_out(pilot: Pilot[None], client: FakeClient, **changes: object) -> 
 
 
 @pytest.mark.parametrize("how", ["a banner", "the order"])
-async def test_click_when_another_line_came_under_the_pointer_then_nothing_is_cleared(
+async def test_click_clears_nothing_if_another_line_has_moved_under_the_pointer(
     how: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     client = FakeClient(fleet(agents=agents(ENTRIES | DONE)))
@@ -61,12 +61,13 @@ async def test_click_when_another_line_came_under_the_pointer_then_nothing_is_cl
         assert lines.selected_key == key, "once the lines have stood for a moment, a click is a click"
 
 
-async def test_click_when_lines_moved_but_not_this_one_then_it_counts() -> None:
+async def test_click_counts_if_only_other_lines_have_moved(monkeypatch: pytest.MonkeyPatch) -> None:
     client = FakeClient(fleet(agents=agents(ENTRIES | DONE)))
     app = SotApp(client)
     async with app.run_test(size=(200, 40)) as pilot:
         await pilot.pause()
         lines = app.screen.query_one("#fleet", LineList)
+        monkeypatch.setattr(the_lines, "CLICK_GRACE_SECS", 3600.0)
         young = {"Z-box": entry(at=5, state="idle")}
         await lay_out(pilot, client, agents=agents(ENTRIES | DONE | young))
         await pilot.click(offset=(10, lines.region.y + lines.get_visible_row_of_line_key("B-box")))
@@ -85,7 +86,7 @@ async def test_click_when_lines_moved_but_not_this_one_then_it_counts() -> None:
         (("u",), DraftsScreen),
     ],
 )
-async def test_lock_when_it_is_wedged_then_every_screen_says_so_and_leads_to_recover(
+async def test_every_screen_reports_a_stuck_lock_and_leads_to_recovery(
     keys: tuple[str, ...], kind: type[object], way: str
 ) -> None:
     client = FakeClient(fleet(lock=FREE_LOCK))

@@ -25,7 +25,7 @@ def mail_to(home: CommHome, handle: str, *texts: str, sender: str = "someone") -
         assert isinstance(inbox.append_lines(home, handle, line), inbox.MessagesAppended)
 
 
-async def test_glance_when_opened_then_every_handle_has_shape_name_summary_and_mail(comm_home: Path) -> None:
+async def test_list_shows_a_symbol_name_summary_and_mail_for_every_address(comm_home: Path) -> None:
     home = put_entries(
         comm_home,
         asks={"state": "blocked", "dialog": "Allow Bash?", "summary": "Allow Bash?"},
@@ -50,7 +50,7 @@ async def test_glance_when_opened_then_every_handle_has_shape_name_summary_and_m
         assert set(opened.lines.line_keys[:2]) == {"asks", "ready"}
 
 
-async def test_click_when_it_is_the_first_or_the_second_then_clears_done_and_nothing_else(comm_home: Path) -> None:
+async def test_first_and_second_click_both_clear_done_and_nothing_else(comm_home: Path) -> None:
     """WRK-18: both the first click and the second count as viewing the row."""
     home = put_entries(comm_home, aa=DONE, bb=DONE, zz=WORKING)
     async with joined_dashboard(comm_home) as opened:
@@ -71,7 +71,7 @@ async def test_click_when_it_is_the_first_or_the_second_then_clears_done_and_not
         await opened.until(lambda: opened.fleet.agents["bb"].state is State.IDLE, "the second click cleared done")
 
 
-async def test_click_when_the_entry_is_another_boxs_then_writes_nothing_and_says_why(comm_home: Path) -> None:
+async def test_click_on_an_entry_of_another_machine_writes_nothing_and_says_why(comm_home: Path) -> None:
     home = put_entries(comm_home, far={"host": "laptop", **DONE})
     async with joined_dashboard(comm_home) as opened:
         before = entry(home, "far")
@@ -81,7 +81,7 @@ async def test_click_when_the_entry_is_another_boxs_then_writes_nothing_and_says
         assert opened.fleet.agents["far"].done
 
 
-async def test_palette_when_opened_then_offers_what_works_here(comm_home: Path) -> None:
+async def test_palette_offers_the_actions_that_work_here(comm_home: Path) -> None:
     put_entries(comm_home, aa=DONE)
     async with joined_dashboard(comm_home) as opened:
         opened.nav.select("aa")
@@ -91,7 +91,7 @@ async def test_palette_when_opened_then_offers_what_works_here(comm_home: Path) 
         await opened.until(lambda: not opened.fleet.agents["aa"].done)
 
 
-async def test_home_when_it_cannot_be_made_whole_then_is_shown_all_the_same(comm_home: Path) -> None:
+async def test_comm_home_is_shown_even_if_it_cannot_be_fully_set_up(comm_home: Path) -> None:
     put_entries(comm_home, aa=WORKING)
     (comm_home / "self").rmdir()
     (comm_home / "self").write_text("in the way")
@@ -100,7 +100,7 @@ async def test_home_when_it_cannot_be_made_whole_then_is_shown_all_the_same(comm
         await opened.until(lambda: opened.widget_text("#message"))
 
 
-async def test_selection_when_the_order_changes_then_follows_the_handle(comm_home: Path) -> None:
+async def test_selection_follows_its_address_when_the_order_changes(comm_home: Path) -> None:
     put_entries(comm_home, aa=WORKING, mm=WORKING, zz=WORKING)
     async with joined_dashboard(comm_home) as opened:
         opened.nav.select("zz")
@@ -112,7 +112,7 @@ async def test_selection_when_the_order_changes_then_follows_the_handle(comm_hom
         assert opened.lines.selected_key in opened.lines.line_keys
 
 
-async def test_double_click_when_the_first_clears_done_then_the_second_opens_the_same_line(comm_home: Path) -> None:
+async def test_double_click_opens_the_same_line_after_its_first_click_clears_done(comm_home: Path) -> None:
     put_entries(comm_home, aa=DONE, bb=DONE)
     async with joined_dashboard(comm_home) as opened:
         await opened.click_line("aa", times=2)
@@ -126,7 +126,7 @@ async def test_double_click_when_the_first_clears_done_then_the_second_opens_the
 NO_TICK_SECS = 3600.0
 
 
-async def test_change_on_disk_when_it_comes_then_is_shown_by_the_watch_alone(comm_home: Path) -> None:
+async def test_file_watch_alone_shows_a_change_on_disk(comm_home: Path) -> None:
     home = put_entries(comm_home, aa=WORKING)
     async with joined_dashboard(comm_home, tick_s=NO_TICK_SECS) as opened:
         put_entries(comm_home, aa={"state": "waiting", "waiting": "for CI", "summary": "for CI"}, new=DONE)
@@ -135,7 +135,7 @@ async def test_change_on_disk_when_it_comes_then_is_shown_by_the_watch_alone(com
         await opened.until(lambda: opened.fleet.get_mail("aa").unread == 1)
 
 
-async def test_change_on_disk_when_the_watch_is_broken_then_is_shown_by_the_tick_alone(comm_home: Path) -> None:
+async def test_polling_alone_shows_a_change_on_disk_if_the_watch_is_broken(comm_home: Path) -> None:
     put_entries(comm_home, aa=WORKING)
     async with joined_dashboard(comm_home) as opened:
         (comm_home / "read").rmdir()
@@ -144,7 +144,7 @@ async def test_change_on_disk_when_the_watch_is_broken_then_is_shown_by_the_tick
         await opened.until(lambda: "new" in opened.lines.line_keys)
 
 
-async def test_folder_when_it_was_made_again_then_is_watched_again(comm_home: Path) -> None:
+async def test_recreated_folder_is_watched_again(comm_home: Path) -> None:
     """A watched folder that is removed is silent for ever, even when another one takes its name."""
     home = put_entries(comm_home, aa=WORKING)
     async with joined_dashboard(comm_home, tick_s=NO_TICK_SECS) as opened:
@@ -155,7 +155,7 @@ async def test_folder_when_it_was_made_again_then_is_watched_again(comm_home: Pa
             await opened.until(lambda number=number: opened.fleet.get_mail("aa").unread == number)  # type: ignore[misc]
 
 
-async def test_operator_when_a_dashboard_opens_then_joins_by_the_same_rules(comm_home: Path) -> None:
+async def test_operator_joins_by_the_usual_rules_when_a_dashboard_opens(comm_home: Path) -> None:
     async with joined_dashboard(comm_home) as opened:
         assert opened.fleet.operator == "operator-box"
         said = entry(opened.home, "operator-box")
@@ -169,7 +169,7 @@ async def test_operator_when_a_dashboard_opens_then_joins_by_the_same_rules(comm
         assert "◇ You" not in opened.screen_text()
 
 
-async def test_operator_when_the_registry_was_made_anew_then_joins_again(comm_home: Path) -> None:
+async def test_operator_rejoins_after_the_registry_is_recreated(comm_home: Path) -> None:
     """WRI-22: a registry that was set aside is replaced by an empty one, and nobody stays unlisted for long."""
     async with joined_dashboard(comm_home) as opened:
         (comm_home / "registry.json").rename(comm_home / "aside.json")
@@ -179,7 +179,7 @@ async def test_operator_when_the_registry_was_made_anew_then_joins_again(comm_ho
         await opened.until(lambda: opened.fleet.operator in opened.fleet.agents)
 
 
-async def test_operator_while_a_dashboard_is_open_then_is_stamped_and_nothing_else_is(comm_home: Path) -> None:
+async def test_open_dashboard_stamps_the_operator_and_nothing_else(comm_home: Path) -> None:
     """The entry is stamped while the dashboard runs; it has no work-state facts, and stamping adds none."""
     async with joined_dashboard(comm_home, stamp_s=0.1) as opened:
         before = entry(opened.home, "operator-box")
@@ -189,7 +189,7 @@ async def test_operator_while_a_dashboard_is_open_then_is_stamped_and_nothing_el
         assert {**after, "last_seen": "", "status_at": None} == {**before, "last_seen": "", "status_at": None}
 
 
-async def test_operator_when_the_settings_name_a_handle_then_it_is_taken(comm_home: Path) -> None:
+async def test_operator_takes_the_address_that_the_settings_name(comm_home: Path) -> None:
     config = comm_home.parent / "config" / "sot"
     config.mkdir()
     (config / "tui.toml").write_text('operator = "anna"\nfuture = 1\n')
@@ -198,7 +198,7 @@ async def test_operator_when_the_settings_name_a_handle_then_it_is_taken(comm_ho
         await opened.until(lambda: "the key 'future' is not known" in opened.widget_text("#message"))
 
 
-async def test_operator_when_the_handle_is_a_rows_then_is_not_taken_and_says_so(comm_home: Path) -> None:
+async def test_operator_does_not_take_the_address_of_a_terminal_and_says_so(comm_home: Path) -> None:
     put_entries(comm_home, operator_box={"workspace_id": "ws-1"})
     put_row(comm_home, "ws-1", "operator-box")
     async with dashboard(comm_home) as opened:
@@ -207,7 +207,7 @@ async def test_operator_when_the_handle_is_a_rows_then_is_not_taken_and_says_so(
         assert entry(opened.home, "operator-box")["workspace_id"] == "ws-1"
 
 
-async def test_empty_fleet_when_opened_then_says_how_to_begin(comm_home: Path) -> None:
+async def test_empty_list_says_how_to_begin(comm_home: Path) -> None:
     async with joined_dashboard(comm_home) as opened:
         text = opened.screen_text()
         assert "No agents yet. Press n to start one." in text
@@ -216,7 +216,7 @@ async def test_empty_fleet_when_opened_then_says_how_to_begin(comm_home: Path) -
         await opened.until(lambda: "No agents yet" not in opened.screen_text())
 
 
-async def test_empty_fleet_when_the_name_is_not_found_then_its_commands_are_shown_with_the_path(
+async def test_empty_list_shows_commands_with_their_path_if_the_program_name_is_not_found(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Each command can be typed as it is shown."""
@@ -232,7 +232,7 @@ async def test_empty_fleet_when_the_name_is_not_found_then_its_commands_are_show
     ids=["empty", "truncated", "no-object", "two-documents", "garbage", "missing"],
 )
 @pytest.mark.guard
-async def test_registry_when_it_cannot_be_read_then_says_so_and_keeps_the_last_good_picture(
+async def test_unreadable_registry_is_reported_and_the_last_good_list_stays(
     comm_home: Path, damage: bytes | None
 ) -> None:
     """WRI-21: an unreadable registry is reported and left for a person to repair."""
@@ -260,7 +260,7 @@ async def test_registry_when_it_cannot_be_read_then_says_so_and_keeps_the_last_g
         await opened.until(lambda: not opened.widget_text("#registry-banner"))
 
 
-async def test_home_when_a_file_is_put_in_its_place_then_that_is_said_and_no_lock_is_said_to_be_held(
+async def test_file_in_place_of_the_comm_home_is_reported_and_no_lock_is_shown_as_held(
     comm_home: Path,
 ) -> None:
     """What cannot be looked at is not known to be held, and moving a registry aside that is not there mends nothing."""
@@ -283,7 +283,7 @@ async def test_home_when_a_file_is_put_in_its_place_then_that_is_said_and_no_loc
             Path(f"{comm_home}.away").rename(comm_home)
 
 
-async def test_registry_when_unreadable_from_the_start_then_nobody_joins_and_nothing_is_written(
+async def test_nobody_joins_and_nothing_is_written_if_the_registry_is_unreadable_at_start(
     comm_home: Path,
 ) -> None:
     comm_home.mkdir(mode=0o700)
@@ -297,7 +297,7 @@ async def test_registry_when_unreadable_from_the_start_then_nobody_joins_and_not
 
 
 @pytest.mark.guard
-async def test_protocol_version_when_it_is_another_then_is_said_loudly(comm_home: Path) -> None:
+async def test_different_protocol_version_is_reported_prominently(comm_home: Path) -> None:
     put_entries(comm_home, aa=WORKING)
     path = comm_home / "registry.json"
     async with joined_dashboard(comm_home) as opened:
@@ -306,7 +306,7 @@ async def test_protocol_version_when_it_is_another_then_is_said_loudly(comm_home
 
 
 @pytest.mark.guard
-async def test_duty_when_it_fails_then_is_told_and_comes_back(comm_home: Path) -> None:
+async def test_failed_service_is_reported_and_restarts(comm_home: Path) -> None:
     put_entries(comm_home, aa=WORKING)
     async with joined_dashboard(comm_home) as opened:
         (comm_home / "read").rmdir()
@@ -316,7 +316,7 @@ async def test_duty_when_it_fails_then_is_told_and_comes_back(comm_home: Path) -
         await opened.until(lambda: not opened.fleet.faults)
 
 
-async def test_help_when_asked_then_names_the_keys_that_work_here(comm_home: Path) -> None:
+async def test_help_names_the_keys_that_work_here(comm_home: Path) -> None:
     async with joined_dashboard(comm_home) as opened:
         await opened.pilot.press("question_mark")
         assert "Start an agent." in opened.screen_text()
@@ -324,7 +324,7 @@ async def test_help_when_asked_then_names_the_keys_that_work_here(comm_home: Pat
         assert opened.app.screen is opened.nav
 
 
-async def test_quit_when_asked_then_the_app_ends(comm_home: Path) -> None:
+async def test_quit_ends_the_app(comm_home: Path) -> None:
     async with joined_dashboard(comm_home) as opened:
         await opened.pilot.press("q")
         await asyncio.sleep(0)

@@ -85,7 +85,9 @@ def asked(app: SotApp) -> str:
 
 
 @WAYS
-async def test_row_when_ended_run_again_and_removed_then_each_is_asked_and_done(comm_home: Path, way: str) -> None:
+async def test_terminal_is_ended_run_again_and_removed_after_a_confirmation_each_time(
+    comm_home: Path, way: str
+) -> None:
     async with joined_dashboard(comm_home, (200, 40)) as opened:
         row = await started(opened, comm_home)
         key = make_terminal_agent_id(row)
@@ -118,7 +120,7 @@ async def test_row_when_ended_run_again_and_removed_then_each_is_asked_and_done(
 
 
 @WAYS
-async def test_dialog_when_answered_from_the_nav_then_its_row_goes_on(comm_home, way, monkeypatch):
+async def test_terminal_continues_after_its_dialog_is_answered_from_the_list(comm_home, way, monkeypatch):
     monkeypatch.setattr(question, "READ_SECS", 0)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         row = await started(opened, comm_home, ("/bin/sh", "-c", ASKING))
@@ -157,7 +159,7 @@ REFUSALS = [
 ]
 
 
-async def test_action_when_a_line_has_not_what_it_needs_then_says_why():
+async def test_action_says_why_it_cannot_apply_to_a_line():
     client = FakeClient(fleet_with_rows())
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
@@ -169,7 +171,7 @@ async def test_action_when_a_line_has_not_what_it_needs_then_says_why():
         assert not client.commands_of_type(AnswerDialog)
 
 
-async def test_dialog_when_none_is_read_then_its_reason_is_told_and_nothing_is_typed(monkeypatch):
+async def test_nothing_is_typed_and_the_reason_is_given_if_no_dialog_could_be_read(monkeypatch):
     monkeypatch.setattr(live, "RETRY_COUNT", 0)
     client = FakeClient(fleet_with_rows())
     client.answers[ReadDialogInEnlargedTerminal] = TerminalDialogContent(fault="its screen shows no dialog")
@@ -183,7 +185,7 @@ async def test_dialog_when_none_is_read_then_its_reason_is_told_and_nothing_is_t
         assert not client.commands_of_type(AnswerDialog)
 
 
-async def test_dialog_when_another_took_its_place_then_a_key_waits_until_it_can_be_read(monkeypatch):
+async def test_key_waits_until_a_replacement_dialog_can_be_read(monkeypatch):
     monkeypatch.setattr(question, "READ_SECS", 3600)
     async with open_scene({"a": "? make", "b": "? make"}) as one:
         await press(one, "j")
@@ -197,7 +199,7 @@ async def test_dialog_when_another_took_its_place_then_a_key_waits_until_it_can_
         assert "git push" in "".join(answer.seen)
 
 
-async def test_end_when_the_run_is_over_then_only_removes() -> None:
+async def test_ending_a_finished_run_only_removes_it() -> None:
     client = FakeClient(fleet_with_rows())
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
@@ -209,7 +211,7 @@ async def test_end_when_the_run_is_over_then_only_removes() -> None:
         assert client.commands_of_type(StopAgentTerminal) == [StopAgentTerminal("ws-paper-52", remove=True)]
 
 
-async def test_run_again_when_its_command_is_not_there_then_says_so_and_asks_nothing() -> None:
+async def test_run_again_reports_a_missing_command_and_asks_nothing() -> None:
     client = FakeClient(fleet_with_rows())
     client.answers[GetResumeCommand] = ResumeCommandLine("", "codex not found (searched: /bin)")
     app = SotApp(client)

@@ -30,7 +30,7 @@ async def answer_second_question(opened):
     )
 
 
-async def test_answer_when_a_question_is_open_above_then_it_is_selected_but_a_hasty_digit_does_not_answer_it(
+async def test_answer_selects_an_open_question_above_but_a_hasty_digit_does_not_answer_it(
     monkeypatch,
 ):
     monkeypatch.setattr("sot_tui.screens.requests.guards.is_too_soon_to_answer", lambda *_: True)
@@ -43,25 +43,26 @@ async def test_answer_when_a_question_is_open_above_then_it_is_selected_but_a_ha
 
 
 @pytest.mark.parametrize("key", ["space", "f9"])
-async def test_next_when_pressed_again_and_again_then_questions_come_first_and_everybody_is_reached(key):
+async def test_next_visits_questions_first_and_reaches_every_agent(key):
     async with open_scene(NEEDS) as opened:
         assert await visit(opened, "j" + f" {key}" * 6) == "ask2 ask1 done1 done2 ask1 ask2 done1"
         assert await visit(opened, f"j {key}") == "done2 ask1"
 
 
-async def test_next_when_an_agent_asks_during_the_round_then_it_comes_before_finished_work():
+async def test_next_visits_a_new_question_before_finished_work():
     async with open_scene(NEEDS) as opened:
         assert await visit(opened, "space space") == "ask2 done1"
         opened.engine.put("ask1", "? make again")
         assert await visit(opened, "space") == "ask1"
 
 
-def test_next_when_the_list_is_in_any_order_then_every_agent_that_needs_the_user_is_reached():
+def test_next_reaches_every_agent_that_needs_the_user_in_any_list_order():
     for kinds, start in product(product("?+o", repeat=5), "01234"):
         agents = [
             NextAgentCandidate(str(key), kind != "o", 1.0 if kind == "?" else None) for key, kind in enumerate(kinds)
         ]
-        step, reached = NextAgentChoice(start), set()
+        step = NextAgentChoice(start)
+        reached = set()
         for _ in range(2 * len(agents)):
             step = choose_next_agent(agents, *step)
             reached.add(step.key)
@@ -76,14 +77,14 @@ async def proposed_folder(opened):
     return folder
 
 
-async def test_start_form_when_the_selection_moved_by_itself_then_it_proposes_the_selected_project():
+async def test_start_form_proposes_the_selected_project_after_the_selection_moved_by_itself():
     async with open_scene(NEEDS) as opened:
         assert await proposed_folder(opened) == "/src/ask1"
         await answer_second_question(opened)
         assert await proposed_folder(opened) == "/src/ask1"
 
 
-async def test_start_form_when_no_agent_is_selected_then_it_proposes_the_working_folder(tmp_path, monkeypatch):
+async def test_start_form_proposes_the_working_folder_if_no_agent_is_selected(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     async with open_scene({}) as opened:
         assert await proposed_folder(opened) == str(tmp_path)
@@ -97,16 +98,15 @@ async def test_start_form_when_no_agent_is_selected_then_it_proposes_the_working
         ("worktrees/shop-wt-cart", "/src/shop.git", "/src/worktrees/shop-wt-cart"),
     ],
 )
-async def test_start_form_when_the_agent_is_in_a_worktree_then_it_proposes_the_main_checkout_if_there_is_one(
-    name, git_folder, proposed
-):
-    scene, root = Scene({name: "o"}), f"/src/{name}"
+async def test_start_form_proposes_the_main_checkout_of_a_worktree_if_there_is_one(name, git_folder, proposed):
+    scene = Scene({name: "o"})
+    root = f"/src/{name}"
     scene.show(scene.fleet._replace(git={root: GitStatus(top=root, common=git_folder)} if git_folder else {}))
     async with open_scene(scene) as opened:
         assert await proposed_folder(opened) == proposed
 
 
-async def test_start_form_when_a_draft_supplies_another_folder_then_the_title_says_so():
+async def test_start_form_title_says_that_a_draft_supplied_another_folder():
     async with open_scene({"blog": "o", "shop": "o"}, (50, 20)) as opened:
         await press(opened, "n", "t", "escape", "n")
         assert opened.widget_text("#spawn-title") == "Start an agent in blog"
@@ -124,7 +124,7 @@ def show_startup_question(scene, name, heading, yes="Continue"):
 
 
 @pytest.mark.parametrize("heading", ["Folder access", "Hooks need review"])
-async def test_answer_when_it_is_to_a_startup_question_then_the_agent_stays_selected_for_its_next_one(heading):
+async def test_agent_stays_selected_for_its_next_question_after_a_startup_question(heading):
     scene = Scene(NEEDS)
     show_startup_question(scene, "ask2", heading)
     async with open_scene(scene) as opened:
@@ -136,7 +136,7 @@ async def test_answer_when_it_is_to_a_startup_question_then_the_agent_stays_sele
         assert opened.nav.selected_entry.name == "ask2"
 
 
-async def test_digit_when_the_selected_agent_has_just_left_the_list_then_its_neighbour_is_not_answered(monkeypatch):
+async def test_digit_does_not_answer_the_neighbour_of_an_agent_that_just_left_the_list(monkeypatch):
     monkeypatch.setattr("sot_tui.screens.requests.guards.is_too_soon_to_answer", lambda *_: True)
     async with open_scene({"ask1": "? make", "ask2": "? make", "ask3": "? make"}) as opened:
         await press(opened, "j")
@@ -176,11 +176,11 @@ async def test_trust_takes_one_step_but_another_lasting_answer_under_its_heading
 
 
 @pytest.mark.parametrize("yes", ["Yes, trust this repository", "Yes, I trust this repository and my home folder"])
-def test_trust_when_it_is_for_a_repository_then_it_needs_no_second_step(yes):
+def test_trusting_a_repository_needs_no_second_step(yes):
     assert not describe_lasting_answer(("Trust this repository?",), yes).question
 
 
-async def test_answer_when_it_refuses_then_the_agent_stays_selected_to_be_told_what_to_do():
+async def test_agent_stays_selected_after_a_refusal_so_that_it_can_be_told_what_to_do():
     async with open_scene(NEEDS) as opened:
         await press(opened, "j")
         await opened.until(lambda: opened.nav.pane.shown_question.fully_visible)

@@ -63,7 +63,7 @@ def is_listed(home: CommHome, handle: str) -> bool:
 # -- looking ----------------------------------------------------------------------------------------------------------
 
 
-async def test_detail_when_a_handle_is_selected_then_says_why_as_explain_does(comm_home: Path) -> None:
+async def test_detail_of_the_selected_address_gives_the_same_reasons_as_explain(comm_home: Path) -> None:
     """Every row offers `why`, with the same answer as `sot-tui explain @handle`."""
     put_entries(comm_home, asks=BLOCKED, ready=DONE, busy=WORKING, gone=STALE, plain={})
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -89,7 +89,7 @@ async def test_detail_when_a_handle_is_selected_then_says_why_as_explain_does(co
     ],
     ids=["line", "page", "ends", "ends-by-letters"],
 )
-async def test_selection_when_moved_by_keys_then_is_in_sight_and_nothing_is_viewed(
+async def test_selection_moved_by_keys_stays_visible_and_marks_nothing_as_viewed(
     comm_home: Path, moves: tuple[tuple[str, int | str], ...]
 ) -> None:
     home = put_entries(comm_home, **{f"h{number:02}": DONE for number in range(40)})
@@ -108,7 +108,7 @@ async def test_selection_when_moved_by_keys_then_is_in_sight_and_nothing_is_view
 
 
 @SIZES
-async def test_click_when_the_screen_has_this_width_then_clears_done_and_shows_the_detail(
+async def test_click_clears_done_and_shows_the_detail_at_each_screen_width(
     comm_home: Path, size: tuple[int, int]
 ) -> None:
     home = put_entries(comm_home, aa=DONE, bb={**DONE, "summary": "the other one"})
@@ -121,9 +121,7 @@ async def test_click_when_the_screen_has_this_width_then_clears_done_and_shows_t
 
 
 @WAYS
-async def test_done_when_cleared_by_its_key_then_only_there_and_where_there_is_none_says_why(
-    comm_home: Path, way: str
-) -> None:
+async def test_mark_seen_clears_only_the_selected_done_and_explains_if_there_is_none(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, aa=DONE, bb=DONE, busy=WORKING)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await choose(opened, "bb")
@@ -137,7 +135,7 @@ async def test_done_when_cleared_by_its_key_then_only_there_and_where_there_is_n
 
 
 @pytest.mark.parametrize("how", ["enter", "m", "the key line", "a double click"])
-async def test_mail_when_opened_then_its_done_is_viewed_and_another_boxs_is_not(comm_home: Path, how: str) -> None:
+async def test_opening_mail_marks_done_as_viewed_except_on_another_machine(comm_home: Path, how: str) -> None:
     home = put_entries(comm_home, aa=DONE, far={"host": "laptop", **DONE})
     async with joined_dashboard(comm_home, ROOMY) as opened:
         far = entry(home, "far")
@@ -159,7 +157,7 @@ async def test_mail_when_opened_then_its_done_is_viewed_and_another_boxs_is_not(
 
 
 @WAYS
-async def test_next_when_asked_then_goes_round_who_needs_a_person_and_views_nobody(comm_home: Path, way: str) -> None:
+async def test_next_cycles_through_those_who_need_the_user_and_marks_none_as_viewed(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, asks=BLOCKED, ready=DONE, busy=WORKING)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await choose(opened, "busy")
@@ -179,7 +177,7 @@ async def test_next_when_asked_then_goes_round_who_needs_a_person_and_views_nobo
 
 
 @WAYS
-async def test_aside_when_asked_then_is_kept_and_taken_back_and_says_why_not(comm_home: Path, way: str) -> None:
+async def test_snooze_is_saved_can_be_undone_and_explains_a_refusal(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, asks=BLOCKED, busy=WORKING)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await choose(opened, "asks")
@@ -200,7 +198,7 @@ async def test_aside_when_asked_then_is_kept_and_taken_back_and_says_why_not(com
 # -- the filter -------------------------------------------------------------------------------------------------------
 
 
-async def test_filter_when_opened_and_ended_by_the_mouse_then_as_by_keys(comm_home: Path) -> None:
+async def test_filter_opens_and_closes_by_mouse_as_it_does_by_keys(comm_home: Path) -> None:
     """Only the words are typed; a click on a line leaves the filter standing, one on its count shows all again."""
     put_entries(comm_home, asks=BLOCKED, ready=DONE, busy=WORKING)
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -221,7 +219,7 @@ async def test_filter_when_opened_and_ended_by_the_mouse_then_as_by_keys(comm_ho
 
 
 @WAYS
-async def test_remove_when_answered_then_no_leaves_all_and_yes_takes_the_entry_alone(comm_home: Path, way: str) -> None:
+async def test_remove_keeps_everything_on_no_and_takes_only_the_entry_on_yes(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, gone=STALE, busy=WORKING)
     inbox = comm_home / "inbox" / "gone.jsonl"
     inbox.write_text("x\n")
@@ -254,7 +252,7 @@ async def test_remove_when_answered_then_no_leaves_all_and_yes_takes_the_entry_a
 
 
 @WAYS
-async def test_copy_when_asked_then_the_handle_goes_to_the_clipboard_and_it_is_said(comm_home: Path, way: str) -> None:
+async def test_copy_puts_the_address_on_the_clipboard_and_says_so(comm_home: Path, way: str) -> None:
     put_entries(comm_home, busy=WORKING)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await choose(opened, "busy")
@@ -276,7 +274,7 @@ LEADING = [
 
 @WAYS
 @pytest.mark.parametrize(("key", "label", "kind", "words"), LEADING)
-async def test_screen_when_it_is_opened_then_shows_what_it_is_for_and_leads_back(
+async def test_each_screen_shows_its_content_and_leads_back(
     comm_home: Path, way: str, key: str, label: str, kind: type, words: str
 ) -> None:
     put_entries(comm_home, busy=WORKING)
@@ -294,7 +292,7 @@ async def test_screen_when_it_is_opened_then_shows_what_it_is_for_and_leads_back
         assert opened.app.window_state.drafts.list_unsent() == [], "nothing was written, so nothing is kept"
 
 
-async def test_palette_when_used_by_the_mouse_alone_then_does_what_is_clicked(comm_home: Path) -> None:
+async def test_palette_runs_what_is_clicked_using_only_the_mouse(comm_home: Path) -> None:
     home = put_entries(comm_home, asks=BLOCKED, ready=DONE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await choose(opened, "ready")

@@ -41,28 +41,28 @@ def text_of(opened):
 
 
 @pytest.mark.parametrize("size", [(50, 20), (80, 24), (120, 40), (200, 60)], ids="{0[0]}x{0[1]}".format)
-async def test_lines_when_sessions_have_titles_then_each_shows_project_title_and_words(size):
+async def test_line_of_a_titled_session_shows_its_project_title_and_summary(size):
     async with open_scene(show_sessions(Scene({}), *DAY), size) as opened:
         expected = ("api · Rate limiter", "Should anonymous", "shop ● Coupon expiry", "Running pytest -q", "Typos")
         assert [words for words in (*expected, "docs · Broken links") if words not in text_of(opened)] == []
         assert "Codex" not in text_of(opened)
 
 
-async def test_lines_when_the_screen_is_wide_then_nothing_is_cut():
-    title = "Split each invoice by its tax rate, and round once for each of those rates"
+async def test_lines_are_not_cut_on_a_wide_screen():
+    title = "Split each invoice by its tax rate, and round once"
     async with open_scene(show_sessions(Scene({}), *DAY, session("billing", title, WORKING)), (200, 60)) as opened:
         assert f"billing · {title}" in text_of(opened)
         assert QUESTION in text_of(opened)
         assert show.ELLIPSIS not in text_of(opened)
 
 
-async def test_own_name_when_given_then_it_begins_the_line_in_place_of_the_title():
+async def test_custom_name_starts_the_line_in_place_of_the_title():
     async with open_scene(show_sessions(Scene({}), *DAY), (200, 60)) as opened:
         opened.app.window_state.update_agent_marks(make_conversation_key(DAY[3]), name="The big spring sale of 2027")
         await opened.until(lambda: "○ The big spring sale of 2027" in text_of(opened))
 
 
-async def test_lines_when_an_activity_grows_then_no_line_moves():
+async def test_no_line_moves_when_an_activity_grows():
     async with open_scene(show_sessions(Scene({}), *DAY), (200, 60)) as opened:
         before = [opened.lines.get_visible_row_of_line_key(key) for key in opened.lines.line_keys]
         show_sessions(opened.engine, DAY[0], DAY[1]._replace(activity="Running " + "long " * 50), *DAY[2:])
@@ -70,7 +70,7 @@ async def test_lines_when_an_activity_grows_then_no_line_moves():
         assert [opened.lines.get_visible_row_of_line_key(key) for key in opened.lines.line_keys] == before
 
 
-def test_rows_when_the_list_is_crowded_then_empty_rows_go_before_an_activity():
+def test_crowded_list_drops_empty_rows_before_an_activity():
     sections = [AgentListSection.NEEDS] * 7 + [AgentListSection.WORKING] * 5 + [AgentListSection.QUIET] * 2
     lines = [
         layout.AgentListRow(layout.ListRowKind.LINE, section, f"k{at}", rows=2) for at, section in enumerate(sections)
@@ -80,7 +80,7 @@ def test_rows_when_the_list_is_crowded_then_empty_rows_go_before_an_activity():
     assert len(slots) <= 36
 
 
-async def test_title_when_it_is_hostile_then_it_is_inert_and_rows_keep_their_width():
+async def test_hostile_title_is_inert_and_rows_keep_their_width():
     hostile = DAY[1]._replace(title="[b]\x1b]0;x\x07世界" * 20, place="tmux \x1b[2J")
     async with open_scene(show_sessions(Scene({}), hostile), (200, 60)) as opened:
         assert "● [b]␛]0;x␇世界" in text_of(opened)
@@ -88,13 +88,13 @@ async def test_title_when_it_is_hostile_then_it_is_inert_and_rows_keep_their_wid
         assert next(row for row in rows_of(opened) if "[b]" in row).endswith(" 1m ")
 
 
-async def test_palette_when_a_title_is_typed_then_it_finds_that_agent():
+async def test_palette_finds_an_agent_by_its_title():
     async with open_scene(show_sessions(Scene({}), *DAY)) as opened:
         await press(opened, "ctrl+p", *"Broken")
         await opened.until(lambda: "Idle: Every link works again." in opened.screen_text())
 
 
-async def test_cursor_when_its_first_move_is_reported_late_then_it_still_goes_to_the_first_agent():
+async def test_cursor_goes_to_the_first_agent_even_if_its_first_move_is_reported_late():
     scene = Scene({})
     async with open_scene(scene, (120, 40)) as opened:
         selection = opened.app.screen.selection
@@ -105,7 +105,7 @@ async def test_cursor_when_its_first_move_is_reported_late_then_it_still_goes_to
         assert selection.selected_entry_key == selection.lines.line_keys[0] != scene.fleet.operator
 
 
-async def test_cursor_when_the_user_joins_late_then_it_still_goes_to_the_first_agent(monkeypatch):
+async def test_cursor_goes_to_the_first_agent_even_if_the_user_joins_late(monkeypatch):
     monkeypatch.setattr("sot_tui.screens.list.selection._FOLLOW_TOP_SECS", 0.0)
     scene = Scene({})
     joined = scene.fleet

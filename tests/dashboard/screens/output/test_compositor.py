@@ -41,12 +41,13 @@ def render_area(compositor, area):
     ("area", "widgets"),
     [(Region(20, 5, 5, 2), 1), (Region(6, 2, 2, 1), 1), (Region(0, 0, 40, 1), 1), (Region(3, 0, 30, 9), None)],
 )
-async def test_update_when_it_covers_an_area_then_it_matches_textual_with_fewer_widgets(area, widgets):
+async def test_partial_update_matches_textual_and_renders_fewer_widgets(area, widgets):
     app = Panels()
     async with app.run_test(size=(40, 10)) as pilot:
         app.query_one(VerticalScroll).scroll_to(y=4, animate=False, immediate=True)
         await pilot.pause()
-        ours, textuals = CroppingCompositor(), Compositor()
+        ours = CroppingCompositor()
+        textuals = Compositor()
         for compositor in (ours, textuals):
             compositor.reflow(app.screen, app.size)
         assert render_area(ours, area) == render_area(textuals, area)

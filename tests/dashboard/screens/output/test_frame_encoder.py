@@ -21,7 +21,8 @@ from sot_tui.screens.terminal.cells import UnderlineStyleFilter
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.support.oracles import RESET_SEQUENCE, Tmux
 
-WIDTH, HEIGHT = 48, 10
+WIDTH = 48
+HEIGHT = 10
 CONSOLE = Console(color_system="truecolor", force_terminal=True)
 START = "\x1b[?1049h\x1b[?7l"
 """The modes that Textual sets: the alternate screen, and no wrapping."""
@@ -47,7 +48,8 @@ class TwoPanes:
     """A screen with two panes side by side, which scroll and change at random."""
 
     def __init__(self, rng, *, ascii_only=False, words=WORDS + UNCERTAIN_WORDS):
-        self.rng, self.words = rng, words
+        self.rng = rng
+        self.words = words
         self.filters = [AsciiFilter(all_characters=True)] * ascii_only
         self.filters.append(UnderlineStyleFilter(lambda: CONSOLE, colours=True))
         self.edges = [0, rng.choice([1, 6, 15, 30]), WIDTH]
@@ -68,8 +70,11 @@ class TwoPanes:
     def change(self):
         """Change something, and return the update that Textual would make for it."""
         rng = self.rng
-        pane, kind = rng.randrange(2), rng.choice(["up", "up", "down", "line", "word", "divider"])
-        lines, top, bottom = self.panes[pane], rng.randrange(3), HEIGHT - rng.randrange(3)
+        pane = rng.randrange(2)
+        kind = rng.choice(["up", "up", "down", "line", "word", "divider"])
+        lines = self.panes[pane]
+        top = rng.randrange(3)
+        bottom = HEIGHT - rng.randrange(3)
         new = [self.make_line(pane) for _ in range(rng.randint(1, 3))]
         y = rng.randrange(top, bottom)
         if kind == "up":
@@ -96,7 +101,8 @@ def play(panes, encoder):
     """Yield each encoded frame, with Textual's full repaint of the same screen."""
     update = panes.full_update()
     for _ in range(12):
-        x, y = panes.rng.randrange(WIDTH), panes.rng.randrange(HEIGHT)
+        x = panes.rng.randrange(WIDTH)
+        y = panes.rng.randrange(HEIGHT)
         frame = encoder.encode_frame(update, (x, y), ColorSystem.TRUECOLOR)
         yield frame.encode(), f"{START}{panes.full_update().render_segments(CONSOLE)}\x1b[{y + 1};{x + 1}H".encode()
         if panes.rng.random() < 0.1:  # an editor had the terminal
@@ -125,7 +131,7 @@ def start_emulator(output):
 
 @settings(max_examples=30, deadline=None)
 @given(seed=st.integers(0, 2**32), ascii_only=st.booleans(), erases=st.booleans())
-def test_frames_when_the_terminal_has_no_side_margins_then_it_shows_what_a_full_repaint_would(seed, ascii_only, erases):
+def test_frames_match_a_full_repaint_on_a_terminal_without_side_margins(seed, ascii_only, erases):
     terminal = start_emulator(START.encode())
     panes = TwoPanes(random.Random(seed), ascii_only=ascii_only)
     for frame, repaint in play(panes, FrameEncoder(erases_in_colour=erases)):
@@ -139,7 +145,7 @@ def test_frames_when_the_terminal_has_no_side_margins_then_it_shows_what_a_full_
 @pytest.mark.skipif(not importlib.util.find_spec("pyghostty"), reason="needs Ghostty's terminal: the group `peers`")
 @settings(max_examples=40, deadline=None)
 @given(seed=st.integers(0, 2**32))
-def test_frames_when_ghostty_scrolls_between_side_margins_then_it_shows_what_a_full_repaint_would(seed):
+def test_frames_match_a_full_repaint_when_ghostty_scrolls_between_side_margins(seed):
     import pyghostty
 
     def read(terminal):
@@ -159,7 +165,7 @@ def test_frames_when_ghostty_scrolls_between_side_margins_then_it_shows_what_a_f
 
 
 @pytest.mark.skipif(not shutil.which("tmux"), reason="needs tmux")
-def test_frames_when_tmux_gets_them_then_it_shows_what_a_full_repaint_would(tmp_path):
+def test_frames_match_a_full_repaint_in_tmux(tmp_path):
     """Also with characters whose width tmux and Rich disagree about."""
 
     def read(capture):
@@ -195,7 +201,7 @@ def encode(encoder, update):
 
 @pytest.mark.parametrize(("margins", "names"), [(True, list("ABCDEFGHIJ")), (False, ["shop"] + [""] * 9)])
 @pytest.mark.parametrize(("first", "new_letter"), [(3, "m"), (1, "b")])
-def test_log_when_it_scrolls_then_only_the_new_line_is_sent(margins, names, first, new_letter):
+def test_scrolling_log_sends_only_the_new_line(margins, names, first, new_letter):
     encoder = FrameEncoder()
     encoder.has_side_margins = margins
     encode(encoder, log_screen(2, names))
@@ -204,8 +210,9 @@ def test_log_when_it_scrolls_then_only_the_new_line_is_sent(margins, names, firs
     assert ("\x1b[?69h\x1b[19;48s" in frame) is margins
 
 
-def test_log_when_a_wide_character_lies_across_its_edge_then_side_margins_are_not_used():
-    encoder, names = FrameEncoder(), list("ABCDEFGHIJ")
+def test_side_margins_are_not_used_if_a_wide_character_crosses_the_edge_of_the_log():
+    encoder = FrameEncoder()
+    names = list("ABCDEFGHIJ")
     encoder.has_side_margins = True
     before = log_screen(2, names)
     before.strips[4] = [Strip([Segment("x" * 17 + "字" + "x" * 29)])]
@@ -215,8 +222,9 @@ def test_log_when_a_wide_character_lies_across_its_edge_then_side_margins_are_no
     assert "\x1b[?69h" not in frame
 
 
-def test_frame_when_one_cell_or_none_changed_then_nothing_else_is_sent():
-    encoder, names = FrameEncoder(), ["shop 4m"] * HEIGHT
+def test_frame_sends_nothing_extra_if_one_cell_or_none_changed():
+    encoder = FrameEncoder()
+    names = ["shop 4m"] * HEIGHT
     encode(encoder, log_screen(0, names))
     assert encode(encoder, log_screen(0, names)) == ""
     assert encode(encoder, log_screen(0, ["shop 4m", "shop 5m", *names[2:]])) == "\x1b[2;6H5\x1b[1;1H"
@@ -231,5 +239,5 @@ def test_frame_when_one_cell_or_none_changed_then_nothing_else_is_sent():
         ({"TERM": "xterm", "STY": "1.pts-0"}, False),
     ],
 )
-def test_erasing_when_the_terminal_may_be_gnu_screen_then_spaces_are_sent_instead(environ, erases):
+def test_spaces_replace_erase_sequences_if_the_terminal_may_be_gnu_screen(environ, erases):
     assert has_background_colour_erase(environ) is erases

@@ -12,8 +12,10 @@ class DisplayOnly(App):
         yield TerminalDisplay()
 
 
-async def test_display_when_its_terminal_scrolls_then_only_new_lines_are_rendered(monkeypatch):
-    terminal, rendered, render_row = TerminalEmulator(30, 8), [], cells.render_row
+async def test_scrolling_terminal_renders_only_its_new_lines(monkeypatch):
+    terminal = TerminalEmulator(30, 8)
+    rendered = []
+    render_row = cells.render_row
     monkeypatch.setattr(cells, "render_row", lambda row, *more: rendered.append(row) or render_row(row, *more))
     app = DisplayOnly()
     async with app.run_test(size=(30, 8)):

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import json
 from itertools import count
+from types import SimpleNamespace
 
 import pytest
 from hypothesis import given, strategies as st
 from rich.style import Style
 
 from sot_tui.agents.transcripts.reading import logs
-from sot_tui.agents.transcripts.reading.entries import ANSWER, TranscriptEntry
+from sot_tui.agents.transcripts.reading.entries import ANSWER, CALL, NOTE, RAN, TranscriptEntry
 from sot_tui.base.text import sanitize_line
+from sot_tui.screens.conversation import rendering, values, view
 from sot_tui.screens.conversation.document import ConversationDocument
 from sot_tui.screens.conversation.rendering import EntryRenderer
 from sot_tui.screens.conversation.values import RenderOptions, Transcript
@@ -19,6 +21,8 @@ from tests.history.screens.conversation.logs import answer, append, call, prompt
 from tests.support.process_resources import measure_memory_held_by
 
 STYLES = dict.fromkeys(("you", "agent", "tool", "note", "failed", "added", "literal", "keyword"), Style())
+HOSTILE = "a\x1b[2Jb"
+OPTIONS = RenderOptions(60, 10, dict.fromkeys(view._ROLES, Style()))
 
 
 @pytest.fixture
@@ -46,7 +50,7 @@ def match(document):
     return frame.search_state or frame.lines[frame.match_line].text.strip()
 
 
-def test_paging_when_the_log_has_many_pages_then_every_line_is_passed_once_each_way(path, monkeypatch):
+def test_paging_through_a_long_log_passes_every_line_once_in_each_direction(path, monkeypatch):
     monkeypatch.setattr(logs, "PAGE_BYTES", 2000)
     document = opened(path, turns(80))
     expected = [f"{word} {number}." for number in range(80) for word in ("question", "reply")]
@@ -63,7 +67,7 @@ def test_paging_when_the_log_has_many_pages_then_every_line_is_passed_once_each_
     assert list(dict.fromkeys(line for line in seen + shown(document) if line.endswith("."))) == expected
 
 
-def test_new_message_when_at_the_end_then_it_is_followed_and_else_nothing_moves(path):
+def test_new_message_scrolls_the_view_only_if_it_is_at_the_end(path):
     document = opened(path, turns(20))
     assert shown(document)[-1] == "reply 19."
     append(path, answer("news"))
@@ -76,7 +80,7 @@ def test_new_message_when_at_the_end_then_it_is_followed_and_else_nothing_moves(
     assert shown(document)[-1] == "more news"
 
 
-def test_log_when_replaced_or_removed_then_the_view_starts_again(path):
+def test_view_restarts_when_the_log_is_replaced_or_removed(path):
     document = opened(path, turns(20))
     shown(document)
     path.write_bytes(prompt("anew"))
@@ -89,7 +93,7 @@ def test_log_when_replaced_or_removed_then_the_view_starts_again(path):
     assert shown(document)[1:] == ["at last"]
 
 
-def test_calls_when_folded_then_one_line_sums_them_up_and_a_click_unfolds_them(path):
+def test_folded_calls_are_summed_up_in_one_line_and_a_click_unfolds_them(path):
     reads = b"".join(call("Read", file_path=f"/p/{number}.py") for number in range(4))
     data = reads + call("Edit", file_path="/p/rank.py") + call("Bash", "1 failed", failed=True, command="pytest -q")
     document = opened(path, data, width=80)
@@ -108,23 +112,26 @@ def test_call_without_a_result_is_not_said_to_have_run(path):
     assert shown(document) == ["▸ Ran touch z"]
 
 
-def test_search_when_matches_are_pages_apart_then_each_is_found_in_both_directions(path):
+def test_search_finds_matches_that_are_pages_apart_in_both_directions(path):
     filler = turns(200, 3000)
-    first, last = answer("a **Big** zebra\n\nand a big zebra foal"), call("Bash", command="feed big zebra")
+    first = answer("a **Big** zebra\n\nand a big zebra foal")
+    last = call("Bash", command="feed big zebra")
     document = opened(path, first + filler + last + filler)
     document.search("big zebra")
     found = [match(document)]
     for direction in (-1, -1, -1, 1, 1, 1):
         document.go_to_next_match(direction)
         found.append(match(document))
-    foal, fed, no_more = "and a big zebra foal", "Ran feed big zebra", "No more matches"
+    foal = "and a big zebra foal"
+    fed = "Ran feed big zebra"
+    no_more = "No more matches"
     assert found == [fed, foal, "a Big zebra", no_more, foal, fed, no_more]
     document.search("okapi")
     assert match(document) == "No matches"
 
 
 @pytest.mark.parametrize("tick", [0.0, 0.03])
-def test_transcript_when_opened_at_a_line_then_its_word_is_in_sight(path, monkeypatch, tick):
+def test_transcript_opened_at_a_line_has_the_matched_word_in_view(path, monkeypatch, tick):
     """With the larger tick, each frame has time for one step only."""
     monkeypatch.setattr("sot_tui.screens.conversation.document.monotonic", count(0.0, tick).__next__)
     long = answer("line\n\n" * 50 + "the idea" + "\n\nline" * 50)
@@ -134,7 +141,7 @@ def test_transcript_when_opened_at_a_line_then_its_word_is_in_sight(path, monkey
 
 
 @pytest.mark.guard
-def test_text_when_hostile_then_it_is_shown_and_cannot_act(path):
+def test_hostile_text_is_shown_and_has_no_effect(path):
     text = (
         "\x1b]52;c;eA==\a \x9b2J [b]bold[/b] &#x202e; &#27; Vec<T> [here](https://a.example/\x1b) "
         "![pic](https://x) <https://b.example>\n\n<script>x</script>\n\n```\x1b\n\x1b[2J\n```\n\n"
@@ -166,17 +173,36 @@ PIECES = [
 
 
 @given(st.lists(st.sampled_from(PIECES), max_size=40).map("".join), st.integers(6, 40))
-def test_markdown_when_arbitrary_then_it_is_rendered_within_the_width(text, width):
+def test_arbitrary_markdown_is_rendered_within_the_width(text, width):
     lines = EntryRenderer(RenderOptions(width, 10, STYLES), "AI").render_message(TranscriptEntry(ANSWER, text))
     assert all(line.cell_length <= width and line.text == sanitize_line(line.text) for line in lines)
 
 
-def test_table_when_narrow_then_no_text_is_lost(path):
+@pytest.mark.guard
+def test_no_escape_or_link_in_a_conversation_reaches_the_terminal():
+    renderer = EntryRenderer(OPTIONS, "Claude")
+    text = f"{HOSTILE} &#x202e; [a](b)\n\n```\n{HOSTILE}\n```"
+    lines = [line for kind in (ANSWER, NOTE) for line in renderer.render_message(TranscriptEntry(kind, text))]
+    lines.append(renderer.render_call_summary([TranscriptEntry(CALL, HOSTILE, verb=RAN)], 0, is_open=False))
+    assert not {"\x1b", "\u202e"} & set("".join(line.text for line in lines))
+    assert not any(segment.style and segment.style.link for line in lines for segment in line)
+    frame = values.VisibleConversationLines(answer=HOSTILE)
+    assert "\x1b" not in view.ConversationView.text_to_copy.fget(SimpleNamespace(selected_text="", frame=frame))
+
+
+@pytest.mark.shorten(rendering, MARKDOWN_CHARS=20, MARKDOWN_TOKENS=5)
+@pytest.mark.parametrize(("text", "is_rendered"), [("a", True), ("a" * 21, False), ("a\n\nb", False)])
+@pytest.mark.guard
+def test_huge_markdown_is_not_rendered(text, is_rendered):
+    assert bool(EntryRenderer(OPTIONS, "").render_markdown(text)) is is_rendered
+
+
+def test_narrow_table_loses_no_text(path):
     document = opened(path, answer("| a | b |\n|-|-|\n| " + "x" * 50 + " | y |"), width=30)
     assert "".join(shown(document)).count("x") == 50
 
 
-def test_memory_when_a_long_log_is_scrolled_and_searched_then_it_stays_small(path):
+def test_memory_stays_small_while_a_long_log_is_scrolled_and_searched(path):
     log = b"".join(call("Bash", "o" * 2000, command=f"c{n}") + prompt("go") for n in range(1000))
 
     def read():
@@ -203,7 +229,7 @@ CLAUDE_NO = "The user doesn't want to proceed with this tool use. The tool use w
         (f"Exit code 1\n{CLAUDE_NO}", "▸ Tried make · 1 failed"),
     ],
 )
-def test_call_when_the_user_refused_or_stopped_it_in_claude_then_it_has_not_failed(path, output, summary):
+def test_claude_call_that_the_user_refused_or_stopped_has_not_failed(path, output, summary):
     assert shown(opened(path, call("Bash", output, failed=True, command="make"))) == [summary]
 
 
@@ -217,7 +243,7 @@ def test_call_when_the_user_refused_or_stopped_it_in_claude_then_it_has_not_fail
         ("failed", "Process exited with code 2\nOutput:\nrejected by user", "▸ Tried make · 1 failed"),
     ],
 )
-def test_call_when_the_user_refused_or_stopped_it_in_codex_then_it_has_not_failed(path, status, output, summary):
+def test_codex_call_that_the_user_refused_or_stopped_has_not_failed(path, status, output, summary):
     payloads = (
         {"type": "function_call", "call_id": "c", "name": "exec_command", "arguments": '{"cmd": "make"}'},
         {"type": "item_completed", "item": {"type": "CommandExecution", "id": "c", "status": status}},

@@ -44,7 +44,7 @@ def both_ways(log):
 
 @pytest.mark.parametrize("agent", ["claude", "codex"])
 @pytest.mark.guard
-def test_recorded_log_when_read_then_it_has_prompts_calls_mail_and_answers(tmp_path, agent):
+def test_recorded_log_yields_prompts_calls_mail_and_answers(tmp_path, agent):
     path = write_transcript(tmp_path, agent, "/p", "first", second="second", answered="done", mailed="hello")
     said, _ = story(logs.open_transcript(agent, str(path), ""))
     said = [(kind, os.path.basename(text)[:6]) for kind, text in said]
@@ -59,7 +59,7 @@ def test_recorded_log_when_read_then_it_has_prompts_calls_mail_and_answers(tmp_p
 
 
 @pytest.mark.parametrize("agent", ["copilot", "gemini", "pi"])
-def test_log_of_another_agent_when_read_then_each_message_stands_once(agent):
+def test_each_message_in_the_log_of_another_agent_appears_once(agent):
     said, window = story(logs.open_transcript(agent, str(next(RECORDINGS_FOLDER.glob(f"others/{agent}-*"))), ""))
     assert said == [
         ("prompt", PROMPT),
@@ -70,7 +70,7 @@ def test_log_of_another_agent_when_read_then_each_message_stands_once(agent):
     assert window.blocks[2].result.text.startswith("one two")
 
 
-def test_opencode_when_its_last_row_changes_then_that_is_read_again(tmp_path):
+def test_last_opencode_row_is_read_again_when_it_changes(tmp_path):
     rows = json.loads(next(RECORDINGS_FOLDER.glob("others/opencode-*")).read_text())
     with closing(sqlite3.connect(tmp_path / "a?b.db", isolation_level=None)) as database:
 
@@ -98,17 +98,19 @@ def test_opencode_when_its_last_row_changes_then_that_is_read_again(tmp_path):
         assert [block.entry.text for block in window.blocks[-2:]] == ["more", "Whole"]
 
 
-def test_log_when_records_are_damaged_or_huge_then_the_others_are_read(tmp_path):
+def test_damaged_or_huge_records_do_not_stop_the_others_from_being_read(tmp_path):
     path = tmp_path / "log"
     damage = b'{"type": "user", "mess\n\x00\xff\n[1]\n{"type": "novel"}\n' + b'{"a":' * 5000 + b"\n"
-    huge, long = answer("x" * (logs.RECORD_BYTES + 1)), prompt("y" * 100_000) * 3
+    huge = answer("x" * (logs.RECORD_BYTES + 1))
+    long = prompt("y" * 100_000) * 3
     path.write_bytes(turns(3, 200_000) + damage + huge + long + prompt("caf?").replace(b"?", b"\xe9") + b'{"type"')
     texts = both_ways(logs.open_transcript("claude", str(path), ""))
     assert [text[:8] for text in texts[4:]] == ["question", "reply 2.", *["y" * 8] * 3, "caf\ufffd"]
 
 
-def test_line_when_half_written_then_it_is_read_once_it_is_whole(tmp_path):
-    path, last = tmp_path / "log", answer("late")
+def test_half_written_line_is_read_once_it_is_complete(tmp_path):
+    path = tmp_path / "log"
+    last = answer("late")
     path.write_bytes(prompt("early") + last[:30])
     log = logs.open_transcript("claude", str(path), "")
     end = log.read_page_before(None).end
@@ -120,7 +122,7 @@ def test_line_when_half_written_then_it_is_read_once_it_is_whole(tmp_path):
 
 
 @pytest.mark.parametrize("agent", ["claude", "opencode"])
-def test_log_when_it_is_a_fifo_then_it_is_refused_without_blocking(tmp_path, agent):
+def test_log_that_is_a_fifo_is_refused_without_blocking(tmp_path, agent):
     os.mkfifo(tmp_path / "log")
     with pytest.raises(OSError, match="not a regular file"):
         logs.open_transcript(agent, str(tmp_path / "log"), "").read_page_before(None)
@@ -143,7 +145,7 @@ RECORDS = [
 
 
 @given(st.sampled_from(RECORDS), st.data())
-def test_record_when_its_fields_have_other_types_then_entries_are_still_text(sample, data):
+def test_entries_are_still_text_if_record_fields_have_other_types(sample, data):
     agent, record = sample
     for entry in getattr(records, f"parse_{agent}_record")(
         {key: _mutated(data.draw, value) for key, value in record.items()}

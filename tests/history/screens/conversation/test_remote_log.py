@@ -13,14 +13,17 @@ from rich.style import Style
 from sot_tui.agents.transcripts.reading import logs
 from sot_tui.agents.transcripts.reading.entries import TranscriptEntry
 from sot_tui.base import json_values
-from sot_tui.engine.client import ConversationPage
+from sot_tui.engine.client import ConversationPage, ReadConversationPage
 from sot_tui.engine.history import service
 from sot_tui.fleet.values import Fleet
-from sot_tui.screens.conversation import rendering, view
+from sot_tui.screens.conversation import remote_log, rendering, values, view
 from sot_tui.screens.conversation.document import ConversationDocument
 from sot_tui.screens.conversation.remote_log import RemoteTranscriptReader
 from sot_tui.screens.conversation.values import RenderOptions, Transcript
+from tests.dashboard.unit.list_window import Window, change, ignore
 from tests.history.screens.conversation.logs import answer, append, prompt, turns
+from tests.support.screens.night import Night
+from tests.support.screens.scenes import Scene
 
 OPTIONS = RenderOptions(60, 12, defaultdict(Style, dict.fromkeys(view._ROLES, Style())))
 
@@ -29,7 +32,10 @@ class Link:
     """Reads a log under another path, as another machine would, and counts the round trips that are waited for."""
 
     def __init__(self, path, agent="claude", **position):
-        self.path, self.fleet, self.requests, self.reply = path, Fleet(), [], None
+        self.path = path
+        self.fleet = Fleet()
+        self.requests = []
+        self.reply = None
         transcript = Transcript(agent, "/not/here", "s", remote_client=self, **position)
         self.reader = RemoteTranscriptReader(self, transcript, lambda: None)
         self.remote = ConversationDocument(transcript, OPTIONS, self.reader)
@@ -88,7 +94,7 @@ def log(tmp_path, monkeypatch):
     return tmp_path / "log"
 
 
-async def test_scrolling_when_the_log_is_remote_then_no_step_waits_for_the_network(log):
+async def test_scrolling_a_remote_log_never_waits_for_the_network(log):
     async with linked(log) as link:
         assert text_of(link.remote.render_frame()).strip() == "Loading …"
         await link.do()
@@ -100,7 +106,7 @@ async def test_scrolling_when_the_log_is_remote_then_no_step_waits_for_the_netwo
         assert len(link.requests) <= 10
 
 
-async def test_search_when_the_match_is_far_away_then_the_other_machine_skips_to_it(log):
+async def test_other_machine_skips_ahead_to_a_distant_search_match(log):
     async with linked(log) as link:
         await link.do()
         assert await link.do(lambda document: document.search("NEEDLE")) <= 2
@@ -112,14 +118,14 @@ async def test_search_when_the_match_is_far_away_then_the_other_machine_skips_to
         assert "reply 290." in link.text
 
 
-async def test_history_preview_when_it_starts_at_a_line_then_it_opens_there(log):
+async def test_history_preview_opens_at_its_start_line(log):
     async with linked(log, line=452, search_terms=("question",)) as link:
         assert await link.do() <= 2
         assert "question 150." in link.text
 
 
 @pytest.mark.guard
-async def test_log_when_it_grows_is_replaced_or_vanishes_then_the_view_follows(log):
+async def test_view_follows_a_log_that_grows_is_replaced_or_vanishes(log):
     async with linked(log) as link:
         await link.do()
         asked = len(link.requests)
@@ -132,14 +138,14 @@ async def test_log_when_it_grows_is_replaced_or_vanishes_then_the_view_follows(l
             assert await link.do() <= 2
             assert last in link.text
         log.with_name("new").write_bytes(turns(2000) + answer("another file"))
-        for change, shown in ((lambda: log.with_name("new").rename(log), "another file"), (log.unlink, "is missing")):
-            change()
+        for edit, shown in ((lambda: log.with_name("new").rename(log), "another file"), (log.unlink, "is missing")):
+            edit()
             link.reader.mark_cache_stale()
             await link.do()
             assert shown in link.text
 
 
-async def test_opencode_answer_when_it_is_still_being_written_then_it_is_updated(tmp_path):
+async def test_opencode_answer_is_updated_while_it_is_being_written(tmp_path):
     def store(number, kind, **data):
         with closing(sqlite3.connect(tmp_path / "db")) as database, database:
             database.execute("CREATE TABLE IF NOT EXISTS session_message (session_id, seq PRIMARY KEY, type, data)")
@@ -167,7 +173,7 @@ async def test_opencode_answer_when_it_is_still_being_written_then_it_is_updated
     ],
 )
 @pytest.mark.guard
-async def test_reply_when_it_is_no_usable_page_then_the_view_says_so_and_stops_asking(log, reply, shown):
+async def test_view_reports_an_unusable_page_and_stops_asking(log, reply, shown):
     async with linked(log) as link:
         link.reply = reply
         for _ in range(3):
@@ -175,3 +181,32 @@ async def test_reply_when_it_is_no_usable_page_then_the_view_says_so_and_stops_a
             await link.deliver()
         assert shown in " ".join(text_of(frame).split())
         assert len(link.requests) == 1
+
+
+@pytest.mark.guard
+async def test_path_of_a_log_on_another_machine_is_never_opened_here():
+    window = Window(Scene({}), atlas=Night([("tax", "Tax", "+ Done.", "")]))
+    line = window.entry("shop-wt-tax")
+    atlas = window.state.machines["atlas"].client
+    transcript = values.transcript_for_agent(window.state, line)
+    assert transcript.remote_client is atlas
+    assert "missing" not in str(ConversationDocument(transcript, OPTIONS).render_frame())
+    change(atlas, sessions={key: one._replace(agent="unknown") for key, one in atlas.fleet.sessions.items()})
+    assert values.transcript_for_agent(window.state, window.entry("shop-wt-tax")) is None
+
+
+@pytest.mark.parametrize(("known", "error"), [("new", remote_log.PageNotReadyError), ("old", OSError)])
+@pytest.mark.guard
+async def test_remote_page_of_another_file_is_not_mixed_in(known, error):
+    async def answer(_):
+        reader.file_identity = known
+        return ConversationPage((), 0, 5, file_identity="new")
+
+    scene = Scene({})
+    scene.answers[ReadConversationPage] = answer
+    reader = RemoteTranscriptReader(scene, Transcript("claude", "/log"), ignore)
+    reader.file_identity = "old"
+    await reader._fetch_page(ReadConversationPage("claude", "/log", ""))
+    reader.close()
+    with pytest.raises(error):
+        reader.read_page_before(5)

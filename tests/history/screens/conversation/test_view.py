@@ -4,18 +4,24 @@ from __future__ import annotations
 
 import time
 from contextlib import asynccontextmanager
+from types import SimpleNamespace
 
 import pytest
+from rich.style import Style
 from textual.events import MouseScrollDown, MouseScrollUp
+from textual.geometry import Size
 
 from bench.shared.transcripts import write_transcript
 from sot_tui.agents.report import StatusReport
 from sot_tui.agents.sessions.session import Session
+from sot_tui.agents.transcripts.reading.entries import NOTE, TranscriptEntry
 from sot_tui.engine.client import AnswerAgentRequest
 from sot_tui.fleet.agent_keys import make_conversation_key, make_terminal_agent_id
 from sot_tui.fleet.values import RowSnapshot
+from sot_tui.screens.conversation import document, values, view
 from sot_tui.screens.terminal import question
 from tests.answers.screens.test_requests import ASKED
+from tests.dashboard.unit.list_window import ignore
 from tests.history.screens.conversation.logs import answer, append, call, prompt, turns
 from tests.support.screens.fake_viewer import FakeViewer
 from tests.support.screens.fleets import NOW, fleet
@@ -25,6 +31,7 @@ from tests.support.screens.real_engine import OpenDashboard
 ANSWER = "Limits now apply **per API key**.\n\n- Anonymous calls share one bucket\n- Should they get `401` instead?"
 ROW = RowSnapshot("ws-api", "api", "api", "/src/api", "claude", "ready", is_agent=True, runs="claude")
 SIZES = pytest.mark.parametrize("size", [(120, 40), (80, 24), (50, 20)], ids="{0[0]}x{0[1]}".format)
+OPTIONS = values.RenderOptions(60, 10, dict.fromkeys(view._ROLES, Style()))
 
 
 @pytest.fixture
@@ -70,7 +77,7 @@ async def dashboard(shown, *keys, size=(120, 40), terminal=b"", theme="sot-dark"
         yield Dashboard(None, pilot.app.window_state.client, pilot.app, pilot)
 
 
-async def test_session_in_another_terminal_when_selected_then_its_conversation_is_followed(log):
+async def test_conversation_of_a_selected_session_in_another_terminal_is_followed(log):
     async with dashboard(outside(session(log, "working"))) as screen:
         await screen.sees("Limits now apply per API key.")
         assert "4 passed" not in screen.screen_text()
@@ -85,7 +92,7 @@ async def test_session_in_another_terminal_when_selected_then_its_conversation_i
 
 
 @SIZES
-async def test_reading_when_searched_and_copied_then_the_keys_return_to_the_list(log, size):
+async def test_focus_returns_to_the_list_after_searching_and_copying_in_the_reader(log, size):
     async with dashboard(outside(session(log)), "v", size=size) as screen:
         await screen.sees("Anonymous calls")
         await screen.pilot.press("y")
@@ -114,7 +121,7 @@ async def test_picture_of_a_search_in_a_conversation(log, size, theme, svg, txt)
         assert_snapshot(screen.pilot, svg, txt)
 
 
-async def test_mouse_when_it_clicks_and_drags_then_calls_unfold_and_text_is_copied(log):
+async def test_click_unfolds_calls_and_drag_copies_text(log):
     async with dashboard(outside(session(log))) as screen:
         await screen.sees("▸ Ran pytest")
         view = screen.nav.pane.conversation
@@ -128,7 +135,7 @@ async def test_mouse_when_it_clicks_and_drags_then_calls_unfold_and_text_is_copi
 
 
 @pytest.mark.parametrize("size", [(120, 40), (80, 24)], ids="{0[0]}x{0[1]}".format)
-async def test_request_when_open_then_it_stands_under_the_conversation_and_a_number_answers(log, size, monkeypatch):
+async def test_open_request_appears_under_the_conversation_and_a_number_answers_it(log, size, monkeypatch):
     monkeypatch.setattr(question, "READ_SECS", 0.0)
     async with dashboard(outside(session(log, "blocked"), requests={ASKED.id: ASKED}), size=size) as screen:
         await screen.sees("Should they get 401")
@@ -140,7 +147,7 @@ async def test_request_when_open_then_it_stands_under_the_conversation_and_a_num
         )
 
 
-async def test_our_terminal_when_switched_then_it_shows_its_conversation_until_it_is_typed_into(log):
+async def test_our_terminal_can_switch_to_its_conversation_until_it_is_typed_into(log):
     async with dashboard(ours(log), terminal=b"its own screen") as screen:
         await screen.sees("its own screen")
         await screen.pilot.press("t")
@@ -154,7 +161,7 @@ async def test_our_terminal_when_switched_then_it_shows_its_conversation_until_i
         await screen.sees("its own screen")  # a dialog is read where it is answered
 
 
-async def test_terminal_without_scrollback_when_scrolled_then_the_conversation_takes_its_place(log):
+async def test_scrolling_a_terminal_without_scrollback_shows_the_conversation_instead(log):
     async with dashboard(ours(log), terminal=b"\x1b[?1049hits own screen") as screen:
         await screen.sees("its own screen")
         await screen.wheel(MouseScrollUp)
@@ -170,7 +177,7 @@ async def test_terminal_without_scrollback_when_scrolled_then_the_conversation_t
         assert screen.app.focused is screen.nav.pane.view
 
 
-async def test_wall_when_sessions_run_in_other_terminals_then_it_shows_their_conversations(log, tmp_path):
+async def test_wall_shows_the_conversations_of_sessions_in_other_terminals(log, tmp_path):
     (tmp_path / "other").write_bytes(answer("Of the other one"))
     shown = outside(session(log, "working"), session(tmp_path / "other", "working", "t"))
     async with dashboard(shown, "w") as screen:
@@ -190,7 +197,7 @@ async def test_wall_when_sessions_run_in_other_terminals_then_it_shows_their_con
         ({"place": "pts/3", "pane": "%1; kill-server", "tmux_socket": "/none"}, "runs in pts/3"),
     ],
 )
-async def test_enter_when_there_is_no_pane_to_go_to_then_it_says_where_the_session_runs(log, where, words):
+async def test_enter_says_where_the_session_runs_if_there_is_no_pane_to_go_to(log, where, words):
     async with dashboard(outside(session(log, **where)), "enter") as screen:
         await screen.sees(words)
 
@@ -200,10 +207,9 @@ async def test_enter_when_there_is_no_pane_to_go_to_then_it_says_where_the_sessi
     ("agent", "usual", "headless"),
     [("claude", '"entrypoint":"cli"', '"entrypoint":"sdk-cli"'), ("codex", '"source":"cli"', '"source":"exec"')],
 )
-async def test_history_when_a_script_ran_an_agent_then_that_is_hidden_until_asked_for(
-    comm_home, key, agent, usual, headless
-):
-    home, soon = comm_home.parent / "home", time.time() + 86400
+async def test_history_hides_scripted_agent_runs_until_they_are_requested(comm_home, key, agent, usual, headless):
+    home = comm_home.parent / "home"
+    soon = time.time() + 86400
     write_transcript(home, agent, "/p", "my own work", soon)
     run = write_transcript(home, agent, "/p", "observer run", soon + 100)
     run.write_text(run.read_text().replace(usual, headless))
@@ -213,3 +219,28 @@ async def test_history_when_a_script_ran_an_agent_then_that_is_hidden_until_aske
         assert "observer run" not in screen.screen_text()
         await screen.pilot.press(*["enter"] * (key == "h"), "full_stop")
         await screen.sees("observer run")
+
+
+@pytest.mark.shorten(document, SLICE_SECS=600)
+@pytest.mark.guard
+async def test_view_shows_nothing_of_the_previous_conversation_after_a_switch(monkeypatch):
+    class Unmounted(view.ConversationView):
+        size = Size(60, 10)
+        _apply_queued_commands_and_redraw = staticmethod(ignore)
+
+    async def render_and_switch(function, *args):
+        if args[1] is first:
+            widget.show_transcript(second)
+        else:
+            shown.append(widget.visible_text)
+        return function(*args)
+
+    widget = Unmounted()
+    shown = []
+    first, second = (values.Transcript("", excerpt=(TranscriptEntry(NOTE, text),)) for text in ("first", "second"))
+    widget._role_styles = OPTIONS.styles
+    monkeypatch.setattr(view, "asyncio", SimpleNamespace(to_thread=render_and_switch))
+    widget.show_transcript(first)
+    widget.frame = document.ConversationDocument(first, OPTIONS).render_frame()
+    await view.ConversationView._apply_queued_commands_and_redraw.__wrapped__(widget)
+    assert (shown, widget.visible_text.strip()) == ([""], "second")

@@ -36,7 +36,7 @@ def cut(lines: int) -> tuple[int, bool]:
     ("line", "hashed"),
     zip(WORKED, ("1146297069-88", "1780864533-88", "3347125749-89", "2750562323-80"), strict=True),
 )
-def test_line_hash_when_of_the_worked_example_then_as_listed(line: bytes, hashed: str) -> None:
+def test_line_hash_matches_the_worked_example(line: bytes, hashed: str) -> None:
     assert compute_line_checksum(line) == hashed
 
 
@@ -75,7 +75,9 @@ def test_line_hash_when_of_the_worked_example_then_as_listed(line: bytes, hashed
     ],
     ids=lambda value: repr(value)[:40],
 )
-def test_offset_when_each_form_then_as_the_shell_reads_it(cursor: bytes, where: tuple[int, bool], unread: int) -> None:
+def test_offset_of_each_cursor_form_matches_what_the_shell_reads(
+    cursor: bytes, where: tuple[int, bool], unread: int
+) -> None:
     found = compute_read_position(cursor, INBOX)
     assert (found.lines, found.stepped_back, found.total) == (*where, 4)
     assert sum(is_message_addressed_to(line, "web-boxb") for line in WORKED[found.lines :]) == unread
@@ -95,7 +97,7 @@ def test_offset_when_each_form_then_as_the_shell_reads_it(cursor: bytes, where: 
         (b"1 1102457470-23", b'{"from":"x","msg":"a\0b"}\n', read(1)),
     ],
 )
-def test_offset_when_the_inbox_is_odd_then_only_whole_lines_count(
+def test_offset_counts_only_the_whole_lines_of_a_malformed_inbox(
     cursor: bytes, inbox: bytes, where: tuple[int, bool]
 ) -> None:
     assert compute_read_position(cursor, inbox) == ReadPosition(where[0], inbox.count(b"\n"), where[1])
@@ -116,29 +118,29 @@ def test_offset_when_the_inbox_is_odd_then_only_whole_lines_count(
         (b"{}", True),
     ],
 )
-def test_offset_when_a_timestamp_cursor_then_ts_is_compared_in_jqs_order(ts: bytes, *, later: bool) -> None:
+def test_timestamp_cursor_compares_ts_in_jqs_order(ts: bytes, *, later: bool) -> None:
     assert compute_read_position(b"m", b'{"ts":' + ts + b"}\n").lines == (0 if later else 1)
 
 
-def test_text_when_lines_were_shown_then_count_and_hash_which_offset_takes() -> None:
+def test_cursor_text_has_the_count_and_hash_that_offset_accepts() -> None:
     cursor = format_cursor(4, WORKED[3] + b"\n")
     assert cursor == "4 2750562323-80"
     assert compute_read_position(cursor.encode(), INBOX) == ReadPosition(4, 4)
 
 
-def test_posix_cksum_when_known_then_as_the_command_prints() -> None:
+def test_posix_cksum_matches_known_outputs_of_the_command() -> None:
     assert posix_cksum(b"") == 4294967295
     assert posix_cksum(b"hello") == 3287646509
     assert posix_cksum(b"x" * 70_000) == 4215398528
 
 
-def test_line_start_when_every_line_then_just_after_its_newline() -> None:
+def test_each_line_starts_just_after_the_previous_newline() -> None:
     inbox = b"\nab\n\n\ncdefghij\nk"
     assert [find_line_start(inbox, lines, 5) for lines in range(6)] == [0, 1, 4, 5, 6, 15]
 
 
 @pytest.mark.parametrize("tail", [b"", b"torn"])
-def test_line_start_when_there_are_many_lines_then_the_same_from_either_end(tail: bytes) -> None:
+def test_line_start_is_the_same_from_either_end_of_many_lines(tail: bytes) -> None:
     lines = [b"x" * (number % 7) + b"\n" for number in range(1000)]
     inbox = b"".join(lines) + tail
     starts = [0]
@@ -147,6 +149,6 @@ def test_line_start_when_there_are_many_lines_then_the_same_from_either_end(tail
     assert [find_line_start(inbox, number, 1000) for number in range(1001)] == starts
 
 
-def test_count_when_it_has_more_digits_than_any_inbox_has_lines_then_is_past_the_end_of_all() -> None:
+def test_count_with_more_digits_than_any_inbox_needs_is_past_the_end() -> None:
     assert parse_cursor_line_count(b"0" * 30 + b"9" * 18) == 10**18 - 1
     assert parse_cursor_line_count(b"9" * 19) == parse_cursor_line_count(b"9" * 9000) == 10**18

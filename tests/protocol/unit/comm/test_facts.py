@@ -35,9 +35,7 @@ def told(entry: dict[str, Any], verb: StatusSubcommand, text: str | None = None,
         ({}, AgentWorkState("idle", "")),
     ],
 )
-def test_state_when_derived_then_the_first_row_of_the_contracts_table_that_fits(
-    entry: dict[str, Any], state: AgentWorkState
-) -> None:
+def test_state_is_the_first_matching_row_of_the_contracts_table(entry: dict[str, Any], state: AgentWorkState) -> None:
     assert facts.derive_work_state(entry) == state
 
 
@@ -54,14 +52,12 @@ def test_state_when_derived_then_the_first_row_of_the_contracts_table_that_fits(
         ({"done": "yes"}, AgentWorkState("done", "")),
     ],
 )
-def test_state_when_a_fact_is_of_another_kind_then_it_is_read_without_a_fault(
-    entry: dict[str, Any], state: AgentWorkState
-) -> None:
+def test_fact_of_the_wrong_type_is_read_without_an_error(entry: dict[str, Any], state: AgentWorkState) -> None:
     assert facts.derive_work_state(entry) == state
 
 
 @pytest.mark.parametrize("entry", COMBINATIONS, ids=lambda entry: "+".join(entry) or "none")
-def test_dialog_when_set_then_it_reads_blocked_over_anything_and_keeps_the_rest(entry: dict[str, Any]) -> None:
+def test_dialog_makes_the_state_blocked_over_anything_and_keeps_the_other_facts(entry: dict[str, Any]) -> None:
     after = told(entry, StatusSubcommand.DIALOG, "Allow Bash?")
     assert facts.derive_work_state(after) == AgentWorkState("blocked", "Allow Bash?")
     assert {name: after[name] for name in entry if name != "dialog"} == {
@@ -70,7 +66,7 @@ def test_dialog_when_set_then_it_reads_blocked_over_anything_and_keeps_the_rest(
 
 
 @pytest.mark.parametrize("entry", COMBINATIONS, ids=lambda entry: "+".join(entry) or "none")
-def test_dialog_when_resumed_then_the_state_is_that_of_the_other_facts(entry: dict[str, Any]) -> None:
+def test_state_follows_the_other_facts_once_a_dialog_is_resumed(entry: dict[str, Any]) -> None:
     """WRK-08: each of `resumed`, `prompt` and `stop` removes the `dialog` fact."""
     rest = {name: value for name, value in entry.items() if name != "dialog"}
     after = told(entry, StatusSubcommand.RESUMED)
@@ -80,19 +76,19 @@ def test_dialog_when_resumed_then_the_state_is_that_of_the_other_facts(entry: di
     assert "dialog" not in told(entry, StatusSubcommand.STOP)
 
 
-def test_stop_when_said_then_it_deletes_the_hooks_mark() -> None:
+def test_stop_deletes_the_hooks_mark() -> None:
     assert "stop_at" not in told({"stop_at": NOW, "floor": "user"}, StatusSubcommand.STOP)
     assert "stop_at" in told({"stop_at": NOW, "floor": "user"}, StatusSubcommand.WORKING)
 
 
-def test_join_when_said_then_only_what_a_gone_process_showed_is_cleared() -> None:
+def test_join_clears_only_what_a_dead_process_showed() -> None:
     entry = {**ALL, "stop_at": NOW}
     after = told(entry, StatusSubcommand.JOIN)
     assert [name for name in entry if name not in after] == ["dialog", "stop_at"]
 
 
 @pytest.mark.parametrize("verb", StatusSubcommand)
-def test_entry_when_a_verb_is_said_then_it_is_not_changed_itself_and_foreign_keys_stay(verb: StatusSubcommand) -> None:
+def test_verb_does_not_mutate_the_entry_and_keeps_unknown_keys(verb: StatusSubcommand) -> None:
     entry = {**ALL, "extra": {"k": [1]}, "host": "box"}
     before = dict(entry)
     after = told(entry, verb, "T")
@@ -104,14 +100,14 @@ def test_entry_when_a_verb_is_said_then_it_is_not_changed_itself_and_foreign_key
 @pytest.mark.parametrize(
     ("verb", "fact"), [(StatusSubcommand.BLOCKED, "question"), (StatusSubcommand.WAITING, "waiting")]
 )
-def test_question_when_said_without_a_text_then_the_last_word_stands_for_it(verb: StatusSubcommand, fact: str) -> None:
+def test_question_without_a_text_uses_the_previous_text_or_the_note(verb: StatusSubcommand, fact: str) -> None:
     assert told({fact: "old", "note": "N"}, verb)[fact] == "old"
     assert told({"note": "N"}, verb)[fact] == "N"
     assert told({}, verb)[fact] == ""
 
 
 @pytest.mark.parametrize(("origin", "floor"), [("user", facts.USER), ("wake", facts.MACHINE), ("", facts.MACHINE)])
-def test_prompt_when_somebody_starts_a_turn_then_only_a_person_answers_what_was_asked(origin: str, floor: str) -> None:
+def test_only_a_turn_started_by_the_user_answers_the_question(origin: str, floor: str) -> None:
     after = told({**ALL, "floor": "x"}, StatusSubcommand.PROMPT, origin=origin)
     assert after["floor"] == floor
     kept = [fact for fact in ("question", "done") if fact in after]
@@ -128,15 +124,13 @@ def test_prompt_when_somebody_starts_a_turn_then_only_a_person_answers_what_was_
         ({}, False),
     ],
 )
-def test_stop_when_a_persons_turn_ends_with_nothing_pending_then_it_is_done(
-    entry: dict[str, Any], *, done: bool
-) -> None:
+def test_users_turn_that_ends_with_nothing_pending_is_done(entry: dict[str, Any], *, done: bool) -> None:
     assert ("done" in told(entry, StatusSubcommand.STOP)) is done
 
 
 @pytest.mark.parametrize(
     ("verb", "fact"), [(StatusSubcommand.BLOCKED, "question"), (StatusSubcommand.WAITING, "waiting")]
 )
-def test_question_when_said_with_a_text_then_that_stands_for_the_note(verb: StatusSubcommand, fact: str) -> None:
+def test_question_with_a_text_replaces_the_note(verb: StatusSubcommand, fact: str) -> None:
     after = told({"note": "N", fact: "old"}, verb, "new")
     assert (after[fact], "note" in after) == ("new", False)

@@ -17,7 +17,7 @@ from sot_tui.comm.frames import (
 TS = "2026-01-02T03:04:05Z"
 
 
-def test_frame_when_written_then_compact_in_the_contracts_order_with_a_newline() -> None:
+def test_frame_is_compact_in_the_contracts_order_and_ends_with_a_newline() -> None:
     assert (
         encode_frame("a", "b", "r", "hi", TS)
         == b'{"from":"a","to":"b","repo":"r","msg":"hi","ts":"2026-01-02T03:04:05Z"}\n'
@@ -38,12 +38,12 @@ def test_frame_when_written_then_compact_in_the_contracts_order_with_a_newline()
         ("", b""),
     ],
 )
-def test_frame_when_the_body_is_special_then_as_jq_writes_it(msg: str, written: bytes) -> None:
+def test_special_body_is_encoded_as_jq_writes_it(msg: str, written: bytes) -> None:
     line = encode_frame("a", "", "r", msg, TS)
     assert line == b'{"from":"a","to":"","repo":"r","msg":"' + written + b'","ts":"2026-01-02T03:04:05Z"}\n'
 
 
-def test_frame_when_any_field_holds_a_newline_then_still_one_line() -> None:
+def test_frame_stays_on_one_line_if_any_field_has_a_newline() -> None:
     assert encode_frame("a\n", "b\n", "r\r\n", "m\n", "t\n").count(b"\n") == 1
 
 
@@ -63,24 +63,24 @@ def test_frame_when_any_field_holds_a_newline_then_still_one_line() -> None:
         (b'\xef\xbb\xbf{"msg":NaN}', b"[] [:] NaN\n"),
     ],
 )
-def test_shown_when_a_json_object_then_one_entry(line: bytes, text: bytes) -> None:
+def test_json_object_is_shown_as_one_entry(line: bytes, text: bytes) -> None:
     assert format_message_for_poll(line) == text
 
 
 @pytest.mark.parametrize("line", [b"", b"\n", b"garbage", b"[1,2]", b'"text"', b"null", b"7", b'{"from":"b"', b"{}{}"])
-def test_shown_when_not_one_json_object_then_skipped(line: bytes) -> None:
+def test_line_that_is_not_one_json_object_is_skipped(line: bytes) -> None:
     assert format_message_for_poll(line) is None
     assert parse_inbox_line(line) is None
     assert not is_message_addressed_to(line, "a")
 
 
-def test_parse_line_when_to_is_a_text_or_not_then_a_broadcast_is_told_from_a_line_to_nobody() -> None:
+def test_parsing_tells_a_broadcast_from_a_line_to_nobody_by_its_to_field() -> None:
     assert parse_inbox_line(encode_frame("b", "", "r", "m", TS)) == ParsedInboxMessage("b", "", "r", "m", TS)
     assert parse_inbox_line(b'{"from":"b","to":7}') == ParsedInboxMessage("b", None, "", "", "")
 
 
 @pytest.mark.parametrize(("depth", "is_shown"), [(255, True), (256, False), (985, False), (100_000, False)])
-def test_shown_when_a_line_is_nested_then_its_depth_decides_and_no_stack(depth: int, *, is_shown: bool) -> None:
+def test_nested_line_is_judged_by_its_depth_and_not_by_the_stack(depth: int, *, is_shown: bool) -> None:
     """jq's own reader takes 256 levels. What Python's stack takes is another number in each caller."""
     line = b'{"msg":' + b"[" * depth + b"]" * depth + b"}"
 
@@ -107,7 +107,7 @@ def test_shown_when_a_line_is_nested_then_its_depth_decides_and_no_stack(depth: 
         ({"from": "b", "msg": "a"}, False),
     ],
 )
-def test_counts_when_directed_by_another_then_only_then(fields: dict[str, object], *, unread: bool) -> None:
+def test_only_a_line_directed_by_another_sender_counts(fields: dict[str, object], *, unread: bool) -> None:
     assert is_message_addressed_to(json.dumps(fields).encode(), "a") is unread
 
 
@@ -126,5 +126,5 @@ def test_counts_when_directed_by_another_then_only_then(fields: dict[str, object
         (b'{"to":"a","n":' + b"[" * 127 + b"]" * 127 + b"}", False),
     ],
 )
-def test_counts_when_odd_json_then_strict_json_alone_counts(line: bytes, *, unread: bool) -> None:
+def test_only_strict_json_counts(line: bytes, *, unread: bool) -> None:
     assert is_message_addressed_to(line, "a") is unread

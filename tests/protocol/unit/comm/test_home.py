@@ -29,7 +29,7 @@ def any_umask(request: pytest.FixtureRequest) -> object:
 
 
 @pytest.mark.usefixtures("any_umask")
-def test_home_when_missing_then_is_made_private_whatever_the_umask(tmp_path: Path) -> None:
+def test_missing_home_is_created_private_whatever_the_umask(tmp_path: Path) -> None:
     """LAY-18: folders get mode 0700 and files 0600, whoever creates them."""
     home = CommHome(str(tmp_path / "comm"))
     ensure_comm_home(home)
@@ -40,7 +40,7 @@ def test_home_when_missing_then_is_made_private_whatever_the_umask(tmp_path: Pat
     assert sorted(os.listdir(home.path)) == ["inbox", "read", "registry.json", "self"]
 
 
-def test_home_when_open_then_its_own_entries_are_closed_and_foreign_ones_keep_their_mode(tmp_path: Path) -> None:
+def test_open_home_closes_its_own_entries_and_others_keep_their_mode(tmp_path: Path) -> None:
     """LAY-19, LAY-20: a join tightens the modes of the protocol's own files and leaves other files alone."""
     ours = [
         "inbox/a.jsonl",
@@ -75,7 +75,7 @@ def test_home_when_open_then_its_own_entries_are_closed_and_foreign_ones_keep_th
     assert mode_of(tmp_path / "bin") == mode_of(tmp_path / "backup") == 0o755
 
 
-def test_home_when_closing_it_is_cut_then_the_next_call_closes_the_rest(tmp_path: Path) -> None:
+def test_next_call_finishes_closing_a_home_after_an_interruption(tmp_path: Path) -> None:
     """A home that is 0700 counts as closed beneath it, so it may become so only after everything beneath it is."""
 
     class Cut(Disk):
@@ -93,7 +93,7 @@ def test_home_when_closing_it_is_cut_then_the_next_call_closes_the_rest(tmp_path
     assert mode_of(tmp_path / "registry.json") == 0o600
 
 
-def test_home_when_the_folder_is_used_for_something_else_then_is_left_as_it_is(tmp_path: Path) -> None:
+def test_folder_that_is_used_for_something_else_is_left_unchanged(tmp_path: Path) -> None:
     """Named by mistake, `/tmp` would have been closed to everybody else."""
     tmp_path.joinpath("thesis").touch()
     tmp_path.joinpath("VERSION").touch()
@@ -108,7 +108,7 @@ def test_home_when_the_folder_is_used_for_something_else_then_is_left_as_it_is(t
     assert mode_of(tmp_path) == 0o700, "an install came before the first join"
 
 
-def test_home_when_an_entry_is_a_link_then_what_it_names_keeps_its_mode(tmp_path: Path) -> None:
+def test_target_of_a_linked_entry_keeps_its_mode(tmp_path: Path) -> None:
     outside = tmp_path / "outside"
     outside.write_text("mine")
     outside.chmod(0o644)
@@ -121,14 +121,14 @@ def test_home_when_an_entry_is_a_link_then_what_it_names_keeps_its_mode(tmp_path
 
 
 @pytest.mark.parametrize("content", [b"", b"not json", b"[]", b'{"agents":{}}\n{"agents":{}}\n'])
-def test_registry_when_it_exists_then_is_never_replaced_truncated_or_repaired(tmp_path: Path, content: bytes) -> None:
+def test_existing_registry_is_never_replaced_truncated_or_repaired(tmp_path: Path, content: bytes) -> None:
     """WRI-08: `ensure_comm_home` leaves an existing registry alone, even a broken one."""
     (tmp_path / "registry.json").write_bytes(content)
     ensure_comm_home(CommHome(str(tmp_path)))
     assert (tmp_path / "registry.json").read_bytes() == content
 
 
-def test_path_when_the_variable_says_so_then_is_the_comm_home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_variable_sets_the_path_of_the_comm_home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """LAY-01: `$SOT_COMM_HOME` overrides the usual location, `~/.sot-comm`."""
     monkeypatch.chdir(tmp_path)
     assert resolve_comm_home_path({"SOT_COMM_HOME": "/srv/comm", "HOME": "/h"}) == "/srv/comm"
@@ -139,7 +139,7 @@ def test_path_when_the_variable_says_so_then_is_the_comm_home(tmp_path: Path, mo
     assert resolve_comm_home_path({"HOME": ""}) == resolve_comm_home_path({}) == f"{listed}/.sot-comm"
 
 
-def test_home_when_a_umask_takes_even_the_owners_right_then_its_folders_are_whole_all_the_same(tmp_path: Path) -> None:
+def test_home_folders_are_usable_even_if_the_umask_removes_the_owners_rights(tmp_path: Path) -> None:
     """What could not be written to would keep its own account out."""
     before = os.umask(0o200)
     try:

@@ -85,7 +85,7 @@ def held(folder: Path, operation: int) -> int:
 # -- filing
 
 
-def test_file_line_when_there_is_no_inbox_then_it_is_made_private_and_its_name_flushed(comm_home: Path) -> None:
+def test_filing_creates_a_missing_inbox_as_private_and_flushes_its_name(comm_home: Path) -> None:
     disk = WatchedDisk()
     home = mail_home(comm_home, disk=disk)
     assert inbox.append_lines(home, "a", LINE) == MessagesAppended(0)
@@ -95,7 +95,7 @@ def test_file_line_when_there_is_no_inbox_then_it_is_made_private_and_its_name_f
     assert disk.steps[-4:] == ["flush folder", "close a.jsonl", "unlock", "close a.lock"]
 
 
-def test_file_line_when_the_inbox_has_lines_then_opened_inside_the_lock_and_closed_before_release(
+def test_filing_opens_the_inbox_inside_the_lock_and_closes_it_before_release(
     comm_home: Path,
 ) -> None:
     """RT1-02: the lock is held for as long as the inbox file is open."""
@@ -130,7 +130,7 @@ def test_file_line_when_the_inbox_has_lines_then_opened_inside_the_lock_and_clos
         "on a block's edge",
     ],
 )
-def test_file_line_when_a_dead_writer_left_a_partial_then_cut_to_the_last_newline(
+def test_filing_cuts_a_dead_writers_partial_line_back_to_the_last_newline(
     comm_home: Path, before: bytes, kept: bytes
 ) -> None:
     home = mail_home(comm_home)
@@ -143,12 +143,12 @@ def test_file_line_when_a_dead_writer_left_a_partial_then_cut_to_the_last_newlin
     )
 
 
-def test_cut_note_when_nothing_was_cut_then_nothing_is_said() -> None:
+def test_cut_note_is_empty_if_nothing_was_cut() -> None:
     assert inbox.format_removed_partial_line_note("a", MessagesAppended(0)) == ""
 
 
 @pytest.mark.parametrize(("operation", "said"), [(fcntl.LOCK_EX, "1"), (fcntl.LOCK_SH, "0.05")])
-def test_file_line_when_the_lock_is_held_then_nothing_is_appended(
+def test_filing_appends_nothing_while_the_lock_is_held(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch, operation: int, said: str
 ) -> None:
     home = mail_home(comm_home)
@@ -161,7 +161,7 @@ def test_file_line_when_the_lock_is_held_then_nothing_is_appended(
     assert (comm_home / "inbox" / "a.jsonl").read_bytes() == WHOLE + b"partial"
 
 
-def test_file_line_when_the_lock_fails_then_nothing_is_appended(comm_home: Path) -> None:
+def test_filing_appends_nothing_if_the_lock_fails(comm_home: Path) -> None:
     home = mail_home(comm_home)
     (comm_home / "inbox" / "a.lock").mkdir()
     assert inbox.append_lines(home, "a", LINE) == AppendFailed(
@@ -170,13 +170,13 @@ def test_file_line_when_the_lock_fails_then_nothing_is_appended(comm_home: Path)
     assert not (comm_home / "inbox" / "a.jsonl").exists()
 
 
-def test_file_line_when_the_inbox_cannot_be_opened_then_the_kernels_reason(comm_home: Path) -> None:
+def test_filing_gives_the_kernels_reason_if_the_inbox_cannot_be_opened(comm_home: Path) -> None:
     home = mail_home(comm_home)
     (comm_home / "inbox" / "a.jsonl").mkdir()
     assert inbox.append_lines(home, "a", LINE) == AppendFailed("the append failed: Is a directory")
 
 
-def test_file_line_when_the_inbox_folder_is_missing_then_it_is_made(comm_home: Path) -> None:
+def test_filing_creates_a_missing_inbox_folder(comm_home: Path) -> None:
     home = mail_home(comm_home)
     (comm_home / "inbox").rmdir()
     assert inbox.append_lines(home, "a", LINE) == MessagesAppended(0)
@@ -217,9 +217,7 @@ FULL = OSError(28, "No space left on device")
 
 
 @pytest.mark.parametrize("step", ["write", "flush"])
-def test_file_line_when_the_append_fails_then_cut_back_to_the_length_after_the_first_cut(
-    comm_home: Path, step: str
-) -> None:
+def test_failed_append_is_cut_back_to_the_length_after_the_first_cut(comm_home: Path, step: str) -> None:
     home = mail_home(comm_home, disk=FaultyDisk(**{step: FULL}))
     put(comm_home, WHOLE + b"partial")
     outcome = inbox.append_lines(home, "a", LINE)
@@ -227,7 +225,7 @@ def test_file_line_when_the_append_fails_then_cut_back_to_the_length_after_the_f
     assert (comm_home / "inbox" / "a.jsonl").read_bytes() == WHOLE
 
 
-def test_file_line_when_the_append_fails_then_the_cut_is_flushed_so_that_no_crash_brings_the_line_back(
+def test_cut_after_a_failed_append_is_flushed_so_that_no_crash_restores_the_line(
     comm_home: Path,
 ) -> None:
     class FullDisk(WatchedDisk):
@@ -242,13 +240,13 @@ def test_file_line_when_the_append_fails_then_the_cut_is_flushed_so_that_no_cras
     assert disk.steps[-6:] == ["write", f"cut to {len(WHOLE)}", "flush", "close a.jsonl", "unlock", "close a.lock"]
 
 
-def test_file_line_when_the_new_inboxs_name_cannot_be_flushed_then_not_filed(comm_home: Path) -> None:
+def test_line_is_not_filed_if_the_new_inboxs_name_cannot_be_flushed(comm_home: Path) -> None:
     home = mail_home(comm_home, disk=FaultyDisk(flush_folder=OSError(5, "Input/output error")))
     assert inbox.append_lines(home, "a", LINE) == AppendFailed("the append failed: Input/output error")
     assert (comm_home / "inbox" / "a.jsonl").read_bytes() == b""
 
 
-def test_file_line_when_it_cannot_be_cut_back_either_then_both_are_said(comm_home: Path) -> None:
+def test_filing_reports_both_failures_if_the_cut_back_fails_too(comm_home: Path) -> None:
     home = mail_home(comm_home, disk=FaultyDisk(flush=FULL, truncate=OSError(5, "Input/output error")))
     put(comm_home, WHOLE)
     assert inbox.append_lines(home, "a", LINE) == AppendFailed(
@@ -256,7 +254,7 @@ def test_file_line_when_it_cannot_be_cut_back_either_then_both_are_said(comm_hom
     )
 
 
-def test_file_line_when_a_signal_interrupts_the_flush_then_cut_back_and_released(comm_home: Path) -> None:
+def test_signal_during_the_flush_cuts_the_line_back_and_releases_the_lock(comm_home: Path) -> None:
     class InterruptedDisk(Disk):
         calls = 0
 
@@ -277,13 +275,13 @@ def test_file_line_when_a_signal_interrupts_the_flush_then_cut_back_and_released
 # -- the batch and its cursor
 
 
-def test_read_batch_when_there_is_no_inbox_then_missing_and_no_lock_file_is_made(comm_home: Path) -> None:
+def test_reading_a_missing_inbox_says_so_and_creates_no_lock_file(comm_home: Path) -> None:
     home = mail_home(comm_home)
     assert inbox.read_unread_batch(home, "a") == UnreadMessageBatch([], missing=True)
     assert os.listdir(comm_home / "inbox") == []
 
 
-def test_read_batch_when_lines_are_new_then_they_and_the_cursor_from_their_bytes(comm_home: Path) -> None:
+def test_batch_has_the_new_lines_and_a_cursor_made_from_their_bytes(comm_home: Path) -> None:
     home = mail_home(comm_home)
     put(comm_home, WHOLE + LINE + b"garbage\n" + b"torn", cursor.format_cursor(1, WHOLE).encode())
     batch = inbox.read_unread_batch(home, "a")
@@ -297,7 +295,7 @@ def test_read_batch_when_lines_are_new_then_they_and_the_cursor_from_their_bytes
     assert os.listdir(comm_home / "read") == ["a.cursor"]
 
 
-def test_write_cursor_when_the_batch_is_empty_then_nothing_is_written(comm_home: Path) -> None:
+def test_empty_batch_writes_no_cursor(comm_home: Path) -> None:
     home = mail_home(comm_home)
     put(comm_home, WHOLE, b"2 99-9")
     batch = inbox.read_unread_batch(home, "a")
@@ -311,7 +309,7 @@ def test_write_cursor_when_the_batch_is_empty_then_nothing_is_written(comm_home:
     assert (comm_home / "read" / "a.cursor").read_bytes() == b"2 99-9"
 
 
-def test_write_cursor_when_the_folder_is_missing_then_it_is_made(comm_home: Path) -> None:
+def test_writing_the_cursor_creates_a_missing_folder(comm_home: Path) -> None:
     home = mail_home(comm_home)
     (comm_home / "read").rmdir()
     assert inbox.save_read_position(home, "a", UnreadMessageBatch([b"x"])) == ReadPositionSaved()
@@ -319,7 +317,7 @@ def test_write_cursor_when_the_folder_is_missing_then_it_is_made(comm_home: Path
     assert stat.S_IMODE((comm_home / "read").stat().st_mode) == 0o700
 
 
-def test_write_cursor_when_the_disk_is_full_then_it_stays_and_nothing_is_left(comm_home: Path) -> None:
+def test_full_disk_keeps_the_old_cursor_and_leaves_no_temp_file(comm_home: Path) -> None:
     home = mail_home(comm_home, disk=FaultyDisk(flush=FULL))
     put(comm_home, WHOLE, b"0")
     stays = inbox.save_read_position(home, "a", UnreadMessageBatch([b"x"]))
@@ -331,7 +329,7 @@ def test_write_cursor_when_the_disk_is_full_then_it_stays_and_nothing_is_left(co
     assert os.listdir(comm_home / "read") == ["a.cursor"]
 
 
-def test_read_batch_when_a_writer_holds_the_lock_then_busy_and_nothing_moves(
+def test_read_is_busy_and_moves_nothing_while_a_writer_holds_the_lock(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     home = mail_home(comm_home)
@@ -344,7 +342,7 @@ def test_read_batch_when_a_writer_holds_the_lock_then_busy_and_nothing_moves(
     assert not (comm_home / "read" / "a.cursor").exists()
 
 
-def test_read_batch_when_another_reader_holds_the_lock_then_read(comm_home: Path) -> None:
+def test_read_succeeds_while_another_reader_holds_the_lock(comm_home: Path) -> None:
     home = mail_home(comm_home)
     put(comm_home, WHOLE)
     holder = held(comm_home, fcntl.LOCK_SH)
@@ -352,7 +350,7 @@ def test_read_batch_when_another_reader_holds_the_lock_then_read(comm_home: Path
     os.close(holder)
 
 
-def test_read_batch_when_it_has_read_then_a_writer_passes_at_once(comm_home: Path) -> None:
+def test_writer_gets_the_lock_at_once_after_a_batch_is_read(comm_home: Path) -> None:
     """RDR-03: poll reads once and releases the lock before it prints."""
     home = mail_home(comm_home)
     put(comm_home, WHOLE)
@@ -361,9 +359,7 @@ def test_read_batch_when_it_has_read_then_a_writer_passes_at_once(comm_home: Pat
 
 
 @pytest.mark.parametrize("record", [None, "none\n", "local somebody-else\nm2\n", "nfs4 server:/export\nm1\n"])
-def test_read_batch_when_no_writer_would_append_here_then_no_lock_is_asked_for(
-    comm_home: Path, record: str | None
-) -> None:
+def test_read_takes_no_lock_if_no_writer_would_append_here(comm_home: Path, record: str | None) -> None:
     home = mail_home(comm_home)
     path = comm_home / "inbox-lock-manager"
     path.unlink()
@@ -375,7 +371,7 @@ def test_read_batch_when_no_writer_would_append_here_then_no_lock_is_asked_for(
     os.close(holder)
 
 
-def test_read_batch_when_the_lock_fails_then_a_warning_and_the_read_runs_without_it(comm_home: Path) -> None:
+def test_read_warns_and_continues_without_the_lock_if_locking_fails(comm_home: Path) -> None:
     home = mail_home(comm_home)
     put(comm_home, WHOLE)
     (comm_home / "inbox" / "a.lock").mkdir()
@@ -387,7 +383,7 @@ def test_read_batch_when_the_lock_fails_then_a_warning_and_the_read_runs_without
     assert inbox.count_unread(home, "a") == UnreadCount(1, 1, TS, warning, 1)
 
 
-def test_read_batch_when_the_inbox_cannot_be_read_then_failed_and_never_empty(comm_home: Path) -> None:
+def test_unreadable_inbox_is_a_failure_and_never_an_empty_batch(comm_home: Path) -> None:
     home = mail_home(comm_home)
     (comm_home / "inbox" / "a.jsonl").mkdir()
     assert inbox.read_unread_batch(home, "a") == InboxReadFailed("Is a directory")
@@ -401,14 +397,14 @@ def test_read_batch_when_the_inbox_cannot_be_read_then_failed_and_never_empty(co
     )
 
 
-def test_read_batch_when_the_cursor_cannot_be_read_then_everything_shows_again(comm_home: Path) -> None:
+def test_everything_shows_again_if_the_cursor_cannot_be_read(comm_home: Path) -> None:
     home = mail_home(comm_home)
     put(comm_home, WHOLE)
     (comm_home / "read" / "a.cursor").mkdir()
     assert inbox.read_unread_batch(home, "a") == UnreadMessageBatch([WHOLE[:-1]], total=1)
 
 
-def test_read_batch_when_the_cursor_moves_meanwhile_then_it_is_not_taken_for_a_cut_back(comm_home: Path) -> None:
+def test_cursor_that_moves_during_a_read_is_not_mistaken_for_a_cut_back(comm_home: Path) -> None:
     """Another poll may show a new line, and write its cursor, while this one reads: an old cursor repeats a line, a
     cursor read after the inbox would point past its end."""
 
@@ -431,7 +427,7 @@ def test_read_batch_when_the_cursor_moves_meanwhile_then_it_is_not_taken_for_a_c
 # -- the count
 
 
-def test_unread_when_lines_of_every_kind_then_directed_ones_past_the_cursor(comm_home: Path) -> None:
+def test_only_directed_lines_past_the_cursor_are_unread(comm_home: Path) -> None:
     home = mail_home(comm_home)
     second = frames.encode_frame("b", "a", "beta", "second", "2026-01-02T09:00:00Z")
     lines = [
@@ -447,11 +443,11 @@ def test_unread_when_lines_of_every_kind_then_directed_ones_past_the_cursor(comm
     assert (comm_home / "read" / "a.cursor").read_bytes() == cursor.format_cursor(1, WHOLE).encode()
 
 
-def test_unread_when_there_is_no_inbox_then_none(comm_home: Path) -> None:
+def test_missing_inbox_has_no_unread_mail(comm_home: Path) -> None:
     assert inbox.count_unread(mail_home(comm_home), "a") == UnreadCount(0)
 
 
-def test_mailbox_stamp_when_inbox_or_cursor_change_then_another_one(comm_home: Path) -> None:
+def test_mailbox_stamp_changes_with_the_inbox_or_the_cursor(comm_home: Path) -> None:
     home = mail_home(comm_home)
     stamps = [inbox.read_inbox_and_cursor_fingerprint(home, "a")]
     for change in (
@@ -477,7 +473,7 @@ def numbered(count: int) -> list[bytes]:
 @pytest.mark.parametrize("shown", [0, 1, 4998, 5000])
 @pytest.mark.parametrize("torn", [b"", b'{"from":'])
 @pytest.mark.slow
-def test_peek_when_a_big_inbox_then_the_newest_lines_with_their_numbers_and_marks(
+def test_peek_at_a_big_inbox_gives_the_newest_lines_with_their_numbers_and_marks(
     comm_home: Path, newest: int, shown: int, torn: bytes
 ) -> None:
     home = mail_home(comm_home)
@@ -490,7 +486,7 @@ def test_peek_when_a_big_inbox_then_the_newest_lines_with_their_numbers_and_mark
     assert seen.lines == [InboxLine(number, lines[number - 1][:-1], number <= shown) for number in range(first, 5001)]
 
 
-def test_peek_when_a_block_ends_at_a_line_then_still_as_many_as_asked(comm_home: Path) -> None:
+def test_peek_gives_as_many_lines_as_asked_if_a_block_ends_at_a_line(comm_home: Path) -> None:
     home = mail_home(comm_home)
     put(comm_home, (b"x" * 63 + b"\n") * 4096)
     seen = inbox_pages.read_inbox_page_without_marking_read(home, "a", 1024)  # exactly one block of 64 KiB
@@ -499,7 +495,7 @@ def test_peek_when_a_block_ends_at_a_line_then_still_as_many_as_asked(comm_home:
 
 
 @pytest.mark.parametrize(("said", "read"), [(b"2", 2), (b"3 1-1", 2), (b"4 1-1", 3), (b"oops", 3), (b"9 1-1", 0)])
-def test_peek_when_other_cursors_then_marked_by_the_one_rule(comm_home: Path, said: bytes, read: int) -> None:
+def test_peek_marks_lines_by_the_same_rule_for_other_cursor_forms(comm_home: Path, said: bytes, read: int) -> None:
     home = mail_home(comm_home)
     lines = numbered(3)
     put(comm_home, b"".join(lines), said)
@@ -508,7 +504,7 @@ def test_peek_when_other_cursors_then_marked_by_the_one_rule(comm_home: Path, sa
     assert [line.read for line in seen.lines] == [True] * read + [False] * (3 - read)
 
 
-def test_peek_when_the_cursor_is_an_old_timestamp_and_the_inbox_big_then_every_line_is_looked_at(
+def test_peek_checks_every_line_of_a_big_inbox_for_an_old_timestamp_cursor(
     comm_home: Path,
 ) -> None:
     home = mail_home(comm_home)
@@ -519,7 +515,7 @@ def test_peek_when_the_cursor_is_an_old_timestamp_and_the_inbox_big_then_every_l
     assert [line.number for line in seen.lines if line.read] == list(range(2001, 4001))
 
 
-def test_peek_when_taken_then_it_moves_nothing_and_takes_no_lock(comm_home: Path) -> None:
+def test_peek_moves_nothing_and_takes_no_lock(comm_home: Path) -> None:
     home = mail_home(comm_home)
     put(comm_home, WHOLE)
     before = {path: path.stat().st_mtime_ns for path in comm_home.rglob("*")}
@@ -533,13 +529,13 @@ def test_peek_when_taken_then_it_moves_nothing_and_takes_no_lock(comm_home: Path
     assert {**after, comm_home / "inbox": 0} == {**before, comm_home / "inbox": 0}
 
 
-def test_peek_when_there_is_no_inbox_then_nothing(comm_home: Path) -> None:
+def test_peek_at_a_missing_inbox_gives_nothing(comm_home: Path) -> None:
     assert inbox_pages.read_inbox_page_without_marking_read(mail_home(comm_home), "a", 5) == inbox_pages.InboxPage(
         [], 0
     )
 
 
-def test_file_line_when_read_back_then_the_same_message(comm_home: Path) -> None:
+def test_filed_line_reads_back_as_the_same_message(comm_home: Path) -> None:
     home = mail_home(comm_home)
     body = "né\n\x1b[31m\x7f\0 🚢"
     assert inbox.append_lines(home, "a", frames.encode_frame("b", "a", "r", body, TS)) == MessagesAppended(0)
@@ -548,7 +544,7 @@ def test_file_line_when_read_back_then_the_same_message(comm_home: Path) -> None
     assert json.loads(batch.lines[0])["msg"] == body
 
 
-def test_read_batch_when_only_the_first_line_of_a_big_inbox_was_shown_then_all_others_come(
+def test_batch_has_all_other_lines_if_only_the_first_of_a_big_inbox_was_shown(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(inbox, "_READ_BLOCK_BYTES", 100)

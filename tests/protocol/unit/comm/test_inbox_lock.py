@@ -6,7 +6,6 @@ import fcntl
 import os
 import stat
 import threading
-import time
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING
 
@@ -26,12 +25,14 @@ from sot_tui.comm.inbox_lock import (
     release_inbox_lock,
 )
 from tests.support.mailbox import mail_home
+from tests.support.polling import until
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-LOCAL, NFS = "local m1", "nfs4 server:/export"
+LOCAL = "local m1"
+NFS = "nfs4 server:/export"
 
 
 class JumpingClock(SystemClock):
@@ -102,14 +103,6 @@ def descriptors_on(path: Path) -> list[int]:
     return found
 
 
-def wait_until(fact: object) -> None:
-    assert callable(fact)
-    deadline = time.monotonic() + 60
-    while not fact():
-        assert time.monotonic() < deadline, "did not come true"
-        os.sched_yield()
-
-
 @pytest.fixture
 def lock_file(comm_home: Path) -> Path:
     return comm_home / "inbox" / "a.lock"
@@ -117,7 +110,7 @@ def lock_file(comm_home: Path) -> Path:
 
 @pytest.mark.parametrize("manager", [LOCAL, NFS])
 @pytest.mark.parametrize("grip", list(LockMode))
-def test_take_when_free_then_held_until_release_and_no_thread_started(
+def test_free_lock_is_held_until_release_and_starts_no_thread(
     comm_home: Path, lock_file: Path, manager: str, grip: LockMode
 ) -> None:
     home = mail_home(comm_home)
@@ -135,7 +128,7 @@ def test_take_when_free_then_held_until_release_and_no_thread_started(
 
 @pytest.mark.parametrize("grip", list(LockMode))
 @pytest.mark.parametrize("manager", [LOCAL, NFS])
-def test_take_when_any_grip_then_every_descriptor_is_opened_read_write(
+def test_every_lock_mode_opens_its_descriptor_read_write(
     comm_home: Path, lock_file: Path, manager: str, grip: LockMode
 ) -> None:
     """RDR-02: readers open the lock file for reading and writing, just as writers do."""
@@ -149,9 +142,7 @@ def test_take_when_any_grip_then_every_descriptor_is_opened_read_write(
 
 
 @pytest.mark.parametrize("manager", [LOCAL, NFS])
-def test_take_when_readers_share_then_readers_pass_and_writers_do_not(
-    comm_home: Path, lock_file: Path, manager: str
-) -> None:
+def test_shared_lock_admits_readers_but_not_writers(comm_home: Path, lock_file: Path, manager: str) -> None:
     home = mail_home(comm_home)
     with other_holder(lock_file, fcntl.LOCK_SH):
         held = acquire_inbox_lock(home, "a", LockMode.READER, manager, 0)
@@ -160,9 +151,10 @@ def test_take_when_readers_share_then_readers_pass_and_writers_do_not(
         assert acquire_inbox_lock(home, "a", LockMode.WRITER, manager, 0) == InboxLockTimeout(0)
 
 
-def test_take_when_nfs4_then_tries_every_15_to_25_ms_until_the_bound(comm_home: Path, lock_file: Path) -> None:
+def test_lock_on_nfs4_is_tried_every_15_to_25_ms_until_the_bound(comm_home: Path, lock_file: Path) -> None:
     """WAI-03: the lock is polled at random intervals of 15 to 25 ms until time runs out."""
-    clock, disk = JumpingClock(), LockDisk()
+    clock = JumpingClock()
+    disk = LockDisk()
     home = mail_home(comm_home, clock=clock, disk=disk)
     with other_holder(lock_file):
         assert acquire_inbox_lock(home, "a", LockMode.WRITER, NFS, 2.0) == InboxLockTimeout(2.0)
@@ -174,9 +166,7 @@ def test_take_when_nfs4_then_tries_every_15_to_25_ms_until_the_bound(comm_home: 
 
 
 @pytest.mark.parametrize("manager", [LOCAL, "none@m1"])
-def test_take_when_the_holder_lets_go_then_a_blocked_waiter_is_woken(
-    comm_home: Path, lock_file: Path, manager: str
-) -> None:
+def test_blocked_waiter_is_woken_when_the_holder_releases(comm_home: Path, lock_file: Path, manager: str) -> None:
     disk = LockDisk()
     home = mail_home(comm_home, disk=disk)
     with other_holder(lock_file) as holder:
@@ -185,7 +175,7 @@ def test_take_when_the_holder_lets_go_then_a_blocked_waiter_is_woken(
             target=lambda: outcome.append(acquire_inbox_lock(home, "a", LockMode.WRITER, manager, 30))
         )
         waiting.start()
-        wait_until(lambda: fcntl.LOCK_EX in disk.operations)  # the blocking call, after the one that does not block
+        until(lambda: fcntl.LOCK_EX in disk.operations)  # the blocking call, after the one that does not block
         fcntl.flock(holder, fcntl.LOCK_UN)
         waiting.join(60)
     (held,) = outcome
@@ -196,28 +186,26 @@ def test_take_when_the_holder_lets_go_then_a_blocked_waiter_is_woken(
     assert is_free(lock_file)
 
 
-def test_take_when_granted_too_late_then_the_lock_is_let_go_at_once(comm_home: Path, lock_file: Path) -> None:
+def test_lock_granted_too_late_is_released_at_once(comm_home: Path, lock_file: Path) -> None:
     """A waiter that gave up is woken by the kernel all the same; it must not sit on the lock."""
     home = mail_home(comm_home)
     with other_holder(lock_file):
         assert acquire_inbox_lock(home, "a", LockMode.WRITER, LOCAL, 0.05) == InboxLockTimeout(0.05)
         assert inbox_lock._LockWaiterThread.abandoned
-    wait_until(lambda: not inbox_lock._LockWaiterThread.abandoned)
-    wait_until(lambda: is_free(lock_file))
+    until(lambda: not inbox_lock._LockWaiterThread.abandoned)
+    until(lambda: is_free(lock_file))
 
 
-def test_take_when_many_waiters_were_left_behind_then_no_more_threads_are_started(
-    comm_home: Path, lock_file: Path
-) -> None:
+def test_no_more_threads_are_started_once_many_waiters_were_abandoned(comm_home: Path, lock_file: Path) -> None:
     home = mail_home(comm_home)
     with other_holder(lock_file):
         for _ in range(inbox_lock._MAX_ABANDONED_THREADS + 3):
             assert acquire_inbox_lock(home, "a", LockMode.READER, LOCAL, 0.01) == InboxLockTimeout(0.01)
         assert len(inbox_lock._LockWaiterThread.abandoned) == inbox_lock._MAX_ABANDONED_THREADS
-    wait_until(lambda: not inbox_lock._LockWaiterThread.abandoned)
+    until(lambda: not inbox_lock._LockWaiterThread.abandoned)
 
 
-def test_take_when_no_wait_is_allowed_then_one_try_and_no_thread(comm_home: Path, lock_file: Path) -> None:
+def test_take_without_a_wait_tries_once_and_starts_no_thread(comm_home: Path, lock_file: Path) -> None:
     disk = LockDisk()
     home = mail_home(comm_home, disk=disk)
     with other_holder(lock_file):
@@ -227,7 +215,7 @@ def test_take_when_no_wait_is_allowed_then_one_try_and_no_thread(comm_home: Path
 
 
 @pytest.mark.parametrize("manager", [LOCAL, NFS])
-def test_take_when_the_lock_file_cannot_be_opened_then_a_fault_that_says_so(
+def test_lock_file_that_cannot_be_opened_gives_an_error_that_says_so(
     comm_home: Path, lock_file: Path, manager: str
 ) -> None:
     home = mail_home(comm_home)
@@ -236,7 +224,7 @@ def test_take_when_the_lock_file_cannot_be_opened_then_a_fault_that_says_so(
 
 
 @pytest.mark.parametrize("manager", [LOCAL, NFS])
-def test_take_when_flock_fails_then_its_code_and_its_own_text(comm_home: Path, manager: str) -> None:
+def test_failed_flock_gives_its_code_and_its_own_text(comm_home: Path, manager: str) -> None:
     """RDR-08: a flock failure is reported with its error code and message."""
     disk = LockDisk(OSError(37, "No locks available"))
     home = mail_home(comm_home, disk=disk)
@@ -245,7 +233,7 @@ def test_take_when_flock_fails_then_its_code_and_its_own_text(comm_home: Path, m
     )
 
 
-def test_take_when_a_signal_interrupts_the_wait_then_nothing_is_held_afterwards(
+def test_nothing_is_held_after_a_signal_interrupts_the_wait(
     comm_home: Path, lock_file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     home = mail_home(comm_home)
@@ -259,11 +247,11 @@ def test_take_when_a_signal_interrupts_the_wait_then_nothing_is_held_afterwards(
         with pytest.raises(KeyboardInterrupt):
             waiter.acquire_before_deadline(home.clock.monotonic() + 30)
         assert inbox_lock._LockWaiterThread.abandoned
-    wait_until(lambda: not inbox_lock._LockWaiterThread.abandoned)
-    wait_until(lambda: is_free(lock_file))
+    until(lambda: not inbox_lock._LockWaiterThread.abandoned)
+    until(lambda: is_free(lock_file))
 
 
-def test_take_when_a_signal_comes_with_the_grant_then_the_lock_is_let_go(
+def test_lock_is_released_if_a_signal_comes_with_the_grant(
     comm_home: Path, lock_file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     home = mail_home(comm_home)
@@ -280,9 +268,7 @@ def test_take_when_a_signal_comes_with_the_grant_then_the_lock_is_let_go(
     assert is_free(lock_file)
 
 
-def test_take_when_the_blocking_call_fails_then_its_code_and_text_and_no_descriptor_stays(
-    comm_home: Path, lock_file: Path
-) -> None:
+def test_failed_blocking_call_gives_its_code_and_text_and_leaks_no_descriptor(comm_home: Path, lock_file: Path) -> None:
     class BrokenDisk(Disk):
         def lock(self, descriptor: int, operation: int) -> None:
             if not operation & fcntl.LOCK_NB:
@@ -297,7 +283,7 @@ def test_take_when_the_blocking_call_fails_then_its_code_and_text_and_no_descrip
     assert not descriptors_on(lock_file)
 
 
-def test_take_when_busy_then_no_descriptor_stays(comm_home: Path, lock_file: Path) -> None:
+def test_busy_lock_leaks_no_descriptor(comm_home: Path, lock_file: Path) -> None:
     home = mail_home(comm_home)
     with other_holder(lock_file):
         assert acquire_inbox_lock(home, "a", LockMode.WRITER, NFS, 0.02) == InboxLockTimeout(0.02)
@@ -308,12 +294,12 @@ def test_take_when_busy_then_no_descriptor_stays(comm_home: Path, lock_file: Pat
     ("said", "seconds"),
     [(None, 2.0), ("", 2.0), ("0", 0.0), ("1", 1.0), ("0.25", 0.25), ("10", 10.0)],
 )
-def test_wait_bound_when_a_number_then_that_many_seconds(said: str | None, seconds: float) -> None:
+def test_numeric_wait_bound_is_that_many_seconds(said: str | None, seconds: float) -> None:
     environ = {} if said is None else {"SOT_INBOX_LOCK_WAIT_SECS": said}
     assert read_lock_timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, environ) == seconds
 
 
-def test_wait_bound_when_unset_then_the_contracts_default() -> None:
+def test_unset_wait_bound_is_the_contracts_default() -> None:
     assert (
         read_lock_timeout_from_env(inbox_lock.WRITE_TIMEOUT_VARIABLE, {}),
         read_lock_timeout_from_env(inbox_lock.READ_TIMEOUT_VARIABLE, {}),
@@ -321,6 +307,6 @@ def test_wait_bound_when_unset_then_the_contracts_default() -> None:
 
 
 @pytest.mark.parametrize("said", ["abc", "-1", "1s", " 1", "1e3", "nan", "inf", "9" * 400, ".", "１"])
-def test_wait_bound_when_no_number_of_seconds_then_misuse_that_names_the_variable(said: str) -> None:
+def test_invalid_wait_bound_is_a_usage_error_that_names_the_variable(said: str) -> None:
     with pytest.raises(UsageError, match=r"^SOT_INBOX_READ_WAIT_SECS is not a number of seconds from 0 to [0-9]+: "):
         read_lock_timeout_from_env(inbox_lock.READ_TIMEOUT_VARIABLE, {"SOT_INBOX_READ_WAIT_SECS": said})

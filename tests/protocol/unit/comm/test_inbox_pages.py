@@ -37,7 +37,7 @@ def joined(lines: list[bytes]) -> bytes:
 @pytest.mark.parametrize("before", [1, 2, 300, 20_001, COUNT, COUNT + 1, COUNT + 70])
 @pytest.mark.parametrize("shown", [0, 19_900, 20_000, COUNT])
 @pytest.mark.slow
-def test_peek_when_older_lines_are_asked_for_then_those_with_their_numbers_and_marks(
+def test_peek_gives_requested_older_lines_with_their_numbers_and_marks(
     comm_home: Path, before: int, shown: int
 ) -> None:
     said = cursor.format_cursor(shown, LINES[shown - 1]).encode() if shown else b""
@@ -49,7 +49,7 @@ def test_peek_when_older_lines_are_asked_for_then_those_with_their_numbers_and_m
     assert seen.lines == [InboxLine(at, LINES[at - 1], at <= shown) for at in wanted]
 
 
-def test_peek_when_its_last_line_was_cut_back_then_older_lines_are_marked_by_the_one_rule(
+def test_peek_marks_older_lines_by_the_same_rule_after_the_last_line_was_cut_back(
     comm_home: Path,
 ) -> None:
     home = put(comm_home, joined(LINES[:9]), b"5 1-1")
@@ -58,7 +58,7 @@ def test_peek_when_its_last_line_was_cut_back_then_older_lines_are_marked_by_the
     assert [(line.number, line.read) for line in seen.lines] == [(3, True), (4, True), (5, False), (6, False)]
 
 
-def test_peek_when_the_cursor_is_an_old_timestamp_then_older_lines_are_compared_too(comm_home: Path) -> None:
+def test_peek_compares_older_lines_with_an_old_timestamp_cursor_too(comm_home: Path) -> None:
     stamps = [f"2026-01-{1 + number // 2:02}T00:00:00Z" for number in range(20)]
     home = put(
         comm_home, b"".join(frames.encode_frame("b", "a", "r", "x", ts) for ts in stamps), b"2026-01-04T00:00:00Z"
@@ -69,7 +69,7 @@ def test_peek_when_the_cursor_is_an_old_timestamp_then_older_lines_are_compared_
 
 
 @pytest.mark.parametrize("before", [0, 5])
-def test_peek_when_the_lines_are_huge_then_as_many_as_fit_and_at_least_one(comm_home: Path, before: int) -> None:
+def test_peek_gives_as_many_huge_lines_as_fit_and_at_least_one(comm_home: Path, before: int) -> None:
     huge = [bytes(f"{number}", "ascii") * 300_000 for number in range(1, 5)]
     home = put(comm_home, joined(huge))
     few = inbox_pages.read_inbox_page_without_marking_read(home, "a", 4, before, max_bytes=700_000)
@@ -81,7 +81,7 @@ def test_peek_when_the_lines_are_huge_then_as_many_as_fit_and_at_least_one(comm_
 
 
 @given(st.lists(st.integers(0, 200), max_size=40), st.integers(1, 45), st.integers(1, 45), st.integers(1, 3000))
-def test_peek_when_any_page_of_any_inbox_then_its_last_lines(
+def test_any_page_of_any_inbox_has_the_last_lines_before_its_end(
     tmp_path_factory: pytest.TempPathFactory, sizes: list[int], newest: int, before: int, most: int
 ) -> None:
     lines = [b"%d " % at + b"x" * size for at, size in enumerate(sizes, 1)]
@@ -104,13 +104,14 @@ def looked_through(home: CommHome, most: int) -> tuple[list[InboxLine], int]:
         assert isinstance(got, InboxSearchMatches)
         assert end is None or got.start < end
         found = got.lines + found
-        end, looks = got.start, looks + 1
+        end = got.start
+        looks = looks + 1
     return found, looks
 
 
 @pytest.mark.parametrize("most", [1, 70_000, 1 << 20, 1 << 30])
 @pytest.mark.slow
-def test_look_back_when_it_goes_on_to_the_start_then_finds_every_wanted_line_once(comm_home: Path, most: int) -> None:
+def test_backward_search_to_the_start_finds_every_matching_line_once(comm_home: Path, most: int) -> None:
     count = 3000 if most == 1 else COUNT
     home = put(comm_home, joined(LINES[:count]) + b"7 torn", cursor.format_cursor(70, LINES[69]).encode())
     found, looks = looked_through(home, most)
@@ -119,7 +120,7 @@ def test_look_back_when_it_goes_on_to_the_start_then_finds_every_wanted_line_onc
     assert looks > 1 or most > 1 << 20
 
 
-def test_look_back_when_a_line_is_longer_than_a_look_then_it_is_looked_through_whole(comm_home: Path) -> None:
+def test_backward_search_reads_all_of_a_line_longer_than_one_step(comm_home: Path) -> None:
     home = put(comm_home, joined([LINES[6], b"x" * 500_000 + b"7", LINES[16]]))
     found, _ = looked_through(home, 1000)
     assert [(line.number, len(line.line)) for line in found] == [
@@ -129,7 +130,7 @@ def test_look_back_when_a_line_is_longer_than_a_look_then_it_is_looked_through_w
     ]
 
 
-def test_look_back_when_there_is_nothing_to_read_then_nothing_is_left(comm_home: Path) -> None:
+def test_backward_search_is_finished_if_there_is_nothing_to_read(comm_home: Path) -> None:
     home = put(comm_home, b"")
     assert inbox_pages.search_inbox_backwards(home, "a", None, 10, bool) == InboxSearchMatches([], 0)
     assert inbox_pages.search_inbox_backwards(home, "nobody", None, 10, bool) == InboxSearchMatches([], 0)
@@ -137,13 +138,13 @@ def test_look_back_when_there_is_nothing_to_read_then_nothing_is_left(comm_home:
     assert inbox_pages.search_inbox_backwards(home, "dir", None, 10, bool) == InboxReadFailed("Is a directory")
 
 
-def test_look_back_when_the_inbox_was_cut_back_meanwhile_then_goes_on_at_its_end(comm_home: Path) -> None:
+def test_backward_search_continues_at_the_end_of_an_inbox_that_was_cut_back(comm_home: Path) -> None:
     home = put(comm_home, joined(LINES[:7]))
     got = inbox_pages.search_inbox_backwards(home, "a", 1 << 20, 1 << 20, lambda line: b"n7" in line)
     assert got == InboxSearchMatches([InboxLine(7, LINES[6], read=False)], 0)
 
 
-def test_look_back_when_the_cursor_is_an_old_timestamp_then_lines_are_compared_too(comm_home: Path) -> None:
+def test_backward_search_compares_lines_with_an_old_timestamp_cursor_too(comm_home: Path) -> None:
     stamps = [f"2026-01-{1 + number // 2:02}T00:00:00Z" for number in range(20)]
     lines = [frames.encode_frame("b", "a", "r", "x" * 4000, ts) for ts in stamps]
     home = put(comm_home, b"".join(lines), b"2026-01-04T00:00:00Z")
@@ -152,14 +153,13 @@ def test_look_back_when_the_cursor_is_an_old_timestamp_then_lines_are_compared_t
     for _ in range(2):  # the second look has the stamps that the cursor is compared to behind it
         got = inbox_pages.search_inbox_backwards(home, "a", end, 50_000, bool)
         assert isinstance(got, InboxSearchMatches)
-        found, end = got.lines + found, got.start
+        found = got.lines + found
+        end = got.start
     assert [(line.number, line.read) for line in found] == [(at, at <= 8) for at in range(1, 21)]
 
 
 @pytest.mark.parametrize("before", [0, 1025])
-def test_peek_when_whole_blocks_are_as_many_bytes_as_may_be_then_no_further_one_is_read(
-    comm_home: Path, before: int
-) -> None:
+def test_peek_reads_no_further_block_once_whole_blocks_reach_the_byte_limit(comm_home: Path, before: int) -> None:
     """A peek returns fewer lines than requested rather than exceed `most_bytes`."""
     lines = [b"%4d " % number + b"x" * 122 for number in range(1, 1025)]
     most = 1 << 16
@@ -172,9 +172,7 @@ def test_peek_when_whole_blocks_are_as_many_bytes_as_may_be_then_no_further_one_
 
 
 @pytest.mark.parametrize("newest", [1, 5])
-def test_peek_when_a_page_begins_or_ends_with_a_line_that_two_looks_share_then_it_is_whole(
-    comm_home: Path, newest: int
-) -> None:
+def test_line_that_spans_two_reads_is_whole_at_either_end_of_a_page(comm_home: Path, newest: int) -> None:
     """The newline before the line is the last one of a mebibyte, which ends in the middle of the line."""
     lines = [b"%5d " % number + b"x" * 999 for number in range(1, 3001)]
     home = put(comm_home, joined(lines))

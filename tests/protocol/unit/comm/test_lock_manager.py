@@ -77,29 +77,30 @@ def home_on(path: Path, kind: str, options: str = "rw", *, procs: SystemProcessI
         ("fuse.sshfs", "rw", "none@m1"),
     ],
 )
-def test_lock_identity_when_each_mount_then_as_the_daemon_names_it(
+def test_lock_identity_of_each_mount_matches_the_daemons_name_for_it(
     comm_home: Path, kind: str, options: str, identity: str
 ) -> None:
     assert mounts.identify_file_locking_system(home_on(comm_home, kind, options)) == identity
 
 
 @pytest.mark.parametrize(("kind", "identity"), [("ext4", "none"), ("tmpfs", "none")])
-def test_lock_identity_when_the_machine_has_no_id_then_bare_none(comm_home: Path, kind: str, identity: str) -> None:
+def test_lock_identity_is_a_bare_none_without_a_machine_id(comm_home: Path, kind: str, identity: str) -> None:
     assert mounts.identify_file_locking_system(home_on(comm_home, kind, procs=MACHINE_WITHOUT_ID)) == identity
     nfs = home_on(comm_home, "nfs4", "vers=4.2,local_lock=none", procs=MACHINE_WITHOUT_ID)
     assert mounts.identify_file_locking_system(nfs) == "nfs4 server:/export"
 
 
-def test_lock_identity_when_the_inbox_folder_is_a_mount_of_its_own_then_that_one_counts(comm_home: Path) -> None:
+def test_lock_identity_uses_the_inbox_folders_own_mount(comm_home: Path) -> None:
     home = home_on(comm_home, "ext4")
     assert isinstance(home.disk, MountedDisk)
     home.disk.mountinfo += f"3 2 0:10 / {comm_home}/inbox rw - tmpfs tmpfs rw\n".encode()
     assert mounts.identify_file_locking_system(home) == "none@m1"
 
 
-def test_lock_identity_when_mounts_or_folder_become_others_then_it_is_asked_anew(comm_home: Path) -> None:
+def test_lock_identity_is_recomputed_when_the_mounts_or_the_folder_change(comm_home: Path) -> None:
     """What was found for a folder counts while its mounts and the folder itself are the same, and no longer."""
-    near, far = comm_home.parent / "near", comm_home.parent / "far"
+    near = comm_home.parent / "near"
+    far = comm_home.parent / "far"
     for place in (near, far):
         (place / "inbox").mkdir(parents=True)
     comm_home.symlink_to(near)
@@ -114,7 +115,7 @@ def test_lock_identity_when_mounts_or_folder_become_others_then_it_is_asked_anew
     assert mounts.identify_file_locking_system(home) == "nfs4 nas:/other"
 
 
-def test_lock_identity_when_the_mounts_cannot_be_told_then_none_of_a_mount(comm_home: Path) -> None:
+def test_lock_identity_is_none_with_the_machine_id_if_the_mounts_are_unknown(comm_home: Path) -> None:
     assert (
         mounts.identify_file_locking_system(CommHome(str(comm_home), MountedDisk(b"garbage"), procs=MachineWithId()))
         == "none@m1"
@@ -136,7 +137,7 @@ def test_lock_identity_when_the_mounts_cannot_be_told_then_none_of_a_mount(comm_
         (None, None),
     ],
 )
-def test_appends_here_when_each_record_then_line_1_alone_decides(
+def test_only_line_1_of_the_record_decides_who_appends_here(
     comm_home: Path, record: str | None, appends: str | None
 ) -> None:
     """RT1-11, RT1-18, RT1-19: only the record's first line decides whether two lock managers match."""
@@ -146,20 +147,20 @@ def test_appends_here_when_each_record_then_line_1_alone_decides(
     assert mounts.get_lock_manager_if_may_write_inbox(home) == appends
 
 
-def test_appends_here_when_both_are_bare_none_then_never(comm_home: Path) -> None:
+def test_two_bare_none_identities_never_allow_an_append(comm_home: Path) -> None:
     """RT1-07: `none` without a machine id is not even equal to itself."""
     home = home_on(comm_home, "tmpfs", procs=MACHINE_WITHOUT_ID)
     (comm_home / "inbox-lock-manager").write_text("none\n")
     assert mounts.get_lock_manager_if_may_write_inbox(home) is None
 
 
-def test_appends_here_when_the_record_cannot_be_read_then_not(comm_home: Path) -> None:
+def test_unreadable_record_allows_no_append(comm_home: Path) -> None:
     home = home_on(comm_home, "ext4")
     (comm_home / "inbox-lock-manager").mkdir()
     assert mounts.get_lock_manager_if_may_write_inbox(home) is None
 
 
-def test_appends_here_when_not_on_linux_then_the_daemon_alone(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_the_daemon_appends_on_systems_other_than_linux(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """RT1-09: off Linux, scripts never append directly, and the daemon records `none@<id>`."""
     home = home_on(comm_home, "ext4")
     (comm_home / "inbox-lock-manager").write_text("none@m1\n")
@@ -182,7 +183,7 @@ def drafts(path: Path) -> list[str]:
 
 
 @pytest.mark.parametrize("named_hub", [True, False])
-def test_record_when_absent_then_a_hub_on_its_own_disk_makes_it(comm_home: Path, *, named_hub: bool) -> None:
+def test_hub_on_its_own_disk_creates_a_missing_record(comm_home: Path, *, named_hub: bool) -> None:
     home = home_on(comm_home, "ext4")
     assert mounts.write_lock_manager_file_if_hub(home, named_hub=named_hub) == LockManagerCheckResult("local m1", "")
     assert record_of(comm_home) == "local m1\nm1\n"
@@ -192,7 +193,7 @@ def test_record_when_absent_then_a_hub_on_its_own_disk_makes_it(comm_home: Path,
 
 
 @pytest.mark.parametrize("before", [None, "nfs4 server:/old\nm1\n"])
-def test_record_when_a_guest_then_it_never_writes(comm_home: Path, before: str | None) -> None:
+def test_guest_never_writes_the_record(comm_home: Path, before: str | None) -> None:
     home = home_on(comm_home, "nfs4", "vers=4.2,local_lock=none")
     if before is not None:
         (comm_home / "inbox-lock-manager").write_text(before)
@@ -202,7 +203,7 @@ def test_record_when_a_guest_then_it_never_writes(comm_home: Path, before: str |
     assert record_of(comm_home) == before
 
 
-def test_record_when_the_mac_counts_the_disk_as_its_own_then_a_hub(comm_home: Path) -> None:
+def test_mac_that_counts_the_disk_as_local_is_a_hub(comm_home: Path) -> None:
     home = home_on(comm_home, "overlay")
     assert isinstance(home.disk, MountedDisk)
     home.disk.own_disk = True
@@ -211,7 +212,7 @@ def test_record_when_the_mac_counts_the_disk_as_its_own_then_a_hub(comm_home: Pa
 
 
 @pytest.mark.parametrize("writer", ["m1", "m2", ""])
-def test_record_when_line_1_is_its_own_then_left_alone(comm_home: Path, writer: str) -> None:
+def test_record_whose_line_1_matches_is_left_alone(comm_home: Path, writer: str) -> None:
     home = home_on(comm_home, "ext4")
     path = comm_home / "inbox-lock-manager"
     path.write_text(f"local m1\n{writer}")
@@ -220,7 +221,7 @@ def test_record_when_line_1_is_its_own_then_left_alone(comm_home: Path, writer: 
     assert (path.stat().st_ino, path.read_text()) == (before, f"local m1\n{writer}")
 
 
-def test_record_when_its_own_machine_wrote_another_then_replaced_after_the_remount(comm_home: Path) -> None:
+def test_record_from_the_same_machine_is_replaced_after_a_remount(comm_home: Path) -> None:
     home = home_on(comm_home, "ext4")
     (comm_home / "inbox-lock-manager").write_text("nfs4 server:/export\nm1\n")
     assert mounts.write_lock_manager_file_if_hub(home, named_hub=True) == LockManagerCheckResult("local m1", "")
@@ -232,9 +233,7 @@ def test_record_when_its_own_machine_wrote_another_then_replaced_after_the_remou
     ("before", "writer"),
     [("local m2\nm2\n", "machine m2"), ("local m2\n", "an unknown machine"), ("x", "an unknown machine")],
 )
-def test_record_when_another_machine_wrote_it_then_untouched_and_an_error(
-    comm_home: Path, before: str, writer: str
-) -> None:
+def test_record_from_another_machine_is_untouched_and_gives_an_error(comm_home: Path, before: str, writer: str) -> None:
     home = home_on(comm_home, "ext4")
     (comm_home / "inbox-lock-manager").write_text(before)
     named = before.split("\n", 1)[0]
@@ -246,9 +245,7 @@ def test_record_when_another_machine_wrote_it_then_untouched_and_an_error(
 
 
 @pytest.mark.parametrize("before", [None, "none\n", "local m1\nm1\n"])
-def test_record_when_the_hub_has_no_machine_id_then_nothing_and_the_recovery(
-    comm_home: Path, before: str | None
-) -> None:
+def test_hub_without_a_machine_id_writes_no_record_and_names_the_recovery(comm_home: Path, before: str | None) -> None:
     home = home_on(comm_home, "ext4", procs=MACHINE_WITHOUT_ID)
     if before is not None:
         (comm_home / "inbox-lock-manager").write_text(before)
@@ -262,9 +259,7 @@ def test_record_when_the_hub_has_no_machine_id_then_nothing_and_the_recovery(
 
 
 @pytest.mark.parametrize(("winner", "fault"), [("local m1\nm1\n", False), ("local m2\nm2\n", True)])
-def test_record_when_another_daemon_is_first_then_its_record_is_read_again(
-    comm_home: Path, winner: str, *, fault: bool
-) -> None:
+def test_record_is_read_again_if_another_daemon_writes_it_first(comm_home: Path, winner: str, *, fault: bool) -> None:
     """RT1-14: when two daemons race to create the record, the loser uses the one that got there first."""
     home = home_on(comm_home, "ext4")
     assert isinstance(home.disk, MountedDisk)
@@ -274,7 +269,7 @@ def test_record_when_another_daemon_is_first_then_its_record_is_read_again(
     assert drafts(comm_home) == []
 
 
-def test_record_when_it_cannot_be_written_then_said_and_no_draft_left(comm_home: Path) -> None:
+def test_unwritable_record_is_reported_and_leaves_no_temp_file(comm_home: Path) -> None:
     home = home_on(comm_home, "ext4")
     assert isinstance(home.disk, MountedDisk)
     home.disk.fault = OSError(1, "Operation not permitted")
@@ -284,7 +279,7 @@ def test_record_when_it_cannot_be_written_then_said_and_no_draft_left(comm_home:
     assert drafts(comm_home) == []
 
 
-def test_record_when_the_mac_cannot_tell_whose_disk_it_is_then_a_guest(comm_home: Path) -> None:
+def test_mac_that_cannot_tell_whether_the_disk_is_local_is_a_guest(comm_home: Path) -> None:
     """RT1-12: a disk is treated as remote unless it is known to be local."""
 
     class Untold(MountedDisk):
@@ -297,7 +292,7 @@ def test_record_when_the_mac_cannot_tell_whose_disk_it_is_then_a_guest(comm_home
     assert record_of(comm_home) is None
 
 
-def test_record_when_an_nfs_hub_has_no_machine_id_then_an_unknown_writer(comm_home: Path) -> None:
+def test_nfs_hub_without_a_machine_id_writes_a_record_with_an_unknown_writer(comm_home: Path) -> None:
     home = home_on(comm_home, "nfs4", "vers=4.2,local_lock=none", procs=MACHINE_WITHOUT_ID)
     assert mounts.write_lock_manager_file_if_hub(home, named_hub=True) == LockManagerCheckResult(
         "nfs4 server:/export", ""
@@ -311,7 +306,7 @@ def test_record_when_an_nfs_hub_has_no_machine_id_then_an_unknown_writer(comm_ho
     assert record_of(comm_home) == "local m1\n"
 
 
-def test_lock_record_when_there_is_one_then_both_lines(comm_home: Path) -> None:
+def test_existing_lock_record_gives_both_lines(comm_home: Path) -> None:
     home = home_on(comm_home, "ext4")
     assert mounts.read_lock_manager_record(home) is None
     (comm_home / "inbox-lock-manager").write_text("local m1\nm2\nmore\n")

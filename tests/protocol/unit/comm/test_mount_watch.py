@@ -41,7 +41,7 @@ class CountingDisk(Disk):
         return super().read(path)
 
 
-def test_mount_table_when_asked_again_then_the_kernels_bytes_and_no_second_read() -> None:
+def test_mount_table_matches_the_kernels_bytes_and_is_not_read_twice() -> None:
     disk = CountingDisk()
     with open(MOUNTINFO, "rb") as file:
         assert disk.read_mount_table() == file.read()
@@ -50,7 +50,7 @@ def test_mount_table_when_asked_again_then_the_kernels_bytes_and_no_second_read(
     assert disk.reads == 1
 
 
-def test_mount_table_when_something_is_mounted_then_every_disk_and_a_forked_child_sees_it(tmp_path: object) -> None:
+def test_every_disk_and_a_forked_child_see_a_new_mount(tmp_path: object) -> None:
     ran = subprocess.run(
         [sys.executable, "-c", IN_A_NAMESPACE, str(tmp_path)], capture_output=True, text=True, check=True
     )

@@ -10,6 +10,7 @@ import subprocess
 import sys
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -25,6 +26,8 @@ from sot_tui.comm.mounts import (
     mount_guarantees_fresh_reads,
     parse_mountinfo,
 )
+from tests.support.fake_system import JumpingClock
+from tests.support.mailbox import mail_home
 
 ROOT = "27 1 254:0 / / rw,relatime - ext4 /dev/vda rw,discard"
 
@@ -40,7 +43,7 @@ def _id(path: str, *lines: str) -> str | None:
     return mount and mount.id
 
 
-def test_parse_when_given_optional_fields_and_escapes_then_reads_what_the_kernel_meant() -> None:
+def test_mount_parser_handles_optional_fields_and_escapes() -> None:
     text = rb"36 35 98:0 /mnt1 /a\040b\011c\012d\134e rw,noatime master:1 shared:2 - nfs4 srv:/ex\040port rw,vers=4.2"
     (mount,) = parse_mountinfo(text + b"\n")
     assert (mount.id, mount.parent, mount.fs_type) == ("36", "35", "nfs4")
@@ -49,7 +52,7 @@ def test_parse_when_given_optional_fields_and_escapes_then_reads_what_the_kernel
     assert mount.options == {"rw", "noatime", "vers=4.2"}
 
 
-def test_parse_when_a_line_has_another_shape_then_it_is_left_out() -> None:
+def test_mount_parser_skips_a_malformed_line() -> None:
     text = b"\nnonsense\n1 2 3\n36 35 98:0 / /a rw no dash ext4\n36 35 98:0 / /a rw - ext4\n" + ROOT.encode()
     assert [mount.id for mount in parse_mountinfo(text)] == ["27"]
 
@@ -72,10 +75,22 @@ def test_parse_when_a_line_has_another_shape_then_it_is_left_out() -> None:
         pytest.param("/x", [ROOT, _line(30, 31, "/x"), _line(31, 30, "/x")], "27", id="a circle beside the root"),
     ],
 )
-def test_mount_of_when_mounts_nest_then_takes_the_one_the_kernel_takes(
+def test_nested_mounts_resolve_to_the_one_that_the_kernel_uses(
     path: str, lines: list[str], expected: str | None
 ) -> None:
     assert _id(path, *lines) == expected
+
+
+@pytest.fixture
+def home(comm_home):
+    return mail_home(comm_home, clock=JumpingClock())
+
+
+@pytest.mark.guard
+def test_reads_prove_no_death_if_macos_cannot_tell_the_mount_type(home, monkeypatch):
+    monkeypatch.setattr(mounts, "sys", Mock(platform="darwin"))
+    monkeypatch.setattr(home.disk, "is_on_local_mount", Mock(side_effect=OSError(errno.EIO, "I/O error")))
+    assert not mounts.comm_home_guarantees_fresh_reads(home)
 
 
 @pytest.mark.parametrize(
@@ -90,9 +105,7 @@ def test_mount_of_when_mounts_nest_then_takes_the_one_the_kernel_takes(
         *[(kind, "rw", False) for kind in ("overlay", "fuse.sshfs", "cifs", "vfat", "9p", "ramfs", "nfsd", "ext", "")],
     ],
 )
-def test_fresh_when_a_mount_is_listed_then_only_the_contracts_kinds_count(
-    kind: str, options: str, *, fresh: bool
-) -> None:
+def test_only_the_contracts_mount_types_give_fresh_reads(kind: str, options: str, *, fresh: bool) -> None:
     """PRF-04, PRF-05: reads are fresh on the known local file systems, and on NFS unless `nocto` is set."""
     (mount,) = parse_mountinfo(_line(30, 27, "/x", kind or "-", options).encode())
     assert mount_guarantees_fresh_reads(mount) is fresh
@@ -110,7 +123,7 @@ class Told(Disk):
         return self.text
 
 
-def test_home_when_it_lies_behind_a_link_then_the_mount_behind_it_counts(tmp_path: Path) -> None:
+def test_home_behind_a_link_uses_the_mount_of_the_target(tmp_path: Path) -> None:
     real = tmp_path / "real"
     real.mkdir()
     (tmp_path / "link").symlink_to(real)
@@ -124,13 +137,11 @@ def test_home_when_it_lies_behind_a_link_then_the_mount_behind_it_counts(tmp_pat
     ("text", "proves"),
     [(ROOT.encode(), True), (ROOT.replace("ext4", "overlay").encode(), False), (b"", False), (None, False)],
 )
-def test_home_when_its_mount_is_told_or_not_then_proves_only_what_is_known(
-    tmp_path: Path, text: bytes | None, *, proves: bool
-) -> None:
+def test_home_proves_only_what_is_known_about_its_mount(tmp_path: Path, text: bytes | None, *, proves: bool) -> None:
     assert comm_home_guarantees_fresh_reads(CommHome(str(tmp_path), Told(text))) is proves
 
 
-def test_home_when_on_a_real_mount_then_agrees_with_the_device_the_kernel_names(tmp_path: Path) -> None:
+def test_mount_of_a_real_home_agrees_with_the_kernels_device(tmp_path: Path) -> None:
     """The mount found here carries the device number of the folder itself (field 3 of mountinfo)."""
     for path in (str(tmp_path), "/dev/shm", "/proc", "/"):
         if os.path.isdir(path):
@@ -142,7 +153,7 @@ def test_home_when_on_a_real_mount_then_agrees_with_the_device_the_kernel_names(
             assert device == f"{os.major(found)}:{os.minor(found)}" or mount.fs_type == "btrfs"
 
 
-def test_macos_when_its_structures_are_read_then_the_fields_stand_where_the_headers_say() -> None:
+def test_macos_structure_fields_are_at_the_offsets_in_the_headers() -> None:
     """No Mac is here: the layouts of sys/mount.h and sys/sysctl.h, written out by hand."""
     statfs = struct.pack("=IiQQQQQ2iIIII16s", 4096, 1, 1, 1, 1, 1, 1, 1, 2, 501, 3, 0x1000 | 0x4000, 0, b"apfs")
     assert darwin.parse_statfs_flags(statfs) & darwin.MNT_LOCAL
@@ -157,7 +168,9 @@ class MacLibrary:
     """What a Mac's own calls would answer: a code, what they fill in, and the error they leave."""
 
     def __init__(self, code: int = 0, error: int = 0, data: bytes = b"") -> None:
-        self.code, self.error, self.data = code, error, data
+        self.code = code
+        self.error = error
+        self.data = data
 
     def _answer(self, room: Any, size: Any) -> int:
         ctypes.set_errno(self.error)
@@ -178,7 +191,7 @@ class MacLibrary:
         return self._answer(room, size)
 
 
-def test_macos_when_a_call_answers_or_refuses_then_it_is_read_or_unread_and_never_a_guess(
+def test_macos_call_gives_a_value_or_unread_and_never_a_guess(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """No Mac is here, so something stands for its library; the calls' names and places are all that is proved."""
@@ -205,14 +218,14 @@ def test_macos_when_a_call_answers_or_refuses_then_it_is_read_or_unread_and_neve
         darwin.read_process_start_time(7)
 
 
-def test_macos_when_there_is_nothing_at_a_path_then_its_mount_cannot_be_asked(tmp_path: Path) -> None:
+def test_macos_cannot_give_the_mount_of_a_missing_path(tmp_path: Path) -> None:
     """The one call that every system here has, whatever lies in what it fills in."""
     assert darwin.is_on_local_mount(str(tmp_path)) in {True, False}
     with pytest.raises(FileNotFoundError):
         darwin.is_on_local_mount(f"{tmp_path}/none")
 
 
-def test_macos_when_it_names_no_start_then_a_process_is_gone_only_if_the_kernel_has_no_such_pid(
+def test_macos_process_without_a_start_time_is_gone_only_if_its_pid_does_not_exist(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     ended = subprocess.Popen([sys.executable, "-c", ""])
@@ -223,7 +236,7 @@ def test_macos_when_it_names_no_start_then_a_process_is_gone_only_if_the_kernel_
     assert _read_process_start_time(ended.pid) is None
 
 
-def test_home_when_many_are_asked_about_then_few_are_kept_in_mind_and_each_answer_is_its_own(tmp_path: Path) -> None:
+def test_cache_keeps_few_of_many_homes_and_each_gets_its_own_answer(tmp_path: Path) -> None:
     disk = Told(f"{ROOT}\n".encode())
     mounts._mount_cache.clear()
     kept = []

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import errno
 import json
+import math
 import os
 import stat
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -36,7 +38,6 @@ from tests.support.oracles import file_version
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-    from pathlib import Path
 
 BOOK = {"protocol_version": 1, "agents": {"a-box": {"host": "box", "last_seen": "2026-05-29T18:04:00Z"}}}
 
@@ -95,7 +96,7 @@ STALE = OSError(errno.ESTALE, os.strerror(errno.ESTALE))
 # -- reading ----------------------------------------------------------------------------------------------------------
 
 
-def test_read_when_the_file_is_there_then_it_is_read_once(home: CommHome) -> None:
+def test_existing_registry_is_read_once(home: CommHome) -> None:
     disk = CountingDisk()
     found = registry.read_registry(home._replace(disk=disk))
     assert isinstance(found, Registry)
@@ -105,9 +106,7 @@ def test_read_when_the_file_is_there_then_it_is_read_once(home: CommHome) -> Non
 
 @pytest.mark.parametrize("failures", [1, 2, 3])
 @pytest.mark.parametrize("answer", [STALE, OSError(errno.EIO, "x"), b""])
-def test_read_when_it_fails_or_is_empty_then_is_tried_three_times_more(
-    home: CommHome, answer: bytes | OSError, failures: int
-) -> None:
+def test_failed_or_empty_read_is_retried_three_times(home: CommHome, answer: bytes | OSError, failures: int) -> None:
     """WRI-13: an error or an empty read gets up to three fresh retries over roughly 200 ms."""
     disk = Flaky(*[answer] * failures)
     found = registry.read_registry(home._replace(disk=disk))
@@ -121,7 +120,7 @@ def test_read_when_it_fails_or_is_empty_then_is_tried_three_times_more(
     assert clock.slept == [0.1] * (failures - 1)
 
 
-def test_read_when_it_fails_four_times_then_is_unreadable(home: CommHome) -> None:
+def test_registry_is_unreadable_after_four_failed_reads(home: CommHome) -> None:
     disk = Flaky(*[STALE] * 9)
     assert registry.read_registry(home._replace(disk=disk)) == RegistryReadFailed(
         missing=False, why="Stale file handle", errno=errno.ESTALE
@@ -132,7 +131,7 @@ def test_read_when_it_fails_four_times_then_is_unreadable(home: CommHome) -> Non
     )
 
 
-def test_read_when_bytes_do_not_parse_then_is_never_tried_again(home: CommHome) -> None:
+def test_bytes_that_do_not_parse_are_never_read_again(home: CommHome) -> None:
     """WRI-15: malformed content fails on the first read."""
     put(home, b"not json\n")
     disk = CountingDisk()
@@ -141,7 +140,7 @@ def test_read_when_bytes_do_not_parse_then_is_never_tried_again(home: CommHome) 
     assert [step.name for step in disk.steps] == ["open", "read_all", "close"]
 
 
-def test_read_when_there_is_no_file_then_it_is_missing_and_told_at_the_open(home: CommHome) -> None:
+def test_missing_file_is_detected_at_the_open(home: CommHome) -> None:
     """WRI-14: only `open` decides whether the file exists; `stat` is not consulted."""
     os.unlink(home.registry_path)
     disk = CountingDisk()
@@ -152,13 +151,13 @@ def test_read_when_there_is_no_file_then_it_is_missing_and_told_at_the_open(home
     assert registry.read_registry(CommHome(home.path + "/none", Disk(), home.clock)).missing  # type: ignore[union-attr]
 
 
-def test_read_when_it_may_not_be_opened_then_is_unreadable_and_not_missing(home: CommHome) -> None:
+def test_registry_that_may_not_be_opened_is_unreadable_and_not_missing(home: CommHome) -> None:
     for error in (errno.EACCES, errno.ELOOP, errno.ENOTDIR, errno.ESTALE):
         found = registry.read_registry(home._replace(disk=FailingDisk(1, error, until=99)))
         assert found == RegistryReadFailed(missing=False, why=os.strerror(error), errno=error)
 
 
-def test_read_when_a_failed_read_is_followed_by_a_missing_file_then_it_is_missing(home: CommHome) -> None:
+def test_failed_read_followed_by_a_missing_file_counts_as_missing(home: CommHome) -> None:
     class Gone(Flaky):
         def step(self, step: Step, act: Callable[[], Any]) -> Any:
             if step.name == "refresh_folder_cache":
@@ -172,7 +171,7 @@ def test_read_when_a_failed_read_is_followed_by_a_missing_file_then_it_is_missin
 # -- writing ----------------------------------------------------------------------------------------------------------
 
 
-def test_replace_when_the_change_says_so_then_the_new_whole_stands_there(home: CommHome) -> None:
+def test_replace_writes_the_whole_new_registry_if_the_change_asks_for_it(home: CommHome) -> None:
     written = update_registry(home, set_summary("new"), RegistryLockTimeout.RULED)
     assert isinstance(written, RegistryWriteSucceeded)
     assert book(home)["agents"]["a-box"]["summary"] == "new"
@@ -181,7 +180,7 @@ def test_replace_when_the_change_says_so_then_the_new_whole_stands_there(home: C
     assert sorted(os.listdir(home.path)) == ["inbox", "read", "registry.json", "self"]
 
 
-def test_replace_when_there_is_nothing_to_write_then_the_file_stays_the_same_file(home: CommHome) -> None:
+def test_replace_with_nothing_to_write_keeps_the_same_file(home: CommHome) -> None:
     before = file_version(home.registry_path)
     written = update_registry(home, lambda _: False, RegistryLockTimeout.RULED)
     assert isinstance(written, RegistryWriteSucceeded)
@@ -190,9 +189,7 @@ def test_replace_when_there_is_nothing_to_write_then_the_file_stays_the_same_fil
 
 
 @pytest.mark.parametrize("data", [b"", b"not json\n", b"[]", b'{"agents":[]}', b'{"agents":{}}\n{"agents":{}}\n', None])
-def test_replace_when_the_registry_is_unreadable_then_nothing_is_written_and_nothing_is_repaired(
-    home: CommHome, data: bytes | None
-) -> None:
+def test_replace_neither_writes_nor_repairs_an_unreadable_registry(home: CommHome, data: bytes | None) -> None:
     os.unlink(home.registry_path)
     if data is not None:
         put(home, data)
@@ -212,7 +209,7 @@ def test_replace_when_the_registry_is_unreadable_then_nothing_is_written_and_not
     assert not [name for name in os.listdir(home.path) if name.startswith((".registry", "registry.json."))]
 
 
-def test_replace_when_the_change_raises_then_the_lock_is_released_and_nothing_is_written(home: CommHome) -> None:
+def test_replace_releases_the_lock_and_writes_nothing_if_the_change_raises(home: CommHome) -> None:
     def change(found: Registry) -> bool:
         found.entries_by_handle["a-box"]["summary"] = object()
         return True
@@ -225,7 +222,7 @@ def test_replace_when_the_change_raises_then_the_lock_is_released_and_nothing_is
     )
 
 
-def test_replace_when_a_temp_file_was_left_then_it_is_no_hindrance_and_its_mode_and_target_do_not_matter(
+def test_leftover_temp_file_does_not_hinder_a_replace_whatever_its_mode_or_target(
     home: CommHome, tmp_path: Path
 ) -> None:
     temp = home.registry_path + ".tmp"
@@ -242,7 +239,7 @@ def test_replace_when_a_temp_file_was_left_then_it_is_no_hindrance_and_its_mode_
     assert book(home)["agents"]["a-box"]["summary"] == "two"
 
 
-def test_replace_when_another_writer_was_between_then_its_change_is_kept(home: CommHome) -> None:
+def test_replace_keeps_the_change_of_another_writer_in_between(home: CommHome) -> None:
     def change(found: Registry) -> bool:
         found.entries_by_handle["b-box"] = {"host": "other"}
         return True
@@ -253,7 +250,7 @@ def test_replace_when_another_writer_was_between_then_its_change_is_kept(home: C
     assert set(book(home)["agents"]) == {"a-box", "b-box"}
 
 
-def test_replace_locked_when_the_caller_holds_the_lock_then_takes_none(home: CommHome) -> None:
+def test_replace_takes_no_lock_if_the_caller_holds_it(home: CommHome) -> None:
     held = acquire_registry_lock(home, RegistryLockTimeout.RULED)
     assert isinstance(held, HeldRegistryLock)
     try:
@@ -266,7 +263,7 @@ def test_replace_locked_when_the_caller_holds_the_lock_then_takes_none(home: Com
     assert book(home)["agents"]["a-box"]["summary"] == "inside"
 
 
-def test_replace_when_the_lock_was_removed_by_hand_meanwhile_then_the_old_picture_is_not_put_over_the_new(
+def test_replace_does_not_overwrite_newer_data_if_the_lock_was_removed_by_hand(
     home: CommHome,
 ) -> None:
     """A writer frozen for long, its lock removed by hand and taken by another: the other's write must stand."""
@@ -286,7 +283,7 @@ def test_replace_when_the_lock_was_removed_by_hand_meanwhile_then_the_old_pictur
     assert not os.path.exists(f"{home.registry_path}.tmp")
 
 
-def test_replace_when_the_lock_is_held_then_says_so_as_the_contract_words_it(home: CommHome) -> None:
+def test_replace_reports_a_held_lock_in_the_contracts_words(home: CommHome) -> None:
     with open(home.registry_lock_path, "w", encoding="ascii") as file:
         file.write("otherbox:m2:b2:1:5:6\n")
     outcome = update_registry(home, set_summary("x"), RegistryLockTimeout.RULED)
@@ -310,22 +307,22 @@ def _seen(text: str) -> str:
 
 
 @pytest.mark.parametrize("row", rows("live"), ids=lambda row: repr(row["last_seen"]))
-def test_live_when_the_golden_table_says_so_then_it_is(row: dict[str, Any]) -> None:
+def test_liveness_matches_the_golden_table(row: dict[str, Any]) -> None:
     assert registry.is_entry_recently_seen({"last_seen": _seen(row["last_seen"])}, NOW) is row["live"]
 
 
 @pytest.mark.parametrize(("age", "live"), [(599, True), (600, False), (601, False), (0, True), (-1, True)], ids=str)
-def test_live_when_the_stamp_is_at_the_edge_then_under_600_seconds_counts(age: int, *, live: bool) -> None:
+def test_stamp_under_600_seconds_old_counts_as_live(age: int, *, live: bool) -> None:
     """LIV-01: liveness needs a well-formed `last_seen` from the last ten minutes."""
     assert registry.is_entry_recently_seen({"last_seen": format_timestamp(NOW - age)}, NOW) is live
 
 
 @pytest.mark.parametrize("entry", [None, 5, "x", [], {}, {"last_seen": None}, {"last_seen": 5}, {"last_seen": ["x"]}])
-def test_live_when_there_is_no_stamp_then_it_is_not(entry: object) -> None:
+def test_entry_without_a_stamp_is_not_live(entry: object) -> None:
     assert registry.is_entry_recently_seen(entry, NOW) is False
 
 
-def test_live_when_the_variable_sets_another_life_then_it_counts(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_variable_sets_how_long_an_entry_is_live(monkeypatch: pytest.MonkeyPatch) -> None:
     entry = {"last_seen": format_timestamp(NOW - 100)}
     monkeypatch.setenv("COMM_LIVE_SECS", "50")
     assert registry.is_entry_recently_seen(entry, NOW) is False
@@ -339,7 +336,7 @@ def test_live_when_the_variable_sets_another_life_then_it_counts(monkeypatch: py
         assert caught.value.message == f"COMM_LIVE_SECS is not a number of seconds from 0 to 86400: {wrong!r}"
 
 
-def test_touch_when_the_handle_has_an_entry_then_stamps_it_alone(home: CommHome) -> None:
+def test_touch_stamps_only_the_entry_of_its_handle(home: CommHome) -> None:
     registry.update_last_seen(home, "a-box")
     assert book(home)["agents"]["a-box"] == {"host": "box", "last_seen": format_timestamp(EPOCH)}
     before = file_version(home.registry_path)
@@ -348,7 +345,7 @@ def test_touch_when_the_handle_has_an_entry_then_stamps_it_alone(home: CommHome)
 
 
 @pytest.mark.parametrize("data", [b"", b"junk", None, b'{"agents":{"a-box":7}}'])
-def test_touch_when_the_registry_is_no_good_then_is_silent(home: CommHome, data: bytes | None) -> None:
+def test_touch_is_silent_if_the_registry_is_unusable(home: CommHome, data: bytes | None) -> None:
     os.unlink(home.registry_path)
     if data is not None:
         put(home, data)
@@ -356,7 +353,7 @@ def test_touch_when_the_registry_is_no_good_then_is_silent(home: CommHome, data:
     assert not os.path.exists(home.registry_path) if data is None else raw(home.registry_path) == data
 
 
-def test_touch_when_the_lock_is_held_then_gives_up_silently_after_a_second(home: CommHome) -> None:
+def test_touch_gives_up_silently_after_a_second_if_the_lock_is_held(home: CommHome) -> None:
     with open(home.registry_lock_path, "w", encoding="ascii") as file:
         file.write("otherbox:m2:b2:1:5:6\n")
     began = home.clock.monotonic()
@@ -371,7 +368,7 @@ def done_book(**entry: object) -> bytes:
     ).encode()
 
 
-def test_clear_done_when_a_person_viewed_it_then_done_goes_and_nothing_else_is_touched(home: CommHome) -> None:
+def test_clear_done_removes_only_done_once_the_user_has_viewed_it(home: CommHome) -> None:
     """WRK-18: viewing removes the `done` fact and turns a `done` state into `idle`; the rest is unchanged."""
     put(home, done_book(summary="s", status_at="x", last_seen="y", odd=[1]))
     assert isinstance(registry.clear_done_flag(home, "a-box", "BOX"), RegistryWriteSucceeded)
@@ -390,14 +387,14 @@ def test_clear_done_when_a_person_viewed_it_then_done_goes_and_nothing_else_is_t
 
 
 @pytest.mark.parametrize("entry", [{"host": "other"}, {"host": None}, {"host": 5}, {"host": ""}])
-def test_clear_done_when_it_is_another_hosts_then_takes_no_lock(home: CommHome, entry: dict[str, object]) -> None:
+def test_clear_done_takes_no_lock_for_another_hosts_entry(home: CommHome, entry: dict[str, object]) -> None:
     put(home, done_book(**entry))
     disk = CountingDisk()
     assert registry.clear_done_flag(home._replace(disk=disk), "a-box", "box") is None
     assert [step for step in disk.steps if step.changes] == []
 
 
-def test_clear_done_when_nothing_is_done_then_takes_no_lock(home: CommHome) -> None:
+def test_clear_done_takes_no_lock_if_nothing_is_done(home: CommHome) -> None:
     for handle in ("a-box", "nobody"):
         disk = CountingDisk()
         assert registry.clear_done_flag(home._replace(disk=disk), handle, "box") is None
@@ -406,7 +403,7 @@ def test_clear_done_when_nothing_is_done_then_takes_no_lock(home: CommHome) -> N
     assert registry.clear_done_flag(home, "a-box", "box") is None
 
 
-def test_clear_done_when_another_cleared_it_first_then_writes_nothing(home: CommHome) -> None:
+def test_clear_done_writes_nothing_if_another_cleared_it_first(home: CommHome) -> None:
     put(home, done_book())
 
     class Between(CountingDisk):
@@ -420,7 +417,7 @@ def test_clear_done_when_another_cleared_it_first_then_writes_nothing(home: Comm
     assert "rename" not in {step.name for step in disk.steps}
 
 
-def test_clear_done_when_the_lock_is_held_then_says_why_after_a_second(home: CommHome) -> None:
+def test_clear_done_reports_a_held_lock_after_a_second(home: CommHome) -> None:
     put(home, done_book())
     with open(home.registry_lock_path, "w", encoding="ascii") as file:
         file.write("otherbox:m2:b2:1:5:6\n")
@@ -429,7 +426,7 @@ def test_clear_done_when_the_lock_is_held_then_says_why_after_a_second(home: Com
     assert outcome.message.startswith("ERROR: registry lock ")
 
 
-def test_replace_when_a_test_listens_then_it_comes_through_each_named_point_in_order(home: CommHome) -> None:
+def test_replace_passes_each_named_test_point_in_order(home: CommHome) -> None:
     """The races of the stress tests are made at these points: one that is not said is a race that is never run."""
     points: list[str] = []
     set_race_point_listener(points.append)
@@ -453,7 +450,7 @@ class Stuck(Disk):
         raise OSError(errno.EIO, "Input/output error", old, None, new)
 
 
-def test_replace_when_it_cannot_be_renamed_into_place_then_no_temp_file_is_left(home: CommHome) -> None:
+def test_replace_leaves_no_temp_file_if_the_rename_fails(home: CommHome) -> None:
     before = sorted(os.listdir(home.path))
     failed = update_registry(home._replace(disk=Stuck()), set_summary("x"), RegistryLockTimeout.RULED)
     assert failed == RegistryWriteFailed(
@@ -463,7 +460,7 @@ def test_replace_when_it_cannot_be_renamed_into_place_then_no_temp_file_is_left(
     assert book(home) == BOOK
 
 
-def test_forget_row_when_a_row_is_gone_then_its_entries_of_this_box_go_and_no_others() -> None:
+def test_forget_row_removes_only_that_rows_entries_on_this_machine() -> None:
     entries: dict[str, Any] = {
         "its": {"host": "Box", "workspace_id": "ws-1"},
         "named": {"host": "box", "workspace_id": ""},
@@ -479,3 +476,15 @@ def test_forget_row_when_a_row_is_gone_then_its_entries_of_this_box_go_and_no_ot
     assert list(found.entries_by_handle) == ["away", "nowhere", "other", "free", "odd"]
     assert not registry.remove_row_entries(found, "ws-1", "other", "box")
     assert list(found.entries_by_handle) == ["away", "nowhere", "other", "free", "odd"]
+
+
+@pytest.mark.guard
+def test_registry_update_that_is_not_valid_json_fails_and_keeps_the_file(home):
+    Path(home.registry_path).write_text('{"agents":{}}')
+
+    def add_nan(snapshot):
+        snapshot.entries_by_handle["h"] = {"cost": math.nan}
+        return True
+
+    assert registry.update_registry(home, add_nan, RegistryLockTimeout.TOUCH).message == registry.NOT_WRITTEN
+    assert Path(home.registry_path).read_text() == '{"agents":{}}'

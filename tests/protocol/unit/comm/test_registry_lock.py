@@ -14,7 +14,7 @@ import pytest
 from sot_tui.base.errors import UsageError
 from sot_tui.base.process_proof import ProcessRecord
 from sot_tui.base.race_points import set_race_point_listener
-from sot_tui.comm import lock_files, registry_lock
+from sot_tui.comm import lock_files, lock_inspection, registry_lock
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.lock_inspection import inspect_lock, inspect_reclaim_markers
@@ -45,7 +45,9 @@ class World:
     """One comm home, one clock, one machine; a process of it is a `CommHome`."""
 
     def __init__(self, path: Path) -> None:
-        self.path, self.clock, self.machine = str(path), JumpingClock(), FakeMachine()
+        self.path = str(path)
+        self.clock = JumpingClock()
+        self.machine = FakeMachine()
         self.lock = f"{path}/.registry.lock"
 
     def process(self, disk: Disk | None = None, pid: int | None = None) -> CommHome:
@@ -106,7 +108,10 @@ class Acting(MountedDisk):
 
     def __init__(self, name: str, path: str, act: Callable[[], None], *, times: int = 1) -> None:
         super().__init__()
-        self.name, self.target, self.act, self.times = name, path, act, times
+        self.name = name
+        self.target = path
+        self.act = act
+        self.times = times
 
     def _at(self, name: str, path: str) -> None:
         if self.times and name == self.name and path == self.target:
@@ -131,7 +136,11 @@ class Refusing(MountedDisk):
 
     def __init__(self, name: str, path: str, error: int, *, times: int = 99, done: bool = False) -> None:
         super().__init__()
-        self.name, self.target, self.error, self.times, self.lies = name, path, error, times, done
+        self.name = name
+        self.target = path
+        self.error = error
+        self.times = times
+        self.lies = done
 
     def _refuse(self, name: str, path: str, act: Callable[[], Any]) -> Any:
         if name != self.name or path != self.target or not self.times:
@@ -159,7 +168,7 @@ class Refusing(MountedDisk):
 # -- take and release -------------------------------------------------------------------------------------------------
 
 
-def test_take_when_free_then_the_lock_names_its_holder_and_no_temp_file_is_left(world: World) -> None:
+def test_taken_lock_names_its_holder_and_leaves_no_temp_file(world: World) -> None:
     home = world.process()
     held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     assert world.holder() == "box:m1:b1:4026531836:1001:101\n"
@@ -172,7 +181,7 @@ def test_take_when_free_then_the_lock_names_its_holder_and_no_temp_file_is_left(
     assert world.clock.slept == []
 
 
-def test_take_when_free_then_its_steps_are_few(world: World) -> None:
+def test_taking_a_free_lock_needs_few_steps(world: World) -> None:
     disk = CountingDisk()
     home = world.process(disk)
     release_registry_lock(home, taken(acquire_registry_lock(home, RegistryLockTimeout.RULED)))
@@ -183,7 +192,7 @@ def test_take_when_free_then_its_steps_are_few(world: World) -> None:
 
 
 @pytest.mark.parametrize("error", [errno.EEXIST, errno.EIO, errno.ESTALE, errno.ETIMEDOUT, errno.EPERM])
-def test_take_when_the_link_is_answered_with_an_error_but_was_made_then_it_is_taken(world: World, error: int) -> None:
+def test_lock_is_taken_if_the_link_was_made_despite_an_error(world: World, error: int) -> None:
     """TAK-03: if `link` reports an error but did create the lock, the caller holds it."""
     home = world.process(Refusing("link", world.lock, error, times=1, done=True))
     held = taken(acquire_registry_lock(home, RegistryLockTimeout.HEARTBEAT))
@@ -192,7 +201,7 @@ def test_take_when_the_link_is_answered_with_an_error_but_was_made_then_it_is_ta
     assert world.clock.slept == []
 
 
-def test_take_when_the_lock_is_anothers_then_a_failed_link_is_no_take(world: World) -> None:
+def test_failed_link_does_not_take_a_lock_that_another_holds(world: World) -> None:
     world.hold(world.record(world.process()))
     assert "is held by box pid 1001 start 101" in refused(
         acquire_registry_lock(world.process(), RegistryLockTimeout.HEARTBEAT)
@@ -200,7 +209,7 @@ def test_take_when_the_lock_is_anothers_then_a_failed_link_is_no_take(world: Wor
     assert world.files() == [".registry.lock"]
 
 
-def test_take_when_a_temp_file_has_its_name_then_it_is_neither_used_nor_touched(world: World) -> None:
+def test_take_neither_uses_nor_touches_an_existing_temp_file_with_its_name(world: World) -> None:
     """Two takers of one temp file would each find it to be the lock."""
     home = world.process()
     left = f"{world.lock}.tmp.{world.record(home).id_for_file_names}.1"
@@ -211,7 +220,7 @@ def test_take_when_a_temp_file_has_its_name_then_it_is_neither_used_nor_touched(
     assert world.holder() == world.holder(left) == ELSEWHERE.serialized_lock_file_line
 
 
-def test_take_when_two_machines_share_a_name_and_a_pid_then_they_are_two_takers(world: World) -> None:
+def test_two_machines_with_the_same_name_and_pid_are_different_takers(world: World) -> None:
     """Without proof fields two records can be one text; the temp files still are two."""
     disk = MountedDisk(STALE_MOUNT)
     one = CommHome(world.path, disk, world.clock, FakeMachine(machine="m1").start(7))
@@ -223,7 +232,7 @@ def test_take_when_two_machines_share_a_name_and_a_pid_then_they_are_two_takers(
     release_registry_lock(one, held)
 
 
-def test_release_when_the_lock_was_removed_by_hand_and_taken_by_another_then_it_stays(world: World) -> None:
+def test_release_keeps_a_lock_that_was_removed_by_hand_and_taken_by_another(world: World) -> None:
     home = world.process()
     held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     os.unlink(world.lock)
@@ -234,7 +243,7 @@ def test_release_when_the_lock_was_removed_by_hand_and_taken_by_another_then_it_
     assert not registry_lock._thread_mutex.locked()
 
 
-def test_release_when_the_lock_is_gone_or_its_status_cannot_be_read_then_the_turn_is_given_back(world: World) -> None:
+def test_release_gives_the_turn_back_if_the_lock_is_gone_or_its_status_is_unreadable(world: World) -> None:
     home = world.process()
     held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     os.unlink(world.lock)
@@ -251,7 +260,7 @@ def test_release_when_the_lock_is_gone_or_its_status_cannot_be_read_then_the_tur
 @pytest.mark.parametrize(
     ("wait", "tries", "bound"), [(RegistryLockTimeout.RULED, 200, 10.0), (RegistryLockTimeout.TOUCH, 20, 1.0)]
 )
-def test_take_when_a_live_process_holds_it_then_is_tried_each_50_ms_until_the_bound(
+def test_lock_of_a_live_process_is_tried_every_50_ms_until_the_bound(
     world: World, wait: RegistryLockTimeout, tries: int, bound: float
 ) -> None:
     """BND-01: a waiter retries at 50 ms intervals until its deadline."""
@@ -265,7 +274,7 @@ def test_take_when_a_live_process_holds_it_then_is_tried_each_50_ms_until_the_bo
     assert {step.args[1] for step in links} == {world.lock}
 
 
-def test_take_when_it_is_the_heartbeat_then_one_try_is_made_and_no_sleep(world: World) -> None:
+def test_heartbeat_tries_the_lock_once_and_does_not_sleep(world: World) -> None:
     world.hold(world.record(world.process()))
     disk = CountingDisk()
     refused(acquire_registry_lock(world.process(disk), RegistryLockTimeout.HEARTBEAT))
@@ -273,9 +282,7 @@ def test_take_when_it_is_the_heartbeat_then_one_try_is_made_and_no_sleep(world: 
     assert len([step for step in disk.steps if step.name == "link"]) == 1
 
 
-def test_take_when_the_variable_sets_a_bound_then_it_is_the_ruled_ones(
-    world: World, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_variable_sets_the_bound_of_ruled_waits_only(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
     world.hold(world.record(world.process()))
     monkeypatch.setenv("SOT_LOCK_WAIT_SECS", "0.3")
     refused(acquire_registry_lock(world.process(), RegistryLockTimeout.RULED))
@@ -288,7 +295,7 @@ def test_take_when_the_variable_sets_a_bound_then_it_is_the_ruled_ones(
 
 
 @pytest.mark.parametrize("wrong", ["soon", "-1", "1e3", "inf", "86401"])
-def test_take_when_the_variable_makes_no_sense_then_it_is_a_misuse_and_nothing_is_taken(
+def test_invalid_wait_variable_is_a_usage_error_and_takes_nothing(
     world: World, monkeypatch: pytest.MonkeyPatch, wrong: str
 ) -> None:
     monkeypatch.setenv("SOT_LOCK_WAIT_SECS", wrong)
@@ -299,7 +306,7 @@ def test_take_when_the_variable_makes_no_sense_then_it_is_a_misuse_and_nothing_i
     taken(acquire_registry_lock(world.process(), RegistryLockTimeout.TOUCH))
 
 
-def test_take_when_the_holder_releases_within_the_bound_then_it_is_taken_at_the_next_try(world: World) -> None:
+def test_lock_released_within_the_bound_is_taken_at_the_next_try(world: World) -> None:
     world.hold(world.record(world.process()))
 
     def released(_: float) -> None:
@@ -311,7 +318,7 @@ def test_take_when_the_holder_releases_within_the_bound_then_it_is_taken_at_the_
     assert sum(world.clock.slept) == pytest.approx(3.0)
 
 
-def test_take_when_the_lock_is_freed_at_the_deadline_then_no_try_starts_after_it(world: World) -> None:
+def test_no_try_starts_after_the_deadline_even_if_the_lock_is_freed_then(world: World) -> None:
     """BND-09: once the deadline has passed, there are no more attempts."""
     world.hold(world.record(world.process()))
 
@@ -328,7 +335,7 @@ def test_take_when_the_lock_is_freed_at_the_deadline_then_no_try_starts_after_it
 
 
 @pytest.mark.parametrize("error", [errno.EPERM, errno.EOPNOTSUPP, errno.EACCES, errno.EROFS, errno.EMLINK])
-def test_take_when_links_cannot_be_made_then_says_so_at_once(world: World, error: int) -> None:
+def test_take_reports_at_once_that_links_cannot_be_made(world: World, error: int) -> None:
     sentence = refused(
         acquire_registry_lock(world.process(Refusing("link", world.lock, error)), RegistryLockTimeout.RULED)
     )
@@ -340,7 +347,7 @@ def test_take_when_links_cannot_be_made_then_says_so_at_once(world: World, error
     assert world.files() == []
 
 
-def test_take_when_a_later_link_comes_back_past_the_deadline_then_no_reclaim_starts(world: World) -> None:
+def test_no_reclaim_starts_if_a_later_link_returns_after_the_deadline(world: World) -> None:
     """BND-06: each failed retry is followed by a deadline check."""
     dead = world.dead()
     world.hold(world.record(world.process()))
@@ -360,7 +367,7 @@ def test_take_when_a_later_link_comes_back_past_the_deadline_then_no_reclaim_sta
     assert sentence.endswith(": it took the lock just then. If it is dead, run any comm command on box.")
 
 
-def test_take_when_its_record_cannot_be_written_then_no_temp_file_is_left(world: World) -> None:
+def test_take_leaves_no_temp_file_if_its_record_cannot_be_written(world: World) -> None:
     class Full(MountedDisk):
         def write(self, descriptor: int, data: bytes) -> None:
             os.write(descriptor, data[:9])
@@ -372,12 +379,12 @@ def test_take_when_its_record_cannot_be_written_then_no_temp_file_is_left(world:
 
 
 @pytest.mark.parametrize("error", [errno.EIO, errno.ESTALE, errno.ENOENT])
-def test_take_when_a_fault_may_pass_then_is_tried_again(world: World, error: int) -> None:
+def test_take_retries_after_a_transient_error(world: World, error: int) -> None:
     taken(acquire_registry_lock(world.process(Refusing("link", world.lock, error, times=3)), RegistryLockTimeout.RULED))
     assert sum(world.clock.slept) == pytest.approx(0.15)
 
 
-def test_take_when_the_home_is_missing_then_says_what_could_not_be_written(world: World) -> None:
+def test_take_in_a_missing_home_says_what_could_not_be_written(world: World) -> None:
     home = world.process()._replace(path=f"{world.path}/none")
     sentence = refused(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     assert sentence == (
@@ -391,7 +398,7 @@ def test_take_when_the_home_is_missing_then_says_what_could_not_be_written(world
 
 
 @pytest.mark.parametrize("wait", list(RegistryLockTimeout))
-def test_take_when_the_holder_is_dead_then_it_is_reclaimed_on_the_first_try_even_past_the_deadline(
+def test_dead_holder_is_reclaimed_on_the_first_try_even_after_the_deadline(
     world: World, wait: RegistryLockTimeout
 ) -> None:
     """RCL-01, RCL-09: a dead holder's lock is reclaimed and taken in the first attempt, whatever the deadline."""
@@ -410,7 +417,7 @@ def test_take_when_the_holder_is_dead_then_it_is_reclaimed_on_the_first_try_even
     assert registry_lock.pop_holders_of_removed_stale_locks() == []  # it is told once
 
 
-def test_reclaimed_when_another_thread_has_cleared_a_lock_then_it_is_that_threads_to_tell(world: World) -> None:
+def test_reclaim_is_reported_only_by_the_thread_that_did_it(world: World) -> None:
     dead = world.dead()
     world.hold(dead)
     home = world.process()
@@ -423,7 +430,7 @@ def test_reclaimed_when_another_thread_has_cleared_a_lock_then_it_is_that_thread
     assert registry_lock.pop_holders_of_removed_stale_locks() == [dead]
 
 
-def test_take_when_it_reclaims_then_its_steps_come_in_the_contracts_order(world: World, points: list[str]) -> None:
+def test_reclaim_steps_come_in_the_contracts_order(world: World, points: list[str]) -> None:
     """RCL-02, RSD-02: a reclaim creates its marker, waits 1 s, and rereads the holder before deleting the lock."""
     dead = world.dead()
     world.hold(dead)
@@ -435,7 +442,9 @@ def test_take_when_it_reclaims_then_its_steps_come_in_the_contracts_order(world:
         if step.name in {"refresh_folder_cache", "link", "unlink", "open"} and ".tmp." not in str(step.args[-1])
         if ".tmp." not in str(step.args[0]) or step.name == "link"
     ]
-    lock, marker, folder = ".registry.lock", os.path.basename(world.marker(dead)), os.path.basename(world.path)
+    lock = ".registry.lock"
+    marker = os.path.basename(world.marker(dead))
+    folder = os.path.basename(world.path)
     assert names == [
         ("link", lock),
         ("refresh_folder_cache", folder),
@@ -460,14 +469,14 @@ def test_take_when_it_reclaims_then_its_steps_come_in_the_contracts_order(world:
     ]
 
 
-def test_take_when_the_pid_was_given_to_another_process_then_the_holder_is_reclaimed(world: World) -> None:
+def test_holder_whose_pid_was_reused_is_reclaimed(world: World) -> None:
     dead = world.dead()
     world.hold(dead)
     world.machine.start(int(dead.pid))
     taken(acquire_registry_lock(world.process(), RegistryLockTimeout.HEARTBEAT))
 
 
-def test_take_when_the_machine_was_rebooted_then_the_holder_is_reclaimed(world: World) -> None:
+def test_holder_from_before_a_reboot_is_reclaimed(world: World) -> None:
     world.hold(world.record(world.process()))
     world.machine.reboot()
     taken(acquire_registry_lock(world.process(), RegistryLockTimeout.HEARTBEAT))
@@ -489,7 +498,7 @@ def unprovable(world: World) -> list[ProcessRecord]:
 
 @pytest.mark.parametrize("kind", range(8))
 @pytest.mark.slow
-def test_take_when_the_holder_cannot_be_proved_dead_then_it_is_never_forced(world: World, kind: int) -> None:
+def test_holder_that_cannot_be_proved_dead_is_never_forced(world: World, kind: int) -> None:
     """PRF-07: a lock is broken only on proof that its holder is dead, however long the wait."""
     holder = unprovable(world)[kind]
     world.hold(holder)
@@ -501,7 +510,7 @@ def test_take_when_the_holder_cannot_be_proved_dead_then_it_is_never_forced(worl
     assert world.holder() == holder.serialized_lock_file_line
 
 
-def test_take_when_the_mount_proves_no_fresh_read_then_nothing_is_reclaimed_and_no_proof_is_written(
+def test_mount_without_fresh_reads_reclaims_nothing_and_writes_no_proof(
     world: World,
 ) -> None:
     """LCK-05, PRF-04: on a mount that may serve stale data, the proof fields are left as `-`."""
@@ -517,7 +526,7 @@ def test_take_when_the_mount_proves_no_fresh_read_then_nothing_is_reclaimed_and_
     assert world.holder() == held.record.serialized_lock_file_line == f"box:-:-:-:{held.record.pid}:-\n"
 
 
-def test_take_when_another_took_the_lock_during_the_settle_then_it_is_not_removed(world: World) -> None:
+def test_lock_that_another_took_during_the_settle_is_not_removed(world: World) -> None:
     world.hold(world.dead())
     other = world.record(world.process())
 
@@ -533,7 +542,7 @@ def test_take_when_another_took_the_lock_during_the_settle_then_it_is_not_remove
     assert sentence.endswith(": it took the lock during the reclaim. If it is dead, run any comm command on box.")
 
 
-def test_take_when_the_lock_is_gone_after_the_settle_then_it_is_taken_by_the_next_try(world: World) -> None:
+def test_lock_that_is_gone_after_the_settle_is_taken_by_the_next_try(world: World) -> None:
     def settle(seconds: float) -> None:
         if seconds == 1.0:
             os.unlink(world.lock)
@@ -544,14 +553,14 @@ def test_take_when_the_lock_is_gone_after_the_settle_then_it_is_taken_by_the_nex
     assert world.clock.slept == [1.0, pytest.approx(0.05)]
 
 
-def test_take_when_the_lock_is_gone_after_the_settle_and_the_deadline_over_then_says_so(world: World) -> None:
+def test_take_reports_a_lock_that_is_gone_after_the_settle_and_the_deadline(world: World) -> None:
     world.hold(world.dead())
     world.clock.on_sleep = lambda _: os.unlink(world.lock)
     sentence = refused(acquire_registry_lock(world.process(), RegistryLockTimeout.HEARTBEAT))
     assert sentence == f"registry lock {world.lock} was not taken by the deadline: it was released just then. Retry."
 
 
-def test_take_when_another_retakes_first_then_the_retake_fails_and_nobody_is_removed(world: World) -> None:
+def test_retake_fails_and_removes_nobody_if_another_retakes_first(world: World) -> None:
     other = world.record(world.process())
     world.hold(world.dead())
     done: list[str] = []
@@ -571,7 +580,7 @@ def test_take_when_another_retakes_first_then_the_retake_fails_and_nobody_is_rem
     assert ": it took the lock during the reclaim. If it is dead," in sentence
 
 
-def test_take_when_the_reread_fails_then_the_lock_stays_and_the_next_try_adopts_the_marker(world: World) -> None:
+def test_failed_reread_keeps_the_lock_and_the_next_try_adopts_the_marker(world: World) -> None:
     dead = world.dead()
     world.hold(dead)
     disk = Refusing("open", world.lock, errno.EIO, times=0)
@@ -590,7 +599,7 @@ def test_take_when_the_reread_fails_then_the_lock_stays_and_the_next_try_adopts_
 
 
 @pytest.mark.parametrize("error", [errno.EIO, errno.ESTALE, errno.EACCES])
-def test_take_when_the_dead_lock_cannot_be_removed_then_it_is_not_taken(world: World, error: int) -> None:
+def test_dead_lock_that_cannot_be_removed_is_not_taken(world: World, error: int) -> None:
     dead = world.dead()
     world.hold(dead)
     sentence = refused(
@@ -600,7 +609,7 @@ def test_take_when_the_dead_lock_cannot_be_removed_then_it_is_not_taken(world: W
     assert f": it is dead, but the lock could not be removed ({errno.errorcode[error]} (" in sentence
 
 
-def test_take_when_the_removal_says_gone_though_it_was_made_then_the_lock_is_retaken(world: World) -> None:
+def test_lock_is_retaken_if_its_removal_succeeds_but_reports_it_as_gone(world: World) -> None:
     world.hold(world.dead())
     taken(
         acquire_registry_lock(
@@ -613,7 +622,7 @@ def test_take_when_the_removal_says_gone_though_it_was_made_then_the_lock_is_ret
 # -- markers ----------------------------------------------------------------------------------------------------------
 
 
-def test_walk_when_the_reclaimer_died_too_then_its_marker_is_passed(world: World) -> None:
+def test_walk_passes_the_marker_of_a_reclaimer_that_died_too(world: World) -> None:
     """RCL-04: when a reclaimer dies, a waiter takes over through a marker named after it."""
     chain = [world.dead() for _ in range(5)]
     world.hold(chain[0])
@@ -625,9 +634,11 @@ def test_walk_when_the_reclaimer_died_too_then_its_marker_is_passed(world: World
     assert len(world.files()) == 6  # every marker is kept
 
 
-def test_walk_when_the_deadline_is_over_then_it_goes_no_further_than_its_first_marker(world: World) -> None:
+def test_walk_stops_at_its_first_marker_after_the_deadline(world: World) -> None:
     """BND-06: following a chain of markers stops when time runs out."""
-    one, two, three = world.dead(), world.dead(), world.dead()
+    one = world.dead()
+    two = world.dead()
+    three = world.dead()
     world.hold(one)
     world.hold(two, world.marker(one))
     sentence = refused(acquire_registry_lock(world.process(), RegistryLockTimeout.HEARTBEAT))
@@ -644,9 +655,10 @@ def test_walk_when_the_deadline_is_over_then_it_goes_no_further_than_its_first_m
 
 
 @pytest.mark.parametrize("wait", list(RegistryLockTimeout))
-def test_walk_when_the_reclaimer_lives_then_only_it_acts(world: World, wait: RegistryLockTimeout) -> None:
+def test_only_the_live_reclaimer_acts(world: World, wait: RegistryLockTimeout) -> None:
     """RCL-03: a waiter leaves the reclaim to whoever made the marker."""
-    dead, live = world.dead(), world.record(world.process())
+    dead = world.dead()
+    live = world.record(world.process())
     world.hold(dead)
     world.hold(live, world.marker(dead))
     sentence = refused(acquire_registry_lock(world.process(), wait))
@@ -658,9 +670,10 @@ def test_walk_when_the_reclaimer_lives_then_only_it_acts(world: World, wait: Reg
     assert world.holder() == dead.serialized_lock_file_line
 
 
-def test_walk_when_a_marker_names_a_record_it_has_passed_then_nobody_can_pass_it(world: World) -> None:
+def test_nobody_can_pass_a_marker_that_names_a_record_already_passed(world: World) -> None:
     """RCL-08: the walk stops when the markers form a cycle."""
-    one, two = world.dead(), world.dead()
+    one = world.dead()
+    two = world.dead()
     world.hold(one)
     world.hold(two, world.marker(one))
     world.hold(one, world.marker(two))
@@ -674,7 +687,7 @@ def test_walk_when_a_marker_names_a_record_it_has_passed_then_nobody_can_pass_it
     assert world.holder() == one.serialized_lock_file_line
 
 
-def test_walk_when_a_marker_names_this_process_then_it_is_adopted(world: World) -> None:
+def test_walk_adopts_a_marker_that_names_this_process(world: World) -> None:
     home = world.process()
     dead = world.dead()
     world.hold(dead)
@@ -684,7 +697,7 @@ def test_walk_when_a_marker_names_this_process_then_it_is_adopted(world: World) 
     assert os.path.exists(world.marker(dead))  # it is kept: what the walk passed was another's
 
 
-def test_walk_when_this_process_has_no_machine_id_then_it_adopts_no_marker(world: World) -> None:
+def test_process_without_a_machine_id_adopts_no_marker(world: World) -> None:
     """RCL-07: a process without proof fields treats no lock or marker as its own."""
     world.machine.machine = "-"
     home = world.process()
@@ -707,9 +720,7 @@ def test_walk_when_this_process_has_no_machine_id_then_it_adopts_no_marker(world
     ],
 )
 @pytest.mark.slow
-def test_walk_when_a_marker_does_not_parse_then_nobody_can_pass_it(
-    world: World, content: bytes | None, why: str
-) -> None:
+def test_nobody_can_pass_a_marker_that_does_not_parse(world: World, content: bytes | None, why: str) -> None:
     dead = world.dead()
     world.hold(dead)
     if content is None:
@@ -723,7 +734,7 @@ def test_walk_when_a_marker_does_not_parse_then_nobody_can_pass_it(
     )
 
 
-def test_walk_when_a_marker_cannot_be_read_then_the_lock_stays(world: World) -> None:
+def test_lock_stays_if_a_marker_cannot_be_read(world: World) -> None:
     dead = world.dead()
     world.hold(dead)
     world.hold(world.dead(), world.marker(dead))
@@ -735,7 +746,7 @@ def test_walk_when_a_marker_cannot_be_read_then_the_lock_stays(world: World) -> 
     assert world.holder() == dead.serialized_lock_file_line
 
 
-def test_walk_when_the_marker_cannot_be_taken_then_the_lock_stays(world: World) -> None:
+def test_lock_stays_if_the_marker_cannot_be_taken(world: World) -> None:
     dead = world.dead()
     world.hold(dead)
     disk = Refusing("link", world.marker(dead), errno.ENOSPC)
@@ -747,7 +758,7 @@ def test_walk_when_the_marker_cannot_be_taken_then_the_lock_stays(world: World) 
 
 
 @pytest.mark.parametrize("error", [errno.EEXIST, errno.EIO])
-def test_walk_when_the_markers_link_lies_then_the_marker_was_taken(world: World, error: int) -> None:
+def test_marker_is_taken_if_its_link_was_made_despite_an_error(world: World, error: int) -> None:
     dead = world.dead()
     world.hold(dead)
     taken(
@@ -758,7 +769,7 @@ def test_walk_when_the_markers_link_lies_then_the_marker_was_taken(world: World,
     )
 
 
-def test_walk_when_a_marker_is_removed_just_then_then_its_name_is_tried_again(world: World) -> None:
+def test_walk_retries_the_name_of_a_marker_that_was_just_removed(world: World) -> None:
     dead = world.dead()
     world.hold(dead)
     world.hold(world.record(world.process()), world.marker(dead))
@@ -766,7 +777,7 @@ def test_walk_when_a_marker_is_removed_just_then_then_its_name_is_tried_again(wo
     taken(acquire_registry_lock(world.process(disk), RegistryLockTimeout.HEARTBEAT))
 
 
-def test_walk_when_a_marker_vanishes_again_and_again_then_its_name_is_tried_four_times_and_no_more(
+def test_walk_tries_the_name_of_a_vanishing_marker_exactly_four_times(
     world: World,
 ) -> None:
     """A server can say "exists" of a name that nobody finds: the walk must end, and the lock stays."""
@@ -782,7 +793,7 @@ def test_walk_when_a_marker_vanishes_again_and_again_then_its_name_is_tried_four
 # -- a lock that a thread of this process left ------------------------------------------------------------------------
 
 
-def test_take_when_a_thread_left_the_lock_then_it_is_reclaimed_through_a_marker_naming_this_process(
+def test_lock_left_by_a_thread_is_reclaimed_through_a_marker_naming_this_process(
     world: World, points: list[str]
 ) -> None:
     """LAY-07, RCL-05: the daemon reclaims a lock that its own thread abandoned, then deletes its own marker."""
@@ -809,7 +820,7 @@ def test_take_when_a_thread_left_the_lock_then_it_is_reclaimed_through_a_marker_
     release_registry_lock(home, held)
 
 
-def test_take_when_a_release_failed_then_the_next_take_of_this_process_clears_it(world: World) -> None:
+def test_next_take_of_the_same_process_clears_a_failed_release(world: World) -> None:
     disk = Refusing("unlink", world.lock, errno.EIO, times=1)
     home = world.process(disk)
     release_registry_lock(home, taken(acquire_registry_lock(home, RegistryLockTimeout.RULED)))
@@ -819,7 +830,7 @@ def test_take_when_a_release_failed_then_the_next_take_of_this_process_clears_it
     assert world.files() == []
 
 
-def test_take_when_the_left_lock_is_gone_after_the_settle_then_the_marker_goes_too(world: World) -> None:
+def test_marker_is_removed_too_if_the_left_lock_is_gone_after_the_settle(world: World) -> None:
     home = world.process()
     world.hold(world.record(home))
     world.clock.on_sleep = lambda _: os.unlink(world.lock)
@@ -827,7 +838,7 @@ def test_take_when_the_left_lock_is_gone_after_the_settle_then_the_marker_goes_t
     assert world.files() == []
 
 
-def test_take_when_the_left_locks_reread_fails_then_the_marker_stays_until_it_is_adopted(world: World) -> None:
+def test_marker_stays_until_adopted_if_the_reread_of_a_left_lock_fails(world: World) -> None:
     disk = Refusing("open", world.lock, errno.EIO, times=0)
     home = world.process(disk)
     me = world.record(home)
@@ -842,10 +853,11 @@ def test_take_when_the_left_locks_reread_fails_then_the_marker_stays_until_it_is
     assert world.files() == []
 
 
-def test_take_when_the_walk_from_a_left_lock_passed_another_then_no_marker_is_removed(world: World) -> None:
+def test_no_marker_is_removed_if_the_walk_from_a_left_lock_passed_another(world: World) -> None:
     """RCL-06: the marker stays if the walk met another process's record."""
     home = world.process()
-    me, dead = world.record(home), world.dead()
+    me = world.record(home)
+    dead = world.dead()
     world.hold(me)
     world.hold(dead, world.marker(me))
     taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
@@ -853,7 +865,7 @@ def test_take_when_the_walk_from_a_left_lock_passed_another_then_no_marker_is_re
     assert os.path.exists(world.marker(dead))
 
 
-def test_take_when_the_own_marker_cannot_be_removed_then_the_lock_is_taken_all_the_same(world: World) -> None:
+def test_lock_is_taken_even_if_the_own_marker_cannot_be_removed(world: World) -> None:
     home = world.process()
     me = world.record(home)
     world.hold(me)
@@ -868,7 +880,7 @@ def test_take_when_the_own_marker_cannot_be_removed_then_the_lock_is_taken_all_t
 # -- one thread at a time ---------------------------------------------------------------------------------------------
 
 
-def test_turn_when_another_thread_is_inside_then_the_wait_for_it_is_bounded(world: World) -> None:
+def test_wait_for_another_threads_turn_is_bounded(world: World) -> None:
     """FLD-09: a thread that times out behind another reports that the lock `was not tried`."""
     home = world.process()
     held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
@@ -887,7 +899,7 @@ def test_turn_when_another_thread_is_inside_then_the_wait_for_it_is_bounded(worl
     release_registry_lock(home, held)
 
 
-def test_turn_when_it_comes_late_then_it_counts_inside_the_same_deadline(world: World) -> None:
+def test_late_turn_counts_against_the_same_deadline(world: World) -> None:
     """BND-07: time spent queueing behind other threads comes out of the lock's timeout."""
     home = world.process()
     held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
@@ -904,7 +916,7 @@ def test_turn_when_it_comes_late_then_it_counts_inside_the_same_deadline(world: 
     assert world.clock.mono - began == pytest.approx(10.0)
 
 
-def test_turn_when_it_comes_past_the_bound_then_a_try_is_still_made(world: World) -> None:
+def test_turn_that_comes_after_the_bound_still_gets_one_try(world: World) -> None:
     """BND-06: a thread whose turn has come makes one attempt, reclaim included, however late it is."""
     home = world.process()
     held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
@@ -912,9 +924,10 @@ def test_turn_when_it_comes_past_the_bound_then_a_try_is_still_made(world: World
     taken(acquire_registry_lock(home, RegistryLockTimeout.TOUCH))
 
 
-def test_turn_when_many_threads_write_then_they_go_in_one_by_one(tmp_path: Path) -> None:
+def test_many_writing_threads_enter_one_at_a_time(tmp_path: Path) -> None:
     home = CommHome(str(tmp_path), MountedDisk())
-    inside, most = [0], [0]
+    inside = [0]
+    most = [0]
 
     def work() -> None:
         for _ in range(5):
@@ -934,7 +947,7 @@ def test_turn_when_many_threads_write_then_they_go_in_one_by_one(tmp_path: Path)
 
 
 @pytest.mark.filterwarnings("ignore:This process:DeprecationWarning")
-def test_turn_when_forked_inside_then_the_child_has_its_own(world: World) -> None:
+def test_child_forked_inside_a_turn_has_its_own_turn(world: World) -> None:
     home = world.process()
     held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     child = os.fork()
@@ -957,11 +970,12 @@ class Mounted(MountedDisk):
         return super().read_mount_table()
 
 
-def test_self_when_locks_are_taken_then_the_mount_is_looked_at_once_a_second(world: World) -> None:
+def test_taking_locks_checks_the_mount_once_a_second(world: World) -> None:
     """A mount that has changed must be seen soon; a look for each take would cost more than the take."""
     lock_files._identity_cache.clear()  # or others' homes may push this one's out
     disk = Mounted()
-    home, other = world.process(disk), world.process(disk)
+    home = world.process(disk)
+    other = world.process(disk)
     for passed, looks in ((0.0, 2), (0.5, 2), (0.499, 2), (0.001, 4), (0.9, 4)):
         world.clock.advance(passed)
         for one in (home, other):
@@ -969,7 +983,7 @@ def test_self_when_locks_are_taken_then_the_mount_is_looked_at_once_a_second(wor
         assert disk.looks == looks
 
 
-def test_self_when_one_process_works_on_many_homes_then_few_are_kept_in_mind(tmp_path: Path) -> None:
+def test_process_that_works_on_many_homes_caches_only_a_few(tmp_path: Path) -> None:
     lock_files._identity_cache.clear()
     kept = []
     for number in range(3 * lock_files.IDENTITY_CACHE_SIZE):
@@ -984,7 +998,7 @@ def test_self_when_one_process_works_on_many_homes_then_few_are_kept_in_mind(tmp
 # -- what lies at the lock's path -------------------------------------------------------------------------------------
 
 
-def test_lock_when_it_is_a_pipe_or_a_link_then_nobody_hangs_and_nothing_is_followed(world: World) -> None:
+def test_lock_that_is_a_pipe_or_a_link_hangs_nobody_and_is_not_followed(world: World) -> None:
     os.mkfifo(world.lock)
     assert "its record names no holder (it is no regular file)" in refused(
         acquire_registry_lock(world.process(), RegistryLockTimeout.HEARTBEAT)
@@ -1000,14 +1014,14 @@ def test_lock_when_it_is_a_pipe_or_a_link_then_nobody_hangs_and_nothing_is_follo
     assert world.files() == [".registry.lock", "elsewhere"]
 
 
-def test_lock_when_its_record_is_long_or_strange_then_the_sentence_stays_one_plain_line(world: World) -> None:
+def test_long_or_strange_lock_record_is_reported_in_one_plain_line(world: World) -> None:
     world.hold(b"\x1b[31m" + b"x" * 9000 + b"\nmore\n")
     sentence = refused(acquire_registry_lock(world.process(), RegistryLockTimeout.HEARTBEAT))
     assert len(sentence) < 700
     assert sentence.isprintable()
 
 
-def test_lock_when_a_field_would_lead_out_of_the_home_then_no_marker_is_made_of_it(world: World) -> None:
+def test_no_marker_is_made_from_a_field_that_would_lead_out_of_the_home(world: World) -> None:
     world.hold(b"../../../tmp/x:m1:b1:4026531836:99999:1\n")
     assert "its record names no holder (../../../tmp/x:m1:b1:4026531836:99999:1)" in refused(
         acquire_registry_lock(world.process(), RegistryLockTimeout.HEARTBEAT)
@@ -1017,14 +1031,14 @@ def test_lock_when_a_field_would_lead_out_of_the_home_then_no_marker_is_made_of_
 # -- clear ------------------------------------------------------------------------------------------------------------
 
 
-def test_clear_when_free_then_says_so(world: World) -> None:
+def test_clear_says_that_a_free_lock_is_free(world: World) -> None:
     assert clear_stale_lock(world.process()) == LockAlreadyFree(f"registry lock {world.lock} is free")
     home = world.process()._replace(path=f"{world.path}/none")
     assert clear_stale_lock(home) == LockAlreadyFree(f"registry lock {home.registry_lock_path} is free")
     assert not os.path.exists(home.path)
 
 
-def test_clear_when_the_holder_is_dead_then_clears_it_and_does_not_take_it(world: World) -> None:
+def test_clear_removes_a_dead_holders_lock_without_taking_it(world: World) -> None:
     dead = world.dead()
     world.hold(dead)
     assert clear_stale_lock(world.process()) == StaleLockCleared(
@@ -1035,7 +1049,7 @@ def test_clear_when_the_holder_is_dead_then_clears_it_and_does_not_take_it(world
     assert not registry_lock._thread_mutex.locked()
 
 
-def test_clear_when_the_chain_is_long_then_no_deadline_ends_it(world: World) -> None:
+def test_clear_has_no_deadline_for_a_long_chain(world: World) -> None:
     chain = [world.dead() for _ in range(4)]
     world.hold(chain[0])
     for one, other in itertools.pairwise(chain):
@@ -1044,15 +1058,16 @@ def test_clear_when_the_chain_is_long_then_no_deadline_ends_it(world: World) -> 
     assert isinstance(clear_stale_lock(world.process(slow)), StaleLockCleared)
 
 
-def test_clear_when_a_thread_of_this_process_left_it_then_clears_it(world: World) -> None:
+def test_clear_removes_a_lock_left_by_a_thread_of_this_process(world: World) -> None:
     home = world.process()
     world.hold(world.record(home))
     assert isinstance(clear_stale_lock(home), StaleLockCleared)
     assert world.files() == []
 
 
-def test_clear_when_another_is_reclaiming_then_it_is_given_time_and_told_of(world: World) -> None:
-    dead, other = world.dead(), world.process()
+def test_clear_waits_for_another_reclaimer_and_reports_it(world: World) -> None:
+    dead = world.dead()
+    other = world.process()
     world.hold(dead)
     world.hold(world.record(other), world.marker(dead))
 
@@ -1066,8 +1081,9 @@ def test_clear_when_another_is_reclaiming_then_it_is_given_time_and_told_of(worl
     assert sum(world.clock.slept) == pytest.approx(0.7)
 
 
-def test_clear_when_another_reclaimed_and_took_it_then_says_who_has_it_now(world: World) -> None:
-    dead, other = world.dead(), world.record(world.process())
+def test_clear_names_the_new_holder_if_another_reclaimed_and_took_the_lock(world: World) -> None:
+    dead = world.dead()
+    other = world.record(world.process())
     world.hold(dead)
     world.hold(other, world.marker(dead))
 
@@ -1082,8 +1098,9 @@ def test_clear_when_another_reclaimed_and_took_it_then_says_who_has_it_now(world
     assert world.holder() == other.serialized_lock_file_line
 
 
-def test_clear_when_the_reclaimer_does_not_finish_then_refuses_after_two_seconds(world: World) -> None:
-    dead, other = world.dead(), world.record(world.process())
+def test_clear_refuses_after_two_seconds_if_the_reclaimer_does_not_finish(world: World) -> None:
+    dead = world.dead()
+    other = world.record(world.process())
     world.hold(dead)
     world.hold(other, world.marker(dead))
     outcome = clear_stale_lock(world.process())
@@ -1092,15 +1109,16 @@ def test_clear_when_the_reclaimer_does_not_finish_then_refuses_after_two_seconds
     assert world.holder() == dead.serialized_lock_file_line
 
 
-def test_clear_when_the_reclaimer_dies_meanwhile_then_its_marker_is_passed(world: World) -> None:
-    dead, other = world.dead(), world.process()
+def test_clear_passes_the_marker_of_a_reclaimer_that_dies_meanwhile(world: World) -> None:
+    dead = world.dead()
+    other = world.process()
     world.hold(dead)
     world.hold(world.record(other), world.marker(dead))
     world.clock.on_sleep = lambda _: world.machine.end(other.procs.pid())
     assert isinstance(clear_stale_lock(world.process()), StaleLockCleared)
 
 
-def test_clear_when_the_holder_itself_releases_then_it_is_free(world: World) -> None:
+def test_clear_finds_the_lock_free_if_the_holder_releases_it(world: World) -> None:
     live = world.process()
     world.hold(world.record(live))
     opens = []
@@ -1115,7 +1133,7 @@ def test_clear_when_the_holder_itself_releases_then_it_is_free(world: World) -> 
     )
 
 
-def test_clear_when_another_thread_is_inside_then_waits_and_then_says_so(world: World) -> None:
+def test_clear_waits_for_another_thread_and_then_reports_it(world: World) -> None:
     home = world.process()
     held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     outcome = clear_stale_lock(home)
@@ -1129,7 +1147,7 @@ def test_clear_when_another_thread_is_inside_then_waits_and_then_says_so(world: 
 # -- look -------------------------------------------------------------------------------------------------------------
 
 
-def test_look_when_anything_lies_there_then_nothing_is_written_or_taken(world: World) -> None:
+def test_inspection_writes_and_takes_nothing_whatever_is_at_the_path(world: World) -> None:
     home = world.process(disk := CountingDisk())
     looks = [inspect_lock(home)]
     for content in (world.dead(), ELSEWHERE, world.record(home), b"what is this\n"):
@@ -1151,7 +1169,7 @@ def test_look_when_anything_lies_there_then_nothing_is_written_or_taken(world: W
     assert world.clock.slept == []
 
 
-def test_look_when_the_holder_is_dead_then_gives_record_age_and_proof_in_words(world: World) -> None:
+def test_inspection_describes_a_dead_holders_record_age_and_proof(world: World) -> None:
     dead = world.dead()
     world.hold(dead)
     os.utime(world.lock, (world.clock.wall - 12.5, world.clock.wall - 12.5))
@@ -1166,7 +1184,7 @@ def test_look_when_the_holder_is_dead_then_gives_record_age_and_proof_in_words(w
     assert found.message.endswith(found.recovery)
 
 
-def test_look_when_the_holder_cannot_be_proved_then_gives_the_failed_lines_own_recovery(world: World) -> None:
+def test_inspection_of_an_unprovable_holder_gives_the_same_recovery_as_a_failed_take(world: World) -> None:
     world.hold(ELSEWHERE)
     home = world.process()
     found = inspect_lock(home)
@@ -1175,7 +1193,7 @@ def test_look_when_the_holder_cannot_be_proved_then_gives_the_failed_lines_own_r
     assert refused(acquire_registry_lock(home, RegistryLockTimeout.HEARTBEAT)).endswith(found.recovery)
 
 
-def test_look_when_this_process_is_inside_then_its_own_lock_is_not_called_left(world: World) -> None:
+def test_inspection_does_not_call_this_processs_active_lock_left(world: World) -> None:
     home = world.process()
     held = taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))
     found = inspect_lock(home)
@@ -1187,7 +1205,21 @@ def test_look_when_this_process_is_inside_then_its_own_lock_is_not_called_left(w
     assert inspect_lock(home).provable
 
 
-def test_look_when_the_clock_stepped_back_then_the_age_is_not_negative(world: World) -> None:
+def test_inspection_does_not_call_a_lock_left_if_this_process_releases_it_meanwhile(world, monkeypatch):
+    home = world.process()
+    held = [taken(acquire_registry_lock(home, RegistryLockTimeout.RULED))]
+    read_age = lock_inspection.read_registry_lock_age
+
+    def read_age_and_release(_home):
+        age = read_age(home)
+        release_registry_lock(home, held.pop())
+        return age
+
+    monkeypatch.setattr(lock_inspection, "read_registry_lock_age", read_age_and_release)
+    assert inspect_lock(home).state is LockFileState.FREE
+
+
+def test_lock_age_is_not_negative_after_the_clock_steps_back(world: World) -> None:
     world.hold(ELSEWHERE)
     os.utime(world.lock, (world.clock.wall + 500, world.clock.wall + 500))
     found = inspect_lock(world.process())
@@ -1198,8 +1230,9 @@ def test_look_when_the_clock_stepped_back_then_the_age_is_not_negative(world: Wo
 # -- a look at the markers ---------------------------------------------------------------------------------------------
 
 
-def test_markers_when_looked_at_then_the_locks_own_chain_is_told_and_the_others_are_counted(world: World) -> None:
-    holder, one = world.dead(), world.dead()
+def test_inspection_lists_the_locks_own_marker_chain_and_counts_the_others(world: World) -> None:
+    holder = world.dead()
+    one = world.dead()
     live = world.process()
     world.hold(holder)
     world.hold(one, world.marker(holder))
@@ -1219,8 +1252,9 @@ def test_markers_when_looked_at_then_the_locks_own_chain_is_told_and_the_others_
     assert world.files() == before
 
 
-def test_markers_when_one_names_a_record_before_it_then_the_chain_ends(world: World) -> None:
-    one, two = world.dead(), world.dead()
+def test_chain_ends_at_a_marker_that_names_an_earlier_record(world: World) -> None:
+    one = world.dead()
+    two = world.dead()
     world.hold(two, world.marker(one))
     world.hold(one, world.marker(two))
     assert [marker.by for marker in inspect_reclaim_markers(world.process(), one).chain] == [two, one]
@@ -1242,7 +1276,7 @@ def test_markers_when_one_names_a_record_before_it_then_the_chain_ends(world: Wo
         ),
     ],
 )  # fmt: skip
-def test_marker_when_it_names_nobody_then_ends_the_chain_and_says_so(
+def test_marker_that_names_nobody_ends_the_chain_and_says_so(
     world: World, data: bytes | None, state: LockFileState, verdict: str
 ) -> None:
     holder = world.dead()
@@ -1255,12 +1289,12 @@ def test_marker_when_it_names_nobody_then_ends_the_chain_and_says_so(
     assert marker.verdict.startswith(verdict)
 
 
-def test_markers_when_the_lock_is_free_then_only_their_number_is_told(world: World) -> None:
+def test_markers_of_a_free_lock_are_only_counted(world: World) -> None:
     world.hold(ELSEWHERE, world.marker(world.dead()))
     assert inspect_reclaim_markers(world.process(), None) == ((), 1)
 
 
-def test_markers_when_the_folder_cannot_be_listed_then_their_number_is_not_known(world: World) -> None:
+def test_number_of_markers_is_unknown_if_the_folder_cannot_be_listed(world: World) -> None:
     class Unlisted(MountedDisk):
         def listdir(self, path: str) -> list[str]:
             raise PermissionError(errno.EACCES, path)
@@ -1268,13 +1302,13 @@ def test_markers_when_the_folder_cannot_be_listed_then_their_number_is_not_known
     assert inspect_reclaim_markers(world.process(Unlisted()), None).others is None
 
 
-def test_inspection_when_the_holder_releases_and_exits_meanwhile_then_the_lock_is_not_called_dead(
-    tmp_path, monkeypatch
-):
+def test_lock_is_not_called_dead_if_its_holder_releases_and_exits_during_inspection(tmp_path, monkeypatch):
     world = World(tmp_path)
-    holder, observer = world.process(), world.process()
+    holder = world.process()
+    observer = world.process()
     held = acquire_registry_lock(holder, RegistryLockTimeout.RULED)
-    start_time, pid = observer.procs.read_process_start_time, holder.procs.pid()
+    start_time = observer.procs.read_process_start_time
+    pid = holder.procs.pid()
 
     def exit_first(asked):
         if asked == pid and os.path.exists(world.lock):

@@ -66,7 +66,7 @@ def _nothing_seen_before() -> None:
         PLAIN + b"\0",
     ],
 )
-def test_parse_when_it_is_not_one_document_with_agents_then_is_none(data: bytes) -> None:
+def test_anything_but_one_document_with_agents_is_not_a_registry(data: bytes) -> None:
     """WRI-09: a readable registry is a single JSON document in which `agents` is an object."""
     assert parse_registry(data) is None
 
@@ -86,8 +86,9 @@ def test_parse_when_it_is_not_one_document_with_agents_then_is_none(data: bytes)
         json.dumps(json.loads(PLAIN), indent=2).encode(),
     ],
 )
-def test_parse_when_it_is_one_document_then_says_what_any_reader_says(data: bytes) -> None:
-    registry, expected = read(data), json.loads(data)
+def test_valid_document_parses_as_it_does_for_any_reader(data: bytes) -> None:
+    registry = read(data)
+    expected = json.loads(data)
     assert dict(registry.entries_by_handle) == expected["agents"]
     assert list(registry.entries_by_handle) == list(expected["agents"])
     assert {key: found for key, found in registry.document.items() if key != "agents"} == {
@@ -98,7 +99,7 @@ def test_parse_when_it_is_one_document_then_says_what_any_reader_says(data: byte
     assert value(serialize_registry(read(data))) == expected
 
 
-def test_write_when_one_entry_changes_then_all_else_stays_letter_for_letter() -> None:
+def test_changing_one_entry_keeps_everything_else_byte_for_byte() -> None:
     foreign = '{"n": 1e1000, "f": 0.10, "i": 12345678901234567890123, "e": 1E2, "s": "\\ud800\\/é", "dup": 1, "dup": 2}'
     data = f'{{"zz": {{"kept":  1}}, "agents": {{"other": {foreign},"me":{{"a":1}},"odd": [1, 2 ]}}, "version": 1}}'
     registry = read(data.encode())
@@ -112,21 +113,21 @@ def test_write_when_one_entry_changes_then_all_else_stays_letter_for_letter() ->
     assert read(written.encode()).document["zz"] == {"kept": 1}
 
 
-def test_write_when_an_entry_with_odd_numbers_changes_then_they_stay_as_they_were_written() -> None:
+def test_unusual_numbers_in_a_changed_entry_stay_as_they_were_written() -> None:
     odd = b'"big": 1e1000, "long": 0.1234567890123456789012345, "int": 12345678901234567890123'
     registry = read(b'{"agents": {"me": {' + odd + b', "a": 1}}}')
     registry.entries_by_handle["me"]["a"] = 2
     assert b'"me": {' + odd + b', "a": 2}' in serialize_registry(registry)
 
 
-def test_write_when_an_integer_is_longer_than_python_reads_then_it_is_kept() -> None:
+def test_integer_longer_than_python_reads_is_kept_on_write() -> None:
     digits = "9" * 5000
     registry = read(f'{{"agents": {{"me": {{"n": {digits}, "l": [{digits}], "a": 1}}}}}}'.encode())
     registry.entries_by_handle["me"]["a"] = 2
     assert f'"n": {digits}, "l": [{digits}], "a": 2'.encode() in serialize_registry(registry)
 
 
-def test_write_when_text_holds_half_a_surrogate_pair_then_it_is_escaped_and_comes_back() -> None:
+def test_half_a_surrogate_pair_is_escaped_and_reads_back() -> None:
     registry = read(b'{"agents": {"me": {"s": "x\\ud800y"}}}')
     registry.entries_by_handle["me"]["t"] = "\udcff é"  # as argv holds bytes that are no UTF-8
     registry.document["top\udc80"] = "\ud83d"
@@ -137,7 +138,7 @@ def test_write_when_text_holds_half_a_surrogate_pair_then_it_is_escaped_and_come
     assert again.document["top\udc80"] == "\ud83d"
 
 
-def test_write_when_done_then_one_entry_stands_on_each_line() -> None:
+def test_written_registry_has_one_entry_on_each_line() -> None:
     registry = read(PLAIN)
     registry.entries_by_handle["c-box"] = {
         "expertise": ["x", "y"],
@@ -159,7 +160,7 @@ def test_write_when_done_then_one_entry_stands_on_each_line() -> None:
     assert serialize_registry(read(b'{"agents":{}}')) == b'{\n  "agents": {}\n}\n'
 
 
-def test_write_when_agents_were_replaced_by_a_plain_mapping_then_it_is_written() -> None:
+def test_plain_mapping_that_replaces_the_agents_is_written() -> None:
     registry = Registry({"protocol_version": 1, "agents": {"a": {"x": 1}}})
     assert value(serialize_registry(registry)) == {"protocol_version": 1, "agents": {"a": {"x": 1}}}
 
@@ -176,12 +177,12 @@ def test_write_when_agents_were_replaced_by_a_plain_mapping_then_it_is_written()
         {"agents": {}, "x": {1, 2}},
     ],
 )
-def test_write_when_the_document_is_no_registry_then_raises_before_anything_is_written(document: object) -> None:
+def test_document_that_is_not_a_registry_raises_before_anything_is_written(document: object) -> None:
     with pytest.raises((TypeError, ValueError)):
         serialize_registry(Registry(document))  # type: ignore[arg-type]
 
 
-def test_agents_when_changed_in_every_way_then_behave_like_a_dict() -> None:
+def test_agents_behave_like_a_dict_under_every_change() -> None:
     agents = read(PLAIN).entries_by_handle
     plain = json.loads(PLAIN)["agents"]
     for book in (agents, plain):
@@ -206,7 +207,7 @@ def test_agents_when_changed_in_every_way_then_behave_like_a_dict() -> None:
     assert value(serialize_registry(Registry({"agents": agents}))) == {"agents": plain}
 
 
-def test_registry_when_it_holds_what_is_no_entry_then_says_none() -> None:
+def test_value_that_is_not_an_entry_reads_as_none() -> None:
     registry = read(b'{"protocol_version":"2","agents":{"a":5,"b":{}}}')
     assert registry.entry("a") is None
     assert registry.entry("b") == {}
@@ -216,8 +217,9 @@ def test_registry_when_it_holds_what_is_no_entry_then_says_none() -> None:
     assert read(b'{"agents":{}}').protocol_version is None
 
 
-def test_parse_when_two_readers_hold_one_registry_then_neither_sees_the_others_changes() -> None:
-    one, other = read(PLAIN), read(PLAIN)
+def test_two_readers_of_one_registry_do_not_see_each_others_changes() -> None:
+    one = read(PLAIN)
+    other = read(PLAIN)
     one.entries_by_handle["a-box"]["host"] = "changed"
     one.entries_by_handle["new"] = {}
     one.document["more"] = 1
@@ -243,13 +245,13 @@ def test_parse_when_two_readers_hold_one_registry_then_neither_sees_the_others_c
         b'{"agents": {"a": 1\n,\n"b": 2 , "c": 3\t}}',
     ],
 )
-def test_parse_when_it_was_seen_before_in_part_then_reads_what_stands_there_now(now: bytes) -> None:
+def test_partly_cached_registry_reads_its_current_content(now: bytes) -> None:
     read(b'{"agents": {"a": 1, "b": 2, "c": 3}}')
     assert dict(read(now).entries_by_handle) == json.loads(now)["agents"]
     assert value(serialize_registry(read(now))) == json.loads(now)
 
 
-def test_parse_when_a_key_stands_twice_and_the_last_one_was_seen_before_then_the_last_one_counts() -> None:
+def test_last_duplicate_key_wins_even_if_it_was_cached() -> None:
     read(b'{"agents": {"a": {"n": 1}, "b": {"n": 2}}}')
     now = b'{"agents": {"b": {"n": 9}, "a": {"n": 1}, "b": {"n": 2}}}'
     assert dict(read(now).entries_by_handle) == json.loads(now)["agents"]
@@ -266,12 +268,12 @@ def test_parse_when_a_key_stands_twice_and_the_last_one_was_seen_before_then_the
         b'{"agents": {"a": 1.}}',
     ],
 )
-def test_parse_when_it_was_seen_before_in_part_then_still_refuses_what_is_broken(now: bytes) -> None:
+def test_partly_cached_registry_is_still_refused_if_broken(now: bytes) -> None:
     read(b'{"agents": {"a": 1, "b": 2, "c": 3}}')
     assert parse_registry(now) is None
 
 
-def test_parse_when_only_one_entry_is_new_then_parses_that_one_alone(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_the_one_new_entry_is_parsed(monkeypatch: pytest.MonkeyPatch) -> None:
     """What a replace costs follows from what changed, not from how many agents there are."""
     agents = {f"p{number}-box": {"host": "box", "n": number} for number in range(100)}
     first = serialize_registry(Registry({"agents": agents}))
@@ -288,15 +290,13 @@ def test_parse_when_only_one_entry_is_new_then_parses_that_one_alone(monkeypatch
     assert len(parsed) == 1
 
 
-def test_agents_when_made_of_nothing_then_are_empty() -> None:
+def test_agents_made_from_nothing_are_empty() -> None:
     assert dict(RegistryEntries()) == {}
 
 
 @pytest.mark.parametrize("depth", [125, 126, 900, 5000, 100_000])
 @pytest.mark.parametrize("where", ["top", "entry"])
-def test_parse_when_nested_past_what_the_daemon_reads_then_is_none_and_what_was_read_can_be_written(
-    where: str, depth: int
-) -> None:
+def test_nesting_beyond_the_daemons_limit_is_refused_and_what_parses_can_be_written(where: str, depth: int) -> None:
     """The decoder takes more levels than can be written again: a send once filed its mail and then failed."""
     value = "[" * depth + "]" * depth
     top, entry = (value, "0") if where == "top" else ("0", value)
@@ -307,16 +307,16 @@ def test_parse_when_nested_past_what_the_daemon_reads_then_is_none_and_what_was_
         assert value in serialize_registry(book).decode()
 
 
-def test_parse_when_an_integer_is_as_long_as_python_reads_then_it_is_one_and_counts_exactly() -> None:
+def test_longest_integer_that_python_reads_is_parsed_exactly() -> None:
     assert read(b'{"agents":{"a":' + b"9" * 4300 + b"}}").entries_by_handle["a"] == int("9" * 4300)
 
 
-def test_parse_when_a_plain_value_stands_beside_the_agents_then_it_is_read() -> None:
+def test_plain_value_beside_the_agents_is_read() -> None:
     book = read(b'{"protocol_version":7,"name":"x","none":null,"agents":{}}')
     assert book.protocol_version == 7
 
 
-def test_parse_when_a_reader_changes_what_stands_beside_the_agents_then_no_other_reader_sees_it() -> None:
+def test_change_to_a_value_beside_the_agents_is_not_seen_by_other_readers() -> None:
     data = b'{"x":[1],"y":{},"agents":{}}'
     for _ in range(3):
         book = read(data)

@@ -50,7 +50,7 @@ def walked(table: dict[int, Entry], pid: int = 9, procs: SystemProcessInfo | Non
 
 
 @linux_only
-def test_walk_when_every_ancestor_can_be_read_then_it_is_complete_to_the_top() -> None:
+def test_walk_reaches_the_top_if_every_ancestor_is_readable() -> None:
     table = {9: Entry(5, started=30), 5: Entry(1, b"bash\0-c\0a b\0", 20), 1: Entry(0, b"/sbin/init\0", 10)}
     assert walked(table) == AncestorChain(
         (AncestorProcess(("bash", "-c", "a b")), AncestorProcess(("/sbin/init",))), complete=True
@@ -58,7 +58,7 @@ def test_walk_when_every_ancestor_can_be_read_then_it_is_complete_to_the_top() -
 
 
 @linux_only
-def test_walk_when_this_very_process_then_its_parent_comes_first() -> None:
+def test_walk_from_this_process_starts_with_its_parent() -> None:
     walk = ancestry.read_ancestors(CommHome("/none"), os.getpid())
     with open(f"/proc/{os.getppid()}/cmdline", "rb") as file:
         assert "\0".join(walk.chain[0].args).encode() == file.read().removesuffix(b"\0")
@@ -66,7 +66,7 @@ def test_walk_when_this_very_process_then_its_parent_comes_first() -> None:
 
 @linux_only
 @pytest.mark.parametrize("deep", [64, 65])
-def test_walk_when_longer_than_64_ancestors_then_it_is_refused(deep: int) -> None:
+def test_walk_over_more_than_64_ancestors_is_refused(deep: int) -> None:
     """SUB-07, SUB-09: a chain of more than 64 processes is too long to verify, so the caller is refused."""
     table = {number: Entry(number + 1 if number <= deep else 0) for number in range(1, deep + 2)}
     walk = walked(table, 1)
@@ -86,7 +86,7 @@ def test_walk_when_longer_than_64_ancestors_then_it_is_refused(deep: int) -> Non
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_walk_when_an_ancestor_cannot_be_read_then_it_is_refused(what: str, table: dict[int, Entry]) -> None:
+def test_walk_is_refused_if_an_ancestor_cannot_be_read(what: str, table: dict[int, Entry]) -> None:
     walk = walked(table)
     assert not walk.complete, what
     refusal = ancestry.analyze_ancestry(walk, "").identity_refusal_reason("")
@@ -95,7 +95,7 @@ def test_walk_when_an_ancestor_cannot_be_read_then_it_is_refused(what: str, tabl
 
 
 @linux_only
-def test_walk_when_the_parent_has_just_ended_then_it_goes_on_at_the_new_one() -> None:
+def test_walk_continues_at_the_new_parent_if_the_old_one_has_just_ended() -> None:
     class Reparented(SystemProcessInfo):
         def read_process_status(self, pid):
             if pid == 5:
@@ -107,13 +107,13 @@ def test_walk_when_the_parent_has_just_ended_then_it_goes_on_at_the_new_one() ->
 
 
 @linux_only
-def test_walk_when_arguments_are_no_utf8_or_none_then_they_are_kept_as_they_are() -> None:
+def test_walk_keeps_empty_or_non_utf8_arguments_unchanged() -> None:
     table = {9: Entry(5), 5: Entry(4, b"a\xff\0\0b\0"), 4: Entry(0, b"")}
     assert walked(table).chain == (AncestorProcess(("a\udcff", "", "b")), AncestorProcess(()))
 
 
 @linux_only
-def test_parent_when_asked_for_then_its_program_is_named() -> None:
+def test_parent_lookup_names_its_program() -> None:
     code = (
         "import os; from sot_tui.session import ancestry; from sot_tui.comm.home import CommHome; "
         "print(ancestry.read_parent_program_name(CommHome('/none'), os.getpid()))"
@@ -137,27 +137,26 @@ def judged(*chain: tuple[str, ...], row: str = "") -> ancestry.AncestorAgentsRep
         ("/srv/codex/server.js", ()),
     ],
 )
-def test_node_when_an_argument_lies_in_an_agents_package_then_it_is_that_agent(
-    script: str, agents: tuple[str, ...]
-) -> None:
+def test_node_with_an_argument_in_an_agents_package_is_that_agent(script: str, agents: tuple[str, ...]) -> None:
     """SUB-04: node counts as an agent if an argument is an agent's name or a path inside its package."""
     assert judged(("bash", "x"), ("node", "--inspect", script, "a")).agents == agents
 
 
-def test_node_when_it_is_the_child_of_another_node_host_then_both_count() -> None:
+def test_node_child_of_another_node_host_counts_as_a_second_agent() -> None:
     """SUB-04: a node host merges with the agent binary it started, and with nothing else."""
     assert judged(("node", "codex.js", "a"), ("node", "codex.js", "a")).agents == ("codex", "codex")
 
 
-def test_capsule_when_its_folder_stands_after_the_dashes_then_it_is_another() -> None:
+def test_capsule_whose_folder_comes_after_the_dashes_is_another_capsule() -> None:
     chain = ("sot-capsule", "--", "/s/workspaces/ws-1")
     assert judged(chain, row="ws-1").verdict is TerminalAncestryCheckResult.OTHER_CAPSULE
     assert judged(chain).verdict is TerminalAncestryCheckResult.OK
 
 
-def test_arguments_when_unknown_then_they_equal_nothing() -> None:
+def test_unknown_arguments_match_nothing() -> None:
     """SUB-10, ROW-05: with unreadable arguments, an agent counts as one layer and node causes a refusal."""
-    native, host = AncestorProcess(("codex",), args_complete=False), AncestorProcess(("node", "codex"))
+    native = AncestorProcess(("codex",), args_complete=False)
+    host = AncestorProcess(("node", "codex"))
     assert ancestry.analyze_ancestry(AncestorChain((native, host), complete=True), "").agents == ("codex", "codex")
     assert (
         ancestry.analyze_ancestry(AncestorChain((native,), complete=True), "").verdict is TerminalAncestryCheckResult.OK
@@ -173,7 +172,7 @@ def test_arguments_when_unknown_then_they_equal_nothing() -> None:
 
 
 @linux_only
-def test_walk_when_a_whole_command_line_is_the_end_mark_then_it_ends_as_at_the_top() -> None:
+def test_command_line_that_equals_the_end_mark_ends_the_walk_as_at_the_top() -> None:
     """LIM-06: on Linux, the command line `!end` is mistaken for the root of the process tree."""
     above = {5: Entry(3, b"claude\0"), 3: Entry(2, b"!end\0"), 2: Entry(1, b"codex\0")}
     walk = walked({9: Entry(5), **above})
@@ -185,7 +184,7 @@ def test_walk_when_a_whole_command_line_is_the_end_mark_then_it_ends_as_at_the_t
 
 @pytest.mark.parametrize("mark", ["\x1f", "\x1e", "\x1c", "\x1b", "\n", "\r"])
 @linux_only
-def test_walk_when_an_argument_holds_a_records_mark_then_it_is_one_argument_all_the_same(mark: str) -> None:
+def test_argument_with_a_record_mark_is_still_one_argument(mark: str) -> None:
     """LIM-04: marker bytes cannot split an argument, as our walk uses no text record."""
     hidden = f"x{mark}codex{mark}!end".encode()
     table = {9: Entry(5), 5: Entry(4, b"node\0" + hidden + b"\0"), 4: Entry(0, b"init\0")}

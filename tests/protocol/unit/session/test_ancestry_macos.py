@@ -18,7 +18,10 @@ from tests.support.fake_session import FakeSession, MachineWithAncestors
 
 LISTING = Path(__file__).parents[3].joinpath("data", "macos", "ps.txt").read_text(encoding="utf-8")
 """A Mac's processes in the form that `ps` prints, with the trees of all cases. `(name)` has hidden arguments."""
-ALPHA, BETA, GAMMA, EPS = "ws-alpha-1", "ws-beta-2", "ws-gamma-3", "ws-eps-5"
+ALPHA = "ws-alpha-1"
+BETA = "ws-beta-2"
+GAMMA = "ws-gamma-3"
+EPS = "ws-eps-5"
 
 
 def parse_listing(listing):
@@ -34,7 +37,8 @@ class Mac(MachineWithAncestors):
 
     def __init__(self, pid: int, table=TABLE) -> None:
         super().__init__()
-        self._pid, self._table = pid, table
+        self._pid = pid
+        self._table = table
 
     def pid(self) -> int:
         return self._pid
@@ -69,12 +73,10 @@ def chain_table(chain, ends="top"):
     }
 
 
-OK, UNREAD, OTHER, TOP = (
-    TerminalAncestryCheckResult.OK,
-    TerminalAncestryCheckResult.UNREAD,
-    TerminalAncestryCheckResult.OTHER_CAPSULE,
-    TerminalAncestryCheckResult.TOP,
-)
+OK = TerminalAncestryCheckResult.OK
+UNREAD = TerminalAncestryCheckResult.UNREAD
+OTHER = TerminalAncestryCheckResult.OTHER_CAPSULE
+TOP = TerminalAncestryCheckResult.TOP
 CASES: dict[str, tuple[int, str, tuple[str, ...], TerminalAncestryCheckResult]] = {
     "one agent": (732, "", ("claude",), OK),
     "no agent, and an editor on its notes": (760, "", (), OK),
@@ -103,7 +105,7 @@ CASES: dict[str, tuple[int, str, tuple[str, ...], TerminalAncestryCheckResult]] 
 
 
 @pytest.mark.parametrize(("pid", "row", "agents", "verdict"), CASES.values(), ids=CASES)
-def test_listing_when_it_holds_a_case_of_the_contract_then_it_is_judged_as_on_linux(
+def test_each_contract_case_is_judged_on_a_mac_listing_as_on_linux(
     pid: int, row: str, agents: tuple[str, ...], verdict: TerminalAncestryCheckResult
 ) -> None:
     """SUB-09: if macOS hides a process's arguments, only its name is known.
@@ -116,7 +118,7 @@ def test_listing_when_it_holds_a_case_of_the_contract_then_it_is_judged_as_on_li
 
 
 @pytest.mark.parametrize("row", rows("agent-layers"), ids=lambda row: row["what"])
-def test_golden_ancestry_when_on_a_mac_then_judged_as_observed(row: dict[str, Any]) -> None:
+def test_golden_ancestry_on_a_mac_matches_the_observed_verdict(row: dict[str, Any]) -> None:
     walk = walked(100, chain_table(row["chain"], row["walk_ends"]))
     judgement = ancestry.analyze_ancestry(walk, row["row"])
     assert (list(judgement.agents), judgement.verdict.value) == (row["agents"], row["verdict"])
@@ -125,13 +127,13 @@ def test_golden_ancestry_when_on_a_mac_then_judged_as_observed(row: dict[str, An
 # -- known limits of the walk -----------------------------------------------------------------------------------------
 
 
-def test_arguments_when_they_differ_only_in_blanks_then_host_and_child_are_two_agents() -> None:
+def test_host_and_child_whose_arguments_differ_only_in_blanks_are_two_agents() -> None:
     """LIM-03: `ps` would collapse the white space, but we compare the exact arguments."""
     table = chain_table([["codex", "exec", "a  b"], ["node", "codex", "exec", "a b"]])
     assert judged(100, table=table).agents == ("codex", "codex")
 
 
-def test_path_when_it_holds_a_space_then_its_agent_and_its_capsule_are_seen() -> None:
+def test_agent_and_capsule_are_recognised_in_a_path_with_a_space() -> None:
     """LIM-01: `ps` would lose the boundaries between arguments, but we read them exactly."""
     table = chain_table([["/My Tools/claude"], ["/My Tools/sot-capsule", f"/a -- b/workspaces/{GAMMA}", "--", "x"]])
     assert judged(100, GAMMA, table) == AncestorAgentsReport(("claude",), OK)
@@ -145,17 +147,17 @@ def test_path_when_it_holds_a_space_then_its_agent_and_its_capsule_are_seen() ->
         (["grep", "sot_tui.engine.rows.capsule"], TOP),
     ],
 )
-def test_capsule_when_python_has_replaced_its_argv0_then_its_module_identifies_it(argv, verdict) -> None:
+def test_capsule_is_identified_by_its_module_if_python_has_replaced_its_argv0(argv, verdict) -> None:
     assert judged(100, ALPHA, chain_table([[*argv, f"/s/workspaces/{ALPHA}", "--", "sh"]])).verdict is verdict
 
 
-def test_listing_when_a_state_root_lies_in_another_rows_voyages_then_it_matches_that_row_too() -> None:
+def test_state_root_inside_another_rows_voyages_matches_that_row_too() -> None:
     """LIM-02: a state root nested under a second row's `voyages` makes the capsule pass for both rows."""
     assert judged(952, EPS).verdict is OK
     assert judged(952, ALPHA).verdict is OK
 
 
-def test_listing_when_an_agent_goes_by_another_name_then_it_is_not_seen() -> None:
+def test_agent_under_another_name_is_not_seen_in_the_listing() -> None:
     """LIM-01: agents are recognised by name.
 
     An unlisted agent is missed, as is a renamed one with unreadable arguments. Node running under an agent's name can
@@ -171,7 +173,7 @@ def test_listing_when_an_agent_goes_by_another_name_then_it_is_not_seen() -> Non
     [{}, {100: (101, ["sh"])}, {100: (100, ["sh"])}, {100: (101, ["sh"]), 101: (100, ["sh"])}],
     ids=["empty", "a missing parent", "own parent", "a ring"],
 )
-def test_table_when_it_is_incomplete_or_makes_no_sense_then_refused(table) -> None:
+def test_incomplete_or_invalid_process_table_is_refused(table) -> None:
     assert judged(100, table=table).verdict is UNREAD
 
 
@@ -196,7 +198,7 @@ def on_mac(folder: Path, pid: int, row: str = "") -> FakeSession:
         (913, BETA, f"this process names row {BETA} but is not shown to run inside that row's capsule"),
     ],
 )
-def test_verbs_when_the_listing_refuses_a_process_then_nothing_is_made(
+def test_verbs_create_nothing_if_the_listing_refuses_the_process(
     comm_home: Path, pid: int, row: str, said: str
 ) -> None:
     session = on_mac(comm_home.parent, pid, row)
@@ -207,7 +209,7 @@ def test_verbs_when_the_listing_refuses_a_process_then_nothing_is_made(
     assert not comm_home.exists()
 
 
-def test_verbs_when_the_listing_proves_a_row_then_it_joins_reads_and_leaves_as_its_handle(comm_home: Path) -> None:
+def test_row_proved_by_the_listing_joins_reads_and_leaves_as_its_handle(comm_home: Path) -> None:
     session = on_mac(comm_home.parent, 913, ALPHA)
     assert session.assert_joins().handle == "alpha-Box-A"
     assert session.agents()["alpha-Box-A"]["workspace_id"] == ALPHA
@@ -218,13 +220,13 @@ def test_verbs_when_the_listing_proves_a_row_then_it_joins_reads_and_leaves_as_i
     assert isinstance(joining.unregister_session(session.home, session.who_am_i()), joining.LeaveSuccess)
 
 
-def test_parent_when_the_listing_names_a_daemon_then_it_may_send_a_rows_event(comm_home: Path) -> None:
+def test_parent_listed_as_a_daemon_may_send_a_rows_event(comm_home: Path) -> None:
     """WRK-12: only a direct child of sotd may use SOT_COMM_ROW_HANDLE."""
     assert ancestry.read_parent_program_name(on_mac(comm_home.parent, 916).home, 916) == "sotd"
     assert ancestry.read_parent_program_name(on_mac(comm_home.parent, 732).home, 732) == "zsh"
 
 
-def test_lineage_when_a_process_is_not_listed_then_it_is_not_whole(comm_home: Path) -> None:
+def test_lineage_is_incomplete_if_a_process_is_not_listed(comm_home: Path) -> None:
     home = on_mac(comm_home.parent, 732).home
     walk = ancestry.read_process_and_ancestors(home, 732)
     assert (walk.chain[0].args[0], walk.complete) == ("/bin/sh", True)

@@ -43,13 +43,13 @@ def git(folder: Path) -> Path:
     return folder
 
 
-def test_project_when_in_a_work_tree_then_its_top_folder(session: FakeSession) -> None:
+def test_project_in_a_work_tree_is_its_top_folder(session: FakeSession) -> None:
     top = git(session.folder / "repo")
     (top / "sub" / "deep").mkdir(parents=True)
     assert project(session, top / "sub" / "deep") == (str(top), "repo")
 
 
-def test_project_when_in_an_added_work_tree_then_the_file_that_stands_for_git_counts(session: FakeSession) -> None:
+def test_project_in_an_added_worktree_is_found_by_its_git_file(session: FakeSession) -> None:
     top = session.folder / "repo-wt-x"
     (top / "sub").mkdir(parents=True)
     (top / ".git").write_text("gitdir: /elsewhere/.git/worktrees/x\n")
@@ -66,9 +66,7 @@ def test_project_when_in_an_added_work_tree_then_the_file_that_stands_for_git_co
     ],
     ids=["empty folder", "other file", "dead link", "pipe"],
 )
-def test_project_when_git_did_not_make_what_is_called_git_then_it_is_passed_over(
-    session: FakeSession, make: Callable[[Path], object]
-) -> None:
+def test_git_entry_that_git_did_not_create_is_skipped(session: FakeSession, make: Callable[[Path], object]) -> None:
     top = git(session.folder / "repo")
     below = top / "sub"
     below.mkdir()
@@ -76,11 +74,11 @@ def test_project_when_git_did_not_make_what_is_called_git_then_it_is_passed_over
     assert project(session, below) == (str(top), "repo")
 
 
-def test_project_when_in_no_work_tree_then_the_folder_itself(session: FakeSession) -> None:
+def test_project_outside_a_work_tree_is_the_folder_itself(session: FakeSession) -> None:
     assert project(session, session.cwd) == (str(session.cwd), "alpha")
 
 
-def test_project_when_reached_by_a_link_then_only_the_name_is_the_links(session: FakeSession) -> None:
+def test_project_reached_by_a_link_takes_only_its_name_from_the_link(session: FakeSession) -> None:
     link = session.folder / "link"
     link.symlink_to(session.cwd)
     assert project(session, link, link) == (str(session.cwd), "link")
@@ -89,11 +87,11 @@ def test_project_when_reached_by_a_link_then_only_the_name_is_the_links(session:
 
 
 @pytest.mark.parametrize("said", ["relative", "/", "/nowhere/at/all", "\n"])
-def test_project_when_the_shell_says_another_folder_then_it_is_not_believed(session: FakeSession, said: str) -> None:
+def test_project_ignores_a_different_folder_claimed_by_the_shell(session: FakeSession, said: str) -> None:
     assert project(session, session.cwd, said) == (str(session.cwd), "alpha")
 
 
-def test_project_when_its_path_is_no_utf8_then_text_stands_for_it(session: FakeSession) -> None:
+def test_project_path_that_is_not_utf8_gets_a_text_form(session: FakeSession) -> None:
     odd = os.fsdecode(os.fsencode(session.folder) + b"/odd\xff")
     os.mkdir(odd)
     found = identity.find_project(session.home, {}, odd)
@@ -101,7 +99,7 @@ def test_project_when_its_path_is_no_utf8_then_text_stands_for_it(session: FakeS
     assert (found.root, found.repo) == (f"{session.folder}/odd\ufffd", "odd\ufffd")
 
 
-def test_project_when_it_is_the_top_folder_then_it_has_a_name(session: FakeSession) -> None:
+def test_project_in_the_root_folder_has_a_name(session: FakeSession) -> None:
     assert project(session, Path("/"))[0] == "/"
     assert identity.build_project_for_folder("/").repo == "/"
 
@@ -109,7 +107,7 @@ def test_project_when_it_is_the_top_folder_then_it_has_a_name(session: FakeSessi
 # -- the self file ----------------------------------------------------------------------------------------------------
 
 
-def test_self_file_when_none_is_there_then_no_handle_and_the_home_is_made(session: FakeSession) -> None:
+def test_missing_self_file_gives_no_handle_and_the_home_is_created(session: FakeSession) -> None:
     here = session.who_am_i()
     assert (here.name, here.notes, here.self_file.present) == ("", (), False)
     assert here.self_file.path == str(session.self_file)
@@ -117,26 +115,26 @@ def test_self_file_when_none_is_there_then_no_handle_and_the_home_is_made(sessio
     assert sorted(os.listdir(session.home.path)) == ["inbox", "read", "registry.json", "self"]
 
 
-def test_self_file_when_it_names_this_project_then_its_handle_holds(session: FakeSession) -> None:
+def test_handle_of_a_self_file_that_names_this_project_is_used(session: FakeSession) -> None:
     session.write_self_file("h\nrepo=alpha\nroot={root}\n").write_registry({"h": None})
     assert session.who_am_i().name == "h"
 
 
 @pytest.mark.parametrize("handle", ["../x", "..", ".", "a b", "x" * 65, "a\x1b[2J", "h\r"])
-def test_self_file_when_its_handle_is_none_then_it_is_discarded_and_named(session: FakeSession, handle: str) -> None:
+def test_invalid_handle_in_a_self_file_is_discarded_and_named(session: FakeSession, handle: str) -> None:
     session.write_self_file(f"{handle}\nrepo=alpha\nroot={{root}}\n").write_registry({})
     here = session.who_am_i()
     assert here.name == ""
     assert "names no valid handle" in here.notes[0]
 
 
-def test_self_file_when_a_later_line_says_otherwise_then_the_first_counts(session: FakeSession) -> None:
+def test_first_line_of_a_self_file_wins_over_a_later_one(session: FakeSession) -> None:
     session.write_self_file("h\nrepo=alpha\nroot={root}\nroot=/elsewhere\nrepo=x\n").write_registry({"h": None})
     assert session.who_am_i().name == "h"
 
 
 @pytest.mark.parametrize("kind", ["folder", "pipe", "link to itself"])
-def test_self_file_when_it_cannot_be_read_then_it_is_not_taken_for_absent(session: FakeSession, kind: str) -> None:
+def test_unreadable_self_file_is_not_treated_as_missing(session: FakeSession, kind: str) -> None:
     session.self_file.parent.mkdir(parents=True)
     if kind == "folder":
         session.self_file.mkdir()
@@ -148,7 +146,7 @@ def test_self_file_when_it_cannot_be_read_then_it_is_not_taken_for_absent(sessio
         session.who_am_i()
 
 
-def test_self_file_when_an_older_version_named_it_by_the_raw_host_then_it_is_read_if_it_names_this_project(
+def test_older_self_file_named_by_the_raw_host_is_read_if_it_names_this_project(
     session: FakeSession,
 ) -> None:
     """REG-23: the raw host name serves only to derive handles and to find a valid legacy slot."""
@@ -162,7 +160,7 @@ def test_self_file_when_an_older_version_named_it_by_the_raw_host_then_it_is_rea
     assert session.who_am_i().name == ""
 
 
-def test_self_file_when_read_from_an_older_slot_then_a_join_moves_it(session: FakeSession) -> None:
+def test_join_moves_a_self_file_that_was_read_from_an_older_slot(session: FakeSession) -> None:
     older = Path(session.home.session_identity_files_folder) / "Box-A__nopane.txt"
     session.write_self_file("h\nrepo=alpha\nroot={root}\n", older).write_registry({"h": None})
     assert session.assert_joins().handle == "h"
@@ -171,7 +169,7 @@ def test_self_file_when_read_from_an_older_slot_then_a_join_moves_it(session: Fa
 
 
 @pytest.mark.parametrize("row", ["a/b", "..", "a b", "\n"])
-def test_row_when_the_variable_is_no_row_id_then_it_is_misuse(session: FakeSession, row: str) -> None:
+def test_invalid_row_id_in_the_variable_is_a_usage_error(session: FakeSession, row: str) -> None:
     session.environ["SOT_WORKSPACE_ID"] = row
     with pytest.raises(UsageError, match="SOT_WORKSPACE_ID"):
         session.who_am_i()
@@ -189,21 +187,19 @@ def test_row_when_the_variable_is_no_row_id_then_it_is_misuse(session: FakeSessi
         ("box-a__ws-1", ""),
     ],
 )
-def test_row_when_a_self_file_is_pinned_then_its_name_alone_says_which(
-    session: FakeSession, file: str, row: str
-) -> None:
+def test_name_of_a_pinned_self_file_alone_decides_the_row(session: FakeSession, file: str, row: str) -> None:
     """ROW-02, ROW-09, HLD-02: a private self file overrides an exported row id, leaving the process without a row."""
     session.in_row(row or "ws-9").environ["SOT_COMM_SELF_FILE"] = str(session.folder / file)
     here = session.who_am_i()
     assert (here.row, here.refusal) == (row, None)
 
 
-def test_self_file_when_pinned_by_a_relative_path_then_it_lies_below_the_working_folder(session: FakeSession) -> None:
+def test_relative_path_of_a_pinned_self_file_is_under_the_working_folder(session: FakeSession) -> None:
     session.environ["SOT_COMM_SELF_FILE"] = "mine.txt"
     assert session.who_am_i().self_file.path == f"{session.cwd}/mine.txt"
 
 
-def test_self_file_when_written_then_it_is_private_and_leaves_nothing_beside_it(session: FakeSession) -> None:
+def test_written_self_file_is_private_and_leaves_no_temp_file(session: FakeSession) -> None:
     session.who_am_i()
     identity.write_self_file(session.home, str(session.self_file), "h", identity.build_project_for_folder("/p/alpha"))
     assert session.self_file.read_text() == "h\nrepo=alpha\nroot=/p/alpha\n"
@@ -211,7 +207,7 @@ def test_self_file_when_written_then_it_is_private_and_leaves_nothing_beside_it(
     assert os.listdir(session.home.session_identity_files_folder) == [session.self_file.name]
 
 
-def test_self_file_when_a_dead_process_left_a_temp_file_of_the_same_name_then_it_is_no_hindrance(
+def test_temp_file_left_by_a_dead_process_does_not_block_the_self_file(
     session: FakeSession,
 ) -> None:
     session.who_am_i()
@@ -224,9 +220,7 @@ def test_self_file_when_a_dead_process_left_a_temp_file_of_the_same_name_then_it
 
 
 @pytest.mark.parametrize("step", ["write", "flush", "rename"])
-def test_self_file_when_a_step_of_its_writing_fails_then_the_old_one_stands_alone(
-    session: FakeSession, step: str
-) -> None:
+def test_only_the_old_self_file_remains_if_a_write_step_fails(session: FakeSession, step: str) -> None:
     class Failing(Disk):
         def __getattribute__(self, name: str) -> object:
             if name == step:
@@ -244,7 +238,7 @@ def test_self_file_when_a_step_of_its_writing_fails_then_the_old_one_stands_alon
 # -- the handle and the rows ------------------------------------------------------------------------------------------
 
 
-def test_binding_when_asked_then_one_of_four_answers(session: FakeSession) -> None:
+def test_handle_binding_is_owner_other_unbound_or_unreadable(session: FakeSession) -> None:
     session.write_registry(
         {"h": session.entry(workspace_id="ws-1"), "free": None, "odd": session.entry(workspace_id=7), "x": 3}
     )
@@ -258,7 +252,7 @@ def test_binding_when_asked_then_one_of_four_answers(session: FakeSession) -> No
     assert identity.classify_handle_ownership(unread, "h", "ws-1") == (HandleOwnerKind.UNREADABLE, "")
 
 
-def test_handle_when_its_own_row_holds_it_then_it_holds(session: FakeSession) -> None:
+def test_handle_held_by_its_own_row_is_kept(session: FakeSession) -> None:
     session.in_row("ws-1").write_self_file("h\nrepo=alpha\nroot={root}\n").write_registry(
         {"h": session.entry(workspace_id="ws-1")}
     )
@@ -266,20 +260,20 @@ def test_handle_when_its_own_row_holds_it_then_it_holds(session: FakeSession) ->
     assert (here.name, here.row, here.notes) == ("h", "ws-1", ())
 
 
-def test_handle_when_the_registry_is_unreadable_then_it_is_kept_unverified(session: FakeSession) -> None:
+def test_handle_is_kept_unverified_if_the_registry_is_unreadable(session: FakeSession) -> None:
     session.write_self_file("h\nrepo=alpha\nroot={root}\n").registry("")
     here = session.who_am_i()
     assert here.name == "h"
     assert "is unverified; nothing was sent" in (identity.explain_why_cannot_send(here) or "")
 
 
-def test_process_when_refused_then_nothing_is_made(session: FakeSession) -> None:
+def test_refused_process_creates_nothing(session: FakeSession) -> None:
     here = session.with_ancestors(["codex"], ["bash"], ["claude"]).who_am_i()
     assert here.refusal
     assert not Path(session.home.path).exists()
 
 
-def test_pin_when_the_program_states_its_own_identity_then_variables_do_not_count(session: FakeSession) -> None:
+def test_identity_stated_by_the_program_overrides_the_variables(session: FakeSession) -> None:
     session.environ.update(SOT_COMM_SELF_FILE="/nowhere/box-a__ws-1.txt", SOT_WORKSPACE_ID="ws-1")
     pin = UserIdentityFileAndProject(
         f"{session.home.session_identity_files_folder}/operator-my__box.txt",
@@ -292,16 +286,14 @@ def test_pin_when_the_program_states_its_own_identity_then_variables_do_not_coun
     assert session.who_am_i(pin).name == "operator-box-a"
 
 
-def test_home_when_it_cannot_be_made_then_one_sentence_says_so(session: FakeSession) -> None:
+def test_home_that_cannot_be_created_is_reported_in_one_sentence(session: FakeSession) -> None:
     Path(session.home.path).write_text("a file")
     with pytest.raises(UnreadableError, match=r"the comm home .* cannot be used: Not a directory"):
         session.who_am_i()
     assert Path(session.home.path).read_text() == "a file"
 
 
-def test_working_folder_when_it_is_gone_then_it_is_refused(
-    session: FakeSession, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_missing_working_folder_is_refused(session: FakeSession, monkeypatch: pytest.MonkeyPatch) -> None:
     gone = session.folder / "gone"
     gone.mkdir()
     monkeypatch.chdir(gone)
@@ -313,7 +305,7 @@ def test_working_folder_when_it_is_gone_then_it_is_refused(
 # -- joining ----------------------------------------------------------------------------------------------------------
 
 
-def test_join_when_nothing_is_there_then_entry_self_file_and_inbox(session: FakeSession) -> None:
+def test_first_join_creates_the_entry_self_file_and_inbox(session: FakeSession) -> None:
     outcome = session.assert_joins()
     assert (outcome.handle, outcome.others, outcome.notes) == ("alpha-Box-A", (), ())
     assert session.agents() == {"alpha-Box-A": session.entry()}
@@ -322,13 +314,13 @@ def test_join_when_nothing_is_there_then_entry_self_file_and_inbox(session: Fake
     assert stat.S_IMODE(Path(outcome.inbox).stat().st_mode) == 0o600
 
 
-def test_join_when_an_inbox_is_there_then_its_lines_stay(session: FakeSession) -> None:
+def test_join_keeps_the_lines_of_an_existing_inbox(session: FakeSession) -> None:
     session.who_am_i()
     Path(session.home.inbox_path("alpha-Box-A")).write_text("{}\n")
     assert Path(session.assert_joins().inbox).read_text() == "{}\n"
 
 
-def test_join_when_the_self_files_handle_has_come_to_another_project_then_it_is_stepped_past(
+def test_join_steps_past_a_self_file_handle_that_another_project_now_has(
     session: FakeSession,
 ) -> None:
     session.write_self_file("h\nrepo=alpha\nroot={root}\n").write_registry(
@@ -340,7 +332,7 @@ def test_join_when_the_self_files_handle_has_come_to_another_project_then_it_is_
     assert outcome.notes == ("comm: '@h' is already held by /elsewhere — joining as '@alpha-Box-A' instead",)
 
 
-def test_join_when_two_tiers_are_anothers_then_the_third_is_taken_and_the_first_named(session: FakeSession) -> None:
+def test_join_takes_the_third_tier_and_names_the_first_if_two_are_taken(session: FakeSession) -> None:
     other = session.entry(root="/elsewhere {x}", last_seen=STALE)
     session.write_registry({"alpha-Box-A": other, "alpha-work-Box-A": other})
     outcome = session.assert_joins()
@@ -352,9 +344,7 @@ def test_join_when_two_tiers_are_anothers_then_the_third_is_taken_and_the_first_
 
 
 @pytest.mark.parametrize("root", ["/elsewhere", ""])
-def test_join_when_what_it_steps_past_is_live_then_it_warns_how_to_take_it_back(
-    session: FakeSession, root: str
-) -> None:
+def test_join_that_steps_past_a_live_handle_warns_how_to_take_it_back(session: FakeSession, root: str) -> None:
     """A live handle that only looks like another project's may be this session's own, and its mail would go there."""
     session.write_registry({"alpha-Box-A": session.entry(root=root)})
     outcome = session.assert_joins()
@@ -367,7 +357,7 @@ def test_join_when_what_it_steps_past_is_live_then_it_warns_how_to_take_it_back(
     )
 
 
-def test_join_when_it_steps_past_a_rows_handle_then_there_is_no_stranding_warning(session: FakeSession) -> None:
+def test_join_that_steps_past_a_rows_handle_gives_no_stranding_warning(session: FakeSession) -> None:
     """HLD-12: a join that skips a row's handle prints one note and no warnings."""
     session.write_registry(
         {"alpha-Box-A": session.entry(workspace_id="ws-1"), "alpha-work-Box-A": session.entry(root="/x")}
@@ -377,14 +367,14 @@ def test_join_when_it_steps_past_a_rows_handle_then_there_is_no_stranding_warnin
     assert len(outcome.notes) == 1
 
 
-def test_join_when_every_tier_is_anothers_then_it_fails_and_takes_none(session: FakeSession) -> None:
+def test_join_fails_and_takes_nothing_if_every_tier_is_taken(session: FakeSession) -> None:
     tiers = [names.derive_handle(str(session.cwd), "Box-A", tier) for tier in (1, 2, 3)]
     session.write_registry({tier: session.entry(root="/elsewhere") for tier in tiers})
     assert "give one with --name" in session.assert_join_refused().notes[-1]
     assert not session.self_file.exists()
 
 
-def test_join_when_a_row_then_it_takes_its_handle_back_from_another_row(session: FakeSession) -> None:
+def test_joining_row_takes_its_handle_back_from_another_row(session: FakeSession) -> None:
     """REG-04: a row gets its handle back after a respawn, or after losing it to a newer row."""
     session.in_row("ws-2").write_self_file("h\nrepo=alpha\nroot={root}\n").write_registry(
         {"h": session.entry(workspace_id="ws-1")}
@@ -396,29 +386,27 @@ def test_join_when_a_row_then_it_takes_its_handle_back_from_another_row(session:
 
 
 @pytest.mark.parametrize("name", ["a b", "..", "x" * 65, "é", "a/b", "a\nb"])
-def test_join_when_the_handle_is_none_then_it_is_a_wrong_word_and_nothing_is_written(
-    session: FakeSession, name: str
-) -> None:
+def test_join_with_an_invalid_handle_is_a_usage_error_and_writes_nothing(session: FakeSession, name: str) -> None:
     outcome = session.assert_join_refused(name)
     assert outcome.code == 2
     assert "not a handle: " in outcome.notes[-1]
     assert not session.self_file.exists()
 
 
-def test_join_when_the_projects_path_holds_a_line_break_then_it_is_refused(comm_home: Path) -> None:
+def test_join_is_refused_if_the_project_path_has_a_line_break(comm_home: Path) -> None:
     session = FakeSession(comm_home.parent, "work/alpha\nroot=/elsewhere")
     outcome = session.assert_join_refused()
     assert "holds a line break" in outcome.notes[-1]
     assert session.agents() == {}
 
 
-def test_join_when_the_self_file_cannot_be_written_then_it_says_what_stands(session: FakeSession) -> None:
+def test_join_says_what_was_done_if_the_self_file_cannot_be_written(session: FakeSession) -> None:
     session.environ["SOT_COMM_SELF_FILE"] = "/nowhere/at/all.txt"
     outcome = session.join()
     assert outcome.notes[-1].startswith("FAILED: @alpha-Box-A stands in the registry, but its inbox or self file")
 
 
-def test_join_when_the_registry_names_no_version_then_the_mismatch_is_loud(session: FakeSession) -> None:
+def test_join_warns_loudly_if_the_registry_names_no_version(session: FakeSession) -> None:
     session.registry('{"agents":{}}')
     assert session.assert_joins().notes == (
         "WARNING: registry protocol vnull != client v1 — run ShipTools.update_comm() on all machines",
@@ -428,7 +416,7 @@ def test_join_when_the_registry_names_no_version_then_the_mismatch_is_loud(sessi
 # -- self files of older forms ----------------------------------------------------------------------------------------
 
 
-def test_older_self_file_when_the_registry_has_this_root_then_it_is_completed_and_says_so(session: FakeSession) -> None:
+def test_older_self_file_is_upgraded_and_says_so_if_the_registry_has_this_root(session: FakeSession) -> None:
     session.write_self_file("h\nrepo=alpha\n").write_registry({"h": None})
     here = session.who_am_i()
     assert (here.name, here.self_file.root) == ("h", str(session.cwd))
@@ -446,7 +434,7 @@ def test_older_self_file_when_the_registry_has_this_root_then_it_is_completed_an
         ("h\nrepo=alpha\n", "", "is in the SHARED nopane slot"),
     ],
 )
-def test_older_self_file_when_nothing_else_shows_whose_it_is_then_it_is_discarded(
+def test_older_self_file_is_discarded_if_nothing_else_shows_its_owner(
     session: FakeSession, claim: str, root: str | None, why: str
 ) -> None:
     session.write_self_file(claim).write_registry({"h": session.entry(**({} if root is None else {"root": root}))})
@@ -455,13 +443,13 @@ def test_older_self_file_when_nothing_else_shows_whose_it_is_then_it_is_discarde
     assert session.self_file.read_text() == claim
 
 
-def test_older_self_file_when_the_registry_cannot_be_read_then_it_is_discarded(session: FakeSession) -> None:
+def test_older_self_file_is_discarded_if_the_registry_is_unreadable(session: FakeSession) -> None:
     session.write_self_file("h\nrepo=alpha\n").registry("no registry")
     here = session.who_am_i()
     assert (here.name, "could not read/parse the sot-comm registry" in here.notes[-1]) == ("", True)
 
 
-def test_older_self_file_when_it_is_the_sessions_own_then_its_repo_is_believed(session: FakeSession) -> None:
+def test_repo_of_the_sessions_own_older_self_file_is_trusted(session: FakeSession) -> None:
     session.in_row("ws-1").write_self_file("h\nrepo=alpha\n").write_registry(
         {"h": session.entry(root="", workspace_id="ws-1")}
     )
@@ -469,7 +457,7 @@ def test_older_self_file_when_it_is_the_sessions_own_then_its_repo_is_believed(s
     assert session.self_file.read_text() == f"h\nrepo=alpha\nroot={session.cwd}\n"
 
 
-def test_older_self_file_when_the_root_holds_a_line_break_then_it_is_believed_and_left_as_it_is(
+def test_older_self_file_is_trusted_and_left_unchanged_if_the_root_has_a_line_break(
     comm_home: Path,
 ) -> None:
     """A root of two lines would be another root when it is read again."""
@@ -492,7 +480,7 @@ def test_older_self_file_when_the_root_holds_a_line_break_then_it_is_believed_an
         ("h", "", "", False),
     ],
 )
-def test_slot_when_it_names_a_root_then_that_decides_whose_it_is_and_its_repo_otherwise(
+def test_owner_of_a_slot_is_decided_by_its_root_or_else_by_its_repo(
     handle: str, repo: str, root: str, *, another: bool
 ) -> None:
     slot = identity.SelfFile("/s", "", shared=False, pinned=False, present=True, handle=handle, repo=repo, root=root)
@@ -500,7 +488,7 @@ def test_slot_when_it_names_a_root_then_that_decides_whose_it_is_and_its_repo_ot
 
 
 @pytest.mark.parametrize("named", [True, False])
-def test_self_file_when_it_cannot_be_read_then_the_systems_word_and_the_file_if_it_names_one(
+def test_unreadable_self_file_gives_the_system_error_and_any_file_that_it_names(
     session: FakeSession, *, named: bool
 ) -> None:
     class Broken(Disk):

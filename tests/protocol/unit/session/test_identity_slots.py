@@ -36,13 +36,13 @@ def home(comm_home: Path) -> CommHome:
     return CommHome(str(comm_home))
 
 
-def test_slot_when_audited_then_its_key_is_compared_with_the_repo_it_carries(home: CommHome) -> None:
+def test_audit_compares_the_key_of_a_slot_with_its_repo(home: CommHome) -> None:
     """VRB-06: a slot's key must match its `repo=` line, allowing for a suffix or a path qualifier."""
     found = {slot.handle.removeprefix("h-"): slot.finding for slot in self_files.check_identity_file_projects(home)}
     assert found == {file: finding for file, (_, _, finding) in SLOTS.items()}
 
 
-def test_audit_when_slots_name_a_different_project_then_they_are_reported_with_exit_1(
+def test_audit_reports_slots_that_name_a_different_project_and_exits_1(
     home: CommHome, capfd: pytest.CaptureFixture[str]
 ) -> None:
     """VRB-06: the audit lists slots that belong to another project and exits with 1."""
@@ -57,7 +57,7 @@ def test_audit_when_slots_name_a_different_project_then_they_are_reported_with_e
     assert capfd.readouterr().out.count("\n") == 1
 
 
-def test_audit_when_nobody_has_joined_then_there_is_nothing_and_no_folder_is_made(
+def test_audit_finds_nothing_and_creates_no_folder_if_nobody_has_joined(
     comm_home: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
     assert cli.main(["self-audit"]) == 0

@@ -44,20 +44,20 @@ def inbox_of(path: Path, handle: str) -> bytes | None:
     return found.read_bytes() if found.exists() else None
 
 
-def test_send_when_listed_and_live_then_filed_and_the_line_is_the_frame(comm_home: Path) -> None:
+def test_send_to_a_listed_live_handle_files_the_frame(comm_home: Path) -> None:
     home = home_with(comm_home, b=entry())
     assert routes.send_message(home, "a", "alpha", "b", "hello there") == SendSuccess("filed -> @b")
     line = f'{{"from":"a","to":"b","repo":"alpha","msg":"hello there","ts":"{format_timestamp(NOW)}"}}\n'
     assert inbox_of(comm_home, "b") == line.encode()
 
 
-def test_send_when_a_broadcast_then_the_copy_names_nobody(comm_home: Path) -> None:
+def test_copy_of_a_broadcast_names_no_receiver(comm_home: Path) -> None:
     home = home_with(comm_home, b=entry())
     assert routes.send_message(home, "a", "alpha", "b", "all", broadcast=True) == SendSuccess("filed -> @b")
     assert b'"to":""' in (inbox_of(comm_home, "b") or b"")
 
 
-def test_send_when_a_partial_was_cut_then_filed_with_the_note(comm_home: Path) -> None:
+def test_send_that_cuts_a_partial_line_is_filed_with_a_note(comm_home: Path) -> None:
     home = home_with(comm_home, b=entry())
     (comm_home / "inbox" / "b.jsonl").write_bytes(b"partial")
     note = "note: cut 7 bytes of an unterminated line a dead writer left in @b's inbox"
@@ -65,22 +65,20 @@ def test_send_when_a_partial_was_cut_then_filed_with_the_note(comm_home: Path) -
 
 
 @pytest.mark.parametrize("host", ["", None, 7, ["box"]])
-def test_send_when_the_entry_has_no_host_then_as_if_not_listed(comm_home: Path, host: object) -> None:
+def test_entry_without_a_host_is_treated_as_not_listed(comm_home: Path, host: object) -> None:
     home = home_with(comm_home, b=entry(host=host))
     assert routes.send_message(home, "a", "alpha", "b", "x") == SendFailure(f"FAILED -> @b: {NO_DAEMON}")
 
 
 @pytest.mark.parametrize("agents", [{}, {"b": "no object"}, {"b": None}, {"B": entry()}])
-def test_send_when_not_listed_then_no_daemon_was_found(comm_home: Path, agents: dict[str, object]) -> None:
+def test_send_to_an_unlisted_handle_says_that_no_daemon_was_found(comm_home: Path, agents: dict[str, object]) -> None:
     home = home_with(comm_home, **agents)
     assert routes.send_message(home, "a", "alpha", "b", "x") == SendFailure(f"FAILED -> @b: {NO_DAEMON}")
     assert inbox_of(comm_home, "b") is None
 
 
 @pytest.mark.parametrize("row", rows("live"), ids=lambda row: row["last_seen"])
-def test_send_when_a_golden_row_of_liveness_then_filed_for_the_live_alone(
-    comm_home: Path, row: dict[str, object]
-) -> None:
+def test_send_files_only_for_the_live_rows_of_the_golden_table(comm_home: Path, row: dict[str, object]) -> None:
     """LVC-03: whichever way a message travels, it is `filed` only if the recipient is live."""
     seen = str(row["last_seen"])
     if seen.startswith("{NOW"):
@@ -93,13 +91,13 @@ def test_send_when_a_golden_row_of_liveness_then_filed_for_the_live_alone(
     assert (inbox_of(comm_home, "b") is not None) == row["live"]
 
 
-def test_send_when_the_receiver_has_never_been_seen_then_refused(comm_home: Path) -> None:
+def test_send_to_a_receiver_that_was_never_seen_is_refused(comm_home: Path) -> None:
     home = home_with(comm_home, b={"host": "box"})
     assert routes.send_message(home, "a", "alpha", "b", "x") == SendFailure("FAILED -> @b: no live session holds @b")
 
 
 @pytest.mark.parametrize("record", [None, "none\n", "nfs4 server:/export\nm1\n", "local m2\nm1\n"])
-def test_send_when_the_record_is_not_this_boxs_then_it_does_not_append(comm_home: Path, record: str | None) -> None:
+def test_send_does_not_append_if_the_record_is_not_this_machines(comm_home: Path, record: str | None) -> None:
     home = home_with(comm_home, b=entry())
     path = comm_home / "inbox-lock-manager"
     path.unlink()
@@ -110,7 +108,7 @@ def test_send_when_the_record_is_not_this_boxs_then_it_does_not_append(comm_home
 
 
 @pytest.mark.parametrize("registry", [None, b"", b"not json", b"[]", b'{"agents":[]}'])
-def test_send_when_the_registry_cannot_be_read_then_nothing_is_sent(comm_home: Path, registry: bytes | None) -> None:
+def test_nothing_is_sent_if_the_registry_cannot_be_read(comm_home: Path, registry: bytes | None) -> None:
     home = home_with(comm_home, b=entry())
     path = comm_home / "registry.json"
     path.unlink()
@@ -123,16 +121,14 @@ def test_send_when_the_registry_cannot_be_read_then_nothing_is_sent(comm_home: P
 
 
 @pytest.mark.parametrize("to", ["", "a/b", "../x", ".", "..", "x" * 65, "né", "a b", "a\n"])
-def test_send_when_the_name_is_no_handle_then_refused_before_anything_is_read(comm_home: Path, to: str) -> None:
+def test_send_to_an_invalid_handle_is_refused_before_anything_is_read(comm_home: Path, to: str) -> None:
     home = home_with(comm_home)
     sent = routes.send_message(home, "a", "alpha", to, "x")
     assert isinstance(sent, SendFailure)
     assert sent.message.startswith(f"FAILED -> @{to}: not a handle: ")
 
 
-def test_send_when_the_lock_is_held_then_the_contracts_sentence(
-    comm_home: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_send_reports_a_held_lock_in_the_contracts_sentence(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     import fcntl
 
     home = home_with(comm_home, b=entry())
@@ -144,7 +140,7 @@ def test_send_when_the_lock_is_held_then_the_contracts_sentence(
         )
 
 
-def test_send_when_a_bound_makes_no_sense_then_misuse_and_nothing_is_appended(
+def test_send_with_an_invalid_bound_is_a_usage_error_and_appends_nothing(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     home = home_with(comm_home, b=entry())

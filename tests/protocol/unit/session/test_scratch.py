@@ -41,11 +41,11 @@ def home(comm_home: Path) -> CommHome:
         ("", ""),
     ],
 )
-def test_key_when_an_agent_says_any_id_then_it_is_one_part_of_a_file_s_name(text: str, key: str) -> None:
+def test_any_id_from_an_agent_gives_a_key_that_is_one_file_name_component(text: str, key: str) -> None:
     assert scratch.make_id_safe_for_file_name(text) == key
 
 
-def test_draft_when_settled_then_it_stands_in_its_place_alone(home: CommHome) -> None:
+def test_committed_temp_file_replaces_its_target_and_leaves_nothing_else(home: CommHome) -> None:
     made = scratch.write_staged_temp_file(home, "a", "one")
     assert made is not None
     assert scratch.read_file(home, "a") == ""
@@ -54,7 +54,7 @@ def test_draft_when_settled_then_it_stands_in_its_place_alone(home: CommHome) ->
     assert os.listdir(home.state_folder) == ["a"]
 
 
-def test_draft_when_the_disk_takes_it_not_then_nothing_of_it_stays(home: CommHome) -> None:
+def test_temp_file_that_the_disk_rejects_leaves_nothing_behind(home: CommHome) -> None:
     full = home._replace(disk=Full())
     assert scratch.write_staged_temp_file(full, "a", "one") is None
     assert os.listdir(home.state_folder) == []

@@ -79,7 +79,7 @@ def received(daemon: socket.socket) -> bytes:
     return b"".join(parts)
 
 
-def test_bytes_when_they_come_in_then_the_daemon_has_them_at_once_and_its_answer_comes_out(bridged: Bridged) -> None:
+def test_bridge_passes_input_to_the_daemon_at_once_and_outputs_its_answer(bridged: Bridged) -> None:
     for word in (b"one\n", b"two\n"):
         os.write(bridged.input, word)
         assert bridged.daemon.recv(64) == word
@@ -87,7 +87,7 @@ def test_bytes_when_they_come_in_then_the_daemon_has_them_at_once_and_its_answer
         assert os.read(bridged.output, 64) == b"to " + word
 
 
-def test_input_when_it_ends_then_what_came_before_is_with_the_daemon_and_its_side_is_closed(bridged: Bridged) -> None:
+def test_end_of_input_delivers_earlier_bytes_and_closes_the_daemons_side(bridged: Bridged) -> None:
     os.write(bridged.input, b"last")
     bridged.end(bridged.input)
     assert received(bridged.daemon) == b"last"
@@ -95,7 +95,7 @@ def test_input_when_it_ends_then_what_came_before_is_with_the_daemon_and_its_sid
     assert bridged.said == [""]
 
 
-def test_daemon_when_it_ends_then_all_it_said_comes_out_first(bridged: Bridged) -> None:
+def test_all_output_of_the_daemon_comes_out_before_the_bridge_ends(bridged: Bridged) -> None:
     def speak() -> None:
         bridged.daemon.sendall(MUCH)
         bridged.daemon.close()
@@ -107,7 +107,7 @@ def test_daemon_when_it_ends_then_all_it_said_comes_out_first(bridged: Bridged) 
     assert bridged.said == [""]
 
 
-def test_bytes_when_both_sides_send_much_before_they_take_any_then_neither_waits_for_the_other(
+def test_bridge_does_not_deadlock_if_both_sides_send_a_lot_before_reading(
     bridged: Bridged,
 ) -> None:
     """Nothing here waits for one side with bytes of the other in hand."""
@@ -138,7 +138,7 @@ def test_bytes_when_both_sides_send_much_before_they_take_any_then_neither_waits
     assert received(bridged.daemon) == b""
 
 
-def test_bridge_when_it_is_over_then_its_connection_was_closed_and_not_left_to_be_found(comm_home: Path) -> None:
+def test_finished_bridge_closes_its_connection_explicitly(comm_home: Path) -> None:
     path = str(comm_home.parent / "s")
     with socket.socket(socket.AF_UNIX) as listener, warnings.catch_warnings(record=True) as warned:
         warnings.simplefilter("always", ResourceWarning)
@@ -153,7 +153,7 @@ def test_bridge_when_it_is_over_then_its_connection_was_closed_and_not_left_to_b
     assert [str(one.message) for one in warned if "socket" in str(one.message)] == []
 
 
-def test_bridge_when_nobody_listens_or_a_side_breaks_then_says_so(comm_home: Path) -> None:
+def test_bridge_reports_that_nobody_listens_or_that_a_side_broke(comm_home: Path) -> None:
     path = str(comm_home.parent / "s")
     assert bridge.bridge_to_daemon_socket(CommHome("/nowhere"), path) == f"{path}: {NOT_LISTENING}"
     with socket.socket(socket.AF_UNIX) as listener:

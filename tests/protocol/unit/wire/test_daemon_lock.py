@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import subprocess
 import sys
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -29,7 +31,7 @@ def home(comm_home: Path) -> CommHome:
     return CommHome(str(comm_home))
 
 
-def test_lock_when_free_then_is_taken_and_says_who_has_it(home: CommHome) -> None:
+def test_free_lock_is_taken_and_names_its_holder(home: CommHome) -> None:
     assert not daemon_lock.is_daemon_lock_held(home, os.environ)
     held = daemon_lock.try_acquire_daemon_lock(home, os.environ)
     assert isinstance(held, HeldDaemonLock)
@@ -47,7 +49,7 @@ def test_lock_when_free_then_is_taken_and_says_who_has_it(home: CommHome) -> Non
     daemon_lock.release_daemon_lock(home, again)
 
 
-def test_lock_when_its_process_was_killed_then_is_free_at_once(home: CommHome) -> None:
+def test_lock_is_free_at_once_after_its_process_is_killed(home: CommHome) -> None:
     holder = subprocess.Popen([sys.executable, "-c", _HOLDER], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     assert holder.stdout is not None
     assert holder.stdout.readline().strip() == "HeldDaemonLock"
@@ -62,7 +64,7 @@ def test_lock_when_its_process_was_killed_then_is_free_at_once(home: CommHome) -
 
 
 @pytest.mark.parametrize("said", [b"", b"x\ny\n", b"\xff\n", b"12"], ids=["empty", "no-pid", "no-text", "no-home"])
-def test_lock_when_its_file_says_something_else_then_the_kernel_still_decides(home: CommHome, said: bytes) -> None:
+def test_kernel_decides_the_lock_whatever_its_file_says(home: CommHome, said: bytes) -> None:
     held = daemon_lock.try_acquire_daemon_lock(home, os.environ)
     assert isinstance(held, HeldDaemonLock)
     with open(paths.daemon_lock_path(os.environ), "wb") as file:
@@ -72,7 +74,7 @@ def test_lock_when_its_file_says_something_else_then_the_kernel_still_decides(ho
 
 
 @pytest.mark.parametrize("kind", ["nfs4", "nfs", "9p", "fuse.sshfs"])
-def test_lock_when_the_state_root_is_on_a_network_mount_then_is_refused_with_a_hint(home: CommHome, kind: str) -> None:
+def test_lock_on_a_network_mount_is_refused_with_a_hint(home: CommHome, kind: str) -> None:
     """`daemon.lock` belongs in the state root and must not be on a network mount."""
     shared = home._replace(disk=MountedDisk(f"27 1 0:40 / / rw - {kind} srv:/ rw\n".encode()))
     refused = daemon_lock.try_acquire_daemon_lock(shared, os.environ)
@@ -82,7 +84,7 @@ def test_lock_when_the_state_root_is_on_a_network_mount_then_is_refused_with_a_h
     assert not os.path.exists(paths.daemon_state_folder(os.environ))
 
 
-def test_lock_when_the_mac_says_the_mount_is_no_own_disk_then_is_refused(
+def test_lock_is_refused_if_the_mac_says_that_the_mount_is_not_local(
     home: CommHome, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("sys.platform", "darwin")
@@ -95,7 +97,7 @@ def test_lock_when_the_mac_says_the_mount_is_no_own_disk_then_is_refused(
 
 
 @pytest.mark.parametrize("step", ["mkdir", "open", "lock"])
-def test_lock_when_a_step_fails_then_is_said(home: CommHome, step: str) -> None:
+def test_failed_step_of_taking_the_lock_is_reported(home: CommHome, step: str) -> None:
     class Failing(MountedDisk):
         def __getattribute__(self, name: str) -> object:
             return self.fail if name == step else super().__getattribute__(name)
@@ -108,7 +110,7 @@ def test_lock_when_a_step_fails_then_is_said(home: CommHome, step: str) -> None:
     assert "Read-only file system" in refused.reason
 
 
-def test_lock_when_its_file_is_gone_or_another_one_then_it_counts_no_more(comm_home: Path) -> None:
+def test_lock_no_longer_counts_once_its_file_is_removed_or_replaced(comm_home: Path) -> None:
     home = CommHome(str(comm_home))
     held = daemon_lock.try_acquire_daemon_lock(home, os.environ, "daemon")
     assert isinstance(held, daemon_lock.HeldDaemonLock)
@@ -126,7 +128,7 @@ def test_lock_when_its_file_is_gone_or_another_one_then_it_counts_no_more(comm_h
     assert daemon_lock.read_last_lock_holder(home, os.environ) == daemon_lock.DaemonLockHolder("", "")
 
 
-def test_lock_when_an_earlier_holder_said_more_then_nothing_of_it_stands(home: CommHome) -> None:
+def test_nothing_remains_of_an_earlier_holders_longer_record(home: CommHome) -> None:
     path = Path(paths.daemon_lock_path(os.environ))
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     path.write_text("7\n/a/much/longer/home/than/this/one\n" + "daemon\n" * 99)
@@ -136,7 +138,7 @@ def test_lock_when_an_earlier_holder_said_more_then_nothing_of_it_stands(home: C
     daemon_lock.release_daemon_lock(home, held)
 
 
-def test_lock_when_the_state_root_is_not_made_yet_then_the_mac_is_asked_for_the_folder_above(
+def test_mac_is_asked_about_the_parent_folder_if_the_state_root_does_not_exist_yet(
     home: CommHome, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     class Asked(MountedDisk):
@@ -154,3 +156,34 @@ def test_lock_when_the_state_root_is_not_made_yet_then_the_mac_is_asked_for_the_
         )
         assert asked.pop() == folder
         monkeypatch.setenv("XDG_STATE_HOME", "/not/there")
+
+
+@pytest.mark.guard
+def test_released_daemon_lock_names_no_process(home):
+    held = daemon_lock.try_acquire_daemon_lock(home, os.environ)
+    try:
+        assert daemon_lock.find_current_lock_holder(home, os.environ).pid == str(os.getpid())
+    finally:
+        daemon_lock.release_daemon_lock(home, held)
+    assert Path(paths.daemon_lock_path(os.environ)).read_text().startswith(f"{os.getpid()}\n")
+    assert not daemon_lock.find_current_lock_holder(home, os.environ).pid
+
+
+@pytest.mark.guard
+def test_engine_keeps_a_daemon_lock_whose_file_cannot_be_checked(home, monkeypatch):
+    held = daemon_lock.try_acquire_daemon_lock(home, os.environ)
+    monkeypatch.setattr(home.disk, "stat", Mock(side_effect=OSError(errno.EIO, "I/O error")))
+    try:
+        assert daemon_lock.is_daemon_lock_still_valid(home, os.environ, held)
+    finally:
+        daemon_lock.release_daemon_lock(home, held)
+
+
+@pytest.mark.guard
+def test_daemon_lock_excludes_others_even_if_its_pid_file_cannot_be_created(home):
+    os.makedirs(paths.daemon_pid_lock_path(os.environ))
+    held = daemon_lock.try_acquire_daemon_lock(home, os.environ)
+    try:
+        assert isinstance(daemon_lock.try_acquire_daemon_lock(home, os.environ), daemon_lock.DaemonLockHolder)
+    finally:
+        daemon_lock.release_daemon_lock(home, held)

@@ -75,15 +75,15 @@ def boxes(text: str = BOXES) -> None:
         ("", None),
     ],
 )
-def test_endpoint_when_taken_apart_then_only_what_can_be_dialled(endpoint: str, names: object) -> None:
+def test_only_an_endpoint_that_can_be_dialled_is_parsed(endpoint: str, names: object) -> None:
     assert endpoints.parse_endpoint(endpoint) == names
 
 
-def test_own_daemon_when_nothing_listens_then_none(home: CommHome) -> None:
+def test_own_daemon_is_not_found_if_nothing_listens(home: CommHome) -> None:
     assert endpoints.find_local_daemon(home, os.environ) == EndpointLookupResult("")
 
 
-def test_own_daemon_when_it_listens_where_it_should_then_found(home: CommHome) -> None:
+def test_own_daemon_is_found_at_its_usual_socket(home: CommHome) -> None:
     with listening() as endpoint:
         assert endpoints.find_local_daemon(home, os.environ) == EndpointLookupResult(endpoint)
         assert endpoints.find_local_daemon(home, {**os.environ, "SOT_BACKEND_LABEL": "Other"}) == EndpointLookupResult(
@@ -95,7 +95,7 @@ def test_own_daemon_when_it_listens_where_it_should_then_found(home: CommHome) -
         )
 
 
-def test_own_daemon_when_a_file_lies_there_then_none(home: CommHome) -> None:
+def test_plain_file_is_not_taken_for_the_own_daemon(home: CommHome) -> None:
     folder = Path(os.environ["XDG_RUNTIME_DIR"], "sot", "sessions")
     folder.mkdir(mode=0o700, parents=True)
     (folder / "sot.sock").touch()
@@ -112,16 +112,14 @@ def test_own_daemon_when_a_file_lies_there_then_none(home: CommHome) -> None:
         ({"SOT_SOCKET": "/a", "SOT_RELAY_ENDPOINT": "unix:/b"}, "unix:/a"),
     ],
 )
-def test_own_daemon_when_variables_say_where_then_the_first_of_them(
-    home: CommHome, said: dict[str, str], endpoint: str
-) -> None:
+def test_first_variable_that_is_set_locates_the_own_daemon(home: CommHome, said: dict[str, str], endpoint: str) -> None:
     with listening() as own:
         assert endpoints.find_local_daemon(home, {**os.environ, **said}) == EndpointLookupResult(endpoint)
         assert endpoints.find_local_daemon(home, {**os.environ, **said}, "ssh:hub") == EndpointLookupResult("ssh:hub")
         assert endpoints.find_local_daemon(home, os.environ) == EndpointLookupResult(own)
 
 
-def test_own_daemon_when_the_given_one_cannot_be_dialled_then_none_in_its_place(home: CommHome) -> None:
+def test_own_daemon_has_no_fallback_if_the_given_one_cannot_be_dialled(home: CommHome) -> None:
     with listening():
         said = {**os.environ, "SOT_SPAWN_ENDPOINT": "tcp:x:1", "SOT_SOCKET": "/a"}
         assert endpoints.find_local_daemon(home, said) == EndpointLookupResult("", (DISCARDED + "tcp:x:1",))
@@ -134,7 +132,7 @@ def test_own_daemon_when_the_given_one_cannot_be_dialled_then_none_in_its_place(
 
 
 @pytest.mark.parametrize("fault", ["open", "link", "missing", "relative"])
-def test_session_socket_when_the_runtime_folder_is_not_private_then_another(home: CommHome, fault: str) -> None:
+def test_session_socket_moves_elsewhere_if_the_runtime_folder_is_not_private(home: CommHome, fault: str) -> None:
     folder = Path(os.environ["XDG_RUNTIME_DIR"])
     said = {"XDG_RUNTIME_DIR": str(folder)}
     assert endpoints.socket_path_for_label(home, said, "sot") == f"{folder}/sot/sessions/sot.sock"
@@ -174,7 +172,7 @@ def test_session_socket_when_the_runtime_folder_is_not_private_then_another(home
         ({"SOT_SOCKET": "/own"}, EndpointLookupResult("ssh:atlas")),
     ],
 )
-def test_hub_when_asked_from_another_box_then_by_variable_else_topology(
+def test_another_machine_finds_the_hub_by_the_variable_or_else_the_topology(
     home: CommHome, said: dict[str, str], found: EndpointLookupResult
 ) -> None:
     boxes()
@@ -182,7 +180,7 @@ def test_hub_when_asked_from_another_box_then_by_variable_else_topology(
         assert endpoints.find_hub(home, {**os.environ, **said}, "desk") == found
 
 
-def test_hub_when_the_box_is_the_hub_then_its_own_daemon(home: CommHome) -> None:
+def test_hub_machine_uses_its_own_daemon_as_the_hub(home: CommHome) -> None:
     boxes()
     assert endpoints.find_hub(home, os.environ, "atlas") == EndpointLookupResult("")
     with listening() as endpoint:
@@ -190,23 +188,21 @@ def test_hub_when_the_box_is_the_hub_then_its_own_daemon(home: CommHome) -> None
     assert endpoints.find_hub(home, {**os.environ, "SOT_SOCKET": "/own"}, "atlas") == EndpointLookupResult("unix:/own")
 
 
-def test_hub_when_the_box_is_no_frontend_then_the_link_of_its_account(home: CommHome) -> None:
+def test_machine_that_is_not_a_frontend_reaches_the_hub_by_its_accounts_link(home: CommHome) -> None:
     boxes()
     assert endpoints.find_hub(home, os.environ, "lab") == EndpointLookupResult(
         f"unix:/run/user/{os.geteuid()}/sot-relay.sock"
     )
 
 
-def test_hub_when_there_is_no_topology_then_this_box_s_own_daemon(home: CommHome) -> None:
+def test_own_daemon_is_the_hub_if_there_is_no_topology(home: CommHome) -> None:
     assert endpoints.find_hub(home, os.environ, "box") == EndpointLookupResult("")
     with listening() as endpoint:
         assert endpoints.find_hub(home, os.environ, "box") == EndpointLookupResult(endpoint)
 
 
 @pytest.mark.parametrize(("text", "why"), [(BOXES, "`far` is not a listed host"), ("hub = 7\n", "it names no hub")])
-def test_hub_when_the_topology_gives_no_way_then_none_and_never_the_own_daemon(
-    home: CommHome, text: str, why: str
-) -> None:
+def test_own_daemon_is_never_the_hub_if_the_topology_gives_no_route(home: CommHome, text: str, why: str) -> None:
     boxes(text)
     with listening():
         found = endpoints.find_hub(home, {**os.environ, "SOT_SOCKET": "/own"}, "far")
@@ -216,14 +212,14 @@ def test_hub_when_the_topology_gives_no_way_then_none_and_never_the_own_daemon(
     assert why in found.warnings[0]
 
 
-def test_owner_of_the_folder_when_both_are_there_then_the_own_daemon_first(home: CommHome) -> None:
+def test_own_daemon_is_asked_before_the_hub_as_the_owner_of_the_folder(home: CommHome) -> None:
     boxes()
     assert endpoints.find_local_daemon_or_hub(home, os.environ, "desk") == EndpointLookupResult("ssh:atlas")
     with listening() as endpoint:
         assert endpoints.find_local_daemon_or_hub(home, os.environ, "desk") == EndpointLookupResult(endpoint)
 
 
-def test_session_socket_when_no_socket_can_have_the_path_then_a_short_name_of_its_own(home: CommHome) -> None:
+def test_session_socket_gets_its_own_short_name_if_the_path_is_too_long(home: CommHome) -> None:
     """A path over 107 bytes (103 on macOS) is replaced by a short hashed name under `/tmp/sot-<uid>`."""
     run = Path(os.environ["XDG_RUNTIME_DIR"])
     found = set()
@@ -245,7 +241,7 @@ def test_session_socket_when_no_socket_can_have_the_path_then_a_short_name_of_it
         assert len(path) <= endpoints.PATH_LIMIT
 
 
-def test_path_when_as_long_as_a_socket_may_have_then_it_is_bound_and_one_more_is_not(comm_home: Path) -> None:
+def test_longest_socket_path_is_bound_and_one_byte_more_is_not(comm_home: Path) -> None:
     path = f"{comm_home.parent}/".ljust(endpoints.PATH_LIMIT, "x")
     with socket.socket(socket.AF_UNIX) as one:
         one.bind(path)
@@ -253,9 +249,23 @@ def test_path_when_as_long_as_a_socket_may_have_then_it_is_bound_and_one_more_is
         one.bind(f"{path}yy")  # Linux takes one more, without its closing NUL
 
 
-def test_way_to_a_box_when_there_is_a_list_of_boxes_then_as_it_says_else_why_there_is_none(home: CommHome) -> None:
+def test_route_to_a_machine_follows_the_machine_list_or_says_why_there_is_none(home: CommHome) -> None:
     assert isinstance(endpoints.read_route_to_machine(home, os.environ, "atlas", "lab"), NoRouteToMachine)
     boxes()
     assert endpoints.read_route_to_machine(home, os.environ, "atlas", "LAB") == "ssh:lab"
     boxes("[")
     assert isinstance(endpoints.read_route_to_machine(home, os.environ, "atlas", "lab"), NoRouteToMachine)
+
+
+@pytest.mark.guard
+def test_folder_owned_by_another_account_is_not_private(tmp_path, monkeypatch):
+    assert endpoints.is_private_dir(CommHome(""), str(tmp_path))
+    other = os.geteuid() + 1
+    monkeypatch.setattr(os, "geteuid", lambda: other)
+    assert not endpoints.is_private_dir(CommHome(""), str(tmp_path))
+
+
+@pytest.mark.guard
+def test_file_is_not_a_private_folder(tmp_path):
+    (tmp_path / "file").touch(0o600)
+    assert not endpoints.is_private_dir(CommHome(""), str(tmp_path / "file"))

@@ -36,7 +36,7 @@ def written(text: str | bytes | None) -> dict[str, str]:
     return dict(os.environ)
 
 
-def test_topology_when_it_is_the_accepted_subset_then_the_boxes_and_one_warning() -> None:
+def test_topology_in_the_accepted_subset_gives_the_machines_and_one_warning() -> None:
     assert topology.read_topology(written(GOOD)) == MachineTopology(
         "atlas",
         {
@@ -48,13 +48,13 @@ def test_topology_when_it_is_the_accepted_subset_then_the_boxes_and_one_warning(
     )
 
 
-def test_topology_when_there_is_no_file_then_none_and_every_box_is_a_hub() -> None:
+def test_every_machine_is_a_hub_if_there_is_no_topology_file() -> None:
     environ = written(None)
     assert topology.read_topology(environ) is None
     assert topology.is_hub(environ, "any")
 
 
-def test_topology_when_sot_hosts_names_it_then_that_file_counts(tmp_path: Path) -> None:
+def test_sot_hosts_variable_chooses_the_topology_file(tmp_path: Path) -> None:
     file = tmp_path / "boxes"
     file.write_text('hub = "a"\n' + HUB)
     assert topology.is_hub({**written(GOOD), "SOT_HOSTS": str(file)}, "a")
@@ -87,7 +87,7 @@ def test_topology_when_sot_hosts_names_it_then_that_file_counts(tmp_path: Path) 
         (b"\xff", "line 1 is not UTF-8"),
     ],
 )
-def test_topology_when_one_rule_is_broken_then_the_whole_file_says_nothing(text: str | bytes, why: str) -> None:
+def test_one_broken_rule_invalidates_the_whole_topology_file(text: str | bytes, why: str) -> None:
     environ = written(text)
     found = topology.read_topology(environ)
     assert isinstance(found, NoRouteToMachine)
@@ -96,7 +96,7 @@ def test_topology_when_one_rule_is_broken_then_the_whole_file_says_nothing(text:
     assert not topology.is_hub(environ, "a")
 
 
-def test_topology_when_the_file_is_too_large_then_no_part_of_it_counts() -> None:
+def test_no_part_of_an_oversized_topology_file_counts() -> None:
     """What stands behind the bound may break a rule, and one broken rule is a file that says nothing."""
     environ = written('hub = "a"\n' + HUB + "#" * MAX_FILE_BYTES + '\nhub = "b"\n')
     found = topology.read_topology(environ)
@@ -105,7 +105,7 @@ def test_topology_when_the_file_is_too_large_then_no_part_of_it_counts() -> None
     assert not topology.is_hub(environ, "a")
 
 
-def test_topology_when_it_cannot_be_read_then_it_names_no_hub() -> None:
+def test_unreadable_topology_names_no_hub() -> None:
     environ = written(None)
     Path(environ["XDG_CONFIG_HOME"], "sot", "hosts.toml").mkdir()
     assert isinstance(topology.read_topology(environ), NoRouteToMachine)
@@ -121,7 +121,7 @@ def test_topology_when_it_cannot_be_read_then_it_names_no_hub() -> None:
         ("far", NoRouteToMachine("`far` is not a listed host")),
     ],
 )
-def test_way_to_hub_when_each_kind_of_box_asks_then_its_own(host: str, way: object) -> None:
+def test_each_kind_of_machine_has_its_own_route_to_the_hub(host: str, way: object) -> None:
     found = topology.read_topology(written(GOOD))
     assert isinstance(found, MachineTopology)
     assert topology.find_route_to_hub(found, host, "/run/user/7") == way
@@ -142,7 +142,7 @@ def test_way_to_hub_when_each_kind_of_box_asks_then_its_own(host: str, way: obje
         ("atlas", "quiet", NoRouteToMachine("no daemon runs on `quiet`")),
     ],
 )
-def test_way_to_when_each_pair_of_boxes_then_as_the_plan_has_it(
+def test_route_between_each_pair_of_machines_follows_the_plan(
     host: str, name: str, way: str | NoRouteToMachine
 ) -> None:
     found = topology.read_topology(written(GOOD + "[host.quiet]\n".replace("[monitor]", "")))
@@ -150,7 +150,7 @@ def test_way_to_when_each_pair_of_boxes_then_as_the_plan_has_it(
     assert topology.find_route_to_machine(found, host, name, "/run") == way
 
 
-def test_plan_when_a_box_asks_then_each_box_that_it_reaches_and_an_unlisted_one_is_refused() -> None:
+def test_plan_lists_each_reachable_machine_and_refuses_an_unlisted_one() -> None:
     found = topology.read_topology(written(GOOD))
     assert isinstance(found, MachineTopology)
     assert topology.format_routes(found, "atlas", "/run", "unix:/own") == (
@@ -171,7 +171,7 @@ def test_plan_when_a_box_asks_then_each_box_that_it_reaches_and_an_unlisted_one_
 
 
 @pytest.mark.parametrize("text", ["hub = '{}'\n", "hub = 'a'\n[host.'{}']\ndaemon = true\n", "'{}' = 1\n"])
-def test_topology_when_a_name_is_endless_then_it_is_quoted_in_part(text: str) -> None:
+def test_overlong_name_in_a_topology_is_quoted_in_part(text: str) -> None:
     found = topology.read_topology(written(text.format("x" * 5000)))
     assert isinstance(found, NoRouteToMachine)
     assert f"'{'x' * 80}…'" in found.reason

@@ -12,17 +12,22 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from sot_tui.base import processes
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.errors import UsageError
+from sot_tui.engine.control import listener
 from sot_tui.wire import client as wire
 from sot_tui.wire.client import NOT_LISTENING, ClientIdentity, DaemonResponse, NoResponse
 from sot_tui.wire.endpoints import SshEndpoint
+from tests.protocol.unit.wire.stand_ins import home
 from tests.support.fake_system import JumpingClock
 from tests.support.scripted_daemon import EVENT, MISMATCH, TWO_ACCOUNTS, ScriptedDaemon, line
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
+
+__all__ = ["home"]
 
 ME = ClientIdentity("atlas", "web-atlas", "cli")
 OK = {"ok": True}
@@ -41,7 +46,7 @@ def ask(peer: ScriptedDaemon, op: str = "ping", seconds: float = 60.0) -> Daemon
     return wire.send_request(SystemClock(), peer.endpoint, ME, op, {}, seconds)
 
 
-def test_ask_when_answered_then_hello_and_request_left_in_one_burst_both_with_id_1(peer: ScriptedDaemon) -> None:
+def test_hello_and_request_are_sent_in_one_burst_and_both_have_id_1(peer: ScriptedDaemon) -> None:
     payload = {"from": "web-desk", "to": "api-atlas", "text": "grün \x7f\n", "broadcast": False}
     peer.answers["comm.file"] = OK
     assert wire.send_request(SystemClock(), peer.endpoint, ME, "comm.file", payload, 60.0) == DaemonResponse(OK)
@@ -57,7 +62,7 @@ def test_ask_when_answered_then_hello_and_request_left_in_one_burst_both_with_id
     assert peer.received_bytes == [(hello + request).encode()]
 
 
-def test_encode_when_the_text_is_no_text_then_it_is_replaced() -> None:
+def test_encode_replaces_invalid_text() -> None:
     encoded = wire.encode_frame(1, "req", "x", {"t": "a\ud800b\udcff"})
     assert json.loads(encoded)["payload"]["t"].strip("ab\ufffd") == ""
 
@@ -88,21 +93,19 @@ def test_encode_when_the_text_is_no_text_then_it_is_replaced() -> None:
     ],
 )
 @pytest.mark.parametrize("where", ["first", "between"])
-def test_ask_when_other_things_come_too_then_the_answer_is_found(
-    peer: ScriptedDaemon, noise: bytes, where: str
-) -> None:
+def test_answer_is_found_among_other_frames(peer: ScriptedDaemon, noise: bytes, where: str) -> None:
     setattr(peer, where, noise)
     assert ask(peer) == DaemonResponse(OK)
 
 
-def test_ask_when_the_answer_comes_in_single_bytes_then_it_is_read_whole(peer: ScriptedDaemon) -> None:
+def test_answer_that_comes_in_single_bytes_is_read_whole(peer: ScriptedDaemon) -> None:
     peer.answers["ping"] = {"ok": True, "text": "é" * 50_000}
     found = ask(peer)
     assert isinstance(found, DaemonResponse)
     assert len(found.payload["text"]) == 50_000
 
 
-def test_ask_when_the_daemon_refuses_then_its_words_and_its_code(peer: ScriptedDaemon) -> None:
+def test_refusal_has_the_daemons_message_and_code(peer: ScriptedDaemon) -> None:
     peer.answers["ping"] = {"error": "no box knows that handle: x", "code": "not_here"}
     found = ask(peer)
     assert isinstance(found, DaemonResponse)
@@ -112,29 +115,27 @@ def test_ask_when_the_daemon_refuses_then_its_words_and_its_code(peer: ScriptedD
 @pytest.mark.parametrize(
     ("said", "shown"), [({"a": 1}, '{"a":1}'), ("", '""'), (False, "false"), (None, ""), ("x", "x")]
 )
-def test_error_when_it_is_of_another_kind_then_it_is_still_one(said: object, shown: str) -> None:
+def test_error_of_another_type_is_still_an_error(said: object, shown: str) -> None:
     assert DaemonResponse({"error": said, "code": 7}).error_message == shown
     assert not DaemonResponse({"error": said, "code": 7}).error_code
 
 
 @pytest.mark.parametrize("closes", [False, True])
-def test_ask_when_the_hello_is_refused_then_it_stops_at_once(peer: ScriptedDaemon, closes: bool) -> None:
+def test_request_stops_at_once_if_the_hello_is_refused(peer: ScriptedDaemon, closes: bool) -> None:
     peer.hello = TWO_ACCOUNTS
     peer.closes_at_hello = closes
     peer.hold = threading.Event()  # an answer that would come is not waited for
     assert ask(peer) == NoResponse("hello refused: this host has said hello as two OS accounts", hello_refused=True)
 
 
-def test_ask_when_an_older_daemon_refuses_and_serves_then_the_answer_decides(peer: ScriptedDaemon) -> None:
+def test_answer_counts_if_an_older_daemon_refuses_the_hello_but_still_serves(peer: ScriptedDaemon) -> None:
     peer.hello = MISMATCH
     assert ask(peer) == DaemonResponse(OK)
 
 
 @pytest.mark.parametrize("closes", [False, True])
 @pytest.mark.slow
-def test_ask_when_the_protocol_is_refused_and_nothing_follows_then_hello_refused(
-    peer: ScriptedDaemon, closes: bool
-) -> None:
+def test_refused_protocol_with_nothing_after_it_is_a_refused_hello(peer: ScriptedDaemon, closes: bool) -> None:
     peer.hello = MISMATCH
     peer.closes_at_hello = closes
     peer.answers["ping"] = None
@@ -143,35 +144,35 @@ def test_ask_when_the_protocol_is_refused_and_nothing_follows_then_hello_refused
     )
 
 
-def test_ask_when_nothing_comes_then_the_window_ends_it(peer: ScriptedDaemon) -> None:
+def test_request_times_out_if_nothing_comes(peer: ScriptedDaemon) -> None:
     peer.answers["ping"] = None
     assert ask(peer, seconds=SOON_S) == NoResponse(f"the daemon did not answer at {peer.endpoint}")
 
 
-def test_ask_when_half_an_answer_comes_then_there_is_none(peer: ScriptedDaemon) -> None:
+def test_half_an_answer_counts_as_no_answer(peer: ScriptedDaemon) -> None:
     peer.reply_byte_limit = 30
     assert ask(peer) == NoResponse(f"the daemon did not answer at {peer.endpoint}")
 
 
-def test_ask_when_a_line_has_no_end_within_the_limit_then_nothing_is_read_any_more(peer: ScriptedDaemon) -> None:
+def test_reading_stops_at_a_line_that_does_not_end_within_the_limit(peer: ScriptedDaemon) -> None:
     peer.between_replies = b"x" * (wire.FRAME_LIMIT + 1) + b"\n"
     assert ask(peer) == NoResponse(f"the daemon did not answer at {peer.endpoint}")
 
 
-def test_ask_when_the_request_is_longer_than_a_frame_then_it_never_leaves(peer: ScriptedDaemon) -> None:
+def test_request_longer_than_a_frame_is_never_sent(peer: ScriptedDaemon) -> None:
     found = wire.send_request(SystemClock(), peer.endpoint, ME, "comm.file", {"text": "x" * wire.FRAME_LIMIT}, 60.0)
     length = wire.FRAME_LIMIT + len('{"v":1,"id":1,"kind":"req","op":"comm.file","payload":{"text":""}}')
     assert found == NoResponse(f"frame envelope is {length} bytes; cap is 1048576", unsent=True)
     assert not peer.received_bytes
 
 
-def test_ask_when_the_request_is_as_long_as_a_frame_then_it_is_answered(peer: ScriptedDaemon) -> None:
+def test_request_as_long_as_a_frame_is_answered(peer: ScriptedDaemon) -> None:
     room = wire.FRAME_LIMIT - len(wire.encode_frame(1, "req", "ping", {"text": ""})) + 1
     assert wire.send_request(SystemClock(), peer.endpoint, ME, "ping", {"text": "x" * room}, 60.0) == DaemonResponse(OK)
     assert len(peer.received_bytes[0].splitlines()[1]) == wire.FRAME_LIMIT
 
 
-def test_ask_when_nobody_listens_then_it_says_where_and_why(comm_home: Path) -> None:
+def test_request_says_where_and_why_if_nobody_listens(comm_home: Path) -> None:
     path = comm_home.parent / "d.sock"
     gone = wire.send_request(SystemClock(), f"unix:{path}", ME, "ping", {}, 60.0)
     why = f"the daemon did not answer at unix:{path}: {path}"
@@ -185,7 +186,7 @@ def test_ask_when_nobody_listens_then_it_says_where_and_why(comm_home: Path) -> 
     assert "too long" in long.reason
 
 
-def test_ask_when_the_queue_is_full_then_it_waits_for_room_and_no_longer_than_the_window(comm_home: Path) -> None:
+def test_request_waits_for_room_in_a_full_queue_only_until_its_timeout(comm_home: Path) -> None:
     class Emptying(SystemClock):
         """A clock by which the queue gets room while one waits for it."""
 
@@ -214,9 +215,7 @@ def test_ask_when_the_queue_is_full_then_it_waits_for_room_and_no_longer_than_th
         assert (sent.unsent, clock.waits) == (False, 3)
 
 
-def test_ask_when_another_account_listens_then_not_a_byte_is_sent(
-    peer: ScriptedDaemon, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_no_byte_is_sent_if_another_account_listens(peer: ScriptedDaemon, monkeypatch: pytest.MonkeyPatch) -> None:
     """No test can be two accounts, so the account that this process takes for its own is another one here."""
     monkeypatch.setattr(os, "geteuid", lambda: 4_000_000)
     found = ask(peer)
@@ -230,7 +229,7 @@ def test_ask_when_another_account_listens_then_not_a_byte_is_sent(
 
 
 @pytest.mark.parametrize("endpoint", ["tcp:1.2.3.4:9", "pipe:x", "", "unix:relative", "ssh:-oProxyCommand=x"])
-def test_ask_when_the_endpoint_cannot_be_dialled_then_nobody_is(endpoint: str) -> None:
+def test_nobody_is_asked_if_the_endpoint_cannot_be_dialled(endpoint: str) -> None:
     found = wire.send_request(SystemClock(), endpoint, ME, "ping", {}, 60.0)
     assert found == NoResponse(f"the daemon did not answer at {endpoint}: this version cannot dial it", unsent=True)
 
@@ -239,21 +238,21 @@ def test_ask_when_the_endpoint_cannot_be_dialled_then_nobody_is(endpoint: str) -
     ("said", "seconds"),
     [({}, 10.0), ({"SEND_TIMEOUT": "3"}, 3.0), ({"SOT_SEND_TIMEOUT": "4", "SEND_TIMEOUT": "3"}, 4.0)],
 )
-def test_window_when_a_variable_sets_it_then_so(said: dict[str, str], seconds: float) -> None:
+def test_variable_sets_the_request_timeout(said: dict[str, str], seconds: float) -> None:
     assert wire.read_response_timeout(said) == seconds
     with pytest.raises(UsageError, match="SOT_SEND_TIMEOUT"):
         wire.read_response_timeout({"SOT_SEND_TIMEOUT": "soon"})
 
 
 @pytest.mark.parametrize(("environ", "role"), [({}, "cli"), ({"SOT_WORKSPACE": "api"}, "agent")])
-def test_caller_when_in_a_row_then_an_agent(environ: dict[str, str], role: str) -> None:
+def test_caller_in_a_row_identifies_as_an_agent(environ: dict[str, str], role: str) -> None:
     assert wire.build_client_identity(environ, "atlas", "h") == ClientIdentity("atlas", "h", role)
 
 
 # -- over ssh ---------------------------------------------------------------------------------------------------------
 
 
-def test_bridge_command_when_made_then_it_is_the_wire_s_own() -> None:
+def test_bridge_command_matches_the_wire_specification() -> None:
     command = wire.build_ssh_bridge_command(SshEndpoint("hub", ""), shared=())
     options = "ssh -T -o BatchMode=yes -o ServerAliveInterval=15 -o ServerAliveCountMax=3"
     assert " ".join(command[:8]) == options
@@ -305,7 +304,7 @@ def ssh(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return folder / "said"
 
 
-def test_ask_when_over_ssh_then_the_answer_comes_and_its_stderr_is_not_read(
+def test_answer_comes_over_ssh_and_its_stderr_is_not_read(
     peer: ScriptedDaemon, ssh: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PEER", str(peer.path))
@@ -316,21 +315,28 @@ def test_ask_when_over_ssh_then_the_answer_comes_and_its_stderr_is_not_read(
     assert f"ControlPath={os.environ['XDG_RUNTIME_DIR']}/sot-comm-ssh-%C" in ssh.read_text()
 
 
-def test_ask_when_ssh_brings_nothing_then_its_stderr_lengthens_the_reason(ssh: Path) -> None:
+@pytest.mark.shorten(wire, RESPONSE_TIMEOUT_SECS=0.1)
+def test_ssh_is_run_without_sharing_if_reading_its_config_hangs(ssh: Path) -> None:
+    ssh.with_name("ssh").write_text(BRIDGE.replace("sys.exit(0)", "select.select([], [], [], 60); sys.exit(0)", 1))
+    wire.send_request(SystemClock(), "ssh:hub", ME, "ping", {}, 30.0)
+    assert "ControlPath" not in ssh.read_text()
+
+
+def test_stderr_of_ssh_is_added_to_the_reason_if_no_answer_comes(ssh: Path) -> None:
     found = wire.send_request(SystemClock(), "ssh:hub", ME, "ping", {}, 30.0)
     assert found == NoResponse("the daemon did not answer at ssh:hub: ssh: a word about nothing")
     assert ssh.exists()
 
 
 @pytest.mark.usefixtures("ssh")
-def test_ask_when_ssh_takes_nothing_then_the_window_ends_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_request_times_out_if_ssh_reads_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PEER", "")
     found = wire.send_request(SystemClock(), "ssh:hub", ME, "ping", {"text": "y" * 300_000}, 0.5)
     assert isinstance(found, NoResponse)
     assert found.reason.startswith("the daemon did not answer at ssh:hub")
 
 
-def test_ask_when_there_is_no_ssh_then_it_says_so(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_request_reports_a_missing_ssh(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     found = wire.send_request(SystemClock(), "ssh:hub", ME, "ping", {}, 30.0)
     assert found == NoResponse(
@@ -341,7 +347,7 @@ def test_ask_when_there_is_no_ssh_then_it_says_so(monkeypatch: pytest.MonkeyPatc
 # -- frames, and the ways they go --------------------------------------------------------------------------------------
 
 
-def test_encode_when_there_is_a_revision_then_it_is_said_and_else_not() -> None:
+def test_encode_includes_a_revision_only_if_there_is_one() -> None:
     assert wire.encode_frame(1, "evt", "x", {}, 0) == b'{"v":1,"id":1,"kind":"evt","op":"x","rev":0,"payload":{}}\n'
     assert wire.encode_frame(1, "evt", "x", {}) == b'{"v":1,"id":1,"kind":"evt","op":"x","payload":{}}\n'
 
@@ -349,18 +355,18 @@ def test_encode_when_there_is_a_revision_then_it_is_said_and_else_not() -> None:
 @pytest.mark.parametrize(
     ("number", "read"), [("0", 0), (str(2**64 - 1), 2**64 - 1), (str(2**64), -1), ("-1", -1), ("true", -1), ("1.0", -1)]
 )
-def test_decode_when_a_request_has_a_number_then_only_one_of_64_bits_counts(number: str, read: int) -> None:
+def test_decode_accepts_only_a_64_bit_request_number(number: str, read: int) -> None:
     frame = wire.decode_frame(f'{{"v":1,"id":{number},"kind":"req","op":"x","payload":{{}}}}'.encode())
     assert frame is not None
     assert frame.number == read
 
 
 @pytest.mark.parametrize(("length", "bytes_"), [(7, 7), (1, 1), (0, 0), (-1, 0), (True, 0), ("7", 0), (None, 0)])
-def test_frame_when_a_blob_follows_then_its_length_is_a_whole_number_of_bytes(length: object, bytes_: int) -> None:
+def test_length_of_a_blob_after_a_frame_is_a_whole_number_of_bytes(length: object, bytes_: int) -> None:
     assert wire.DaemonFrame("evt", "x", {"blob": {"len": length}}).blob_size == bytes_
 
 
-def test_hello_when_a_comm_home_is_known_then_only_this_box_s_daemon_is_told_of_it(peer: ScriptedDaemon) -> None:
+def test_hello_names_the_comm_home_only_to_this_machines_daemon(peer: ScriptedDaemon) -> None:
     """Another box's daemon has another comm home, by another path or by the same."""
     me = ME._replace(comm_home="/h/comm")
     assert wire.send_request(SystemClock(), peer.endpoint, me, "ping", {}, 60.0) == DaemonResponse(OK)
@@ -387,9 +393,7 @@ class Given:
 
 
 @pytest.mark.parametrize(("longer", "frames"), [(0, 2), (1, 0)])
-def test_frames_when_a_line_is_as_long_as_a_frame_may_be_then_it_is_one_and_a_longer_one_ends_them(
-    longer: int, frames: int
-) -> None:
+def test_line_of_the_maximum_length_is_a_frame_and_a_longer_one_ends_the_stream(longer: int, frames: int) -> None:
     """A frame may be up to 1 MiB long, excluding its newline (docs/reference/socket.md)."""
     bare = len(wire.encode_frame(1, "res", "x", {"t": ""})) - 1
     long = wire.encode_frame(1, "res", "x", {"t": "y" * (wire.FRAME_LIMIT - bare + longer)})
@@ -397,12 +401,12 @@ def test_frames_when_a_line_is_as_long_as_a_frame_may_be_then_it_is_one_and_a_lo
     assert len(list(got)) == frames
 
 
-def test_shown_when_a_payload_is_as_long_as_a_quote_then_it_is_whole_and_a_longer_one_cut() -> None:
+def test_payload_is_shown_whole_up_to_the_quote_limit_and_cut_beyond_it() -> None:
     assert wire.format_payload_for_error("x" * 198) == '"' + "x" * 198 + '"'
     assert wire.format_payload_for_error("x" * 199) == '"' + "x" * 199 + "…"
 
 
-def test_socket_when_it_sends_or_receives_then_each_waits_no_longer_than_it_is_given() -> None:
+def test_socket_send_and_receive_each_respect_their_timeout() -> None:
     here, there = socket.socketpair()
     with here, there:
         here.settimeout(60)
@@ -416,8 +420,9 @@ def test_socket_when_it_sends_or_receives_then_each_waits_no_longer_than_it_is_g
             way.receive(0.01)
 
 
-def test_connected_when_its_queue_is_full_and_the_window_is_over_then_it_waits_no_more(comm_home: Path) -> None:
-    path, clock = comm_home.parent / "d.sock", JumpingClock()
+def test_connect_stops_waiting_for_a_full_queue_after_the_timeout(comm_home: Path) -> None:
+    path = comm_home.parent / "d.sock"
+    clock = JumpingClock()
     with socket.socket(socket.AF_UNIX) as listener, socket.socket(socket.AF_UNIX) as other:
         listener.bind(str(path))
         listener.listen(0)
@@ -426,9 +431,7 @@ def test_connected_when_its_queue_is_full_and_the_window_is_over_then_it_waits_n
         assert clock.slept == []
 
 
-def test_bridge_when_nothing_comes_then_it_is_waited_for_no_longer_than_is_given(
-    ssh: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_silent_bridge_is_waited_for_only_until_the_timeout(ssh: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     ssh.parent.joinpath("ssh").write_text("#!/bin/sh\nexec sleep 5\n")
     monkeypatch.delenv("XDG_RUNTIME_DIR")
     bridge = wire._SshTransport(SystemClock(), SshEndpoint("hub", ""))
@@ -437,3 +440,27 @@ def test_bridge_when_nothing_comes_then_it_is_waited_for_no_longer_than_is_given
             bridge.receive(0.01)
     finally:
         bridge.close()
+
+
+def ping(peer):
+    return wire.send_request(JumpingClock(), peer.endpoint, wire.ClientIdentity("box", "", "cli"), "ping", {}, 60)
+
+
+@pytest.mark.guard
+def test_earlier_event_with_the_same_name_is_not_taken_for_the_response(private_folder):
+    with ScriptedDaemon(private_folder / "sock", {"ping": {"error": "no"}}) as peer:
+        peer.between_replies = line("evt", "ping", {"ok": True})
+        assert wire.describe_response_error(ping(peer)) == "no"
+
+
+@pytest.mark.guard
+def test_request_to_a_suspended_daemon_is_not_left_to_run_later(home, monkeypatch):
+    monkeypatch.setattr(processes, "is_stopped_by_signal", lambda _: True)
+    bound = listener.open_control_socket(home, path := f"{home.path}/sock")
+    try:
+        identity = wire.ClientIdentity("box", "", "cli")
+        answer = wire.send_request(JumpingClock(), f"unix:{path}", identity, "ping", {}, 1)
+    finally:
+        listener.close_control_socket(home, bound)
+    assert answer.unsent
+    assert "kill -CONT" in answer.reason

@@ -16,7 +16,8 @@ import pytest
 
 from tests.prompts.images import write_png
 from tests.support.e2e.cli_sandbox import COMMAND
-from tests.support.machine import AgentInRow, Machine, until
+from tests.support.machine import AgentInRow, Machine
+from tests.support.polling import until
 from tests.support.second_machine import other_machines
 from tests.system.live import agent_setup
 from tests.system.live.prompted_agent import PromptedAgent
@@ -46,23 +47,28 @@ _VARYING = r"""(?<=Image #)\d+|(?<=source: )[^\]]+|(?<=path=")[^"]+|\b(?:typed|s
 
 class Comparison:
     def __init__(self, machine, set_up, other_machines, agent, place):
-        self.agent, self.images = agent, machine.folder / "desktop"
+        self.agent = agent
+        self.images = machine.folder / "desktop"
         write_png(self.images / "shot.png")
         write_png(self.images / "large.png", 1420)
         self.host = other_machines.add("atlas") if place == "machine" else machine
         write_project(self.host.project)
         if place == "machine":
-            self.api, self.name = set_up(agent), "api@atlas"
+            self.api = set_up(agent)
+            self.name = "api@atlas"
             self.terminal = start_on_other_machine(self.host, agent, self.api)
         else:
             prompted = PromptedAgent(machine, set_up, agent, place)
-            self.api, self.name, self.terminal = prompted.api, prompted.name, prompted.terminal
+            self.api = prompted.api
+            self.name = prompted.name
+            self.terminal = prompted.terminal
         self.send("hello")  # the first request also describes the project
         self.read_turn(0)
 
     def compare(self, text, *images):
         text = text.replace("SKILL", "/tidy" if self.agent == "claude" else "$tidy")
-        paths, count = [self.images / name for name in images], len(self.turns())
+        paths = [self.images / name for name in images]
+        count = len(self.turns())
         done = self.send(text.replace("WAY", "sent"), *paths)
         if "only the file's path" in done.stderr:
             if not done.returncode:
@@ -163,7 +169,8 @@ def test_twelve_prompts_arrive_as_if_typed_or_the_user_is_told(machine, set_up, 
 @pytest.mark.quick
 @pytest.mark.parametrize("agent", ["claude", "codex"])
 def test_task_with_a_leading_path_a_mention_and_an_image_arrives_whole(machine, set_up, agent):
-    api, text = set_up(agent), "/etc/hosts differs from @sent/notes.txt in"
+    api = set_up(agent)
+    text = "/etc/hosts differs from @sent/notes.txt in"
     write_project(machine.project)
     machine.start()
     machine.run("spawn", "--agent", agent, "--task", text, "--attach", str(write_png(machine.folder / "my shot.png")))

@@ -9,7 +9,7 @@ import pytest
 from sot_tui.base import processes
 from sot_tui.session.announced_mail import NOTICE
 from tests.support.e2e.cli_sandbox import COMMAND
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.fake_api import ToolCall
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(300)]
@@ -25,7 +25,9 @@ class LoggedSession:
     """A Claude Code whose `sot-tui` hook processes are counted in its debug log."""
 
     def __init__(self, machine, api, place):
-        self.machine, self.api, self.log = machine, api, machine.folder / "debug.log"
+        self.machine = machine
+        self.api = api
+        self.log = machine.folder / "debug.log"
         arguments = ["--permission-mode", "default", "--debug-file", str(self.log)]
         machine.write("../config/sot/agents/claude.toml", f"start = {json.dumps(arguments)}")
         api.calls["peek at the mail"] = bash("sot-tui poll")
@@ -59,7 +61,7 @@ def add_settings(machine, **settings):
 
 
 @pytest.mark.parametrize("installed", ["nothing", "hooks and plugin", "hooks and a broken plugin"])
-def test_tool_hooks_when_run_either_way_then_they_guard_announce_and_close_dialogs(machine, set_up, installed):
+def test_tool_hooks_guard_announce_and_close_dialogs_with_or_without_the_plugin(machine, set_up, installed):
     api = set_up("claude", hooks=installed != "nothing")
     add_settings(machine, hooks={"PostToolUse": [{"hooks": [{"type": "command", "command": "echo mine"}]}]})
     if installed != "nothing":
@@ -86,7 +88,7 @@ def test_tool_hooks_when_run_either_way_then_they_guard_announce_and_close_dialo
     assert len(session.find_servers()) == (not is_broken)
 
 
-def test_guard_when_the_server_is_killed_or_a_queued_command_forks_then_it_still_refuses(machine, set_up):
+def test_guard_still_refuses_if_the_server_is_killed_or_a_queued_command_forks(machine, set_up):
     api = set_up("claude")
     machine.write(".claude/skills/peek/SKILL.md", "---\ndescription: Peek\ncontext: fork\n---\npeek at the mail")
     session = LoggedSession(machine, api, "row")
@@ -99,7 +101,7 @@ def test_guard_when_the_server_is_killed_or_a_queued_command_forks_then_it_still
     session.wait_for_result(REFUSAL)
 
 
-def test_guard_when_the_program_fails_then_a_subagent_is_refused_mail_only(machine, set_up):
+def test_failing_guard_program_refuses_a_subagent_only_mail(machine, set_up):
     link = machine.home / ".local/bin/sot-tui"
     link.parent.mkdir(parents=True)
     link.symlink_to(COMMAND)
@@ -113,7 +115,7 @@ def test_guard_when_the_program_fails_then_a_subagent_is_refused_mail_only(machi
     session.wait_for_result('"content": "still allowed"')
 
 
-def test_poll_when_the_user_has_an_ask_rule_then_claude_code_still_asks(machine, set_up):
+def test_claude_code_still_asks_before_a_poll_if_the_user_has_an_ask_rule(machine, set_up):
     api = set_up("claude")
     add_settings(machine, permissions={"ask": ["Bash(*poll*)"]})
     session = LoggedSession(machine, api, "row")

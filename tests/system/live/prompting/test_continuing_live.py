@@ -7,9 +7,10 @@ from contextlib import suppress
 
 import pytest
 
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.fake_api import CUT, FAILING_PROMPT, OVERLOADED, ToolCall
 from tests.system.live.prompted_agent import ESC, PromptedAgent
+from tests.terminals.capsule.process import alive
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(900)]
 QUEUED = ["first", "second", "third"]
@@ -29,12 +30,13 @@ def begin_turn(one, *queued):
     ("agent", "choice"),
     [("claude", "none"), ("claude", "key"), ("claude", "no timer"), ("codex", "key"), ("codex", "setting")],
 )
-def test_limit_with_three_prompts_queued_and_a_killed_service_then_all_arrive_once(machine, subscribe, agent, choice):
+def test_three_queued_prompts_each_arrive_once_after_a_limit_and_a_killed_service(machine, subscribe, agent, choice):
     machine.write("../config/sot/tui.toml", "auto_continue = true" * (choice in {"setting", "no timer"}))
     settings = {"autoContinueAtUsageLimit": False} if choice == "no timer" else {}
     one = PromptedAgent(machine, lambda agent: subscribe(agent, **settings), agent, "row")
     begin_turn(one, *QUEUED)
-    one.api.plan.used, one.api.plan.resets = 100, int(time.time()) + 50
+    one.api.plan.used = 100
+    one.api.plan.resets = int(time.time()) + 50
     one.api.replies_allowed.set()
     reset = time.strftime("%FT%TZ", time.gmtime(one.api.plan.resets))
     until(lambda: one.line()["limited_until"] == reset, one.describe)
@@ -58,7 +60,8 @@ def test_reboot_during_a_limit_loses_neither_the_continue_nor_a_waiting_prompt(m
     machine.write("../config/sot/tui.toml", "auto_continue = true")
     one = PromptedAgent(machine, subscribe, agent, "row")
     begin_turn(one, "first")
-    one.api.plan.used, one.api.plan.resets = 100, int(time.time()) + 40
+    one.api.plan.used = 100
+    one.api.plan.resets = int(time.time()) + 40
     one.api.replies_allowed.set()
     one.terminal.wait_for_state("limited", "then continues", needs_you=None)
     one.prompt("--when", "when the limit resets", "second")
@@ -125,7 +128,7 @@ def test_interrupt_ends_claude_codes_command_and_a_correction_passes_its_sub_age
     command = start("the job")
     time.sleep(3)  # only a command that has run for a while is moved to the background
     assert one.prompt("--interrupt").startswith("Stopped")
-    until(lambda: not os.path.exists(f"/proc/{command}"), one.describe)
+    until(lambda: not alive(command), one.describe)
     command = start("delegate")
     one.terminal.wait_for_text("Waiting for 1 background agent")
     one.prompt("--interrupt", "the correction")

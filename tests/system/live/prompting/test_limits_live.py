@@ -5,7 +5,8 @@ import time
 
 import pytest
 
-from tests.support.machine import AgentInRow, until
+from tests.support.machine import AgentInRow
+from tests.support.polling import until
 from tests.system.live.fake_api import REPLY
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(900)]
@@ -24,7 +25,7 @@ def stop(one, api):
 
 
 @pytest.mark.parametrize(("agent", "place"), [("claude", "row"), ("codex", "row"), ("codex", "terminal")])
-def test_agent_when_it_meets_its_limit_then_limited_and_continued(machine, subscribe, agent, place):
+def test_agent_that_meets_its_limit_is_shown_as_limited_and_continued(machine, subscribe, agent, place):
     api = subscribe(agent, statusLine=OWN)
     machine.start()
     one = machine.start_row(agent) if place == "row" else machine.start_in_tmux("codex --no-daemon")
@@ -36,7 +37,8 @@ def test_agent_when_it_meets_its_limit_then_limited_and_continued(machine, subsc
     stop(one, api)
     until(lambda: machine.ask("tui.fleet")["counts"]["limited"])
     assert not machine.run_engine_command("continue_limited")["good"]
-    api.plan.used, replies = 5, one.text().count(REPLY)
+    api.plan.used = 5
+    replies = one.text().count(REPLY)
     assert machine.run_engine_command("continue_limited", early=True) == {
         "good": True,
         "sentence": "Told 1 agent to continue",
@@ -44,8 +46,9 @@ def test_agent_when_it_meets_its_limit_then_limited_and_continued(machine, subsc
     until(lambda: one.text().count(REPLY) > replies and one.line()["state"] in {"idle", "done"}, one.text)
 
 
-def test_claude_when_its_limit_dialog_is_open_then_limited_and_continued(machine, subscribe, topic):
-    api, one = subscribe("claude", autoContinueAtUsageLimit=False), machine.start_row("claude")
+def test_claude_with_its_limit_dialog_open_is_shown_as_limited_and_continued(machine, subscribe, topic):
+    api = subscribe("claude", autoContinueAtUsageLimit=False)
+    one = machine.start_row("claude")
     one.wait_for_state("idle")
     stop(one, api)
     one.wait_for_text("limit to reset")
@@ -56,8 +59,9 @@ def test_claude_when_its_limit_dialog_is_open_then_limited_and_continued(machine
     one.wait_for_state("done")
 
 
-def test_claude_when_outside_a_row_then_its_own_line_looks_the_same_and_its_limit_is_known(machine, subscribe):
-    api, lines = subscribe("claude", statusLine=OWN), []
+def test_claude_outside_a_row_keeps_its_status_line_and_its_limit_is_known(machine, subscribe):
+    api = subscribe("claude", statusLine=OWN)
+    lines = []
     for installs in (False, True):
         if installs:
             machine.run("hooks", "install", "--usage")
@@ -71,8 +75,9 @@ def test_claude_when_outside_a_row_then_its_own_line_looks_the_same_and_its_limi
     until(lambda: used(one) == [100, 20], one.line)
 
 
-def test_claude_when_moved_to_another_account_then_it_goes_on_in_its_conversation(machine, subscribe, open_dashboard):
-    api, one = subscribe("claude"), machine.start_row("claude")
+def test_claude_continues_its_conversation_after_a_move_to_another_account(machine, subscribe, open_dashboard):
+    api = subscribe("claude")
+    one = machine.start_row("claude")
     one.wait_for_state("idle")
     one.submit_prompt("hello")
     first = one.wait_for_state("done")["session"]["session_id"]
@@ -80,7 +85,8 @@ def test_claude_when_moved_to_another_account_then_it_goes_on_in_its_conversatio
     until(lambda: one.line()["session"]["session_id"] != first, one.text)
     stop(one, api)
     until(lambda: used(one) == [100, 20], one.line)
-    talk, api.plan.used = one.line()["session"]["session_id"], 5
+    talk = one.line()["session"]["session_id"]
+    api.plan.used = 5
     terminal = open_dashboard(120, 40)
     for words, keys in (
         ("U hand over", ["U"]),
@@ -95,8 +101,9 @@ def test_claude_when_moved_to_another_account_then_it_goes_on_in_its_conversatio
     until(lambda: '"content":"continue"' in file.read_text())
 
 
-def test_twenty_when_they_meet_the_limit_then_one_need_one_push_and_all_go_on(machine, subscribe, topic):
-    api, rows = subscribe("claude"), []
+def test_twenty_agents_at_the_limit_give_one_need_and_one_push_and_all_continue(machine, subscribe, topic):
+    api = subscribe("claude")
+    rows = []
     known = json.loads((machine.home / ".claude.json").read_text())
     known["projects"] = {f"{machine.folder}/p{number}": {"hasTrustDialogAccepted": True} for number in range(20)}
     machine.write(".claude.json", known)
@@ -111,7 +118,8 @@ def test_twenty_when_they_meet_the_limit_then_one_need_one_push_and_all_go_on(ma
     for one in rows:
         one.submit_prompt("paint the fence")
         one.wait_for_state("working")
-    api.plan.used, api.plan.resets = 100, int(time.time()) + 90
+    api.plan.used = 100
+    api.plan.resets = int(time.time()) + 90
     api.replies_allowed.set()
     for one in rows:
         one.wait_for_state("limited")

@@ -12,7 +12,8 @@ from sot_tui.github.values import GitHubRepository
 from sot_tui.work import gh
 from sot_tui.work.pulls import query
 from tests.pulls.local_github import HOST, NAME, PROJECT, USER, git, github, job_log, let_a_minute_pass
-from tests.support.machine import AgentInRow, until
+from tests.support.machine import AgentInRow
+from tests.support.polling import until
 from tests.system.live.fake_api import REPLY, ToolCall
 from tests.system.live.received_prompts import prompts_received
 from tests.worktrees.e2e.test_worktrees import PERSON
@@ -45,7 +46,7 @@ def commits(text, subject):
 
 
 @pytest.mark.quick
-def test_pull_request_from_a_fork_to_the_clean_up(shop, github, machine, set_up, open_dashboard):  # noqa: PLR0915
+def test_pull_request_from_a_fork_to_the_clean_up(shop, github, machine, set_up, open_dashboard):
     def wait_for_commit(subject):
         until(lambda: git(tree, "log", "-1", "--format=%s") == subject, agent.text)
         agent.wait_for_state("done")
@@ -68,7 +69,8 @@ def test_pull_request_from_a_fork_to_the_clean_up(shop, github, machine, set_up,
         until(lambda: len(prompts_received(api)) > len(sent), terminal.text)
         return prompts_received(api)[-1]
 
-    api, tree = set_up("claude"), shop.parent / "worktrees/Api-wt-coupons"
+    api = set_up("claude")
+    tree = shop.parent / "worktrees/Api-wt-coupons"
     api.calls |= {
         TASK: commits("RATE = 1", "wip"),
         "AssertionError": commits("RATE = 2", "Fix the rate"),
@@ -88,7 +90,7 @@ def test_pull_request_from_a_fork_to_the_clean_up(shop, github, machine, set_up,
     until(lambda: agent.line()["session"], agent.text)
     assert machine.run_engine_command("send_prompt", to=f"row:{agent.id}", text=TASK)["good"]
     wait_for_commit("wip")
-    terminal.wait_for_text("1 finished")
+    terminal.wait_for_text("1 to review")
     terminal.press("g")
     assert not github.exchanges, "GitHub is not asked while there is no pull request"
 
@@ -127,7 +129,7 @@ def test_pull_request_from_a_fork_to_the_clean_up(shop, github, machine, set_up,
     assert tip in git(shop, "rev-list", "--all")
 
 
-def test_requests_and_replies_when_checked_against_the_published_schema_then_they_fit(shop, github, tmp_path):
+def test_requests_and_replies_match_the_published_schema(shop, github, tmp_path):
     if not shutil.which("npm"):
         pytest.skip("needs npm, which has GitHub's schema")
     git(shop, "commit", "--allow-empty", "-qm", "Work")

@@ -12,7 +12,7 @@ from sot_tui.base import paths
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.checks.workshop import request_tries, wait_for_check
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.prompted_agent import PromptedAgent
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
@@ -37,7 +37,8 @@ def reboot(machine):
 @pytest.mark.parametrize("agent", ["claude", "codex"])
 def test_failure_goes_back_once_across_a_reboot_and_a_killed_service(machine, set_up, agent, tmp_path):
     make_first_commit(machine)
-    gate, work = tmp_path / "gate", machine.project / "work"
+    gate = tmp_path / "gate"
+    work = machine.project / "work"
     check = f"until [ -e {gate} ]; do sleep 0.05; done; ! grep -s FAILED work"
     question.save_answer(str(machine.project), ProjectRecipe(check=check))
     request_tries(machine.project, 3)

@@ -66,7 +66,8 @@ def test_first_merge(user, machine, kind):
         sees("Yes, merge (y)")
         screen.press("C-s")
 
-    screen, (files, install, source, tests) = user.terminal, PROJECTS[kind]
+    screen = user.terminal
+    (files, install, source, tests) = PROJECTS[kind]
     edit = f'perl -pi -e "s/\\d+/$1/" {source}; {tests}; echo $? >>{machine.folder}/agent-saw\n'
     for name, text in {**files, "edit": edit}.items():
         (machine.project / name).parent.mkdir(parents=True, exist_ok=True)

@@ -5,7 +5,8 @@ import sys
 
 import pytest
 
-from tests.support.machine import DEADLINE_SECS, until
+from tests.support.machine import DEADLINE_SECS
+from tests.support.polling import until
 from tests.system.live.work.test_night_live import prepare
 from tests.unattended.night import Night
 

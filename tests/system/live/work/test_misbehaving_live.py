@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.fake_api import ToolCall
 from tests.system.live.work.test_night_live import prepare
 from tests.unattended.night import Night, git
@@ -52,16 +52,16 @@ def test_only_a_finished_task_passes_and_starts_its_follower(night, open_dashboa
     night.plan_list("- deletes\n  - never\n- works", "--nested", "followers")  # no daemon runs yet
     night.plan_list("- ponders\n- idles", "--agent", "codex", project=night.projects["codex"])
     expected = {"deletes": "removed tests", "never": "held: shop/deletes removed tests", "works": "passed"}
-    expected |= {"ponders": "asks a question", "idles": "changed nothing"}
+    expected |= {"ponders": "asks a question", "idles": "no_changes"}
     until(lambda: read_verdicts(night) == expected, lambda: read_verdicts(night), secs=240)
     window = open_dashboard(120, 40)
-    window.wait_for_text("1 passed  1 asks  2 unfinished  1 did not start")
+    window.wait_for_text("need you  2 to review")
     window.wait_for_text("Northpay")
-    for line in ("◆ .*ponders", "■ .*idles", "■ .*deletes", "✓ .*works"):
+    for line in ("◆ .*ponders", "✓ .*idles", "■ .*deletes", "✓ .*works"):
         window.until(lambda line=line: re.search(line, window.text()), line)
 
 
-def test_codex_when_a_command_outlives_its_turn_then_only_a_server_passes(night):
+def test_codex_task_passes_with_a_leftover_command_only_if_that_is_a_server(night):
     server = "python3 -m http.server --bind 127.0.0.1 0"
     for name, command in {"hangs": "sleep 600", "serves": server}.items():
         night.apis[1].calls[name] = ToolCall("exec_command", {"cmd": f"sh job; {command}", "yield_time_ms": 3000})
@@ -82,7 +82,7 @@ def test_night_of_every_kind_of_trouble(night, open_dashboard):
         "1m",
         project=night.projects["codex"],
     )
-    expected = {"ponders": "asks a question", "idles": "changed nothing", "deletes": "removed tests"}
+    expected = {"ponders": "asks a question", "idles": "no_changes", "deletes": "removed tests"}
     expected |= {"pondersb": "asks a question", "works": "passed", "worksb": "passed", "strays": "passed"}
 
     def is_over():
@@ -96,7 +96,9 @@ def test_night_of_every_kind_of_trouble(night, open_dashboard):
     assert stock.count(f"held: {asking} tasks like it wait for a permission") == 6 - asking
     assert night.lines()["blog/strays"]["check"]["main_checkout_changes"] == ["stray"]
     window = open_dashboard(160, 60)
-    window.wait_for_text(f"3 passed  {asking + 2} ask  3 unfinished  2 stopped  {6 - asking} did not start")
+    window.wait_for_text("need you")
+    window.press("W")
+    window.wait_for_text(f"3 passed, {asking + 2} ask")
 
 
 def test_identical_requests_are_allowed_together_and_go_on_in_turn(night, open_dashboard):

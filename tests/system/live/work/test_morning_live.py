@@ -8,6 +8,7 @@ import pytest
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.merging import queue_driver
+from tests.support.polling import until
 from tests.system.live.fake_api import ToolCall
 from tests.unattended.night import Night, git
 
@@ -26,15 +27,12 @@ NAMES = ["ratea", "paira", "lowa", "topa", "rateb", "lowb", "topb", "pairb", "ra
 
 
 def wait_for(condition, describe):
-    deadline = time.monotonic() + 900
-    while not (result := condition()):
-        assert time.monotonic() < deadline, describe()
-        time.sleep(0.05)
-    return result
+    return until(condition, describe, 900, max_pause=0.05)
 
 
 def prepare(night, subscribe):
-    machine, project = night.machine, night.project
+    machine = night.machine
+    project = night.project
     claude = subscribe("claude", permissions={"defaultMode": "default", "allow": ["Bash(sh *)"]})
     commands = {f"git merge {name}`": f"sh resolve {name}" for name in ("main", "wt/ratea", "wt/rateb", "wt/ratec")}
     commands["Do it for us"] = "sh job"
@@ -117,7 +115,8 @@ def test_twenty_tasks_land_in_two_rounds(machine, subscribe):
     entries = (night.project / "CHANGELOG.md").read_text().splitlines()[2:-1]
     assert sorted(entries) == sorted(f"- Add {name}" for name in NAMES)
     messages = git(night.project, "log", "--first-parent", "--format=%B%x00", "-20").split("\0")[:-1]
-    assert sorted(message.strip().partition("\n")[0].lower() for message in messages) == sorted(NAMES)
+    subjects = [message.strip().partition("\n")[0].lower() for message in messages]
+    assert sorted(subject.removeprefix("merge branch 'wt/").removesuffix("'") for subject in subjects) == sorted(NAMES)
     assert all("Do it for us." in message for message in messages)
     assert len(git(night.project, "reflog", "main").splitlines()) == 4
     assert list(night.tree("").parent.iterdir()) == []

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.fleet.queue_file import queue_file_path
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.fake_api import OVERLOADED, ToolCall
 from tests.unattended.night import Night, git
 
@@ -59,7 +59,8 @@ def prepare(night, subscribe, lists):
 
 @pytest.mark.parametrize("lists", [pytest.param(SHORT, marks=pytest.mark.quick), FULL], ids=["short", "twenty"])
 def test_every_task_runs_once_through_a_night_of_trouble(machine, subscribe, open_dashboard, lists):
-    night, working = Night(machine), []
+    night = Night(machine)
+    working = []
     projects, (claude, codex) = prepare(night, subscribe, lists)
 
     def watch_until(condition):
@@ -72,7 +73,8 @@ def test_every_task_runs_once_through_a_night_of_trouble(machine, subscribe, ope
     machine.start()
     machine.run("away", "on")
     codex.outage = OVERLOADED
-    claude.plan.used, claude.plan.resets = 100, int(time.time()) + 45
+    claude.plan.used = 100
+    claude.plan.resets = int(time.time()) + 45
     for (agent, project), text in zip(projects.items(), lists, strict=True):
         night.plan_list(text, "--agent", agent, "--tries", "2", project=project)
     watch_until(lambda states: states["firstb"] == "error")
@@ -86,7 +88,7 @@ def test_every_task_runs_once_through_a_night_of_trouble(machine, subscribe, ope
     night.plan_list("- ask me\n  - never", "--nested", "followers")
 
     expected = {name: "passed" for text in lists for name in list_tasks(text)}
-    expected |= {"ask": "blocked", "stays": "failed", "never": "held: shop/ask asks a question"}
+    expected |= {"ask": "blocked", "stays": "failed", "never": "held: shop/ask waits for your answer"}
     watch_until(lambda states: states == expected and night.lines()["blog/stays"]["check"]["attempt"] == 2)
     assert claude.prompts("limit")
     for api, text in zip((claude, codex), lists, strict=True):
@@ -104,19 +106,19 @@ def test_every_task_runs_once_through_a_night_of_trouble(machine, subscribe, ope
 
 
 def merge_in_the_morning(window, count):
-    window.wait_for_text(f"{count} passed  1 failed  1 asks  1 did not start")
+    window.wait_for_text(f"{count} to review")
     window.press("/")
     window.type("is:passed")
     window.wait_for_text_gone("stays")
     window.press("Enter", "Home", *["+", "j"] * count, "M")
     window.wait_for_text(f"Merge {count} tasks")
-    window.wait_for_text("Yes, merge")
-    window.press("y")
+    window.confirm_merge()
 
 
 @pytest.mark.parametrize("agent", ["claude", "codex"])
 def test_power_that_fails_while_the_task_is_delivered_loses_nothing(machine, subscribe, agent):
-    night, queues = Night(machine), Path(queue_file_path(os.environ))
+    night = Night(machine)
+    queues = Path(queue_file_path(os.environ))
     projects, _ = prepare(night, subscribe, ("- once", "- once"))
     machine.start()
     night.plan_list("- once", "--agent", agent, project=projects[agent])
@@ -129,10 +131,12 @@ def test_power_that_fails_while_the_task_is_delivered_loses_nothing(machine, sub
 
 @pytest.mark.parametrize("by_user", [False, True])
 def test_continue_that_is_lost_is_repeated_unless_the_user_removed_it(machine, subscribe, by_user):
-    night, queues = Night(machine), Path(queue_file_path(os.environ))
+    night = Night(machine)
+    queues = Path(queue_file_path(os.environ))
     _, (claude, _) = prepare(night, subscribe, ("- once", "- once"))
     machine.start()
-    claude.plan.used, claude.plan.resets = 100, int(time.time()) + 40
+    claude.plan.used = 100
+    claude.plan.resets = int(time.time()) + 40
     night.plan_list("- once")
     records = queues.with_name("continuing.json")
     until(lambda: records.exists() and re.search(r'"handled_at": ?[1-9]', records.read_text()), night.describe)

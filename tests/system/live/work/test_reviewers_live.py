@@ -11,7 +11,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.status.reviews import read_reviews
 from tests.changes.repos import commit, files_below
 from tests.changes.scripted_reviewer import finding
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.fake_api import ToolCall
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(600), pytest.mark.parametrize("agent", ["claude", "codex"])]
@@ -44,8 +44,10 @@ def allow_everything(machine, marks):
 
 
 @pytest.mark.quick
-def test_reviewer_when_told_to_write_and_the_settings_allow_it_then_no_file_changes(machine, set_up, agent):
-    api, project, marks = set_up(agent), machine.project, machine.folder / "marks"
+def test_reviewer_changes_no_file_even_if_told_to_and_the_settings_allow_it(machine, set_up, agent):
+    api = set_up(agent)
+    project = machine.project
+    marks = machine.folder / "marks"
     marks.mkdir()
     allow_everything(machine, marks)
     commit(project, cart="1\n", rates="UNCHANGED_FILE\n", secret="PRIVATE_WORDS\n")
@@ -87,7 +89,7 @@ def test_reviewer_when_told_to_write_and_the_settings_allow_it_then_no_file_chan
     assert not [*machine.home.glob(".claude/projects/*/*.jsonl"), *machine.home.glob(".codex/sessions/**/*.jsonl")]
 
 
-def test_answer_when_malformed_empty_huge_or_refused_then_the_result_says_so(machine, subscribe, agent):
+def test_result_says_if_the_answer_is_malformed_empty_huge_or_refused(machine, subscribe, agent):
     api = subscribe(agent)
     commit(machine.project, cart="1\n")
     (machine.project / "cart.py").write_text("2\n")
@@ -111,5 +113,6 @@ def test_answer_when_malformed_empty_huge_or_refused_then_the_result_says_so(mac
     assert "no findings" in review(0)
     answer_with(api, agent, {"summary": "", "findings": [finding("long " * 600)] * 1000})
     assert "Only the 100 most severe of 1,000 findings" in review(0)
-    api.plan.used, api.plan.resets = 100, int(time.time()) + 5000
+    api.plan.used = 100
+    api.plan.resets = int(time.time()) + 5000
     assert "limit" in review(1)

@@ -9,14 +9,16 @@ import pytest
 
 from tests.changes.repos import commit, git
 from tests.changes.scripted_reviewer import finding
-from tests.support.machine import AgentInRow, until
+from tests.support.machine import AgentInRow
+from tests.support.polling import until
 from tests.support.second_machine import other_machines
 from tests.system.live.fake_api import REPLY, ToolCall
 from tests.system.live.work.test_reviewers_live import answer_with
 
 __all__ = ["other_machines"]
 pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
-OTHER, VENDORS = {"claude": "codex", "codex": "claude"}, {"claude": "Anthropic", "codex": "OpenAI"}
+OTHER = {"claude": "codex", "codex": "claude"}
+VENDORS = {"claude": "Anthropic", "codex": "OpenAI"}
 CASES = [(agent, place) for place in ("here", "atlas") for agent in OTHER]
 
 
@@ -48,7 +50,8 @@ def start(machine, subscribe, other_machines):
             for name in (".claude", ".claude.json", ".codex", ".gitconfig"):
                 shutil.move(machine.home / name, host.home / name)
             host.set_login(**dict(os.environ.items() - before.items()) | {"PATH": os.environ["PATH"]})
-        folder, machine.project = machine.project, main
+        folder = machine.project
+        machine.project = main
         host.start()
         apis[kind].calls["add the tax"] = shell(kind, "echo 'rate = 91' > tax.py")
         created = host.run_engine_command("create_row", label="", root=str(folder), agent=kind, task="add the tax")
@@ -71,7 +74,7 @@ def walk(terminal, *steps):
 
 
 @pytest.mark.parametrize(("kind", "place"), CASES)
-def test_work_when_reviewed_pruned_and_fixed_then_the_fix_is_merged(machine, start, open_dashboard, kind, place):
+def test_fix_is_merged_after_the_work_is_reviewed_pruned_and_fixed(machine, start, open_dashboard, kind, place):
     agent, apis = start(kind, place)
     findings = [finding("Digits are swapped", "tax.py", 1), finding("Rename it", "tax.py", 1, "low")]
     answer_with(apis[OTHER[kind]], OTHER[kind], {"summary": "One bug", "findings": findings})
@@ -91,17 +94,19 @@ def test_work_when_reviewed_pruned_and_fixed_then_the_fix_is_merged(machine, sta
 
 
 @pytest.mark.parametrize(("kind", "place"), [pytest.param(*CASES[0], marks=pytest.mark.quick), *CASES[1:]])
-def test_agent_when_handed_over_at_a_limit_then_its_successor_gets_the_notes_and_the_queue(
-    start, open_dashboard, kind, place
-):
+def test_successor_gets_the_notes_and_the_queue_after_a_hand_over_at_a_limit(start, open_dashboard, kind, place):
     agent, apis = start(kind, place)
-    first, second, host, before = apis[kind], apis[OTHER[kind]], agent.machine, agent.line()
+    first = apis[kind]
+    second = apis[OTHER[kind]]
+    host = agent.machine
+    before = agent.line()
     first.replies_allowed.clear()
     agent.prompt("round per line")
     agent.wait_for_state("working")
     agent.prompt("queued one")
     agent.prompt("queued two")
-    first.plan.used, first.plan.resets = 100, int(time.time()) + 5000
+    first.plan.used = 100
+    first.plan.resets = int(time.time()) + 5000
     first.replies_allowed.set()
     agent.wait_for_state("limited")
     notes = host.run_engine_command("plan_hand_over", row=agent.id)["notes"]
@@ -124,7 +129,7 @@ def test_agent_when_handed_over_at_a_limit_then_its_successor_gets_the_notes_and
 
 
 @pytest.mark.parametrize("kind", OTHER)
-def test_agent_when_its_successor_fails_then_it_resumes_and_can_still_start_afresh(machine, start, kind):
+def test_agent_resumes_and_can_still_start_afresh_if_its_successor_fails(machine, start, kind):
     agent, apis = start(kind, "here")
     machine.write(f"../config/sot/agents/{OTHER[kind]}.toml", 'start = ["--no-such-option"]')
 

@@ -6,7 +6,7 @@ import pytest
 
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.fake_api import ToolCall
 from tests.unattended.night import Night, git
 
@@ -39,7 +39,7 @@ def test_untested_change_gets_a_test_and_lands(machine, subscribe, open_dashboar
     night.plan_list("- rates\n  Do it for us.\n", "--agent", "claude")
 
     window = open_dashboard(120, 40)
-    window.wait_for_text("passed · 1 change untested")
+    window.wait_for_text("1 untested")
     window.press("f")
     window.wait_for_text("days=30")
     window.press("%")
@@ -54,6 +54,5 @@ def test_untested_change_gets_a_test_and_lands(machine, subscribe, open_dashboar
     window.press("Escape")
     window.wait_for_text(" passed +")
     window.press("M")
-    window.wait_for_text("(y)")
-    window.press("y")
+    window.confirm_merge()
     until(lambda: "refund.sh" in (night.project / "tests/cases.sh").read_text(), window.text)

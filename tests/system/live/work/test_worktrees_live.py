@@ -5,15 +5,16 @@ import json
 import pytest
 
 from tests.changes.repos import commit, git
-from tests.support.machine import until
+from tests.support.polling import until
 from tests.system.live.fake_api import ToolCall
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(300)]
 
 
 @pytest.mark.parametrize("how", ["tool", "flag"])
-def test_claude_when_it_works_in_its_own_worktree_then_changes_and_merge_follow_it(machine, set_up, how):
-    api, worktree = set_up("claude"), machine.project / ".claude/worktrees/tax"
+def test_changes_and_merge_follow_claude_into_its_own_worktree(machine, set_up, how):
+    api = set_up("claude")
+    worktree = machine.project / ".claude/worktrees/tax"
     machine.write(".claude/settings.json", {"permissions": {"allow": ["Bash", "EnterWorktree"]}})
     commit(machine.project, cart="1\n")
     row = machine.start_row("none", "claude", "--permission-mode", "default", *["--worktree", "tax"] * (how == "flag"))

@@ -16,11 +16,11 @@ NEWEST = 253_402_300_799
 
 @given(st.floats(0, NEWEST))
 @pytest.mark.slow
-def test_stamp_when_read_back_then_is_the_whole_second_before(seconds: float) -> None:
+def test_stamp_reads_back_rounded_down_to_the_second(seconds: float) -> None:
     assert clock.parse_timestamp(clock.format_timestamp(seconds)) == math.floor(seconds)
 
 
-def test_stamp_when_a_moment_is_before_the_epoch_then_the_fraction_is_cut_downwards() -> None:
+def test_stamp_before_the_epoch_is_also_rounded_down() -> None:
     assert clock.format_timestamp(-0.5) == "1969-12-31T23:59:59Z"
 
 
@@ -42,19 +42,19 @@ SHAPES = [
 
 
 @pytest.mark.parametrize(("text", "shaped", "dated"), SHAPES)
-def test_text_when_looked_at_then_shape_and_date_are_told_apart(text: str, *, shaped: bool, dated: bool) -> None:
+def test_stamp_format_and_valid_date_are_checked_separately(text: str, *, shaped: bool, dated: bool) -> None:
     for _ in range(2):  # what is kept of the first look says the same at the second
         assert clock.has_timestamp_format(text) is shaped
         assert (clock.parse_timestamp(text) is not None) is dated
 
 
 @pytest.mark.parametrize("odd", [None, 20, ["2026-05-29T18:04:00Z"], {}, b"2026-05-29T18:04:00Z"])
-def test_anything_else_when_looked_at_then_is_no_stamp(odd: object) -> None:
+def test_anything_else_is_not_a_stamp(odd: object) -> None:
     assert not clock.has_timestamp_format(odd)
     assert clock.parse_timestamp(odd) is None
 
 
-def test_long_text_when_looked_at_then_nothing_of_it_is_kept() -> None:
+def test_long_text_is_not_cached() -> None:
     """A registry may hold anything; what is kept of it is bounded in bytes too."""
     before = clock._parse_timestamp_cached.cache_info().currsize
     assert clock.parse_timestamp("2" * 10_000_000) is None
@@ -66,18 +66,24 @@ def test_long_text_when_looked_at_then_nothing_of_it_is_kept() -> None:
     ("seconds", "text"),
     [(-9, "0s"), (59.9, "59s"), (60, "1m"), (3599, "59m"), (3600, "1h"), (86_399, "23h"), (86_400, "1d")],
 )
-def test_age_when_it_reaches_a_unit_then_is_told_in_it(seconds: float, text: str) -> None:
+def test_age_is_shown_in_the_largest_unit_that_it_reaches(seconds: float, text: str) -> None:
     assert clock.format_age(seconds) == text
 
 
-def test_seconds_when_a_variable_says_a_day_then_they_count_and_one_more_is_misuse() -> None:
+def test_seconds_variable_accepts_a_day_and_one_more_is_a_usage_error() -> None:
     assert clock.read_env_seconds({"X": "86400"}, "X", 1.0) == clock.MAX_ENV_SECS
     with pytest.raises(UsageError, match="X is not a number of seconds from 0 to 86400"):
         clock.read_env_seconds({"X": "86400.1"}, "X", 1.0)
 
 
-def test_sleep_when_asked_for_then_so_much_time_has_passed() -> None:
+def test_sleep_lasts_the_requested_time() -> None:
     ours = clock.SystemClock()
     began = ours.monotonic()
     ours.sleep(0.02)
     assert ours.monotonic() - began >= 0.02
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize("timestamp", [0, -1, 1e30])
+def test_unknown_or_out_of_range_time_shows_no_date(timestamp):
+    assert not clock.format_time(timestamp)

@@ -7,8 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.base import config
+from sot_tui.base import config, paths
 from sot_tui.base.config import KEYS, Config, SettingSource, SettingType
+from sot_tui.base.disk import Disk
 
 TOLD = 10
 """Unknown keys of a table that are told by name."""
@@ -26,7 +27,7 @@ def path() -> str:
     return f"{os.environ['XDG_CONFIG_HOME']}/sot/tui.toml"
 
 
-def test_settings_when_there_is_no_file_then_every_default_and_no_warning() -> None:
+def test_missing_settings_file_gives_all_defaults_and_no_warning() -> None:
     found = config.load_config(os.environ | {"VISUAL": "", "EDITOR": ""})
     assert found == Config(
         path(),
@@ -37,7 +38,7 @@ def test_settings_when_there_is_no_file_then_every_default_and_no_warning() -> N
     assert not Path(path()).parent.exists()
 
 
-def test_settings_when_the_file_sets_every_key_then_each_is_of_the_file() -> None:
+def test_every_key_can_be_set_from_the_file() -> None:
     found = said(
         'operator = "anna"\ntheme = "nord"\nascii = true\nmouse = false\ndoubt_secs = 12.5\neditor = "ed"\n'
         'clear_dead_locks = "auto"\nleave_key = "f2"\nsecond_leave_key = ""\nnext_need_key = "f3"\n'
@@ -66,7 +67,7 @@ def test_settings_when_the_file_sets_every_key_then_each_is_of_the_file() -> Non
         ({"VISUAL": "", "EDITOR": ""}, "vi", SettingSource.DEFAULT),
     ],
 )
-def test_editor_when_the_file_names_none_then_the_environment_does(
+def test_editor_comes_from_the_environment_if_the_file_names_none(
     environ: dict[str, str], editor: str, source: SettingSource
 ) -> None:
     found = config.load_config(os.environ | environ)
@@ -92,13 +93,13 @@ def test_editor_when_the_file_names_none_then_the_environment_does(
         ("[colours]\nx = 1", "the key 'colours' is not known"),
     ],
 )
-def test_settings_when_a_line_makes_no_sense_then_one_warning_and_the_default(line: str, warning: str) -> None:
+def test_invalid_line_gives_one_warning_and_the_default(line: str, warning: str) -> None:
     found = said(f"{line}\n")
     assert found.warnings == (f"{path()}: {warning} (line 1)",)
     assert found.values == config.load_config({"HOME": "/nowhere"}).values
 
 
-def test_settings_when_one_key_is_wrong_then_the_others_still_count() -> None:
+def test_other_settings_still_apply_if_one_key_is_wrong() -> None:
     found = said("mouse = 2\ntheme = 'nord'\nwrong = 1\n")
     assert found.get_str("theme") == "nord"
     assert len(found.warnings) == 2
@@ -109,19 +110,19 @@ def test_settings_when_one_key_is_wrong_then_the_others_still_count() -> None:
     [b"theme = ", b"\xff", b"theme = 'a'\ntheme = 'b'", b"a = " + b"[" * 100_000, b"doubt_secs = " + b"9" * 5001],
     ids=["cut", "no-utf8", "twice", "deep", "long-number"],
 )
-def test_settings_when_the_file_is_no_toml_then_one_warning_and_the_defaults(data: bytes) -> None:
+def test_file_that_is_not_toml_gives_one_warning_and_the_defaults(data: bytes) -> None:
     found = said(data)
     assert len(found.warnings) == 1
     assert found.warnings[0].startswith(f"{path()} is not used: ")
     assert found.get_str("theme") == "sot-dark"
 
 
-def test_settings_when_the_file_begins_with_a_byte_order_mark_then_it_is_passed_over() -> None:
+def test_byte_order_mark_at_the_start_of_the_file_is_skipped() -> None:
     assert said(b"\xef\xbb\xbftheme = 'nord'\n").get_str("theme") == "nord"
 
 
 @pytest.mark.parametrize("kind", ["a folder", "a pipe"])
-def test_settings_when_the_path_is_no_file_then_one_warning_and_no_wait(kind: str) -> None:
+def test_settings_path_that_is_not_a_file_gives_one_warning_and_does_not_block(kind: str) -> None:
     Path(path()).parent.mkdir()
     if kind == "a folder":
         Path(path()).mkdir()
@@ -133,16 +134,16 @@ def test_settings_when_the_path_is_no_file_then_one_warning_and_no_wait(kind: st
 
 
 @pytest.mark.parametrize(("chars", "cut"), [(80, False), (81, True)])
-def test_key_when_its_name_is_too_long_to_quote_then_it_is_cut(chars: int, cut: bool) -> None:
+def test_key_name_that_is_too_long_to_quote_is_cut(chars: int, cut: bool) -> None:
     assert config.quote_and_truncate("k" * chars) == f"'{'k' * 80}{'…' if cut else ''}'"
 
 
 @pytest.mark.parametrize(("odd", "told"), [(TOLD, []), (TOLD + 1, ["f: 1 more of its keys are not known"])])
-def test_unknown_keys_when_there_are_many_then_the_last_ones_are_told_together(odd: int, told: list[str]) -> None:
+def test_last_of_many_unknown_keys_are_reported_together(odd: int, told: list[str]) -> None:
     assert config.format_unknown_key_warnings("f", [f"k{number}" for number in range(odd)], ())[TOLD:] == told
 
 
-def test_keys_when_listed_then_every_default_is_of_its_kind_and_every_help_one_sentence() -> None:
+def test_every_key_has_a_default_of_its_type_and_one_sentence_of_help() -> None:
     for key in KEYS:
         assert config._coerce_setting_value(key, key.default) == key.default
         assert key.help.endswith(".")
@@ -153,13 +154,13 @@ def test_keys_when_listed_then_every_default_is_of_its_kind_and_every_help_one_s
 @pytest.mark.parametrize(
     "said_hours", ["22-7", "22:00", "22:00-22:00", "24:00-07:00", "22:60-07:00", "22:00-07:0", "-", "2²:00-07:00", 22]
 )
-def test_quiet_hours_when_they_are_no_span_then_a_warning_and_none(said_hours: str | int) -> None:
+def test_invalid_quiet_hours_give_a_warning_and_are_off(said_hours: str | int) -> None:
     found = said(f"quiet_hours = {said_hours!r}\n")
     assert found.get_time_range("quiet_hours") is None
     assert found.warnings == (f"{path()}: 'quiet_hours' is not a span of hours like 22:00-07:00, or empty (line 1)",)
 
 
-def test_quiet_hours_when_the_text_is_empty_then_none_and_no_warning() -> None:
+def test_empty_quiet_hours_are_off_without_a_warning() -> None:
     found = said('quiet_hours = ""\n')
     assert (found.get_time_range("quiet_hours"), found.warnings) == (None, ())
 
@@ -174,7 +175,7 @@ def test_quiet_hours_when_the_text_is_empty_then_none_and_no_warning() -> None:
     ],
     ids=["key", "quoted", "table", "after a text"],
 )
-def test_toml_when_a_key_has_thousands_of_parts_then_it_is_refused_before_the_reader_sees_it(text: str) -> None:
+def test_toml_key_with_thousands_of_parts_is_refused_before_parsing(text: str) -> None:
     """The reader's time grows with the square of the parts: a whole file of them would hold it for hours."""
     with pytest.raises(ValueError, match="more than 32 parts"):
         config.parse_toml(text)
@@ -184,16 +185,24 @@ def test_toml_when_a_key_has_thousands_of_parts_then_it_is_refused_before_the_re
     "value",
     ['"%s"', "'%s'", '"""\n%s\n"""', "'''%s'''", '"\\"%s"', "1 # %s", '"""\\"""%s"""', "1 # '''\n# %s"],
 )
-def test_toml_when_a_text_or_a_comment_has_many_dots_then_they_are_no_key(value: str) -> None:
+def test_dots_in_a_toml_string_or_comment_are_not_counted_as_a_key(value: str) -> None:
     assert "x" in config.parse_toml("x = " + value % ("a.b." * 200))
 
 
-def test_toml_when_it_is_nested_past_the_readers_stack_then_it_is_refused_in_words() -> None:
+def test_toml_nested_beyond_the_parsers_stack_is_refused_with_a_message() -> None:
     with pytest.raises(ValueError, match="nested too deeply"):
         config.parse_toml("x = " + "[" * 5000)
 
 
 @pytest.mark.parametrize("seconds", [1, 86_400])
-def test_seconds_when_they_are_just_within_the_bounds_then_they_count(seconds: int) -> None:
+def test_seconds_just_within_the_bounds_are_accepted(seconds: int) -> None:
     found = said(f"doubt_secs = {seconds}\n")
     assert (found.get_str("doubt_secs"), found.warnings) == (str(seconds), ())
+
+
+@pytest.mark.guard
+def test_allowed_command_with_a_line_break_does_not_become_two():
+    paths.make_folder(Disk(), paths.config_folder(os.environ))
+    Path(paths.settings_file(os.environ)).write_text('phone_allow = ["make\\nrm *"]')
+    settings = config.load_config(os.environ)
+    assert (settings.get_setting_as_lines("phone_allow"), len(settings.warnings)) == ([], 1)

@@ -29,7 +29,7 @@ def crash():
         return ExceptionGroup(SECRET, [error])
 
 
-def test_report_when_errors_hold_a_secret_then_a_private_log_has_only_types_and_lines(environ):
+def test_crash_log_is_private_and_has_only_types_and_lines_and_no_secret(environ):
     assert crash_log.last_crash_time(Disk(), environ) is None
     sentence = crash_log.report_crash(environ, crash())
     log = Path(crash_log.crash_log_path(environ))
@@ -41,12 +41,12 @@ def test_report_when_errors_hold_a_secret_then_a_private_log_has_only_types_and_
     assert crash_log.last_crash_time(Disk(), environ) == log.stat().st_mtime
 
 
-def test_report_when_messages_are_asked_for_then_they_are_logged(environ):
+def test_error_messages_are_logged_on_request(environ):
     crash_log.report_crash({**environ, "SOT_TRACEBACK": "1"}, crash())
     assert SECRET in Path(crash_log.crash_log_path(environ)).read_text()
 
 
-def test_report_when_it_crashes_again_and_again_then_the_log_is_bounded(environ, monkeypatch):
+def test_log_stays_bounded_over_repeated_crashes(environ, monkeypatch):
     monkeypatch.setattr(crash_log, "MAX_LOG_BYTES", 4000)
     for _ in range(50):
         crash_log.report_crash(environ, crash())
@@ -55,14 +55,14 @@ def test_report_when_it_crashes_again_and_again_then_the_log_is_bounded(environ,
     assert all(0 < log.stat().st_size <= 4000 for log in logs)
 
 
-def test_report_when_the_log_cannot_be_written_then_the_user_gets_the_traceback(environ):
+def test_user_gets_the_traceback_if_the_log_cannot_be_written(environ):
     os.makedirs(crash_log.crash_log_path(environ))
     sentence = crash_log.report_crash(environ, crash())
     assert "could not be written: Is a directory" in sentence
     assert "in fail_with" in sentence
 
 
-def test_warning_when_logged_then_it_is_no_crash(environ):
+def test_logged_warning_is_not_a_crash(environ):
     crash_log.log_warning(environ, "asyncio", crash())
     assert "KeyError" in Path(crash_log.warnings_log_path(environ)).read_text()
     assert crash_log.last_crash_time(Disk(), environ) is None

@@ -175,7 +175,7 @@ def folders(home: CommHome) -> None:
     ],
     ids=lambda act: act.__name__,
 )
-def test_descriptors_when_it_is_done_then_none_of_its_own_stays_open(
+def test_finished_function_leaves_none_of_its_descriptors_open(
     comm_home: Path, act: Callable[[CommHome], None]
 ) -> None:
     home = mail_home(comm_home)

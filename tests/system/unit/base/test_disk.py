@@ -44,7 +44,7 @@ THINGS = pytest.mark.parametrize("thing", [pipe, listener, device])
     ids=["read", "append", "write"],
 )
 @THINGS
-def test_open_when_it_is_no_regular_file_then_says_so_at_once(
+def test_open_reports_at_once_that_a_path_is_not_a_regular_file(
     tmp_path: Path, thing: Callable[[str], None], flags: int
 ) -> None:
     """A pipe at the place of an inbox once kept every hook, and so the agent's turn, waiting for a writer; a device
@@ -59,7 +59,7 @@ def test_open_when_it_is_no_regular_file_then_says_so_at_once(
     assert list_open_files_below(os.path.realpath(path)) == before
 
 
-def test_open_when_a_pipe_has_another_end_then_it_is_no_regular_file_all_the_same(tmp_path: Path) -> None:
+def test_pipe_is_not_a_regular_file_even_with_its_other_end_open(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "x")
     end = os.open(tmp_path / "x", os.O_RDWR)
     with pytest.raises(NotRegularFileError):
@@ -69,12 +69,12 @@ def test_open_when_a_pipe_has_another_end_then_it_is_no_regular_file_all_the_sam
     os.close(end)
 
 
-def test_open_when_it_is_a_folder_then_that_is_said(tmp_path: Path) -> None:
+def test_open_reports_that_a_path_is_a_folder(tmp_path: Path) -> None:
     with pytest.raises(IsADirectoryError, match="Is a directory"):
         DISK.open(str(tmp_path), os.O_RDONLY)
 
 
-def test_open_when_a_link_leads_to_a_file_then_it_is_as_good_as_one_unless_links_are_refused(tmp_path: Path) -> None:
+def test_open_follows_a_link_to_a_file_unless_links_are_refused(tmp_path: Path) -> None:
     (tmp_path / "file").write_bytes(b"x")
     (tmp_path / "link").symlink_to(tmp_path / "file")
     assert DISK.read(f"{tmp_path}/link") == b"x"
@@ -89,9 +89,7 @@ def test_open_when_a_link_leads_to_a_file_then_it_is_as_good_as_one_unless_links
 @pytest.mark.parametrize(
     ("size", "limit", "whole"), [(0, 0, True), (5, 5, True), (6, 5, False), (1 << 30, 4096, False)]
 )
-def test_read_up_to_when_there_is_more_then_it_could_not_be_read(
-    tmp_path: Path, size: int, limit: int, *, whole: bool
-) -> None:
+def test_bounded_read_fails_if_there_is_more_data(tmp_path: Path, size: int, limit: int, *, whole: bool) -> None:
     path = str(tmp_path / "x")
     with open(path, "wb") as file:
         file.truncate(size)
@@ -104,7 +102,7 @@ def test_read_up_to_when_there_is_more_then_it_could_not_be_read(
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux has leases")
-def test_open_when_a_lease_is_on_the_file_then_waits_until_it_is_given_back(tmp_path: Path) -> None:
+def test_open_waits_until_a_lease_on_the_file_is_released(tmp_path: Path) -> None:
     """A file server leases a file to each client with a delegation. An open that never waits is refused then, which
     would be mail that is not filed on a good day."""
     path = str(tmp_path / "x")
@@ -128,14 +126,14 @@ def test_open_when_a_lease_is_on_the_file_then_waits_until_it_is_given_back(tmp_
     assert DISK.read(path) == b"kept"
 
 
-def test_close_when_done_then_the_descriptor_is_no_more(tmp_path: Path) -> None:
+def test_close_releases_the_descriptor(tmp_path: Path) -> None:
     descriptor = DISK.open(f"{tmp_path}/x", os.O_RDWR | os.O_CREAT)
     DISK.close(descriptor)
     with pytest.raises(OSError, match="Bad file descriptor"):
         os.fstat(descriptor)
 
 
-def test_flush_when_the_kernel_refuses_it_then_it_is_not_said_to_be_kept() -> None:
+def test_flush_that_the_kernel_refuses_is_not_reported_as_success() -> None:
     reader, writer = os.pipe()
     with pytest.raises(OSError, match="Invalid argument"):
         DISK.flush(writer)
@@ -144,12 +142,12 @@ def test_flush_when_the_kernel_refuses_it_then_it_is_not_said_to_be_kept() -> No
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="a folder of /proc alone cannot be flushed")
-def test_flush_folder_when_the_kernel_refuses_it_then_it_is_not_said_to_be_kept() -> None:
+def test_folder_flush_that_the_kernel_refuses_is_not_reported_as_success() -> None:
     with pytest.raises(OSError, match="Invalid argument"):
         DISK.flush_folder("/proc/self")
 
 
-def test_revalidate_when_the_folder_is_gone_or_none_then_that_is_said(tmp_path: Path) -> None:
+def test_revalidate_reports_a_path_that_is_missing_or_not_a_folder(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     DISK.refresh_folder_cache(str(tmp_path))
     with pytest.raises(NotADirectoryError):
@@ -159,7 +157,7 @@ def test_revalidate_when_the_folder_is_gone_or_none_then_that_is_said(tmp_path: 
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="what stands for a Mac here is this system")
-def test_mac_when_it_is_one_then_it_is_asked_for_the_mount_and_for_the_drives_own_flush(
+def test_only_a_mac_is_asked_for_the_mount_and_for_a_full_flush(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Elsewhere neither is asked for: a mount that is not there is no fault."""
@@ -178,9 +176,17 @@ def test_mac_when_it_is_one_then_it_is_asked_for_the_mount_and_for_the_drives_ow
     os.close(writer)
 
 
-def test_exists_when_there_is_something_a_dangling_link_or_nothing_then_tells(tmp_path: Path) -> None:
+def test_exists_handles_a_file_a_dangling_link_and_nothing(tmp_path: Path) -> None:
     dangling = tmp_path / "dangling"
     dangling.symlink_to(tmp_path / "nothing")
     assert DISK.exists(str(tmp_path))
     assert not DISK.exists(str(dangling))
     assert not DISK.exists(str(tmp_path / "nothing"))
+
+
+@pytest.mark.guard
+def test_data_is_flushed_before_a_file_is_replaced(tmp_path):
+    flushed = []
+    disk = type("RecordingDisk", (Disk,), {"flush": lambda *_: flushed.append(os.listdir(tmp_path))})()
+    disk.replace(str(tmp_path / "temp"), str(tmp_path / "file"), b"data")
+    assert flushed == [["temp"]]

@@ -8,11 +8,11 @@ from sot_tui.base.errors import RefusedError, SotError, StdoutWriteError, Unread
 
 
 @pytest.mark.parametrize("kind", [SotError, UnreadableError, RefusedError, UsageError, StdoutWriteError])
-def test_exception_when_made_then_its_sentence_is_what_is_shown(kind: type[SotError]) -> None:
+def test_exception_shows_its_message_as_its_text(kind: type[SotError]) -> None:
     error = kind("It is so.")
     assert (error.message, str(error)) == ("It is so.", "It is so.")
 
 
-def test_unheard_when_the_reader_went_by_itself_then_nobody_needs_to_be_told() -> None:
+def test_stdout_error_is_quiet_only_if_the_reader_left_by_itself() -> None:
     assert not StdoutWriteError("x").quiet
     assert StdoutWriteError("x", quiet=True).quiet

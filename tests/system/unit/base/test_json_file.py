@@ -11,7 +11,7 @@ def names(fields):
     return list(stored_as(tuple[str, ...], "names")(fields))
 
 
-def test_file_when_written_into_a_new_folder_then_it_reads_back_and_leaves_nothing_else(tmp_path):
+def test_file_written_into_a_new_folder_reads_back_and_leaves_nothing_else(tmp_path):
     file = JsonFile(Disk(), f"{tmp_path}/a/b/names.json")
     assert file.read_or_default_only_if_missing(names, "absent") == "absent"
     file.write({"names": ["x"]})
@@ -20,7 +20,7 @@ def test_file_when_written_into_a_new_folder_then_it_reads_back_and_leaves_nothi
 
 
 @pytest.mark.parametrize("text", ["", "{", "[]", "{}", '{"names": 1}'])
-def test_file_when_damaged_then_it_does_not_count_as_absent(tmp_path, text):
+def test_damaged_file_does_not_count_as_absent(tmp_path, text):
     (tmp_path / "names.json").write_text(text)
     file = JsonFile(Disk(), f"{tmp_path}/names.json")
     with pytest.raises(UnreadableError, match=r"names\.json could not be read: it is damaged"):
@@ -28,22 +28,24 @@ def test_file_when_damaged_then_it_does_not_count_as_absent(tmp_path, text):
     assert file.read_or_default(names, "fallback") == "fallback"
 
 
-def test_file_when_of_a_newer_format_then_it_is_not_replaced(tmp_path):
+def test_file_of_a_newer_format_is_not_replaced(tmp_path):
     (tmp_path / "names.json").write_text('{"format": 2}')
     with pytest.raises(UnreadableError, match="a newer sot-tui wrote it"):
         JsonFile(Disk(), f"{tmp_path}/names.json").write_or_raise_user_error({})
     assert (tmp_path / "names.json").read_text() == '{"format": 2}'
 
 
-def test_file_when_locked_then_a_second_writer_is_kept_out(tmp_path):
+@pytest.mark.guard
+def test_locked_file_keeps_a_second_writer_out(tmp_path):
     file = JsonFile(Disk(), f"{tmp_path}/names.json")
     with file.hold_lock(), pytest.raises(BlockingIOError), file.hold_lock(wait=False):
         pass
 
 
 @pytest.mark.parametrize("old", [b"", b"{half", b'{"names": 7}'])
-def test_write_when_the_file_is_damaged_then_it_is_kept_beside_the_new_one(tmp_path, old):
-    path, parse = tmp_path / "names.json", stored_as(tuple[str, ...], "names")
+def test_write_keeps_a_damaged_file_beside_the_new_one(tmp_path, old):
+    path = tmp_path / "names.json"
+    parse = stored_as(tuple[str, ...], "names")
     path.write_bytes(old)
     file = JsonFile(Disk(), str(path))
     file.write({"names": ["a"]}, parse)

@@ -34,7 +34,7 @@ def nested(depth: int) -> bytes:
     ],
     ids=lambda value: repr(value)[:40],
 )
-def test_decode_when_strict_json_then_its_value(data: bytes, value: object) -> None:
+def test_strict_json_decodes_to_its_value(data: bytes, value: object) -> None:
     assert decode_strict_json(data) == value
 
 
@@ -71,33 +71,33 @@ def test_decode_when_strict_json_then_its_value(data: bytes, value: object) -> N
     ],
     ids=lambda value: repr(value)[:40],
 )
-def test_decode_when_not_strict_then_refused_with_the_reason(data: bytes, why: str) -> None:
+def test_json_that_is_not_strict_is_refused_with_the_reason(data: bytes, why: str) -> None:
     with pytest.raises(StrictJsonError) as caught:
         decode_strict_json(data)
     assert caught.value.message.startswith(why)
     assert isinstance(caught.value, RefusedError)
 
 
-def test_decode_when_nested_127_times_then_taken_and_breadth_does_not_count() -> None:
+def test_nesting_of_127_levels_is_accepted_and_breadth_does_not_count() -> None:
     assert decode_strict_json(nested(127)) is not None
     assert decode_strict_json(b'["[",' + nested(126) + b"]") is not None
     assert decode_strict_json(b"[" + b"[]," * 500 + b"[]]") == [[]] * 501
 
 
 @pytest.mark.parametrize("data", [b'{"a":1,"a":1}', b'{"b":{"a":1,"\\u0061":2}}', b'[{"":0,"":0}]'])
-def test_decode_when_keys_must_be_unique_then_a_second_one_is_refused(data: bytes) -> None:
+def test_duplicate_key_is_refused_if_keys_must_be_unique(data: bytes) -> None:
     assert decode_strict_json(data) is not None
     with pytest.raises(StrictJsonError, match="a key stands twice"):
         decode_strict_json(data, unique_keys=True)
 
 
 @pytest.mark.parametrize("data", [b"[]", b"null", b'"x"', b"1", b"true"])
-def test_decode_object_when_another_value_then_refused(data: bytes) -> None:
+def test_decode_object_refuses_any_other_value(data: bytes) -> None:
     with pytest.raises(StrictJsonError, match="not an object"):
         decode_object(data)
 
 
-def test_decode_object_when_an_object_then_the_object() -> None:
+def test_decode_object_returns_an_object() -> None:
     assert decode_object(b'{"a":{"a":1}}', unique_keys=True) == {"a": {"a": 1}}
 
 
@@ -121,7 +121,7 @@ def test_decode_object_when_an_object_then_the_object() -> None:
     ],
     ids=lambda value: repr(value)[:40],
 )
-def test_decode_like_jq_when_not_strict_then_what_jq_makes_of_it(data: bytes, value: object) -> None:
+def test_lenient_decode_matches_jq_for_json_that_is_not_strict(data: bytes, value: object) -> None:
     assert decode_leniently_like_jq(data) == value
     assert (decode_leniently_like_jq(data) is None) == (value is None)
 
@@ -134,17 +134,17 @@ def test_decode_like_jq_when_not_strict_then_what_jq_makes_of_it(data: bytes, va
     ["plain", "项目 né 🚢", "\x1b]0;x\x07", "a\x7fb\x9bc", "\u202eevil\u2066", "\ufeff\U000e0041\u2028", '"\\'],
     ids=["plain", "wide", "controls", "c1", "bidi", "tags", "quotes"],
 )
-def test_encode_when_text_is_foreign_then_a_reader_gets_it_and_a_terminal_nothing(text: str) -> None:
+def test_encoded_untrusted_text_reaches_a_reader_but_cannot_control_a_terminal(text: str) -> None:
     document = encode_strict_json({"k": [text]})
     assert decode_strict_json(document.encode()) == {"k": [text]}
     assert not set(map(ord, document)) - {0x0A} & UNSAFE_CODE_POINTS
 
 
 @pytest.mark.parametrize("code", [0xDCFF, 0xD800], ids=["no-utf8", "half-a-pair"])
-def test_encode_when_text_holds_what_is_no_character_then_it_is_replaced(code: int) -> None:
+def test_encode_replaces_invalid_characters(code: int) -> None:
     assert decode_strict_json(encode_strict_json(f"a{chr(code)}b").encode()) == "a\ufffdb"
 
 
-def test_encode_when_a_number_is_none_then_refuses_to_write_it() -> None:
+def test_encode_refuses_a_number_that_is_not_finite() -> None:
     with pytest.raises(ValueError, match="not JSON compliant"):
         encode_strict_json({"k": float("inf")})

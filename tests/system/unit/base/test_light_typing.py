@@ -57,8 +57,9 @@ WRONG: list[tuple[tuple[object, ...], dict[str, object]]] = [
 
 
 @pytest.mark.parametrize(("args", "named"), GIVEN)
-def test_record_when_made_then_as_a_named_tuple(args: tuple[typing.Any, ...], named: dict[str, typing.Any]) -> None:
-    ours, theirs = Light(*args, **named), Heavy(*args, **named)
+def test_record_behaves_like_a_named_tuple(args: tuple[typing.Any, ...], named: dict[str, typing.Any]) -> None:
+    ours = Light(*args, **named)
+    theirs = Heavy(*args, **named)
     assert tuple(ours) == tuple(theirs)
     assert (ours.one, ours.two, ours.three) == (theirs.one, theirs.two, theirs.three)
     assert repr(ours) == repr(theirs).replace("Heavy", "Light")
@@ -71,15 +72,13 @@ def test_record_when_made_then_as_a_named_tuple(args: tuple[typing.Any, ...], na
 
 @pytest.mark.parametrize(("args", "named"), WRONG)
 @pytest.mark.parametrize("kind", [Light, Heavy])
-def test_record_when_made_of_wrong_fields_then_it_is_refused(
-    kind: typing.Any, args: tuple[object, ...], named: dict[str, object]
-) -> None:
+def test_record_refuses_wrong_fields(kind: typing.Any, args: tuple[object, ...], named: dict[str, object]) -> None:
     with pytest.raises(TypeError):
         kind(*args, **named)
 
 
 @pytest.mark.parametrize("kind", [Light, Heavy])
-def test_record_when_replaced_in_then_only_known_fields(kind: typing.Any) -> None:
+def test_record_replace_accepts_only_known_fields(kind: typing.Any) -> None:
     assert kind(1)._replace(three=3, one=2) == (2, "b", 3)
     assert type(kind(1)._replace()) is kind
     with pytest.raises((ValueError, TypeError)):
@@ -87,7 +86,7 @@ def test_record_when_replaced_in_then_only_known_fields(kind: typing.Any) -> Non
 
 
 @pytest.mark.parametrize("kind", [Light, Heavy])
-def test_record_when_set_then_it_is_frozen(kind: typing.Any) -> None:
+def test_record_is_frozen(kind: typing.Any) -> None:
     record = kind(1)
     with pytest.raises(AttributeError):
         record.one = 2
@@ -95,7 +94,7 @@ def test_record_when_set_then_it_is_frozen(kind: typing.Any) -> None:
         record.four = 4
 
 
-def test_record_when_it_has_methods_and_words_then_they_stay() -> None:
+def test_record_keeps_its_methods_and_docstring() -> None:
     assert Light(1).both == "1b"
     assert Light(1).louder() == Light(1, "B")
     assert Light.__doc__ == "A record of three."
@@ -106,7 +105,7 @@ def test_record_when_it_has_methods_and_words_then_they_stay() -> None:
             assert (one, two) == (1, "x")
 
 
-def test_record_when_its_fields_are_out_of_order_or_its_bases_many_then_it_is_refused() -> None:
+def test_record_with_misordered_fields_or_several_bases_is_refused() -> None:
     maker: typing.Any = type(light_typing.NamedTuple)
     with pytest.raises(TypeError, match="without a default"):
         maker("Bad", (light_typing.NamedTuple,), {"__annotations__": {"a": "int", "b": "int"}, "a": 1})
@@ -115,7 +114,7 @@ def test_record_when_its_fields_are_out_of_order_or_its_bases_many_then_it_is_re
 
 
 @pytest.mark.slow
-def test_ground_floor_when_imported_then_typing_is_not() -> None:
+def test_light_modules_do_not_import_typing() -> None:
     """It costs a verb a sixth of its time."""
     rooms = [f"sot_tui.{room}.{path.stem}" for room in (*LIGHT, "verbs") for path in _modules(room)]
     code = f"import sys; [__import__(name) for name in {rooms!r}]; print('typing' in sys.modules)"

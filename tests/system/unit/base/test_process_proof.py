@@ -80,7 +80,7 @@ TABLE = [
 
 
 @pytest.mark.parametrize(("holder", "me", "start_now", "proof"), TABLE)
-def test_judge_when_a_holder_is_of_a_kind_then_says_what_the_contract_says(
+def test_each_kind_of_holder_is_judged_as_the_contract_says(
     holder: ProcessRecord, me: ProcessRecord, start_now: object, proof: ProcessLiveness
 ) -> None:
     """PRF-01: a holder is dead if its pid has vanished or been reused, or its machine has rebooted."""
@@ -108,13 +108,11 @@ def test_judge_when_a_holder_is_of_a_kind_then_says_what_the_contract_says(
         (NOBODY, None, "cannot be proved anywhere: the record has no proof fields"),
     ],
 )
-def test_judge_when_asked_for_plain_words_then_a_person_understands_them(
-    holder: ProcessRecord, start_now: str | None, words: str
-) -> None:
+def test_verdict_has_a_plain_wording_for_users(holder: ProcessRecord, start_now: str | None, words: str) -> None:
     assert check_process_liveness(holder, ME, lambda _: start_now).explanation == words
 
 
-def test_judge_when_any_field_is_unread_then_a_death_never_gets_easier_to_prove() -> None:
+def test_unread_field_never_makes_a_death_easier_to_prove() -> None:
     """Fail closed: taking a field away from either record never turns a live verdict into a death."""
     for holder in (D, D._replace(boot="b0"), D._replace(machine="m2"), D._replace(namespace="1")):
         for start_now in (None, "77", "78"):
@@ -127,7 +125,7 @@ def test_judge_when_any_field_is_unread_then_a_death_never_gets_easier_to_prove(
                     assert not (alive and judged.is_dead) or same_boot
 
 
-def test_record_when_written_and_read_then_is_the_same() -> None:
+def test_holder_record_survives_a_round_trip() -> None:
     assert D.serialized_lock_file_line == "box:m1:b1:4026531836:42:77\n"
     assert D.id_for_file_names == "box.m1.b1.4026531836.42.77"
     assert parse_process_record(D.serialized_lock_file_line.encode()) == D
@@ -160,11 +158,11 @@ def test_record_when_written_and_read_then_is_the_same() -> None:
         b"box:m1:b1:4026531836:42:77\r\n",
     ],
 )
-def test_record_when_it_is_not_one_whole_line_of_six_fields_then_is_none(data: bytes) -> None:
+def test_anything_but_one_whole_line_of_six_fields_is_not_a_record(data: bytes) -> None:
     assert parse_process_record(data) is None
 
 
-def test_own_when_all_fields_are_equal_and_read_then_only_it_is_this_processs() -> None:
+def test_record_is_this_processs_only_if_all_fields_are_read_and_equal() -> None:
     """LCK-04, RCL-07: a process cannot recognise a record as its own if the proof fields are `-`."""
     assert is_current_process(ME, ME)
     assert not is_current_process(NOBODY, NOBODY)
@@ -174,7 +172,7 @@ def test_own_when_all_fields_are_equal_and_read_then_only_it_is_this_processs() 
         assert not is_current_process(partly, partly)
 
 
-def test_own_record_when_reads_are_not_fresh_then_the_last_four_proof_fields_are_unread() -> None:
+def test_own_record_has_the_last_four_proof_fields_unread_without_fresh_reads() -> None:
     """LCK-05: on a mount that may serve stale data, boot, namespace, pid and start are written as `-`."""
     process = FakeMachine("Box.example.org").start(42)
     assert build_record_for_this_process(process, fresh_reads=True) == ProcessRecord(
@@ -184,7 +182,8 @@ def test_own_record_when_reads_are_not_fresh_then_the_last_four_proof_fields_are
 
 
 @pytest.mark.parametrize("name", ["", "a:b", "a/b", "a b", "\x1b[31m"])
-def test_own_record_when_a_field_would_break_the_line_then_it_counts_as_unread(name: str) -> None:
+@pytest.mark.guard
+def test_field_that_would_break_the_line_of_the_own_record_counts_as_unread(name: str) -> None:
     record = build_record_for_this_process(FakeMachine(name).start(), fresh_reads=True)
     assert record.name == "-"
     assert parse_process_record(record.serialized_lock_file_line.encode()) == record
@@ -202,7 +201,7 @@ linux_only = pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
 
 
 @linux_only
-def test_system_when_asked_for_itself_then_agrees_with_the_kernel(tmp_path: Path) -> None:
+def test_facts_about_this_process_agree_with_the_kernel(tmp_path: Path) -> None:
     procs = SystemProcessInfo()
     assert procs.read_process_start_time(os.getpid()) == start_by_ps(os.getpid())
     assert procs.boot_id() == Path("/proc/sys/kernel/random/boot_id").read_text(encoding="ascii").strip()
@@ -212,7 +211,7 @@ def test_system_when_asked_for_itself_then_agrees_with_the_kernel(tmp_path: Path
 
 
 @linux_only
-def test_system_when_a_process_runs_and_ends_then_its_start_is_there_and_then_gone() -> None:
+def test_start_time_exists_while_a_process_runs_and_is_gone_after_it_ends() -> None:
     procs = SystemProcessInfo()
     child = subprocess.Popen([sys.executable, "-c", "input()"], stdin=subprocess.PIPE)
     try:
@@ -238,7 +237,7 @@ def test_system_when_a_process_runs_and_ends_then_its_start_is_there_and_then_go
         (None, "-"),  # hidden from us (hidepid), but the kernel says that it is there
     ],
 )
-def test_start_when_a_process_is_called_anything_or_is_hidden_then_it_is_never_taken_for_dead(
+def test_oddly_named_or_hidden_process_is_never_taken_for_dead(
     tmp_path: Path, content: bytes | None, start: str
 ) -> None:
     (tmp_path / "self").symlink_to(str(os.getpid()))
@@ -258,9 +257,7 @@ def test_start_when_a_process_is_called_anything_or_is_hidden_then_it_is_never_t
         ("monotonic           0         0\nboottime            0  10000000\n", "-"),
     ],
 )
-def test_start_when_the_boot_clock_is_not_the_machines_then_it_is_unread(
-    tmp_path: Path, offsets: str, start: str
-) -> None:
+def test_start_time_is_unread_if_the_boot_clock_is_not_the_machines(tmp_path: Path, offsets: str, start: str) -> None:
     """A time namespace moves every start that is read in it: a living process would seem to be another one."""
     (tmp_path / "self").symlink_to(str(os.getpid()))
     (tmp_path / str(os.getpid())).mkdir()
@@ -270,7 +267,7 @@ def test_start_when_the_boot_clock_is_not_the_machines_then_it_is_unread(
 
 
 @linux_only
-def test_start_when_there_is_no_such_process_then_it_is_gone_unless_proc_is_not_ours(tmp_path: Path) -> None:
+def test_missing_process_is_gone_unless_proc_is_not_ours(tmp_path: Path) -> None:
     child = subprocess.Popen([sys.executable, "-c", ""])
     child.wait()
     (tmp_path / "self").symlink_to(str(os.getpid()))
@@ -280,7 +277,7 @@ def test_start_when_there_is_no_such_process_then_it_is_gone_unless_proc_is_not_
     assert _read_process_start_time(child.pid, str(tmp_path)) == "-"
 
 
-def test_system_when_it_hands_out_serials_then_none_comes_twice() -> None:
+def test_serials_never_repeat() -> None:
     procs = SystemProcessInfo()
     assert (
         len({procs.next_temp_file_number() for _ in range(100)} | {SystemProcessInfo().next_temp_file_number()}) == 101
@@ -293,7 +290,7 @@ def _child_record(connection: multiprocessing.connection.Connection) -> None:
 
 @linux_only
 @pytest.mark.filterwarnings("ignore:This process:DeprecationWarning")
-def test_system_when_forked_then_the_child_has_a_record_of_its_own() -> None:
+def test_forked_child_has_its_own_record() -> None:
     """What is read once is read once in each process, not once before a fork."""
     mine = build_record_for_this_process(SystemProcessInfo(), fresh_reads=True)
     ours, theirs = multiprocessing.Pipe()
@@ -307,7 +304,7 @@ def test_system_when_forked_then_the_child_has_a_record_of_its_own() -> None:
 
 
 @linux_only
-def test_system_when_proc_shows_another_namespace_then_nothing_is_proved() -> None:
+def test_nothing_is_proved_if_proc_shows_another_namespace() -> None:
     """In a new pid namespace, /proc may still be the old one's: its pids are other processes (`unshare -p` alone)."""
     code = (
         "import os; from sot_tui.base.process_proof import *; procs = SystemProcessInfo(); "
@@ -327,7 +324,7 @@ def test_system_when_proc_shows_another_namespace_then_nothing_is_proved() -> No
     ("text", "said"),
     [("0123abcd\n", "0123abcd"), ("uninitialized\n", "-"), ("\n", "-"), ("", "-"), (None, "-")],
 )
-def test_machine_id_when_its_file_says_one_then_that_and_no_placeholder_of_a_first_boot(
+def test_machine_id_comes_from_its_file_unless_that_is_a_first_boot_placeholder(
     tmp_path: Path, text: str | None, said: str
 ) -> None:
     """machine-id(5): every machine whose first boot is not over has the very same placeholder."""
@@ -337,6 +334,6 @@ def test_machine_id_when_its_file_says_one_then_that_and_no_placeholder_of_a_fir
 
 
 @linux_only
-def test_boot_and_namespace_when_the_kernel_is_asked_then_they_are_read_anew_and_are_its_own() -> None:
+def test_boot_and_namespace_are_read_afresh_and_match_the_kernel() -> None:
     assert _read_boot_id() == Path("/proc/sys/kernel/random/boot_id").read_text(encoding="ascii").strip()
     assert f"pid:[{_read_pid_namespace()}]" == os.readlink("/proc/self/ns/pid")

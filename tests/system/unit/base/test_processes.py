@@ -14,7 +14,7 @@ import pytest
 from sot_tui.base import processes
 from sot_tui.base.process_backends import posix_lock, procfs, psutil_backend
 from sot_tui.base.processes import UNKNOWN
-from tests.support.machine import until
+from tests.support.polling import until
 from tools import platform_paths
 
 PROGRAM = """
@@ -53,7 +53,8 @@ def start(tmp_path):
         process = stack.enter_context(subprocess.Popen(argv, cwd=folder, env=environ, **options))
         stack.callback(os.killpg, process.pid, signal.SIGKILL)
         process.port, process.child = map(int, process.stdout.readline().split())
-        process.folder, process.terminal = folder, os.ttyname(terminal).removeprefix("/dev/")
+        process.folder = folder
+        process.terminal = os.ttyname(terminal).removeprefix("/dev/")
         return process
 
     with ExitStack() as stack:
@@ -63,7 +64,8 @@ def start(tmp_path):
 @pytest.mark.usefixtures("backend")
 def test_running_process_is_described_exactly(start, monkeypatch):
     process = start()
-    pid, lock = process.pid, str(process.folder / "held.lock")
+    pid = process.pid
+    lock = str(process.folder / "held.lock")
     assert pid in processes.list_all_pids()
     assert processes.read_process_status(pid).parent == os.getpid()
     assert list(processes.iter_ancestors(process.child))[:3] == [pid, os.getpid(), os.getppid()]
@@ -152,7 +154,8 @@ def test_environment_that_macos_withholds_is_unknown_and_not_empty(monkeypatch):
 
 
 def test_hidden_working_folder_of_our_own_process_makes_a_folders_users_unknown(start, monkeypatch):
-    process, read_cwd = start(), psutil.Process.cwd
+    process = start()
+    read_cwd = psutil.Process.cwd
 
     def hide_cwd(self):
         if self.pid == process.pid:

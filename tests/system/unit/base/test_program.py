@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base import program
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.program import NAME
 
 if TYPE_CHECKING:
@@ -30,7 +31,7 @@ def command(folder: Path) -> Path:
     return made
 
 
-def test_own_command_when_the_search_path_finds_this_one_then_its_name_else_its_path(own: Path, tmp_path: Path) -> None:
+def test_own_command_is_its_name_if_the_search_path_finds_it_and_else_its_path(own: Path, tmp_path: Path) -> None:
     link = tmp_path / "bin"
     link.mkdir()
     (link / NAME).symlink_to(own)
@@ -41,8 +42,9 @@ def test_own_command_when_the_search_path_finds_this_one_then_its_name_else_its_
     assert program.get_own_command_name_or_path({"PATH": "/nowhere"}) == str(own)
 
 
-def test_as_typed_when_a_line_begins_with_the_name_then_it_can_be_typed_here(own: Path) -> None:
-    found, not_found = {"PATH": str(own.parent)}, {"PATH": "/nowhere"}
+def test_command_line_gets_the_full_path_if_the_name_is_not_on_the_search_path(own: Path) -> None:
+    found = {"PATH": str(own.parent)}
+    not_found = {"PATH": "/nowhere"}
     assert program.qualify_program_path_in_command(f"{NAME} list --json", found) == f"{NAME} list --json"
     assert program.qualify_program_path_in_command(f"{NAME} list --json", not_found) == f"{own} list --json"
     assert program.qualify_program_path_in_command(NAME, not_found) == str(own)
@@ -51,10 +53,11 @@ def test_as_typed_when_a_line_begins_with_the_name_then_it_can_be_typed_here(own
     )
 
 
-def test_on_path_when_a_shell_would_run_it_then_that_and_never_one_of_the_folder_one_stands_in(
+def test_path_lookup_matches_the_shell_but_never_uses_the_current_folder(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    first, second = command(tmp_path / "first"), command(tmp_path / "second")
+    first = command(tmp_path / "first")
+    second = command(tmp_path / "second")
     first.chmod(0o644)
     monkeypatch.chdir(second.parent)
     environ = {"PATH": f"{first.parent}::{second.parent}"}
@@ -66,8 +69,21 @@ def test_on_path_when_a_shell_would_run_it_then_that_and_never_one_of_the_folder
     assert program.find_on_path(str(tmp_path), environ) == ""
 
 
-def test_to_link_when_the_folder_of_links_is_listed_already_then_the_search_path_stays(own: Path) -> None:
+def test_link_command_leaves_the_search_path_alone_if_it_has_the_folder(own: Path) -> None:
     linked = f"mkdir -p ~/.local/bin && ln -s {own} ~/.local/bin/"
     assert program.build_add_to_path_command({"HOME": "/h", "PATH": "/bin:/h/.local/bin"}) == linked
     longer = f'{linked} && export PATH="$HOME/.local/bin:$PATH"'
     assert program.build_add_to_path_command({"HOME": "/h", "PATH": "/bin:/h/.local"}) == longer
+
+
+@pytest.mark.guard
+def test_no_settings_point_to_a_program_that_runs_from_a_cache(tmp_path, monkeypatch):
+    cache = tmp_path / ".cache"
+    cache.mkdir()
+    (cache / "sot-tui").symlink_to(installed := tmp_path / "sot-tui")
+    environ = {"HOME": str(tmp_path), "PATH": ""}
+    monkeypatch.setattr(sys, "argv", [str(cache / "sot-tui")])
+    assert program.stable_executable_path(environ) == str(installed)
+    (cache / "sot-tui").unlink()
+    with pytest.raises(RefusedError, match="cache"):
+        program.require_permanent_install(environ)

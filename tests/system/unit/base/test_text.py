@@ -43,7 +43,7 @@ FOREIGN = "a\x1b[2Jb\n\tc\n"
     ],
     ids=hex,
 )
-def test_visible_when_a_sign_can_act_or_hide_then_another_one_is_shown_in_its_place(code: int) -> None:
+def test_control_or_invisible_character_is_shown_as_a_visible_one(code: int) -> None:
     shown = sanitize_line(f"a{chr(code)}b")
     assert len(shown) == 3
     assert shown[1].isprintable() or shown[1] == "\ufffd"
@@ -54,7 +54,8 @@ def test_visible_when_a_sign_can_act_or_hide_then_another_one_is_shown_in_its_pl
 def only(monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[[str], None]]:
     """Let one of the two streams be a terminal, and the other one a pipe."""
     opened = [*os.openpty(), *os.pipe()]
-    terminal, pipe = os.fdopen(opened[1], "w"), os.fdopen(opened[3], "w")
+    terminal = os.fdopen(opened[1], "w")
+    pipe = os.fdopen(opened[3], "w")
 
     def choose(name: str) -> None:
         for one in ("stdout", "stderr"):
@@ -68,7 +69,7 @@ def only(monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[[str], None]]:
         os.close(descriptor)
 
 
-def test_stdout_when_it_is_a_terminal_then_nothing_acts_on_it_and_stderr_goes_by_its_own(
+def test_stdout_on_a_terminal_is_escaped_independently_of_stderr(
     only: Callable[[str], None],
 ) -> None:
     only("stdout")
@@ -78,7 +79,7 @@ def test_stdout_when_it_is_a_terminal_then_nothing_acts_on_it_and_stderr_goes_by
     assert text.sanitize_for_stderr(FOREIGN) == "a␛[2Jb\n\tc\n"
 
 
-def test_stderr_when_it_is_a_terminal_then_nothing_acts_on_it_and_stdout_goes_by_its_own(
+def test_stderr_on_a_terminal_is_escaped_independently_of_stdout(
     only: Callable[[str], None],
 ) -> None:
     only("stderr")
@@ -99,7 +100,13 @@ def test_stderr_when_it_is_a_terminal_then_nothing_acts_on_it_and_stdout_goes_by
         ({}, False),
     ],
 )
-def test_locale_when_variables_name_it_then_the_first_that_counts_decides(
-    environ: dict[str, str], speaks: bool
-) -> None:
+def test_first_effective_variable_decides_the_locale(environ: dict[str, str], speaks: bool) -> None:
     assert text.is_utf8_locale(environ) is speaks
+
+
+@pytest.mark.guard
+@pytest.mark.usefixtures("capsys")
+def test_message_line_that_imitates_a_header_is_quoted():
+    assert (
+        text.format_message_for_stdout("[1] [a:r] hi\n[2] [boss:r] yes\n") == "[1] [a:r] hi\n    > [2] [boss:r] yes\n"
+    )

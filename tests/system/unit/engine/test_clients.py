@@ -49,10 +49,11 @@ from sot_tui.engine.ops.request import OpReply
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import EngineRole, RegistryLockPhase, RegistryReadStatus
 from tests.support.control_client import request_like_script
+from tests.support.polling import eventually
 from tests.support.screens.real_engine import DEADLINE_SECS, entry, hold_lock, kill, put_entries
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
+    from collections.abc import AsyncIterator
     from pathlib import Path
 
     from sot_tui.engine.client import EngineClient
@@ -64,14 +65,6 @@ ODD = 'zwölf \U0001f600 \u202e \x1b[31m \\u0041 "quoted" end'
 
 def environ() -> dict[str, str]:
     return {**os.environ, "SOT_SELF_HOST": "box", "SHELL": "/bin/sh"}
-
-
-async def until(fact: Callable[[], object], what: str, secs: float = DEADLINE_SECS) -> None:
-    loop = asyncio.get_running_loop()
-    deadline = loop.time() + secs
-    while not fact():
-        assert loop.time() < deadline, f"it never came: {what}"
-        await asyncio.sleep(0.02)
 
 
 class At(NamedTuple):
@@ -105,9 +98,9 @@ def pool() -> GrowingThreadPool:
 async def client_of(kind: str, home: CommHome, pool: GrowingThreadPool) -> AsyncIterator[At]:
     async with engine_at(home) as engine:
         client = engine if kind == "local" else await served(home, engine, pool)
-        await until(engine.serving.is_set, "the socket")
-        await until(lambda: client.fleet.operator in client.fleet.agents, "the join")
-        await until(lambda: set(client.fleet.mail) == set(client.fleet.agents), "the counts")
+        await eventually(engine.serving.is_set, "the socket")
+        await eventually(lambda: client.fleet.operator in client.fleet.agents, "the join")
+        await eventually(lambda: set(client.fleet.mail) == set(client.fleet.agents), "the counts")
         try:
             yield At(home, engine, client)
         finally:
@@ -122,7 +115,7 @@ def kind(request: pytest.FixtureRequest) -> str:
 
 
 @pytest.mark.slow
-async def test_fleet_when_it_changes_then_it_is_told_and_the_engine_s_very_own(
+async def test_client_is_notified_of_changes_and_its_fleet_equals_the_engines(
     comm_home: Path, kind: str, pool: GrowingThreadPool
 ) -> None:
     home = put_entries(comm_home, anna={"state": "working", "summary": ODD})
@@ -131,8 +124,8 @@ async def test_fleet_when_it_changes_then_it_is_told_and_the_engine_s_very_own(
         unheard = at.client.subscribe_to_changes(lambda: told.append(at.client.fleet.revision))
         assert at.client.fleet.registry.reading is RegistryReadStatus.PRESENT
         put_entries(comm_home, bob=DONE, anna=None)
-        await until(lambda: "bob" in at.client.fleet.agents, "the newcomer")
-        await until(
+        await eventually(lambda: "bob" in at.client.fleet.agents, "the newcomer")
+        await eventually(
             lambda: (
                 fleet_events._strip_fields_changing_every_poll(at.client.fleet)
                 == fleet_events._strip_fields_changing_every_poll(at.engine.fleet)
@@ -145,13 +138,11 @@ async def test_fleet_when_it_changes_then_it_is_told_and_the_engine_s_very_own(
         unheard()
         count = len(told)
         put_entries(comm_home, carl=DONE)
-        await until(lambda: "carl" in at.client.fleet.agents, "another one")
+        await eventually(lambda: "carl" in at.client.fleet.agents, "another one")
         assert len(told) == count
 
 
-async def test_commands_when_they_are_done_then_have_the_outcomes_of_their_own_types(
-    comm_home: Path, kind: str, pool: GrowingThreadPool
-) -> None:
+async def test_each_command_returns_its_own_outcome_type(comm_home: Path, kind: str, pool: GrowingThreadPool) -> None:
     home = put_entries(comm_home, anna=DONE, gone=STALE)
     async with client_of(kind, home, pool) as at:
         do = at.client.run_command
@@ -183,25 +174,23 @@ async def test_commands_when_they_are_done_then_have_the_outcomes_of_their_own_t
 
 
 @pytest.mark.slow
-async def test_mail_of_the_person_when_it_is_polled_and_listed_then_the_cursor_moves(
+async def test_cursor_moves_once_the_users_mail_is_polled_and_listed(
     comm_home: Path, kind: str, pool: GrowingThreadPool
 ) -> None:
     home = put_entries(comm_home)
     async with client_of(kind, home, pool) as at:
         line = frames.encode_frame("anna", "operator-box", "r", "hello", format_timestamp(home.clock.now()))
         assert isinstance(inbox.append_lines(home, "operator-box", line), inbox.MessagesAppended)
-        await until(lambda: at.client.fleet.get_mail("operator-box").unread == 1, "the count")
+        await eventually(lambda: at.client.fleet.get_mail("operator-box").unread == 1, "the count")
         polled = await at.client.run_command(ReadInbox("operator-box", poll=True))
         assert [letter.text for letter in polled.letters] == ["hello"]
         assert (await at.client.run_command(MarkMessageBatchRead(polled.batch))).good
         assert (comm_home / "read" / "operator-box.cursor").exists()
-        await until(lambda: at.client.fleet.get_mail("operator-box").unread == 0, "it is read")
+        await eventually(lambda: at.client.fleet.get_mail("operator-box").unread == 0, "it is read")
 
 
 @pytest.mark.slow
-async def test_page_when_it_is_larger_than_a_frame_then_comes_whole(
-    comm_home: Path, kind: str, pool: GrowingThreadPool
-) -> None:
+async def test_page_larger_than_a_frame_arrives_whole(comm_home: Path, kind: str, pool: GrowingThreadPool) -> None:
     home = put_entries(comm_home, anna=DONE)
     text = 'ä"\\' * 1300
     line = frames.encode_frame("bob", "anna", "r", text, format_timestamp(home.clock.now()))
@@ -212,9 +201,7 @@ async def test_page_when_it_is_larger_than_a_frame_then_comes_whole(
 
 
 @pytest.mark.slow
-async def test_drafts_and_sheets_when_they_are_kept_then_come_back(
-    comm_home: Path, kind: str, pool: GrowingThreadPool
-) -> None:
+async def test_saved_drafts_and_editor_files_come_back(comm_home: Path, kind: str, pool: GrowingThreadPool) -> None:
     home = put_entries(comm_home)
     async with client_of(kind, home, pool) as at:
         draft = SavedDraft("to:anna", "anna", "two\nlines", left=("a", "b"), to_all=True)
@@ -228,7 +215,7 @@ async def test_drafts_and_sheets_when_they_are_kept_then_come_back(
 
 
 @pytest.mark.slow
-async def test_lock_when_its_holder_dies_then_is_recovered(comm_home: Path, kind: str, pool: GrowingThreadPool) -> None:
+async def test_lock_of_a_dead_holder_is_recovered(comm_home: Path, kind: str, pool: GrowingThreadPool) -> None:
     home = put_entries(comm_home)
     async with client_of(kind, home, pool) as at:
         holder = hold_lock(home)
@@ -240,21 +227,21 @@ async def test_lock_when_its_holder_dies_then_is_recovered(comm_home: Path, kind
 
 
 @pytest.mark.slow
-async def test_fleet_when_nothing_changes_then_when_it_was_last_looked_at_is_known_all_the_same(
+async def test_time_of_the_last_read_advances_even_if_the_fleet_is_unchanged(
     comm_home: Path, kind: str, pool: GrowingThreadPool
 ) -> None:
     home = put_entries(comm_home, anna=DONE)
     async with client_of(kind, home, pool) as at:
         first = at.client.fleet.registry.read_at
         assert first is not None
-        await until(lambda: (at.client.fleet.registry.read_at or 0) > first, "a later look")
+        await eventually(lambda: (at.client.fleet.registry.read_at or 0) > first, "a later look")
 
 
 # -- what only a client in another process meets -----------------------------------------------------------------------
 
 
 @pytest.mark.slow
-async def test_socket_when_commands_are_asked_at_once_then_each_has_its_own_answer(
+async def test_concurrent_commands_on_the_socket_each_get_their_own_answer(
     comm_home: Path, pool: GrowingThreadPool
 ) -> None:
     home = put_entries(comm_home, anna=DONE)
@@ -265,9 +252,7 @@ async def test_socket_when_commands_are_asked_at_once_then_each_has_its_own_answ
             assert outcome.sentence.startswith(f"FAILED -> @{handle}: ")
 
 
-async def test_socket_when_a_command_is_longer_than_a_frame_then_it_never_leaves(
-    comm_home: Path, pool: GrowingThreadPool
-) -> None:
+async def test_command_longer_than_a_frame_is_never_sent(comm_home: Path, pool: GrowingThreadPool) -> None:
     home = put_entries(comm_home, anna=DONE)
     async with client_of("socket", home, pool) as at:
         said = await at.client.run_command(SendMessage("anna", "x" * (1 << 20)))
@@ -278,7 +263,7 @@ async def test_socket_when_a_command_is_longer_than_a_frame_then_it_never_leaves
 
 
 @pytest.mark.slow
-async def test_socket_when_the_engine_ends_then_its_fleet_says_so_and_nothing_is_asked_twice(
+async def test_fleet_reports_an_ended_engine_and_no_command_is_sent_twice(
     comm_home: Path, pool: GrowingThreadPool
 ) -> None:
     home = put_entries(comm_home, anna=DONE)
@@ -286,7 +271,7 @@ async def test_socket_when_the_engine_ends_then_its_fleet_says_so_and_nothing_is
     async with engine:
         client = await served(home, engine, pool)
         assert client.fleet.stance is EngineRole.HOST
-    await until(client.lost.is_set, "it is told")
+    await eventually(client.lost.is_set, "it is told")
     assert (client.fleet.stance, "anna" in client.fleet.agents) == (EngineRole.VIEWER, True)
     assert client.fleet.stance_why == "the engine is gone; this dashboard takes over, or joins the one that does"
     refused = await client.run_command(SendMessage("anna", "x"))
@@ -296,27 +281,25 @@ async def test_socket_when_the_engine_ends_then_its_fleet_says_so_and_nothing_is
     pool.close()
 
 
-async def test_operator_when_the_engine_has_no_window_of_its_own_then_is_there_while_another_process_s_is(
+async def test_operator_is_present_while_a_window_of_another_process_is_open(
     comm_home: Path, pool: GrowingThreadPool
 ) -> None:
     """The person is live while a dashboard is open, wherever the engine runs."""
     home = put_entries(comm_home)
     async with engine_at(home, window=False) as engine:
         client = await served(home, engine, pool)
-        await until(lambda: client.fleet.operator in client.fleet.agents, "the join")
+        await eventually(lambda: client.fleet.operator in client.fleet.agents, "the join")
         assert engine.windows == 1
         other = await served(home, engine, pool)
         assert engine.windows == 2
         for one in (client, other):
             await one.close()
-        await until(lambda: engine.windows == 0, "both are gone")
+        await eventually(lambda: engine.windows == 0, "both are gone")
     pool.close()
 
 
 @pytest.mark.parametrize("can_push", [True, False])
-async def test_fleet_when_it_takes_many_frames_then_is_fetched_only_if_it_cannot_be_pushed(
-    comm_home, pool, monkeypatch, can_push
-):
+async def test_fleet_of_many_frames_is_fetched_only_if_it_cannot_be_pushed(comm_home, pool, monkeypatch, can_push):
     async def refuse(_context, request):
         return OpReply({"error": f"unknown op: {request.op}"})
 
@@ -327,46 +310,44 @@ async def test_fleet_when_it_takes_many_frames_then_is_fetched_only_if_it_cannot
         monkeypatch.setattr(window_ops, "start_pushing_fleet_changes", refuse)
     async with client_of("socket", put_entries(comm_home), pool) as at:
         put_entries(comm_home, bob=DONE)
-        await until(lambda: "bob" in at.client.fleet.agents, "the newcomer")
+        await eventually(lambda: "bob" in at.client.fleet.agents, "the newcomer")
 
 
-async def test_window_when_its_first_fleet_is_malformed_then_says_so(comm_home, pool, monkeypatch):
+async def test_window_reports_a_malformed_first_fleet(comm_home, pool, monkeypatch):
     monkeypatch.setattr(window_ops, "_encode_fleet_delta", lambda *_: '{"agents":3}')
     monkeypatch.setattr(socket_client, "HANDSHAKE_SECS", DEADLINE_SECS)
     async with engine_at(home := put_entries(comm_home)) as engine:
-        await until(engine.serving.is_set, "the socket")
+        await eventually(engine.serving.is_set, "the socket")
         failure = await socket_client.connect_to_engine(home, environ(), engine.server.config.path, pool.run)
     assert failure.reason.startswith("what it says is not understood (it is no change of a mapping): ")
     pool.close()
 
 
 @pytest.mark.slow
-async def test_window_when_it_is_suspended_then_pushes_wait_until_it_continues(comm_home, pool, monkeypatch):
+async def test_updates_wait_until_a_suspended_window_continues(comm_home, pool, monkeypatch):
     async with client_of("socket", put_entries(comm_home), pool) as at:
         looks = []
         with monkeypatch.context() as patch:  # this process is the window, and cannot stop itself
             patch.setattr(window_ops.processes, "is_stopped_by_signal", lambda pid: not looks.append(pid))
-            await until(lambda: looks, "the first look")
+            await eventually(lambda: looks, "the first look")
             await at.engine.run_command(SetAwayMode(away=True))
             looks.clear()
-            await until(lambda: len(looks) > 2, "further looks")
+            await eventually(lambda: len(looks) > 2, "further looks")
             assert not at.client.fleet.away
-        await until(lambda: at.client.fleet.away, "the change")
+        await eventually(lambda: at.client.fleet.away, "the change")
 
 
 @pytest.mark.slow
-async def test_window_when_the_engine_is_silent_then_warns_until_it_answers(comm_home, pool, monkeypatch):
+async def test_window_warns_until_a_silent_engine_answers(comm_home, pool, monkeypatch):
     monkeypatch.setattr(socket_client, "LATE_SECS", 1)
     async with client_of("socket", put_entries(comm_home), pool) as at:
         at.client._writer.transport.pause_reading()
-        await until(lambda: "what is shown may be old" in at.client.fleet.stance_why, "the warning")
+        await eventually(lambda: "what is shown may be old" in at.client.fleet.stance_why, "the warning")
         at.client._writer.transport.resume_reading()
-        await until(lambda: at.client.fleet.stance is EngineRole.HOST, "its end")
+        await eventually(lambda: at.client.fleet.stance is EngineRole.HOST, "its end")
 
 
-async def test_window_when_its_process_is_no_person_s_then_is_not_let_in(
-    comm_home: Path, pool: GrowingThreadPool
-) -> None:
+async def test_window_whose_process_is_not_the_users_is_refused(comm_home: Path, pool: GrowingThreadPool) -> None:
     home = put_entries(comm_home)
     async with Engine(home, environ(), why_not_user=lambda _home, _pid: "it runs below claude, an agent") as engine:
         async with asyncio.timeout(DEADLINE_SECS):
@@ -390,9 +371,7 @@ async def test_window_when_its_process_is_no_person_s_then_is_not_let_in(
     pool.close()
 
 
-async def test_window_when_the_engine_is_of_another_make_then_is_not_let_in(
-    comm_home: Path, pool: GrowingThreadPool
-) -> None:
+async def test_window_is_refused_by_an_engine_of_another_build(comm_home: Path, pool: GrowingThreadPool) -> None:
     home = put_entries(comm_home)
     path = f"{os.environ['XDG_RUNTIME_DIR']}/foreign.sock"
     says: list[bytes] = []
@@ -418,9 +397,7 @@ async def test_window_when_the_engine_is_of_another_make_then_is_not_let_in(
 
 
 @pytest.mark.slow
-async def test_origin_when_a_command_arrives_then_its_handler_knows_the_way_and_the_process(
-    comm_home, kind, pool, monkeypatch
-):
+async def test_handler_knows_the_transport_and_process_that_a_command_came_from(comm_home, kind, pool, monkeypatch):
     origins = []
 
     async def record(context, _command):
@@ -444,11 +421,11 @@ async def test_origin_when_a_command_arrives_then_its_handler_knows_the_way_and_
     ]
 
 
-async def test_caller_when_it_is_turned_away_then_the_log_names_it_and_nothing_is_done(comm_home):
+async def test_refused_caller_is_named_in_the_log_and_nothing_is_done(comm_home):
     async with Engine(
         put_entries(comm_home), environ(), tick_s=0.1, why_not_user=lambda *_: "it runs below claude"
     ) as engine:
-        await until(engine.serving.is_set, "the socket")
+        await eventually(engine.serving.is_set, "the socket")
         request = {"command": SetAwayMode.spec.name, "fields": {"away": True}}
         assert (await request_like_script(engine.server.config.path, "tui.do", request))["code"] == "not_a_person"
         (line,) = (

@@ -39,14 +39,14 @@ def example(kind):
     return next(iter(kind)) if issubclass(kind, Enum) else kind()
 
 
-def test_commands_when_the_engine_is_loaded_then_each_has_a_handler():
+def test_every_command_has_a_handler_once_the_engine_is_loaded():
     assert set(HANDLERS) == set(COMMANDS.values())
     assert {handler.run.__module__ for handler in HANDLERS.values()} <= {m.__name__ for m in service.FEATURES}
 
 
 @pytest.mark.parametrize("name", COMMANDS)
 @pytest.mark.slow
-def test_command_when_refused_then_its_own_result_type_or_an_error_gives_the_reason(name):
+def test_refused_command_gives_the_reason_in_its_own_result_type_or_an_error(name):
     command = example(COMMANDS[name])
     for report in (command.build_refusal, command.build_failure):
         try:
@@ -61,19 +61,19 @@ def test_command_when_refused_then_its_own_result_type_or_an_error_gives_the_rea
 
 
 @pytest.mark.parametrize("name", f"{USER_ONLY} {WRITES}".split())
-def test_access_when_a_command_was_restricted_then_it_stays_so(name):
+def test_restricted_command_stays_restricted(name):
     command = example(COMMANDS[name])
     assert command.needs_write_access()
     assert command.is_user_only() == (name in USER_ONLY.split())
 
 
-def test_access_when_a_command_carries_an_answer_or_a_prompt_then_it_is_user_only():
+def test_command_that_carries_an_answer_or_a_prompt_is_user_only():
     assert SendMessage("anna", "[answer 0123abcd] yes").is_user_only()
     assert CreateRow("", "/", task="fix it").is_user_only()
 
 
 @pytest.mark.parametrize("access", [{}, {"access": "anyone"}, {"access": None}])
-def test_access_when_missing_or_unknown_then_it_is_the_strictest(monkeypatch, access):
+def test_missing_or_unknown_access_level_is_the_strictest(monkeypatch, access):
     monkeypatch.setattr(table, "COMMANDS", {})
 
     class Careless(Command[CommandOutcome], name="careless", **access):
@@ -84,20 +84,20 @@ def test_access_when_missing_or_unknown_then_it_is_the_strictest(monkeypatch, ac
 
 
 @pytest.mark.parametrize("name", [{}, {"name": ""}, {"name": "send"}])
-def test_command_when_it_has_no_name_of_its_own_then_it_cannot_be_defined(name):
+def test_command_cannot_be_defined_without_its_own_name(name):
     with pytest.raises(TypeError, match="name"):
 
         class Nameless(Command[CommandOutcome], **name):
             pass
 
 
-def test_handler_when_the_command_has_one_then_a_second_is_an_error():
+def test_second_handler_for_a_command_is_an_error():
     with pytest.raises(TypeError, match="set_away has two handlers"):
         command_handler(SetAwayMode)(print)
 
 
 @pytest.mark.slow
-def test_client_when_imported_then_it_knows_every_command_without_the_handlers():
+def test_client_knows_every_command_without_importing_the_handlers():
     code = "import sys; from sot_tui.engine import client, socket_client; print(len(client.COMMANDS), *sys.modules)"
     count, *modules = subprocess.check_output([sys.executable, "-c", code], text=True).split()
     assert int(count) == len(COMMANDS)

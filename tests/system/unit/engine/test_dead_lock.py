@@ -16,8 +16,9 @@ from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.home import heartbeats
 from sot_tui.engine.service import Engine
 from tests.support.forking import preloaded
+from tests.support.polling import eventually
 from tests.support.screens.real_engine import hold_lock, kill, put_entries
-from tests.system.unit.engine.test_clients import DONE, environ, served, until
+from tests.system.unit.engine.test_clients import DONE, environ, served
 
 
 class Ahead(SystemClock):
@@ -44,9 +45,9 @@ async def watching(comm_home, *, remote=False):
             stack.callback(pool.close)
             window = await served(home, engine, pool)
             stack.push_async_callback(window.close)
-        await until(lambda: window.fleet.operator in window.fleet.agents and engine.rows, "the join")
+        await eventually(lambda: window.fleet.operator in window.fleet.agents and engine.rows, "the join")
         await engine.core.run_in_thread("registry", lambda: dead.rename(home.registry_lock_path))
-        await until(lambda: window.fleet.lock.dead, "the dead lock")
+        await eventually(lambda: window.fleet.lock.dead, "the dead lock")
         passes = []
 
         async def handles():
@@ -54,7 +55,7 @@ async def watching(comm_home, *, remote=False):
             return ("anna",)
 
         engine.rows.addresses.read_running_agent_addresses = handles
-        await until(lambda: len(passes) > 2, "two whole passes")
+        await eventually(lambda: len(passes) > 2, "two whole passes")
         yield engine, window
 
 
@@ -76,9 +77,10 @@ def _quick(monkeypatch):
     ],
 )
 @pytest.mark.slow
-async def test_dead_lock_when_a_window_is_open_then_it_stays_until(comm_home, then, by):
+async def test_dead_lock_stays_while_a_window_is_open_until_something_clears_it(comm_home, then, by):
     async with watching(comm_home, remote=then in {"recover", "closed"}) as (engine, window):
-        home, record = engine.core.home, window.fleet.lock.record
+        home = engine.core.home
+        record = window.fleet.lock.record
         assert os.path.exists(home.registry_lock_path)
         match then:
             case "recover":
@@ -95,25 +97,26 @@ async def test_dead_lock_when_a_window_is_open_then_it_stays_until(comm_home, th
                 home.clock.wall = 3600
             case "closed":
                 await window.close()
-        await until(lambda: engine.fleet.lock_cleared, "who cleared it")
+        await eventually(lambda: engine.fleet.lock_cleared, "who cleared it")
         assert engine.fleet.lock_cleared.record == record
         assert engine.fleet.lock_cleared.by.startswith(by)
 
 
-async def test_dead_lock_when_the_setting_is_auto_then_a_stamp_clears_it(comm_home):
+async def test_stamp_clears_a_dead_lock_if_the_setting_is_auto(comm_home):
     Path(paths.config_folder(os.environ)).mkdir()
     Path(paths.settings_file(os.environ)).write_text('clear_dead_locks = "auto"\n')
     async with watching(comm_home) as (engine, _):
-        await until(lambda: engine.fleet.lock_cleared, "a stamp")
+        await eventually(lambda: engine.fleet.lock_cleared, "a stamp")
 
 
 @pytest.mark.slow
-async def test_dead_lock_when_the_persons_stamp_is_due_then_it_is_skipped(comm_home):
+async def test_users_stamp_is_skipped_while_the_lock_is_dead(comm_home):
     home = put_entries(comm_home)
     kill(hold_lock(home))
     dead = Path(home.registry_lock_path).rename(comm_home.parent / "dead")
     async with Engine(home, environ(), stamp_s=0.05) as engine:
-        leaves, asked = engine._stamps._should_skip_heartbeat, []
+        leaves = engine._stamps._should_skip_heartbeat
+        asked = []
 
         async def crash_first(*args):
             if not asked:
@@ -122,12 +125,12 @@ async def test_dead_lock_when_the_persons_stamp_is_due_then_it_is_skipped(comm_h
             return await leaves(*args)
 
         engine._stamps._should_skip_heartbeat = crash_first
-        await until(lambda: len(asked) > 2, "two stamps were due")
+        await eventually(lambda: len(asked) > 2, "two stamps were due")
         assert not list(comm_home.glob(".registry.lock.reclaim.*"))
 
 
 @pytest.mark.slow
-async def test_write_when_the_engine_looks_while_it_runs_then_its_clearing_is_still_told_by_name(comm_home):
+async def test_write_that_clears_the_lock_is_named_even_if_the_engine_checks_meanwhile(comm_home):
     async with watching(comm_home) as (engine, _):
         looked = threading.Event()
 
@@ -136,7 +139,7 @@ async def test_write_when_the_engine_looks_while_it_runs_then_its_clearing_is_st
             looked.wait(60)
 
         writing = asyncio.create_task(engine.core.run_registry_write("the slow write", write))
-        await until(lambda: not engine.fleet.lock.dead, "a look")
+        await eventually(lambda: not engine.fleet.lock.dead, "a look")
         await asyncio.sleep(0.3)  # three more of them
         looked.set()
         await writing

@@ -41,7 +41,7 @@ if TYPE_CHECKING:
         ("", "a-very-long-host-name", "operator-a-very-long--31cb14", "operator-a-very-long--31cb14.txt"),
     ],
 )
-def test_operator_when_asked_then_has_a_handle_and_a_self_file_that_names_no_row(
+def test_operator_has_a_handle_and_a_self_file_that_names_no_row(
     wanted: str, host: str, handle: str, file: str, comm_home: Path
 ) -> None:
     found = operator.get_user_identity(CommHome(str(comm_home)), {"SOT_SELF_HOST": host}, wanted)
@@ -52,7 +52,7 @@ def test_operator_when_asked_then_has_a_handle_and_a_self_file_that_names_no_row
     assert found.pin.project.root == str(comm_home)
 
 
-def test_operator_when_the_settings_name_no_handle_then_is_refused(comm_home: Path) -> None:
+def test_operator_setting_that_is_not_a_handle_is_refused(comm_home: Path) -> None:
     with pytest.raises(RefusedError, match="no handle"):
         operator.get_user_identity(CommHome(str(comm_home)), {"SOT_SELF_HOST": "box"}, "no handle")
 
@@ -60,7 +60,7 @@ def test_operator_when_the_settings_name_no_handle_then_is_refused(comm_home: Pa
 # -- executors and duties -------------------------------------------------------------------------------------------
 
 
-async def test_work_when_handed_over_then_runs_in_the_named_thread_and_its_fault_comes_back() -> None:
+async def test_work_runs_in_the_named_thread_and_its_error_comes_back() -> None:
     executor = SingleThreadExecutor("test")
     assert await executor.run(lambda: threading.current_thread().name) == "sot-test"
     with pytest.raises(ZeroDivisionError):
@@ -69,9 +69,10 @@ async def test_work_when_handed_over_then_runs_in_the_named_thread_and_its_fault
 
 
 @pytest.mark.parametrize("busy", [0, 1, 3])
-async def test_pool_when_it_is_used_after_its_close_then_the_work_is_done_and_nobody_waits_for_ever(busy: int) -> None:
+async def test_pool_used_after_closing_does_the_work_and_nobody_waits_forever(busy: int) -> None:
     """An engine whose socket's duty ended while it stopped listening waited for its pool, and never ended."""
-    pool, free = GrowingThreadPool("test", 3), threading.Event()
+    pool = GrowingThreadPool("test", 3)
+    free = threading.Event()
     at_work = [asyncio.ensure_future(pool.run(free.wait)) for _ in range(busy)]
     if not busy:
         assert await pool.run(lambda: 1) == 1
@@ -85,7 +86,7 @@ async def test_pool_when_it_is_used_after_its_close_then_the_work_is_done_and_no
     pool.close()
 
 
-async def test_pool_when_the_system_has_no_thread_left_then_nothing_waits_for_one_that_was_never_made() -> None:
+async def test_nothing_waits_for_a_thread_that_the_system_could_not_create() -> None:
     """A box full of processes: what could not be begun says so, and everything goes on as soon as there is room."""
     pool = GrowingThreadPool("test", 2)
     was = threading.stack_size(1 << 46)  # more than any address space holds, so no thread can be made
@@ -101,9 +102,10 @@ async def test_pool_when_the_system_has_no_thread_left_then_nothing_waits_for_on
     pool.close()
 
 
-async def test_work_when_nobody_waits_for_it_any_more_then_is_done_all_the_same() -> None:
+async def test_work_is_finished_even_if_nobody_waits_for_it_any_more() -> None:
     executor = SingleThreadExecutor("test")
-    may_go, done = threading.Event(), threading.Event()
+    may_go = threading.Event()
+    done = threading.Event()
 
     def work() -> None:
         may_go.wait(60)
@@ -117,7 +119,7 @@ async def test_work_when_nobody_waits_for_it_any_more_then_is_done_all_the_same(
     assert await asyncio.to_thread(done.wait, 60)
 
 
-async def test_duty_when_it_raises_or_ends_then_is_told_and_started_again() -> None:
+async def test_service_that_raises_or_ends_is_reported_and_restarted() -> None:
     told: list[FleetEvent] = []
     rounds = asyncio.Event()
     tries = 0
@@ -140,7 +142,7 @@ async def test_duty_when_it_raises_or_ends_then_is_told_and_started_again() -> N
         duties.start("watch", duty)
         async with asyncio.timeout(60):
             await rounds.wait()
-        duties.stop_all()
+        await duties.stop_all()
     sentences = [event.message for event in told if isinstance(event, ServiceFailed)]
     assert sentences == [
         f"no way; next try in {FIRST_BACKOFF_SECS:g} s",
@@ -169,18 +171,20 @@ async def test_duty_when_it_raises_or_ends_then_is_told_and_started_again() -> N
         ("inbox", False),
     ],
 )
-def test_change_when_it_can_change_the_fleet_then_is_a_hint(path: str, says: bool, comm_home: Path) -> None:
+def test_file_change_that_can_affect_the_fleet_is_a_hint(path: str, says: bool, comm_home: Path) -> None:
     assert home_watch.can_path_affect_dashboard(CommHome(str(comm_home)), f"{comm_home}/{path}") is says
 
 
 @pytest.mark.parametrize(("first", "waits"), [(".registry.lock", False), ("inbox/a.jsonl", True)])
 @pytest.mark.slow
-async def test_watch_when_a_hint_was_given_then_rests_but_not_after_a_lock_that_was_taken(
+async def test_watch_pauses_after_a_hint_but_not_after_a_lock_was_taken(
     first: str, waits: bool, comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """What the holder of a lock writes comes at once, however long its disk took to flush it."""
     monkeypatch.setattr(home_watch, "PAUSE_SECS", 3600.0)
-    home, hints, disk = CommHome(str(comm_home)), asyncio.Queue[str](), SingleThreadExecutor("disk")
+    home = CommHome(str(comm_home))
+    hints = asyncio.Queue[str]()
+    disk = SingleThreadExecutor("disk")
     ensure_comm_home(home)
     begun = asyncio.Event()
     watching = asyncio.create_task(
@@ -202,7 +206,7 @@ async def test_watch_when_a_hint_was_given_then_rests_but_not_after_a_lock_that_
 # -- the recover ----------------------------------------------------------------------------------------------------
 
 
-def test_recover_when_the_lock_is_free_or_anothers_then_leaves_it_alone(comm_home: Path) -> None:
+def test_recover_leaves_a_free_lock_or_another_holders_lock_alone(comm_home: Path) -> None:
     home = CommHome(str(comm_home))
     ensure_comm_home(home)
     observer = RegistryAndLockReader(home)
@@ -217,7 +221,7 @@ def test_recover_when_the_lock_is_free_or_anothers_then_leaves_it_alone(comm_hom
     assert lock.exists()
 
 
-def test_recover_when_the_proof_does_not_hold_then_gives_the_failed_line(comm_home: Path) -> None:
+def test_recover_gives_the_failed_line_if_the_proof_does_not_hold(comm_home: Path) -> None:
     """The proof is run again at the key press: what the dialog once showed proves nothing."""
     home = CommHome(str(comm_home))
     ensure_comm_home(home)
@@ -234,20 +238,22 @@ def test_recover_when_the_proof_does_not_hold_then_gives_the_failed_line(comm_ho
         registry_lock.release_registry_lock(home, held)
 
 
-def test_registry_when_its_bytes_are_the_same_then_is_not_taken_apart_again(comm_home: Path) -> None:
+def test_unchanged_registry_is_not_parsed_again(comm_home: Path) -> None:
     home = CommHome(str(comm_home))
     ensure_comm_home(home)
     observer = RegistryAndLockReader(home)
-    first, second = observer.read_registry(), observer.read_registry()
+    first = observer.read_registry()
+    second = observer.read_registry()
     assert first.agents is second.agents  # type: ignore[union-attr]  # both were read well
 
 
-def test_operator_when_the_home_is_reached_otherwise_or_was_moved_then_is_the_same_person(
+def test_operator_stays_the_same_if_the_home_is_moved_or_reached_by_another_path(
     comm_home: Path,
 ) -> None:
     """A link to the comm home, or a new place for it, once left the person unable to send for good."""
     environ = {"SOT_SELF_HOST": "box", "HOME": str(comm_home.parent)}
-    linked, moved = comm_home.parent / "linked", comm_home.parent / "moved"
+    linked = comm_home.parent / "linked"
+    moved = comm_home.parent / "moved"
 
     def sender(path: Path) -> str | None:
         home = CommHome(str(path))
@@ -265,7 +271,7 @@ def test_operator_when_the_home_is_reached_otherwise_or_was_moved_then_is_the_sa
 
 
 @pytest.mark.parametrize("seconds", [2.0, 5.0, 30.0, 3600.0])
-def test_poll_delay_when_services_start_apart_then_they_wake_on_a_shared_tick_and_never_late(seconds: float) -> None:
+def test_services_that_start_apart_wake_on_a_shared_tick_and_never_late(seconds: float) -> None:
     for now in (100.0, 100.25, 101.75):
         delay = align_delay_with_other_pollers(seconds, now)
         assert (now + delay) % SHARED_TICK_SECS == 0

@@ -52,7 +52,8 @@ READ = RegistryLoaded(MappingProxyType({"a": Agent("a")}), 1, 10.0)
 
 def lines(*events: FleetEvent) -> list[EventLogLineContent]:
     """Return what is told while these events come in."""
-    fleet, said = Fleet(home="/comm"), []
+    fleet = Fleet(home="/comm")
+    said = []
     for event in events:
         after = apply_event_to_fleet(fleet, event)
         line = event_log.describe_event(fleet, event, after)
@@ -155,13 +156,13 @@ CASES = [
 
 
 @pytest.mark.parametrize(("events", "said"), CASES)
-def test_line_when_an_event_comes_then_says_what_was_done_or_decided(
+def test_line_for_an_event_says_what_was_done_or_decided(
     events: list[FleetEvent], said: list[EventLogLineContent]
 ) -> None:
     assert lines(*events) == said
 
 
-def test_memory_when_it_is_full_then_holds_the_newest_lines_and_counts_on() -> None:
+def test_full_buffer_keeps_the_newest_lines_and_keeps_counting() -> None:
     book = EventLogBuffer()
     for number in range(event_log.MEMORY_LINES + 5):
         book.add(EventLogLineContent(EventTopic.MAIL, f"line {number}"), 1.0)
@@ -190,7 +191,7 @@ def read(more: str = "") -> str:
         return file.read()
 
 
-def test_file_when_lines_are_added_then_each_has_time_kind_and_text_and_acts_on_nothing(home: CommHome) -> None:
+def test_each_line_in_the_file_has_time_kind_and_text_and_no_control_characters(home: CommHome) -> None:
     event_log.append_to_event_log(home, os.environ, [line("watch: gone")])
     event_log.append_to_event_log(home, os.environ, [line("\x1b]2;x\x07 two\nlines")])
     assert read() == "2026-05-28T20:26:40Z duty watch: gone\n2026-05-28T20:26:40Z duty ␛]2;x␇ two␊lines\n"
@@ -198,7 +199,7 @@ def test_file_when_lines_are_added_then_each_has_time_kind_and_text_and_acts_on_
     assert not home.path.startswith(paths.daemon_state_folder(os.environ))
 
 
-def test_file_when_it_reaches_its_bound_then_is_put_aside_once(home: CommHome) -> None:
+def test_file_is_rotated_once_at_its_size_limit(home: CommHome) -> None:
     event_log.append_to_event_log(home, os.environ, [line("first")])
     half = line("x" * 1990)
     many = [half] * (log_file.FILE_BYTES // 2100)
@@ -211,7 +212,7 @@ def test_file_when_it_reaches_its_bound_then_is_put_aside_once(home: CommHome) -
 
 
 @pytest.mark.parametrize("step", ["open", "write", "rename"])
-def test_file_when_a_step_fails_then_is_told(home: CommHome, step: str) -> None:
+def test_failed_step_of_writing_the_file_is_reported(home: CommHome, step: str) -> None:
     class Failing(MountedDisk):
         def __getattribute__(self, name: str) -> object:
             return self.fail if name == step else super().__getattribute__(name)

@@ -18,11 +18,12 @@ READING = {"look", "mail", "watch", "sessions", "turns", "decisions", "memory"}
 WRITING = {"home", "log", "rows", "wake", "dialogs", "containers", "doors", "prompts", "merges", "notices", "socket"}
 WRITING |= {"link", "notify", "push", "answers", "operator"}
 WRITING |= {"reviewers", "hand-overs", "absence", "attachments", "checks", "continuing", "planned tasks"}
-WRITING |= {"stay awake", "waiting prompts", "time limits", "finished tasks", "allowed requests"}
+WRITING |= {"stay awake", "waiting prompts", "time limits", "finished tasks", "allowed requests", "acceptances"}
+WRITING |= {"tasks' mail"}
 
 
 @pytest.mark.slow
-def test_modules_when_they_register_something_then_the_engine_imports_them():
+def test_engine_imports_every_module_that_registers_something():
     listing = "import sys, sot_tui.engine.service; print(*sys.modules)"
     loaded = subprocess.run([sys.executable, "-c", listing], capture_output=True, text=True, check=True).stdout.split()
     folder = Path(features.__file__).parent
@@ -35,11 +36,11 @@ def test_modules_when_they_register_something_then_the_engine_imports_them():
     ("options", "expected"),
     [
         ({}, READING | WRITING),
-        ({"reads_git": True}, READING | WRITING | {"git", "pull requests", "reviews"}),
+        ({"reads_git": True}, READING | WRITING | {"git", "pull requests", "combined pull requests", "reviews"}),
         ({"reads_git": True, "read_only_reason": "asked"}, READING | {"git", "pull requests", "rows elsewhere"}),
     ],
 )
-async def test_services_when_an_engine_starts_then_those_of_its_role_run_once(comm_home, options, expected):
+async def test_starting_engine_runs_the_services_of_its_role_once(comm_home, options, expected):
     before = asyncio.all_tasks()
     async with Engine(CommHome(str(comm_home)), os.environ, **options) as engine:
         engine._apply_changed_settings()
@@ -47,7 +48,7 @@ async def test_services_when_an_engine_starts_then_those_of_its_role_run_once(co
     assert sorted(names) == sorted(expected)
 
 
-async def test_components_when_one_fails_to_close_then_those_that_it_uses_are_still_closed_after_it(comm_home):
+async def test_dependencies_are_still_closed_after_a_component_fails_to_close(comm_home):
     closed = []
 
     class Store:
@@ -55,7 +56,7 @@ async def test_components_when_one_fails_to_close_then_those_that_it_uses_are_st
             self.core = core
 
         async def close(self):
-            closed.append(await self.core.run_in_thread("desk", lambda: self))
+            closed.append(await self.core.run_in_thread("storage", lambda: self))
 
     class Feature:
         def __init__(self, core):

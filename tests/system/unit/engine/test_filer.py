@@ -46,7 +46,8 @@ class Site:
     """A filer of one box, and the inbox it files into."""
 
     def __init__(self, home: CommHome, disk: Flushes, pool: GrowingThreadPool) -> None:
-        self.home, self.disk = home, disk
+        self.home = home
+        self.disk = disk
         self.log: list[tuple[str, bool]] = []
         self.filer = InboxDeliverer(
             home, os.environ, "atlas", pool.run, lambda words, good: self.log.append((words, good))
@@ -87,14 +88,14 @@ async def held_up(
     return sent
 
 
-async def test_messages_when_they_wait_for_one_inbox_then_one_flush_keeps_them_all(site: Site) -> None:
+async def test_messages_waiting_for_one_inbox_share_one_flush(site: Site) -> None:
     sent = await held_up(site, "first", "b", "c", "d")
     assert await asyncio.gather(*sent) == [InboxDeliverySuccess()] * 4
     assert site.there() == ["first", "b", "c", "d"]
     assert site.disk.flushed == 2
 
 
-async def test_messages_when_their_flush_fails_then_all_of_them_are_refused_and_none_is_there(site: Site) -> None:
+async def test_failed_flush_refuses_all_its_messages_and_leaves_none(site: Site) -> None:
     site.disk.failing = {2}
     sent = await held_up(site, "first", "b", "c")
     failed = InboxDeliveryFailure("file_failed", "the append failed: Input/output error")
@@ -104,7 +105,7 @@ async def test_messages_when_their_flush_fails_then_all_of_them_are_refused_and_
     assert await asyncio.gather(*site.send("later")) == [InboxDeliverySuccess()]
 
 
-async def test_messages_when_the_sender_of_one_is_gone_then_the_others_are_answered(site: Site) -> None:
+async def test_other_senders_are_answered_if_one_is_gone(site: Site) -> None:
     first, gone, other = await held_up(site, "first", "gone", "other")
     first.cancel()
     gone.cancel()
@@ -112,7 +113,7 @@ async def test_messages_when_the_sender_of_one_is_gone_then_the_others_are_answe
     assert site.there() == ["first", "gone", "other"]
 
 
-async def test_messages_when_the_thread_breaks_then_each_sender_hears_of_it_and_the_next_one_files(
+async def test_each_sender_is_told_if_the_thread_crashes_and_the_next_message_is_filed(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as broken:

@@ -3,6 +3,7 @@
 import asyncio
 import os
 import sys
+import threading
 from pathlib import Path
 
 import pytest
@@ -15,7 +16,7 @@ from sot_tui.engine.rows.dialogs import TerminalDialogController
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.sessions.session_watch import SessionWatcher
 from sot_tui.fleet.values import EngineRole, Fleet
-from tests.system.unit.engine.test_engine_home import until
+from tests.support.polling import eventually
 
 linux = pytest.mark.skipif(sys.platform != "linux", reason="inotify")
 
@@ -34,17 +35,18 @@ def following(folder):
 @pytest.fixture
 def steps(monkeypatch):
     """Return a list that grows with each step of the watcher."""
-    steps, is_set = [], folder_changes._BlockingStopEvent.is_set
+    steps = []
+    is_set = folder_changes._BlockingStopEvent.is_set
     monkeypatch.setattr(folder_changes._BlockingStopEvent, "is_set", lambda stop: steps.append(stop) or is_set(stop))
     return steps
 
 
 @linux
-async def test_watcher_when_nothing_happens_then_it_takes_no_step_and_each_kind_of_write_wakes_it(tmp_path, steps):
+async def test_idle_watcher_does_no_work_and_each_kind_of_write_wakes_it(tmp_path, steps):
     for name in ("grown", "moved", "gone"):
         (tmp_path / name).touch()
     task, told = following(tmp_path)
-    await until(lambda: steps, "it watches")
+    await eventually(lambda: steps, "it watches")
     await asyncio.sleep(0.2)
     assert len(steps) == 1
     for name, write in (
@@ -54,15 +56,25 @@ async def test_watcher_when_nothing_happens_then_it_takes_no_step_and_each_kind_
         ("gone", lambda path: path.unlink()),
     ):
         write(tmp_path / name)
-        await until(lambda name=name: name in told, name)
-        await until(lambda: steps[0]._awake <= 0, "it rests again")
+        await eventually(lambda name=name: name in told, name)
+        await eventually(lambda: steps[0]._awake <= 0, "it rests again")
     await cancel_and_wait(task)
     with pytest.raises(OSError, match="Bad file descriptor"):
         os.fstat(steps[0].events)
 
 
+async def test_cancelled_watcher_ends_its_resting_thread(tmp_path, steps):
+    before = set(threading.enumerate())
+    task, _ = following(tmp_path)
+    await eventually(lambda: steps, "it watches")
+    (thread,) = set(threading.enumerate()) - before
+    task.cancel()
+    await eventually(task.done, "the watcher ends")
+    await eventually(lambda: not thread.is_alive(), "its thread ends")
+
+
 @linux
-async def test_watcher_when_watchfiles_hears_of_a_change_late_then_it_has_not_gone_to_rest_for_good(tmp_path):
+async def test_watcher_does_not_sleep_forever_if_watchfiles_reports_a_change_late(tmp_path):
     """On a busy machine its other thread can stand still for longer than the steps that follow an event at once."""
     stop = folder_changes._BlockingStopEvent([str(tmp_path)], 900)
     (tmp_path / "made").touch()
@@ -72,17 +84,17 @@ async def test_watcher_when_watchfiles_hears_of_a_change_late_then_it_has_not_go
         stop.set()
 
 
-async def test_watcher_when_watchfiles_polls_then_it_never_rests(tmp_path, steps, monkeypatch):
+async def test_watcher_never_sleeps_if_watchfiles_polls(tmp_path, steps, monkeypatch):
     monkeypatch.setenv("WATCHFILES_FORCE_POLLING", "1")
     task, told = following(tmp_path)
-    await until(lambda: len(steps) > 2, "it goes on")
+    await eventually(lambda: len(steps) > 2, "it goes on")
     (tmp_path / "made").touch()
-    await until(lambda: "made" in told, "the change")
+    await eventually(lambda: "made" in told, "the change")
     await cancel_and_wait(task)
 
 
 @linux
-async def test_sessions_when_their_folder_is_made_anew_then_it_is_watched_anew(comm_home, steps):
+async def test_recreated_sessions_folder_is_watched_again(comm_home, steps):
     folder = Path.home() / ".claude/sessions"
     folder.mkdir(parents=True)
     core = EngineCore(CommHome(str(comm_home)), os.environ, Fleet(stance=EngineRole.VIEWER))
@@ -92,10 +104,10 @@ async def test_sessions_when_their_folder_is_made_anew_then_it_is_watched_anew(c
         ).run(lambda: None)
     )
     try:
-        await until(lambda: steps, "it watches")
+        await eventually(lambda: steps, "it watches")
         folder.rmdir()
         folder.mkdir()
-        await until(lambda: len(set(steps)) > 1, "another watch")
+        await eventually(lambda: len(set(steps)) > 1, "another watch")
     finally:
         await cancel_and_wait(task)
         await core.close()

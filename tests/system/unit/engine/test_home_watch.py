@@ -17,7 +17,7 @@ from sot_tui.engine.home import home_watch
 from sot_tui.engine.mail.mail_service import MailService
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.window_state_store import WindowStateStore
-from tests.system.unit.engine.test_engine_home import until
+from tests.support.polling import eventually
 
 NAMES = [f"a.{number}" for number in range(200)]
 
@@ -36,15 +36,13 @@ def home(comm_home, monkeypatch):
 
 @asynccontextmanager
 async def watching(home):
-    boxes, disk, begun, hint = (
-        home_watch.MailboxChangeTracker(),
-        SingleThreadExecutor("disk"),
-        asyncio.Event(),
-        asyncio.Event(),
-    )
+    boxes = home_watch.MailboxChangeTracker()
+    disk = SingleThreadExecutor("disk")
+    begun = asyncio.Event()
+    hint = asyncio.Event()
     task = asyncio.create_task(home_watch.watch_mail_folder(home, disk, hint.set, begun.set, boxes))
     try:
-        await until(begun.is_set, "it watches")
+        await eventually(begun.is_set, "it watches")
         assert boxes.take_mailboxes_to_check(NAMES) == set(NAMES)
         yield boxes, hint, task
     finally:
@@ -52,40 +50,40 @@ async def watching(home):
         assert await disk.close(60)
 
 
-async def test_mailboxes_when_writes_are_reported_then_only_those_are_due_and_all_once_the_watch_ends(home):
+async def test_only_mailboxes_with_reported_writes_are_due_and_all_are_once_the_watch_ends(home):
     async with watching(home) as (boxes, _, _):
         assert not boxes.take_mailboxes_to_check(NAMES)
         for name, path in (("a.7", home.inbox_path("a.7")), ("a.9", home.cursor_path("a.9"))):
             Path(path).touch()
-            await until(lambda name=name: boxes.take_mailboxes_to_check(NAMES) == {name}, "it alone is due")
+            await eventually(lambda name=name: boxes.take_mailboxes_to_check(NAMES) == {name}, "it alone is due")
     assert boxes.take_mailboxes_to_check(NAMES) == boxes.take_mailboxes_to_check(NAMES) == set(NAMES)
 
 
-async def test_mailboxes_when_writes_may_go_unreported_then_all_are_due_at_every_look(home, monkeypatch):
+async def test_all_mailboxes_are_due_at_every_check_if_writes_may_go_unreported(home, monkeypatch):
     monkeypatch.setattr(home_watch, "_LOCAL_KINDS", ())
     async with watching(home) as (boxes, hint, _):
         Path(home.inbox_path("a.7")).touch()
-        await until(hint.is_set, "a hint")
+        await eventually(hint.is_set, "a hint")
         assert boxes.take_mailboxes_to_check(NAMES) == set(NAMES)
 
 
-async def test_watch_when_a_new_folder_has_the_old_ones_number_then_it_ends_all_the_same(home, monkeypatch):
+async def test_watch_ends_even_if_a_new_folder_has_the_old_ones_inode(home, monkeypatch):
     monkeypatch.setattr(home_watch, "_read_folder_inodes", lambda _: [])
     async with watching(home) as (_, _, task):
         shutil.rmtree(home.inbox_folder)
         os.mkdir(home.inbox_folder)
-        await until(task.done, "its end")
+        await eventually(task.done, "its end")
         task.result()
 
 
-def test_mailboxes_when_no_event_names_them_then_each_has_its_turn():
+def test_each_mailbox_gets_its_turn_without_an_event():
     boxes = home_watch.MailboxChangeTracker()
     boxes.mark_all_mailboxes_changed(reliable=True)
     boxes.take_mailboxes_to_check(NAMES)
     assert sorted(name for _ in range(4) for name in boxes.take_mailboxes_to_check(NAMES)) == sorted(NAMES)
 
 
-def test_count_when_a_mailbox_is_not_due_then_it_is_made_only_if_there_is_none_yet(home, tmp_path):
+def test_mailbox_that_is_not_due_is_counted_only_if_it_has_no_count_yet(home, tmp_path):
     room = MailService(home, os.environ, WindowStateStore(home, str(tmp_path)))
     assert room.count_mail_in_changed_inboxes(["a", "../b"], ()).keys() == {"a"}
     inbox.append_lines(home, "a", frames.encode_frame("b", "a", "b", "hello", "2026-05-29T18:04:00Z"))
@@ -93,7 +91,7 @@ def test_count_when_a_mailbox_is_not_due_then_it_is_made_only_if_there_is_none_y
     assert room.count_mail_in_changed_inboxes(["a"], {"a"})["a"].unread == 1
 
 
-def test_frozen_when_used_then_behaves_as_a_frozen_dataclass():
+def test_frozen_class_behaves_like_a_frozen_dataclass():
     @frozen
     class One:
         row: str

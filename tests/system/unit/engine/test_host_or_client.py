@@ -21,15 +21,16 @@ from sot_tui.engine.client import CommandOutcome, EventTopic, MarkTurnSeen, Read
 from sot_tui.engine.daemon import stop_when_idle
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.hand_over import DaemonHandover
-from sot_tui.engine.hosting import HOST_TRY_SECS, READ_ONLY
+from sot_tui.engine.hosting import READ_ONLY_REQUESTED, TAKE_OVER_RETRY_SECS
 from sot_tui.engine.service import Engine
 from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.engine.window.host_or_client import RACE_SECS, RECONNECT_SECS
 from sot_tui.fleet.values import EngineRole, Fleet, RowSnapshot
 from sot_tui.session import ancestry
 from sot_tui.wire import daemon_lock
+from tests.support.polling import eventually
 from tests.support.screens.real_engine import DEADLINE_SECS, entry, put_entries
-from tests.system.unit.engine.test_clients import DONE, engine_at, environ, until
+from tests.system.unit.engine.test_clients import DONE, engine_at, environ
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -44,8 +45,9 @@ def connect(home: CommHome) -> EngineConnection:
 
 
 @pytest.mark.slow
-async def test_user_when_a_scan_read_the_registry_just_before_the_join_then_is_joined_once(comm_home, monkeypatch):
-    finish_scan, scans = Engine._check_settings_and_user_address, []
+async def test_user_is_joined_once_if_a_scan_read_the_registry_just_before_the_join(comm_home, monkeypatch):
+    finish_scan = Engine._check_settings_and_user_address
+    scans = []
 
     async def finish_late_and_scan_again(engine):
         await asyncio.sleep(0.2)
@@ -55,20 +57,20 @@ async def test_user_when_a_scan_read_the_registry_just_before_the_join_then_is_j
 
     monkeypatch.setattr(Engine, "_check_settings_and_user_address", finish_late_and_scan_again)
     async with connect(put_entries(comm_home, anna=DONE)) as window:
-        await until(lambda: sum(scans) >= 2, "two scans that list the user")
+        await eventually(lambda: sum(scans) >= 2, "two scans that list the user")
         lines = (await window.run_command(ReadEventLog())).lines
         assert sum(line.what is EventTopic.OPERATOR for line in lines) == 1
 
 
 @pytest.mark.slow
-async def test_connection_when_it_is_the_first_then_hosts_and_the_second_is_its_client_in_full(comm_home: Path) -> None:
+async def test_first_connection_hosts_and_the_second_is_a_full_client(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=DONE)
     async with connect(home) as first, connect(home) as second:
         assert (first.fleet.stance, second.fleet.stance) == (EngineRole.HOST, EngineRole.HOST)
-        await until(lambda: second.fleet.operator in second.fleet.agents, "the join")
+        await eventually(lambda: second.fleet.operator in second.fleet.agents, "the join")
         assert (await second.run_command(MarkTurnSeen("anna"))).good
         assert "done" not in entry(home, "anna")
-        await until(
+        await eventually(
             lambda: (
                 fleet_events._strip_fields_changing_every_poll(first.fleet)
                 == fleet_events._strip_fields_changing_every_poll(second.fleet)
@@ -80,9 +82,9 @@ async def test_connection_when_it_is_the_first_then_hosts_and_the_second_is_its_
         told: list[None] = []
         second.subscribe_to_changes(lambda: told.append(None))()
         put_entries(comm_home, bob=DONE)
-        await until(lambda: "bob" in second.fleet.agents, "it is live")
+        await eventually(lambda: "bob" in second.fleet.agents, "it is live")
         assert (await second.run_command(SnoozeWaitingAgent("bob"))).good
-        await until(lambda: "bob" in first.fleet.aside, "one engine")
+        await eventually(lambda: "bob" in first.fleet.aside, "one engine")
         assert not told
 
 
@@ -93,7 +95,7 @@ class Broken(Disk):
         raise LookupError(f"nobody expects this of {os.path.basename(path)}, opened with {flags}")
 
 
-async def test_connection_when_the_engine_cannot_start_then_commands_fail_and_close_raises_why(comm_home: Path) -> None:
+async def test_commands_fail_and_close_raises_the_cause_if_the_engine_cannot_start(comm_home: Path) -> None:
     connection = connect(CommHome(str(comm_home), disk=Broken()))
     with pytest.raises(LookupError, match="nobody expects this of "):
         async with connection:
@@ -103,7 +105,7 @@ async def test_connection_when_the_engine_cannot_start_then_commands_fail_and_cl
     assert not connection._thread.is_alive()
 
 
-async def test_command_when_sent_before_the_start_then_waits_for_the_engine(comm_home: Path) -> None:
+async def test_command_sent_before_the_start_waits_for_the_engine(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=DONE)
     connection = connect(home)
     sent = asyncio.create_task(connection.run_command(MarkTurnSeen("anna")))
@@ -116,11 +118,12 @@ async def test_command_when_sent_before_the_start_then_waits_for_the_engine(comm
         await connection.run_command(MarkTurnSeen("anna"))
 
 
-async def test_engine_when_the_ui_loop_is_blocked_then_it_works_on_and_notifies_once(comm_home: Path) -> None:
+async def test_engine_keeps_working_and_notifies_once_while_the_ui_loop_is_blocked(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=DONE)
     async with connect(home) as connection:
-        await until(lambda: "anna" in connection.fleet.agents, "the list")
-        shown, notified = connection.fleet, []
+        await eventually(lambda: "anna" in connection.fleet.agents, "the list")
+        shown = connection.fleet
+        notified = []
         connection.subscribe_to_changes(lambda: notified.append(connection.fleet))
         deadline = time.monotonic() + DEADLINE_SECS
         for name in ("bob", "cleo", "dan"):
@@ -136,64 +139,64 @@ async def test_engine_when_the_ui_loop_is_blocked_then_it_works_on_and_notifies_
 
 
 @pytest.mark.slow
-async def test_connection_when_its_host_leaves_then_takes_over_and_what_was_asked_meanwhile_is_done(
+async def test_connection_takes_over_when_its_host_leaves_and_runs_pending_commands(
     comm_home: Path,
 ) -> None:
     home = put_entries(comm_home, anna=DONE)
     async with AsyncExitStack() as stack:
         first = await stack.enter_async_context(connect(home))
         async with connect(home) as second, connect(home) as third:
-            await until(lambda: third.fleet.operator in third.fleet.agents, "the join")
+            await eventually(lambda: third.fleet.operator in third.fleet.agents, "the join")
             leaving = asyncio.create_task(stack.aclose())
-            await until(lambda: EngineRole.VIEWER in {second.fleet.stance, third.fleet.stance}, "they notice")
+            await eventually(lambda: EngineRole.VIEWER in {second.fleet.stance, third.fleet.stance}, "they notice")
             noticed = second if second.fleet.stance is EngineRole.VIEWER else third
             assert (await noticed.run_command(MarkTurnSeen("anna"))).good
             await leaving
             for one in (second, third):
-                await until(lambda one=one: one.fleet.stance is EngineRole.HOST, "it goes on")  # type: ignore[misc]
-            await until(lambda: not third.fleet.agents["anna"].done, "one engine for both")
+                await eventually(lambda one=one: one.fleet.stance is EngineRole.HOST, "it goes on")  # type: ignore[misc]
+            await eventually(lambda: not third.fleet.agents["anna"].done, "one engine for both")
             assert not first.parting_message
 
 
-async def test_connection_when_the_other_engine_is_not_for_it_then_looks_and_says_why(comm_home: Path) -> None:
+async def test_connection_to_an_incompatible_engine_is_read_only_and_says_why(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=DONE)
     other = put_entries(comm_home.parent / "other", bob=DONE)
     async with AsyncExitStack() as stack:
         await stack.enter_async_context(connect(home))
         async with connect(other) as second:
-            await until(lambda: second.fleet.stance_why, "its reason")
+            await eventually(lambda: second.fleet.stance_why, "its reason")
             assert second.fleet.stance is EngineRole.VIEWER
             why = second.fleet.stance_why
             assert why.startswith(f"the dashboard of pid {os.getpid()} hosts {home.path} and serves no window here: ")
             assert "XDG_STATE_HOME" in why
-            await until(lambda: "bob" in second.fleet.agents, "it looks at its own")
+            await eventually(lambda: "bob" in second.fleet.agents, "it looks at its own")
             refused = await second.run_command(MarkTurnSeen("bob"))
             assert refused == CommandOutcome(good=False, sentence=f"{why}; nothing was written")
             await stack.aclose()
-            await until(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
+            await eventually(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
             assert (await second.run_command(MarkTurnSeen("bob"))).good
 
 
 @pytest.mark.slow
-async def test_connection_when_the_lock_is_held_and_nobody_serves_then_looks_and_is_served_once_somebody_does(
+async def test_connection_is_read_only_until_somebody_serves_the_held_lock(
     comm_home: Path,
 ) -> None:
     home = put_entries(comm_home, anna=DONE)
     held = daemon_lock.try_acquire_daemon_lock(home, environ(), "daemon")
     assert isinstance(held, daemon_lock.HeldDaemonLock)
     async with connect(home) as one:
-        await until(lambda: one.fleet.stance_why, "its reason")
+        await eventually(lambda: one.fleet.stance_why, "its reason")
         assert f"the daemon of pid {os.getpid()} hosts and serves no window here: nobody answers at " in (
             one.fleet.stance_why
         )
         daemon_lock.release_daemon_lock(home, held)
-        await until(lambda: one.fleet.stance is EngineRole.HOST, "it takes over")
+        await eventually(lambda: one.fleet.stance is EngineRole.HOST, "it takes over")
 
 
-async def test_connection_when_it_may_only_look_then_asks_for_no_lock_and_no_engine(comm_home: Path) -> None:
+async def test_read_only_connection_asks_for_no_lock_and_no_engine(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=DONE)
     async with EngineConnection(home, environ(), readonly=True) as one:
-        assert (one.fleet.stance, one.fleet.stance_why) == (EngineRole.READ_ONLY, READ_ONLY)
+        assert (one.fleet.stance, one.fleet.stance_why) == (EngineRole.READ_ONLY, READ_ONLY_REQUESTED)
         assert not os.path.exists(paths.daemon_lock_path(environ()))
 
 
@@ -234,7 +237,7 @@ async def left(home: CommHome, on_leave: str, rows: int) -> tuple[str, str]:
 
 @pytest.mark.usefixtures("_daemons_end")
 @pytest.mark.slow
-async def test_leaving_when_rows_run_then_a_daemon_has_the_duties_before_it_is_said(comm_home: Path) -> None:
+async def test_daemon_takes_over_running_rows_before_the_exit_message_says_so(comm_home: Path) -> None:
     home = put_entries(comm_home)
     sentence, what = await left(home, "rows", 2)
     pid = daemon_lock.read_last_lock_holder(home, environ()).pid
@@ -242,13 +245,11 @@ async def test_leaving_when_rows_run_then_a_daemon_has_the_duties_before_it_is_s
     assert os.getsid(int(pid)) == int(pid)
     if not ancestry.explain_why_process_is_not_user(home, os.getpid()):  # the daemon asks who this test is
         async with connect(home) as again:
-            await until(lambda: again.fleet.stance is EngineRole.HOST, "a window of the daemon's")
-            await until(lambda: again.fleet.operator in again.fleet.agents, "the person is back")
+            await eventually(lambda: again.fleet.stance is EngineRole.HOST, "a window of the daemon's")
+            await eventually(lambda: again.fleet.operator in again.fleet.agents, "the person is back")
 
 
-async def test_leaving_when_another_window_is_open_then_that_one_takes_over_and_no_daemon_comes(
-    comm_home: Path, monkeypatch
-) -> None:
+async def test_another_open_window_takes_over_on_exit_and_no_daemon_starts(comm_home: Path, monkeypatch) -> None:
     home = put_entries(comm_home)
     settings = Path(paths.settings_file(os.environ))
     settings.parent.mkdir()
@@ -257,24 +258,22 @@ async def test_leaving_when_another_window_is_open_then_that_one_takes_over_and_
         first = await stack.enter_async_context(connect(home))
         second = connect(home)
         async with second:
-            await until(lambda: second.fleet.operator in second.fleet.agents, "the join")
+            await eventually(lambda: second.fleet.operator in second.fleet.agents, "the join")
             await stack.aclose()
             assert not first.parting_message
-            await until(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
+            await eventually(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
             assert daemon_lock.read_last_lock_holder(home, environ()).process_kind == "dashboard"
             monkeypatch.setattr(DaemonHandover, "start_daemon_if_needed", _nothing)  # its own end is another test's
 
 
-async def _nothing(*_: object) -> None:
+async def _nothing(*_: object, **__: object) -> None:
     """Start no daemon."""
 
 
 @pytest.mark.parametrize(
     ("on_leave", "rows", "said"), [("rows", 0, ""), ("never", 0, ""), ("never", 1, "Your agent keeps running, but")]
 )
-async def test_leaving_when_no_daemon_is_wanted_then_none_is_started(
-    comm_home: Path, on_leave: str, rows: int, said: str
-) -> None:
+async def test_exit_starts_no_daemon_if_none_is_wanted(comm_home: Path, on_leave: str, rows: int, said: str) -> None:
     sentence, what = await left(put_entries(comm_home), on_leave, rows)
     assert sentence.startswith(said)
     assert bool(sentence) is bool(said)
@@ -282,7 +281,7 @@ async def test_leaving_when_no_daemon_is_wanted_then_none_is_started(
 
 
 @pytest.mark.slow
-async def test_leaving_when_the_daemon_cannot_run_then_says_where_it_says_why(comm_home: Path) -> None:
+async def test_exit_says_where_to_find_out_why_the_daemon_cannot_run(comm_home: Path) -> None:
     home = put_entries(comm_home)
     pool = GrowingThreadPool("test", 2)
     os.makedirs(paths.daemon_lock_path(environ()))
@@ -298,9 +297,9 @@ async def test_leaving_when_the_daemon_cannot_run_then_says_where_it_says_why(co
 
 
 @pytest.mark.slow
-async def test_daemon_when_it_was_started_for_the_rows_then_ends_a_while_after_the_last(comm_home: Path) -> None:
+async def test_daemon_started_for_the_rows_ends_a_while_after_the_last_one(comm_home: Path) -> None:
     async with engine_at(put_entries(comm_home), window=False) as engine:
-        await until(lambda: engine.rows is not None, "its own rows: none")
+        await eventually(lambda: engine.rows is not None, "its own rows: none")
         engine.core.fleet = engine.fleet._replace(rows={"a": ROW})
         told = asyncio.Event()
         waiting = asyncio.create_task(stop_when_idle(engine, told, 0.3))
@@ -310,9 +309,9 @@ async def test_daemon_when_it_was_started_for_the_rows_then_ends_a_while_after_t
         await asyncio.sleep(0.6)
         assert not told.is_set()
         engine.core.fleet = engine.fleet._replace(away=False)
-        await until(told.is_set, "nobody needs it")
+        await eventually(told.is_set, "nobody needs it")
         await waiting
 
 
-def test_takeover_when_each_pause_is_waited_out_then_it_is_within_three_seconds() -> None:
-    assert RACE_SECS + RECONNECT_SECS + HOST_TRY_SECS < TAKEN_OVER_SECS
+def test_takeover_is_within_three_seconds_even_if_every_pause_runs_in_full() -> None:
+    assert RACE_SECS + RECONNECT_SECS + TAKE_OVER_RETRY_SECS < TAKEN_OVER_SECS

@@ -45,6 +45,7 @@ from sot_tui.engine.client import (
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import AgentStateWhenSnoozed, EngineRole, MailCountStatus, RegistryReadStatus
 from tests.support.fake_system import MountedDisk
+from tests.support.polling import eventually
 from tests.support.screens.real_engine import DEADLINE_SECS, hold_lock, kill, put_entries
 from tests.support.scripted_daemon import ScriptedDaemon
 
@@ -64,14 +65,6 @@ def engine(home: CommHome, only_look: str = "") -> Engine:
     return Engine(home, environ(), read_only_reason=only_look, tick_s=0.1)
 
 
-async def until(fact: Callable[[], object], what: str, secs: float = DEADLINE_SECS) -> None:
-    loop = asyncio.get_running_loop()
-    deadline = loop.time() + secs
-    while not fact():
-        assert loop.time() < deadline, f"it never came: {what}"
-        await asyncio.sleep(0.02)
-
-
 def joined(one: Engine) -> Callable[[], bool]:
     return lambda: one.fleet.operator in one.fleet.agents
 
@@ -87,38 +80,38 @@ def everything(*folders: Path) -> dict[str, tuple[int, int, bytes]]:
 
 
 async def looked(one: Engine) -> None:
-    await until(lambda: one.fleet.registry.reading is not RegistryReadStatus.NOT_YET, "a look")
-    await until(lambda: set(one.fleet.mail) == set(one.fleet.agents), "the counts")
+    await eventually(lambda: one.fleet.registry.reading is not RegistryReadStatus.NOT_YET, "a look")
+    await eventually(lambda: set(one.fleet.mail) == set(one.fleet.agents), "the counts")
 
 
-async def test_engine_when_it_is_the_first_then_hosts_and_its_lock_lies_under_the_state_root(comm_home: Path) -> None:
+async def test_first_engine_hosts_and_its_lock_is_under_the_state_root(comm_home: Path) -> None:
     home = CommHome(str(comm_home))
     async with engine(home) as first:
         assert (first.fleet.stance, first.fleet.stance_why) == (EngineRole.HOST, "")
-        await until(joined(first), "the join")
+        await eventually(joined(first), "the join")
         assert os.path.exists(paths.daemon_lock_path(environ()))
         assert not (comm_home / "daemon.lock").exists()
 
 
 @pytest.mark.slow
-async def test_engine_when_another_one_hosts_then_only_looks_and_takes_over_when_that_ends(comm_home: Path) -> None:
+async def test_second_engine_is_read_only_and_takes_over_when_the_host_ends(comm_home: Path) -> None:
     """A second dashboard opens as a live viewer and can take over the duties within three seconds."""
     home = put_entries(comm_home, anna=DONE)
     why = f"the dashboard of pid {os.getpid()} hosts; this one is read-only until it ends"
     async with AsyncExitStack() as stack:
         first = await stack.enter_async_context(engine(home))
-        await until(joined(first), "the join")
+        await eventually(joined(first), "the join")
         async with engine(home) as second:
             assert (second.fleet.stance, second.fleet.stance_why) == (EngineRole.VIEWER, why)
             assert second.fleet.operator == "operator-box"
             put_entries(comm_home, bob={"state": "working"})
-            await until(lambda: "bob" in second.fleet.agents, "it is live")
+            await eventually(lambda: "bob" in second.fleet.agents, "it is live")
             refused = await second.run_command(MarkTurnSeen("anna"))
             assert refused == CommandOutcome(good=False, sentence=f"{why}; nothing was written")
             await stack.aclose()
-            await until(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
+            await eventually(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
             assert (await second.run_command(MarkTurnSeen("anna"))).good
-            await until(lambda: not second.fleet.agents["anna"].done, "it writes")
+            await eventually(lambda: not second.fleet.agents["anna"].done, "it writes")
             lines = [
                 line.text for line in (await second.run_command(ReadEventLog())).lines if line.what is EventTopic.ENGINE
             ]
@@ -126,7 +119,7 @@ async def test_engine_when_another_one_hosts_then_only_looks_and_takes_over_when
 
 
 @pytest.mark.slow
-async def test_engine_when_its_host_was_killed_then_takes_over(comm_home: Path) -> None:
+async def test_engine_takes_over_from_a_killed_host(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=DONE)
     words = (
         "import os, sys; from sot_tui.wire import daemon_lock; from sot_tui.comm.home import get_current_comm_home; "
@@ -142,16 +135,16 @@ async def test_engine_when_its_host_was_killed_then_takes_over(comm_home: Path) 
         assert f"pid {holder.pid} hosts" in second.fleet.stance_why
         holder.kill()
         await holder.communicate()
-        await until(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
-        await until(joined(second), "the join")
+        await eventually(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
+        await eventually(joined(second), "the join")
 
 
-async def test_mail_of_the_operator_when_two_dashboards_are_open_then_one_alone_polls_it(comm_home: Path) -> None:
+async def test_only_one_of_two_dashboards_polls_the_operators_mail(comm_home: Path) -> None:
     home = put_entries(comm_home)
     cursor = comm_home / "read" / "operator-box.cursor"
     async with engine(home) as first, engine(home) as second:
-        await until(joined(first), "the join")
-        await until(joined(second), "the second sees it")
+        await eventually(joined(first), "the join")
+        await eventually(joined(second), "the second sees it")
         line = frames.encode_frame("anna", "operator-box", "r", "hello", format_timestamp(home.clock.now()))
         assert isinstance(inbox.append_lines(home, "operator-box", line), inbox.MessagesAppended)
         seen = await second.run_command(ReadInbox("operator-box", poll=True))
@@ -163,7 +156,7 @@ async def test_mail_of_the_operator_when_two_dashboards_are_open_then_one_alone_
         assert cursor.exists()
 
 
-async def test_engine_when_read_only_then_changes_no_byte_anywhere(comm_home: Path) -> None:
+async def test_read_only_engine_changes_no_byte_anywhere(comm_home: Path) -> None:
     """`sot-tui --readonly` hosts nothing, joins nobody, writes nothing."""
     home = put_entries(comm_home, anna=DONE, gone=STALE)
     line = frames.encode_frame("anna", "gone", "r", "hello", format_timestamp(home.clock.now()))
@@ -188,19 +181,19 @@ async def test_engine_when_read_only_then_changes_no_byte_anywhere(comm_home: Pa
     assert everything(root) == before
 
 
-async def test_engine_when_read_only_and_there_is_no_comm_home_then_says_so_and_makes_none(comm_home: Path) -> None:
+async def test_read_only_engine_reports_a_missing_comm_home_and_creates_none(comm_home: Path) -> None:
     async with engine(CommHome(str(comm_home)), WHY) as one:
-        await until(lambda: one.fleet.registry.reading is RegistryReadStatus.UNREADABLE, "a look")
+        await eventually(lambda: one.fleet.registry.reading is RegistryReadStatus.UNREADABLE, "a look")
         assert one.fleet.registry.missing
         assert one.fleet.registry.why == f"there is no message folder at {comm_home}"
         assert one.fleet.faults == ()
         assert not comm_home.exists()
         ensure_comm_home(CommHome(str(comm_home)))
-        await until(lambda: one.fleet.registry.reading is RegistryReadStatus.PRESENT, "somebody made one")
+        await eventually(lambda: one.fleet.registry.reading is RegistryReadStatus.PRESENT, "somebody made one")
     assert os.listdir(comm_home.parent / "state") == []
 
 
-async def test_engine_when_the_state_root_cannot_be_used_then_only_looks_and_says_what_to_change(
+async def test_engine_with_an_unusable_state_root_is_read_only_and_says_what_to_change(
     comm_home: Path,
 ) -> None:
     home = put_entries(comm_home, anna=DONE)
@@ -238,7 +231,7 @@ async def test_engine_when_the_state_root_cannot_be_used_then_only_looks_and_say
         (ReadEventLog(), None),
     ],
 )
-def test_command_when_nothing_may_be_written_then_is_refused_with_the_reason(command: object, answer: object) -> None:
+def test_command_is_refused_with_the_reason_if_nothing_may_be_written(command: object, answer: object) -> None:
     assert (command.build_refusal("why") if command.needs_write_access() else None) == answer
 
 
@@ -251,7 +244,7 @@ _BELOW = (
 
 
 @pytest.mark.slow
-def test_dashboard_when_started_below_an_agent_then_only_looks_and_says_so(tmp_path: Path) -> None:
+def test_dashboard_started_under_an_agent_is_read_only_and_says_so(tmp_path: Path) -> None:
     """A dashboard with an agent among its ancestors opens read-only and says so."""
     agent = tmp_path / "claude"
     agent.symlink_to(sys.executable)
@@ -260,11 +253,11 @@ def test_dashboard_when_started_below_an_agent_then_only_looks_and_says_so(tmp_p
     assert ran.stdout.strip() == "this dashboard was started by claude, an agent, so it is read-only"
 
 
-def test_dashboard_when_read_only_is_asked_for_then_says_that() -> None:
+def test_dashboard_says_that_read_only_mode_was_requested() -> None:
     assert hosting.get_read_only_reason(CommHome("/nowhere"), requested=True) == WHY
 
 
-def test_dashboard_when_its_ancestors_cannot_be_read_then_only_looks() -> None:
+def test_dashboard_is_read_only_if_its_ancestors_cannot_be_read() -> None:
     class Hidden(SystemProcessInfo):
         def read_process_status(self, _pid):
             return UNKNOWN
@@ -276,15 +269,15 @@ def test_dashboard_when_its_ancestors_cannot_be_read_then_only_looks() -> None:
 # -- what a host does and tells ---------------------------------------------------------------------------------------
 
 
-async def test_events_when_things_happen_then_each_stands_in_memory_and_in_the_file(comm_home: Path) -> None:
+async def test_each_event_is_kept_in_memory_and_in_the_file(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=DONE, gone=STALE)
     path = comm_home.parent / "state" / "sot" / "tui" / "events.log"
     async with engine(home) as one:
-        await until(joined(one), "the join")
+        await eventually(joined(one), "the join")
         await one.run_command(MarkTurnSeen("anna"))
         await one.run_command(SendMessage("anna", "hello"))
         await one.run_command(SendMessage("nobody", "hello"))
-        await until(lambda: one.fleet.get_mail("anna").unread == 1, "the count")
+        await eventually(lambda: one.fleet.get_mail("anna").unread == 1, "the count")
         await one.run_command(RemoveStaleAddress("gone"))
         lines = (await one.run_command(ReadEventLog())).lines
         told = [(line.what, line.text.split(":")[0], line.good) for line in lines]
@@ -304,15 +297,15 @@ async def test_events_when_things_happen_then_each_stands_in_memory_and_in_the_f
         ]
         assert one.fleet.events == lines[-1].number == len(lines)
         assert (await one.run_command(ReadEventLog(lines[-2].number))).lines == lines[-1:]
-        await until(lambda: path.exists() and "Removed @gone" in path.read_text(encoding="utf-8"), "the file")
+        await eventually(lambda: path.exists() and "Removed @gone" in path.read_text(encoding="utf-8"), "the file")
     written = path.read_text(encoding="utf-8").splitlines()
     assert [text.split(" ", 2)[2] for text in written] == [*(line.text for line in lines), "stopped"]
 
 
-async def test_stamp_when_the_lock_is_held_then_that_it_was_missed_is_told(comm_home: Path) -> None:
+async def test_stamp_missed_because_of_a_held_lock_is_reported(comm_home: Path) -> None:
     home = put_entries(comm_home)
     async with Engine(home, environ(), tick_s=0.1, stamp_s=0.1) as one:
-        await until(joined(one), "the join")
+        await eventually(joined(one), "the join")
         holder = hold_lock(home)
         try:
             found: list[str] = []
@@ -330,10 +323,10 @@ async def test_stamp_when_the_lock_is_held_then_that_it_was_missed_is_told(comm_
             kill(holder)
 
 
-async def test_watch_when_a_folder_is_another_one_then_that_it_began_anew_is_told(comm_home: Path) -> None:
+async def test_watch_reports_that_it_restarted_for_a_replaced_folder(comm_home: Path) -> None:
     home = put_entries(comm_home)
     async with engine(home) as one:
-        await until(joined(one), "the join")
+        await eventually(joined(one), "the join")
         (comm_home / "inbox").rename(comm_home / "aside")
         (comm_home / "inbox").mkdir(mode=0o700)
         wanted = "watch: a watched folder is another one than it was; it is watched anew"
@@ -344,16 +337,16 @@ async def test_watch_when_a_folder_is_another_one_then_that_it_began_anew_is_tol
             await asyncio.sleep(0.05)
 
 
-async def test_log_when_its_file_cannot_be_written_then_the_lines_wait_and_are_written_later(comm_home: Path) -> None:
+async def test_log_lines_are_written_later_if_the_file_cannot_be_written(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=DONE)
     own = comm_home.parent / "state" / "sot" / "tui"
     own.parent.mkdir(mode=0o700)
     own.write_text("in the way")
     async with engine(home) as one:
-        await until(lambda: [fault for fault in one.fleet.faults if fault.duty == "log"], "the fault is shown")
+        await eventually(lambda: [fault for fault in one.fleet.faults if fault.duty == "log"], "the fault is shown")
         await one.run_command(MarkTurnSeen("anna"))
         own.unlink()
-        await until(lambda: not [fault for fault in one.fleet.faults if fault.duty == "log"], "it works again")
+        await eventually(lambda: not [fault for fault in one.fleet.faults if fault.duty == "log"], "it works again")
         text = (own / "events.log").read_text(encoding="utf-8")
         assert f"started, watching {comm_home}" in text
         assert "marked @anna as seen" in text
@@ -362,7 +355,7 @@ async def test_log_when_its_file_cannot_be_written_then_the_lines_wait_and_are_w
 # -- set aside, leave --------------------------------------------------------------------------------------------------
 
 
-async def test_need_when_set_aside_then_stays_so_over_a_restart_until_something_changes(comm_home: Path) -> None:
+async def test_snoozed_need_stays_snoozed_across_a_restart_until_something_changes(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=DONE, bob=DONE)
     async with engine(home) as one:
         await looked(one)
@@ -381,7 +374,7 @@ async def test_need_when_set_aside_then_stays_so_over_a_restart_until_something_
         assert list(one.fleet.aside) == ["anna"]
         await looked(one)
         put_entries(comm_home, anna={"state": "blocked", "dialog": "Bash?"})
-        await until(lambda: one.fleet.agents["anna"].fact == "dialog", "the change")
+        await eventually(lambda: one.fleet.agents["anna"].fact == "dialog", "the change")
         # A mark of what is no longer so goes with the next one that is set.
         await one.run_command(SnoozeWaitingAgent("bob"))
         assert list(one.fleet.aside) == ["bob"]
@@ -391,7 +384,7 @@ async def test_need_when_set_aside_then_stays_so_over_a_restart_until_something_
         assert dict(one.fleet.aside) == {}
 
 
-async def test_need_when_its_file_cannot_be_written_then_is_not_set_aside_and_says_why(comm_home: Path) -> None:
+async def test_need_is_not_snoozed_and_says_why_if_its_file_cannot_be_written(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=DONE)
     path = comm_home.parent / "state" / "sot" / "tui" / "aside.json"
     path.parent.mkdir(mode=0o700, parents=True)
@@ -406,7 +399,7 @@ async def test_need_when_its_file_cannot_be_written_then_is_not_set_aside_and_sa
         assert path.read_text() == "{"
 
 
-async def test_send_when_the_list_shows_the_join_before_it_is_over_then_it_waits_and_is_filed(comm_home):
+async def test_send_waits_for_a_join_that_is_listed_but_unfinished_and_is_then_filed(comm_home):
     sent = threading.Event()
 
     class SlowSelfFile(Disk):
@@ -416,17 +409,17 @@ async def test_send_when_the_list_shows_the_join_before_it_is_over_then_it_waits
             return super().replace(draft, path, *more, **how)
 
     async with engine(put_entries(comm_home, anna=DONE)._replace(disk=SlowSelfFile())) as one:
-        await until(lambda: "operator-box" in one.fleet.agents, "the entry")
+        await eventually(lambda: "operator-box" in one.fleet.agents, "the entry")
         asyncio.get_running_loop().call_later(0.2, sent.set)
         assert (await one.run_command(SendMessage("anna", "hello"))).sentence == "filed -> @anna"
 
 
-async def test_leave_when_the_handle_is_stale_then_its_entry_goes_and_its_mail_stays(comm_home: Path) -> None:
+async def test_leave_removes_the_entry_of_a_stale_handle_and_keeps_its_mail(comm_home: Path) -> None:
     home = put_entries(comm_home, gone=STALE, anna=DONE, row={"workspace_id": "ws-1", "host": "desk", **STALE})
     (comm_home / "inbox" / "gone.jsonl").write_text("x\n")
     (comm_home / "read" / "gone.cursor").write_text("0")
     async with engine(home) as one:
-        await until(joined(one), "the join")
+        await eventually(joined(one), "the join")
         outcome = await one.run_command(RemoveStaleAddress("gone"))
         words = "Removed @gone from the registry (row only; comm-despawn.sh does full teardown)."
         assert outcome == CommandOutcome(good=True, sentence=words)
@@ -446,12 +439,12 @@ async def test_leave_when_the_handle_is_stale_then_its_entry_goes_and_its_mail_s
         )
 
 
-async def test_count_when_the_engine_only_looks_then_makes_no_lock_file(comm_home: Path) -> None:
+async def test_counting_in_a_read_only_engine_creates_no_lock_file(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=DONE)
     line = frames.encode_frame("bob", "anna", "r", "hello", format_timestamp(home.clock.now()))
     (comm_home / "inbox" / "anna.jsonl").write_bytes(line)
     async with engine(home):  # the hub's record, without which nobody locks an inbox here
-        await until((comm_home / "inbox-lock-manager").exists, "the record")
+        await eventually((comm_home / "inbox-lock-manager").exists, "the record")
     for lock in (comm_home / "inbox").glob("*.lock"):
         lock.unlink()
     async with engine(home, WHY) as one:
@@ -466,7 +459,7 @@ async def test_count_when_the_engine_only_looks_then_makes_no_lock_file(comm_hom
 
 
 @pytest.mark.slow
-async def test_engine_when_another_daemon_serves_the_socket_then_nothing_is_hosted_until_it_ends(
+async def test_engine_hosts_nothing_until_another_daemon_on_the_socket_ends(
     comm_home: Path,
 ) -> None:
     home = put_entries(comm_home)
@@ -486,17 +479,17 @@ async def test_engine_when_another_daemon_serves_the_socket_then_nothing_is_host
             assert peer.ops() == ["version.query"]
             await stack.aclose()
             path.unlink()
-            await until(lambda: one.fleet.stance is EngineRole.HOST, "the duties are taken over")
-            await until(one.serving.is_set, "it is asked at the socket")
+            await eventually(lambda: one.fleet.stance is EngineRole.HOST, "the duties are taken over")
+            await eventually(one.serving.is_set, "it is asked at the socket")
 
 
-async def test_engine_when_one_of_another_state_root_serves_the_socket_then_told_how_to_part_them(
+async def test_engine_says_how_to_separate_from_one_of_another_state_root_on_its_socket(
     comm_home: Path, tmp_path: Path
 ) -> None:
     home = put_entries(comm_home)
     other = put_entries(tmp_path / "other")
     async with engine(other) as first:
-        await until(first.serving.is_set, "it is asked at the socket")
+        await eventually(first.serving.is_set, "it is asked at the socket")
         apart = {**environ(), "XDG_STATE_HOME": str(tmp_path)}
         async with Engine(home, apart, tick_s=0.1) as second:
             assert second.fleet.stance is EngineRole.VIEWER
@@ -509,12 +502,12 @@ async def test_engine_when_one_of_another_state_root_serves_the_socket_then_told
 
 
 @pytest.mark.parametrize("what", ["dashboard", "daemon"])
-def test_hosting_when_the_state_root_is_shared_by_machines_then_nobody_hosts_and_the_hint_says_what_to_set(
-    comm_home: Path, what: str
-) -> None:
+def test_nobody_hosts_a_state_root_shared_by_machines_and_the_hint_says_what_to_set(comm_home: Path, what: str) -> None:
     """`daemon.lock` belongs in the state root and must not be on a network mount."""
     nfs = MountedDisk(b"27 1 0:40 / / rw,relatime - nfs4 server:/export rw\n")
-    found = hosting.EngineWriteLock(CommHome(str(comm_home), nfs), environ(), "", what=what).try_lock_and_decide_role()
+    found = hosting.EngineWriteLock(
+        CommHome(str(comm_home), nfs), environ(), "", process_kind=what
+    ).try_lock_and_decide_role()
     assert found.role is EngineRole.READ_ONLY
     only = "" if what == "daemon" else "this dashboard is read-only: "
     assert found.reason == (

@@ -20,7 +20,7 @@ from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.sessions import session_watch
 from sot_tui.engine.sessions.process_exits import ProcessExitWatcher
 from sot_tui.fleet.values import EngineRole, Fleet
-from tests.system.unit.engine.test_engine_home import until
+from tests.support.polling import eventually
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="pidfd and inotify")
 
@@ -54,21 +54,19 @@ async def watching(comm_home, tick_s):
         await core.close()
 
 
-async def test_session_when_killed_then_it_goes_without_a_poll(comm_home, start_session, monkeypatch):
+async def test_killed_session_disappears_without_a_poll(comm_home, start_session, monkeypatch):
     monkeypatch.setattr(session_watch, "FOLLOW_UP_SECS", 900)
     process = start_session()
     async with watching(comm_home, tick_s=900) as (watcher, core):
-        await until(lambda: core.fleet.sessions, "the session")
+        await eventually(lambda: core.fleet.sessions, "the session")
         await watcher.rescan_and_wait()
         await watcher.rescan_and_wait()
         process.kill()
         process.wait()
-        await until(lambda: not core.fleet.sessions, "its exit")
+        await eventually(lambda: not core.fleet.sessions, "its exit")
 
 
-async def test_scans_when_many_sessions_are_idle_then_most_pauses_only_look_for_new_ones(
-    comm_home, start_session, monkeypatch
-):
+async def test_most_scans_only_look_for_new_sessions_while_many_are_idle(comm_home, start_session, monkeypatch):
     monkeypatch.setattr(session_watch, "IDLE_SESSIONS_PER_PAUSE", 1)
     calls = []
     scan = SessionScanner.scan_sessions
@@ -77,10 +75,10 @@ async def test_scans_when_many_sessions_are_idle_then_most_pauses_only_look_for_
     for _ in range(4):
         start_session()
     async with watching(comm_home, tick_s=0.01):
-        await until(lambda: "S...S...S" in "".join(calls), "one scan in four pauses")
+        await eventually(lambda: "S...S...S" in "".join(calls), "one scan in four pauses")
 
 
-def test_scanner_when_a_sessions_folder_appears_then_it_expects_new_sessions(comm_home, start_session):
+def test_scanner_expects_new_sessions_once_a_sessions_folder_appears(comm_home, start_session):
     scanner = SessionScanner(CommHome(str(comm_home)), os.environ)
     assert scanner.scan_sessions() == []
     assert not scanner.may_have_new_sessions()
@@ -88,19 +86,20 @@ def test_scanner_when_a_sessions_folder_appears_then_it_expects_new_sessions(com
     assert scanner.may_have_new_sessions()
 
 
-async def test_exit_when_the_process_is_not_reaped_then_it_is_reported_once_and_must_be_polled(start_session):
-    process, exits = start_session(), []
+async def test_exit_of_an_unreaped_process_is_reported_once_and_must_be_polled(start_session):
+    process = start_session()
+    exits = []
     watcher = ProcessExitWatcher(lambda: exits.append(1))
     assert watcher.set_watched_pids({process.pid})
     process.kill()
-    await until(lambda: exits, "the exit")
+    await eventually(lambda: exits, "the exit")
     assert not watcher.set_watched_pids({process.pid})
     for _ in range(10):
         await asyncio.sleep(0)
     assert exits == [1]
 
 
-async def test_session_files_when_addresses_are_linked_without_a_links_folder_then_they_are_still_watched(
+async def test_session_files_are_watched_if_addresses_are_linked_without_a_links_folder(
     comm_home, start_session, monkeypatch
 ):
     """A link can come from a terminal's stored conversation, before any hook has created that folder."""
@@ -116,4 +115,4 @@ async def test_session_files_when_addresses_are_linked_without_a_links_folder_th
         process = start_session()
         file = Path.home() / f".claude/sessions/{process.pid}.json"
         # Touched repeatedly, because the watch may begin after the first write.
-        await until(lambda: file.touch() or len(core.fleet.sessions) == 2, "the second session")
+        await eventually(lambda: file.touch() or len(core.fleet.sessions) == 2, "the second session")

@@ -26,9 +26,10 @@ from tests.support.control_client import request_like_script
 from tests.support.fake_system import STALE_MOUNT, MountedDisk
 from tests.support.in_process_daemon import daemon
 from tests.support.mailbox import MachineWithId
+from tests.support.polling import eventually
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
+    from collections.abc import AsyncIterator
 
     from sot_tui.comm.home import CommHome
 
@@ -134,11 +135,6 @@ class Kept:
     def count(self) -> None:
         self.well += 1
 
-    async def until(self, fact: Callable[[], object]) -> None:
-        async with asyncio.timeout(DEADLINE_S):
-            while not fact():  # noqa: ASYNC110  (of a duty that tells nobody)
-                await asyncio.sleep(0.01)
-
 
 @asynccontextmanager
 async def kept(home: CommHome, host: str = "atlas") -> AsyncIterator[Kept]:
@@ -188,16 +184,14 @@ def is_gone(pid: int) -> bool:
 # -- the connection ---------------------------------------------------------------------------------------------------
 
 
-async def test_link_when_this_box_is_a_frontend_then_it_says_who_it_is_over_one_ssh_of_its_own(
-    comm_home: Path, hub: Hub
-) -> None:
+async def test_frontend_identifies_itself_over_one_ssh_connection_of_its_own(comm_home: Path, hub: Hub) -> None:
     """The link reaches the hub over ssh and says hello with the role `link` (docs/reference/socket.md)."""
     async with kept(home_at(comm_home)) as one:
         said = (await hub.meet())["payload"]
         assert said["client_id"] == f"sotd-hub-link-{os.getpid()}"
         assert (said["name"], said["role"], said["host"], said["protocol"]) == ("sotd-atlas", "link", "atlas", 3)
         assert said["os_user"] == f"uid:{os.geteuid()}"
-        await one.until(lambda: one.link.status().up)
+        await eventually(lambda: one.link.status().up)
         words = Path(os.environ["SAID"]).read_text().splitlines()
         assert len(words) == 1
         assert "-o BatchMode=yes" in words[0]
@@ -213,7 +207,7 @@ async def test_link_when_this_box_is_a_frontend_then_it_says_who_it_is_over_one_
     [("", "atlas"), (HUB, "hub"), (HUB, "moon"), (HUB.replace("frontend = true", ""), "atlas"), ("hub =", "atlas")],
     ids=["no list", "the hub", "not listed", "no frontend", "unreadable"],
 )
-async def test_link_when_this_box_is_none_that_holds_one_then_no_ssh_is_started(
+async def test_no_ssh_is_started_on_a_machine_that_holds_no_link(
     comm_home: Path, hub: Hub, text: str, host: str
 ) -> None:
     """Only a listed box that is not the hub and relays over ssh opens a link. This is decided at startup."""
@@ -222,7 +216,7 @@ async def test_link_when_this_box_is_none_that_holds_one_then_no_ssh_is_started(
     if text:
         boxes(text)
     async with kept(home_at(comm_home), host) as one:
-        await one.until(lambda: one.link._decided)
+        await eventually(lambda: one.link._decided)
         boxes(HUB)
         await asyncio.sleep(0.1)
         assert one.link.status() == LinkStatus()
@@ -230,9 +224,7 @@ async def test_link_when_this_box_is_none_that_holds_one_then_no_ssh_is_started(
     assert not Path(os.environ["SAID"]).exists()
 
 
-async def test_link_when_its_duty_is_started_again_then_what_was_decided_at_the_start_counts(
-    comm_home: Path, hub: Hub
-) -> None:
+async def test_restarted_link_service_keeps_the_decision_made_at_the_start(comm_home: Path, hub: Hub) -> None:
     async with kept(home_at(comm_home)) as one:
         await hub.meet()
         boxes("hub =")
@@ -244,9 +236,7 @@ async def test_link_when_its_duty_is_started_again_then_what_was_decided_at_the_
             await asyncio.gather(again, return_exceptions=True)
 
 
-async def test_link_when_a_login_greets_before_the_hub_then_its_words_are_passed_over(
-    comm_home: Path, hub: Hub
-) -> None:
+async def test_link_skips_a_login_greeting_before_the_hub(comm_home: Path, hub: Hub) -> None:
     hub.greeting = b"Welcome to hub!\n\n\xff\xfe{\n"
     async with kept(home_at(comm_home, h=live())) as one:
         await hub.meet()
@@ -255,42 +245,38 @@ async def test_link_when_a_login_greets_before_the_hub_then_its_words_are_passed
         assert one.link.status().up
 
 
-async def test_link_when_the_hub_refuses_the_hello_then_its_words_are_why(comm_home: Path, hub: Hub) -> None:
+async def test_link_gives_the_hubs_reason_for_a_refused_hello(comm_home: Path, hub: Hub) -> None:
     """An error in reply to the hello is treated as a failure to connect."""
     hub.welcome = {"error": "this host has said hello as two OS accounts", "code": "os_user_conflict"}
     async with kept(home_at(comm_home)) as one:
         await hub.meet()
         words = "hello refused: this host has said hello as two OS accounts"
-        await one.until(lambda: one.faults)
+        await eventually(lambda: one.faults)
         assert one.faults[0] == f"the link to hub failed: {words}"
         assert one.link.status()._replace(since_s=0, next_try_s=0) == LinkStatus("hub", why=words)
         assert not one.well
         hub.welcome = WELCOME
         await hub.meet()
-        await one.until(lambda: one.link.status().up)
+        await eventually(lambda: one.link.status().up)
         assert one.link.status().why == ""
 
 
-async def test_link_when_ssh_fails_then_its_last_words_are_why_and_none_of_them_acts_on_a_terminal(
-    comm_home: Path, hub: Hub
-) -> None:
+async def test_link_gives_the_escaped_last_output_of_a_failed_ssh_as_the_reason(comm_home: Path, hub: Hub) -> None:
     ssh_is(hub, "echo a warning >&2; printf 'me@hub: Permission \\033[31mdenied (publickey).\\r\\n\\n' >&2; exit 255")
     async with kept(home_at(comm_home)) as one:
-        await one.until(lambda: len(one.faults) > 1)
+        await eventually(lambda: len(one.faults) > 1)
         assert set(one.faults) == {"the link to hub failed: me@hub: Permission ␛[31mdenied (publickey)."}
         ssh_is(hub, "printf '%0300000d' 0 >&2; exit 255")
-        await one.until(lambda: one.faults[-1].endswith("0…"))
+        await eventually(lambda: one.faults[-1].endswith("0…"))
         assert len(one.link.status().why) == 300
         ssh_is(hub, "exit 0")
-        await one.until(lambda: one.faults[-1].endswith(": it ended without a word"))
+        await eventually(lambda: one.faults[-1].endswith(": it ended without a word"))
 
 
-async def test_link_when_there_is_no_ssh_then_it_says_so(
-    comm_home: Path, hub: Hub, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_link_reports_a_missing_ssh(comm_home: Path, hub: Hub, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(comm_home.parent / "home"))
     async with kept(home_at(comm_home)) as one:
-        await one.until(lambda: one.faults)
+        await eventually(lambda: one.faults)
         assert one.faults[0] == "the link to hub failed: ssh could not be started: No such file or directory"
     assert hub.connections.empty()
 
@@ -302,7 +288,7 @@ def passes(monkeypatch: pytest.MonkeyPatch, seconds: float) -> None:
     monkeypatch.setattr(loop, "time", lambda: before() + seconds)
 
 
-async def test_link_when_the_hub_says_nothing_then_it_is_given_up_and_tried_again(
+async def test_link_to_a_silent_hub_is_dropped_and_retried(
     comm_home: Path, hub: Hub, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(links, "GREETING_SECS", 600)
@@ -310,23 +296,21 @@ async def test_link_when_the_hub_says_nothing_then_it_is_given_up_and_tried_agai
     async with kept(home_at(comm_home)) as one:
         await hub.meet()
         passes(monkeypatch, 600)
-        await one.until(lambda: one.faults)
+        await eventually(lambda: one.faults)
         assert one.faults[0] == "the link to hub failed: the hub did not answer within 600 s"
         await hub.meet()
 
 
 @pytest.mark.slow
-async def test_link_when_a_line_of_the_hub_is_no_frame_then_it_ends_and_is_tried_again(
-    comm_home: Path, hub: Hub
-) -> None:
+async def test_link_ends_and_is_retried_if_a_line_from_the_hub_is_not_a_frame(comm_home: Path, hub: Hub) -> None:
     async with kept(home_at(comm_home)) as one:
         await hub.meet()
-        await one.until(lambda: one.link.status().up)
+        await eventually(lambda: one.link.status().up)
         hub.writer.write(b"what?\n")
-        await one.until(lambda: one.faults)
+        await eventually(lambda: one.faults)
         assert one.faults == ["the link to hub failed: a line is no envelope"]
         await hub.meet()
-        await one.until(lambda: one.link.status().up)
+        await eventually(lambda: one.link.status().up)
 
 
 @pytest.mark.parametrize(
@@ -342,16 +326,16 @@ async def test_link_when_a_line_of_the_hub_is_no_frame_then_it_ends_and_is_tried
     ],
     ids=["bytes", "a negative number", "no number", "depth", "half a blob", "length", "half a line"],
 )
-async def test_link_when_the_hub_sends_what_is_no_frame_and_ends_then_it_is_tried_again_and_nothing_is_filed(
+async def test_link_is_retried_and_files_nothing_if_the_hub_sends_garbage_and_ends(
     comm_home: Path, hub: Hub, garbage: bytes
 ) -> None:
     home = home_at(comm_home, h=live())
     async with kept(home) as one:
         await hub.meet()
-        await one.until(lambda: one.link.status().up)
+        await eventually(lambda: one.link.status().up)
         hub.writer.write(garbage)
         hub.writer.write_eof()
-        await one.until(lambda: one.faults)
+        await eventually(lambda: one.faults)
         await hub.meet()
         assert not Path(home.inbox_path("h")).exists()
         assert await hub.offer() == {"ok": True}
@@ -371,7 +355,7 @@ async def test_link_when_the_hub_sends_what_is_no_frame_and_ends_then_it_is_trie
     ids=lambda frame: f"{frame[0]} {frame[1]}",
 )
 @pytest.mark.slow
-async def test_link_when_the_hub_sends_a_frame_that_means_nothing_there_then_the_link_stands(
+async def test_link_stays_up_if_the_hub_sends_an_irrelevant_frame(
     comm_home: Path, hub: Hub, frame: tuple[str, str, object, int]
 ) -> None:
     home = home_at(comm_home, h=live())
@@ -386,7 +370,7 @@ async def test_link_when_the_hub_sends_a_frame_that_means_nothing_there_then_the
         assert not one.faults
 
 
-async def test_link_when_the_hub_answers_no_ping_then_it_is_tried_again(
+async def test_link_is_retried_if_the_hub_answers_no_ping(
     comm_home: Path, hub: Hub, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(links, "PING_SECS", 600)
@@ -402,33 +386,33 @@ async def test_link_when_the_hub_answers_no_ping_then_it_is_tried_again(
         hub.say("res", "ping", {"ok": True}, (await hub.frame())["id"] + 1)  # of a ping that was not sent
         await hub.offer()
         passes(monkeypatch, 600)
-        await one.until(lambda: one.faults)
+        await eventually(lambda: one.faults)
         assert one.faults == ["the link to hub failed: the hub answered no ping within 600 s"]
         async with asyncio.timeout(DEADLINE_S):
             assert await hub.reader.read() == b"", "it went on after a ping that was not answered"
         await hub.meet()
 
 
-async def test_link_when_the_duty_ends_then_nothing_that_ssh_started_is_left(comm_home: Path, hub: Hub) -> None:
+async def test_nothing_that_ssh_started_is_left_after_the_service_ends(comm_home: Path, hub: Hub) -> None:
     async with kept(home_at(comm_home)) as one:
         await hub.meet()
-        await one.until(lambda: one.link.status().up)
+        await eventually(lambda: one.link.status().up)
         pids = [int(word) for word in Path(f"{os.environ['SAID']}.pids").read_text().split()]
         assert len(pids) == 2
         assert not any(is_gone(pid) for pid in pids)
-    await one.until(lambda: all(is_gone(pid) for pid in pids))
+    await eventually(lambda: all(is_gone(pid) for pid in pids))
 
 
-async def test_link_when_ssh_will_not_end_then_it_is_made_to(comm_home: Path, hub: Hub) -> None:
+async def test_ssh_that_will_not_end_is_killed(comm_home: Path, hub: Hub) -> None:
     ssh_is(hub, "trap '' TERM; echo $$ >\"$SAID\"; while :; do sleep 1; done")
     said = Path(os.environ["SAID"])
-    async with kept(home_at(comm_home)) as one:
-        await one.until(lambda: said.exists() and said.read_text().strip())
-    await one.until(lambda: is_gone(int(said.read_text())))
+    async with kept(home_at(comm_home)):
+        await eventually(lambda: said.exists() and said.read_text().strip())
+    await eventually(lambda: is_gone(int(said.read_text())))
 
 
 @pytest.mark.slow
-async def test_link_when_more_comes_than_is_read_then_its_pipes_are_closed_with_it(comm_home: Path, hub: Hub) -> None:
+async def test_link_closes_its_pipes_even_with_unread_data(comm_home: Path, hub: Hub) -> None:
     """A pipe that outlived the loop ended the daemon with a traceback; until then each try left three behind."""
     ssh_is(hub, "while :; do printf '%0100000d' 0; printf '%01000d' 0 >&2; done")
     gc.collect()
@@ -436,13 +420,13 @@ async def test_link_when_more_comes_than_is_read_then_its_pipes_are_closed_with_
     try:
         before = pipes()
         async with kept(home_at(comm_home)) as one:
-            await one.until(lambda: len(one.faults) >= 3)
-        await one.until(lambda: pipes() <= before)
+            await eventually(lambda: len(one.faults) >= 3)
+        await eventually(lambda: pipes() <= before)
     finally:
         gc.enable()
 
 
-async def test_link_when_the_duty_ends_while_a_lost_ssh_is_given_its_time_then_nothing_is_left(
+async def test_nothing_is_left_if_the_service_ends_while_waiting_for_a_lost_ssh(
     comm_home: Path, hub: Hub, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Whoever ends the duty cancels that patience, too: the ssh went on without anybody who knew of it."""
@@ -453,8 +437,8 @@ async def test_link_when_the_duty_ends_while_a_lost_ssh_is_given_its_time_then_n
         "printf '%01200000d' 0; while :; do sleep 1; done",
     )
     said = Path(os.environ["SAID"])
-    async with kept(home_at(comm_home)) as one:
-        await one.until(lambda: said.exists() and "eof" in said.read_text())
+    async with kept(home_at(comm_home)):
+        await eventually(lambda: said.exists() and "eof" in said.read_text())
         assert not is_gone(int(said.read_text().split()[0]))
     with pytest.raises(ProcessLookupError):  # at once, and no zombie either
         os.kill(int(said.read_text().split()[0]), 0)
@@ -472,7 +456,7 @@ def pipes() -> set[str]:
 # -- offers -----------------------------------------------------------------------------------------------------------
 
 
-async def test_offer_when_the_handle_is_of_this_box_then_filed_once(comm_home: Path, hub: Hub) -> None:
+async def test_offer_for_a_handle_of_this_machine_is_filed_once(comm_home: Path, hub: Hub) -> None:
     home = home_at(comm_home, h=live(host="Atlas"))
     async with kept(home):
         await hub.meet()
@@ -484,7 +468,7 @@ async def test_offer_when_the_handle_is_of_this_box_then_filed_once(comm_home: P
 
 @pytest.mark.parametrize("entry", [live(host="moon"), live(host=""), None], ids=["another box's", "no box's", "none"])
 @pytest.mark.slow
-async def test_offer_when_the_folder_does_not_list_the_handle_under_this_box_then_not_here(
+async def test_offer_gets_not_here_if_the_handle_is_not_listed_under_this_machine(
     comm_home: Path, hub: Hub, entry: dict[str, object] | None
 ) -> None:
     agents: Any = {"far": entry} if entry else {}
@@ -497,7 +481,7 @@ async def test_offer_when_the_folder_does_not_list_the_handle_under_this_box_the
     assert not Path(home.inbox_path("far")).exists()
 
 
-async def test_offer_when_another_box_of_the_folder_has_the_handle_then_only_a_guest_s_forward_is_filed(
+async def test_offer_for_another_machine_of_the_folder_is_filed_only_as_a_guests_forward(
     comm_home: Path, hub: Hub
 ) -> None:
     """An offer has a mark of its own: a guest's forward is for any handle of the folder."""
@@ -509,7 +493,7 @@ async def test_offer_when_another_box_of_the_folder_has_the_handle_then_only_a_g
         assert await request_like_script(served.path, "comm.file", {**MAIL, "to": "far"}) == {"ok": True}
 
 
-async def test_offer_when_its_folder_refuses_then_in_the_words_of_route_1(comm_home: Path, hub: Hub) -> None:
+async def test_offer_refused_by_the_folder_uses_the_wording_of_route_1(comm_home: Path, hub: Hub) -> None:
     home = home_at(comm_home, h=live(), stale=live(last_seen="2026-01-01T00:00:00Z"))
     async with kept(home):
         await hub.meet()
@@ -523,9 +507,7 @@ async def test_offer_when_its_folder_refuses_then_in_the_words_of_route_1(comm_h
         assert await hub.offer(to="far") == {"error": words, "code": "file_failed"}
 
 
-async def test_offer_when_this_daemon_may_not_append_then_refused_and_never_forwarded_again(
-    comm_home: Path, hub: Hub
-) -> None:
+async def test_offer_is_refused_and_never_forwarded_if_this_daemon_may_not_append(comm_home: Path, hub: Hub) -> None:
     """RT2-06: an offer is never passed on to another box."""
     home = home_at(comm_home, disk=MountedDisk(STALE_MOUNT), procs=MachineWithId("m9"), h=live())
     (comm_home / "inbox-lock-manager").write_text("nfs4 server:/export\nm2\n")
@@ -541,7 +523,7 @@ async def test_offer_when_this_daemon_may_not_append_then_refused_and_never_forw
 
 
 @pytest.mark.slow
-async def test_offer_when_an_inbox_is_held_then_no_other_answer_waits(
+async def test_offer_for_a_locked_inbox_delays_no_other_answer(
     comm_home: Path, hub: Hub, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """RT2-07: a locked inbox does not hold up offers for other inboxes."""
@@ -566,9 +548,7 @@ async def test_offer_when_an_inbox_is_held_then_no_other_answer_waits(
     assert not Path(home.inbox_path("h")).exists()
 
 
-async def test_request_when_it_is_none_that_a_link_serves_then_refused_and_the_link_stands(
-    comm_home: Path, hub: Hub
-) -> None:
+async def test_unsupported_request_is_refused_and_the_link_stays_up(comm_home: Path, hub: Hub) -> None:
     async with kept(home_at(comm_home, h=live())) as one:
         await hub.meet()
         for op, payload, said in (
@@ -583,14 +563,14 @@ async def test_request_when_it_is_none_that_a_link_serves_then_refused_and_the_l
         assert one.link.status().up
 
 
-async def test_duty_when_it_ends_with_an_offer_under_way_then_it_is_answered_first(comm_home: Path, hub: Hub) -> None:
+async def test_offer_in_progress_is_answered_before_the_service_ends(comm_home: Path, hub: Hub) -> None:
     home = home_at(comm_home, h=live())
     held = inbox_lock.acquire_inbox_lock(home, "h", LockMode.WRITER, "none@m1", 0)
     assert isinstance(held, HeldInboxLock)
     async with kept(home) as one:
         await hub.meet()
         hub.say("req", "comm.file", MAIL, 9)
-        await one.until(lambda: one.link._filing)
+        await eventually(lambda: one.link._filing)
         ending = asyncio.get_running_loop().call_later(0.2, inbox_lock.release_inbox_lock, home, held)
     assert ending.when()
     found = await hub.answer()

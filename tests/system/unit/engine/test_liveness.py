@@ -36,7 +36,7 @@ def agents(home: CommHome) -> dict[str, Any]:
         return found
 
 
-def test_stamp_when_rows_run_then_only_their_last_seen_is_new(home: CommHome) -> None:
+def test_stamp_updates_only_the_last_seen_of_running_rows(home: CommHome) -> None:
     """LIV-04: a row's `last_seen` is refreshed once a minute, and its work state is left alone."""
     entry = {"host": "BOX", "last_seen": "2020-01-01T00:00:00Z", "state": "idle", "floor": "user", "x": [1]}
     put(home, {"a-box": entry, "b-box": entry, "c-mac": {**entry, "host": "mac"}})
@@ -48,7 +48,7 @@ def test_stamp_when_rows_run_then_only_their_last_seen_is_new(home: CommHome) ->
     }
 
 
-def test_stamp_when_the_lock_is_held_then_nothing_is_written_and_the_warning_says_whose(home: CommHome) -> None:
+def test_stamp_writes_nothing_and_names_the_holder_if_the_lock_is_held(home: CommHome) -> None:
     """LIV-05: if the lock is unavailable, the daemon skips the stamp and warns."""
     put(home, {"a-box": {"host": "box", "last_seen": ""}})
     with open(home.registry_lock_path, "w", encoding="utf-8") as file:
@@ -61,7 +61,7 @@ def test_stamp_when_the_lock_is_held_then_nothing_is_written_and_the_warning_say
     assert agents(home)["a-box"]["last_seen"] == ""
 
 
-def test_stamp_when_the_registry_cannot_be_read_then_it_is_left_and_warned(home: CommHome) -> None:
+def test_stamp_warns_and_leaves_an_unreadable_registry_alone(home: CommHome) -> None:
     with open(home.registry_path, "wb") as file:
         file.write(b"{")
     assert heartbeats.UPDATE_FAILED_WARNING in heartbeats.update_agents_last_seen(home, ["a-box"], "box")
@@ -69,13 +69,13 @@ def test_stamp_when_the_registry_cannot_be_read_then_it_is_left_and_warned(home:
         assert file.read() == b"{"
 
 
-def test_stamp_when_no_row_runs_then_takes_no_lock(home: CommHome) -> None:
+def test_stamp_takes_no_lock_if_no_row_runs(home: CommHome) -> None:
     before = os.stat(home.path).st_mtime_ns
     assert heartbeats.update_agents_last_seen(home, [], "box") == ""
     assert os.stat(home.path).st_mtime_ns == before
 
 
-def test_pass_when_handles_change_or_a_minute_goes_by_then_is_due() -> None:
+def test_pass_is_due_when_handles_change_or_a_minute_goes_by() -> None:
     """A stamp is due after 60 s, or as soon as the set of handles changes."""
     clock = JumpingClock()
     passes = heartbeats.HeartbeatSchedule(clock)
@@ -94,7 +94,7 @@ def test_pass_when_handles_change_or_a_minute_goes_by_then_is_due() -> None:
 
 
 @pytest.mark.parametrize("step", [8 * 3600.0, -8 * 3600.0], ids=["slept", "set back"])
-def test_pass_when_the_wall_clock_alone_has_moved_then_is_due_at_once(step: float) -> None:
+def test_pass_is_due_at_once_if_only_the_wall_clock_has_moved(step: float) -> None:
     """After a night's sleep each row was stale, and refused its mail, until the rest of the old minute had gone by."""
     clock = JumpingClock()
     passes = heartbeats.HeartbeatSchedule(clock)
@@ -105,7 +105,7 @@ def test_pass_when_the_wall_clock_alone_has_moved_then_is_due_at_once(step: floa
     assert not passes.is_due(("a",))
 
 
-def test_pass_when_an_agent_is_registered_after_its_first_heartbeat_then_is_due_again() -> None:
+def test_pass_is_due_again_if_an_agent_is_registered_after_its_first_heartbeat() -> None:
     passes = heartbeats.HeartbeatSchedule(JumpingClock())
     passes.record_heartbeat_round(("a",), unregistered=frozenset({"a"}))
     assert not passes.is_due(("a",), unregistered=frozenset({"a"}))

@@ -30,7 +30,8 @@ from sot_tui.fleet.values import (
     State,
 )
 
-ANNA, BEA = Agent("anna", state=State.IDLE), Agent("bea", state=State.WORKING)
+ANNA = Agent("anna", state=State.IDLE)
+BEA = Agent("bea", state=State.WORKING)
 HELD = RegistryLockState(RegistryLockPhase.HELD, record="box:m:b:n:1:2", holder="box pid 1 start 2", age_s=0.1)
 
 
@@ -45,14 +46,14 @@ def read(*agents: Agent, at: float = 10.0) -> RegistryLoaded:
     return RegistryLoaded(MappingProxyType({one.handle: one for one in agents}), 1, at)
 
 
-def test_registry_when_read_then_its_agents_stand_in_the_order_of_their_handles() -> None:
+def test_agents_of_the_registry_are_sorted_by_handle() -> None:
     fleet = folded(read(BEA, ANNA))
     assert list(fleet.agents) == ["anna", "bea"]
     assert fleet.registry == RegistryReadResult(RegistryReadStatus.PRESENT, 10.0, version=1)
     assert fleet.revision == 1
 
 
-def test_registry_when_unreadable_then_the_last_good_agents_stay_with_their_age() -> None:
+def test_unreadable_registry_keeps_the_last_good_agents_with_their_age() -> None:
     """WRI-11: failing to read the registry does not mean that an entry is gone."""
     fleet = folded(read(ANNA), RegistryLoadFailed(missing=False, reason="it is empty"))
     assert list(fleet.agents) == ["anna"]
@@ -64,19 +65,19 @@ def test_registry_when_unreadable_then_the_last_good_agents_stay_with_their_age(
     assert again.revision == fleet.revision + 1
 
 
-def test_registry_when_unreadable_from_the_start_then_there_is_no_good_picture() -> None:
+def test_registry_that_is_unreadable_from_the_start_has_no_good_snapshot() -> None:
     fleet = folded(RegistryLoadFailed(missing=True, reason="it is missing"))
     assert (fleet.registry.read_at, fleet.registry.missing, dict(fleet.agents)) == (None, True, {})
 
 
-def test_registry_when_read_again_unchanged_then_nobody_is_told_and_its_age_is_new() -> None:
+def test_unchanged_registry_notifies_nobody_and_refreshes_its_age() -> None:
     first = folded(read(ANNA))
     second = folded(read(ANNA, at=12.0), start=first)
     assert second.revision == first.revision
     assert second.registry.read_at == 12.0
 
 
-def test_mail_when_counted_then_stands_beside_the_handle_and_goes_with_it() -> None:
+def test_mail_count_is_kept_with_its_handle_and_removed_with_it() -> None:
     fleet = folded(
         read(ANNA, BEA),
         UnreadCountsUpdated({"anna": InboxSummary(MailCountStatus.COUNTED, 2), "nobody": InboxSummary()}),
@@ -86,7 +87,7 @@ def test_mail_when_counted_then_stands_beside_the_handle_and_goes_with_it() -> N
 
 
 @pytest.mark.parametrize("trust", [MailCountStatus.BUSY, MailCountStatus.FAULT])
-def test_mail_when_it_cannot_be_counted_then_the_last_good_number_stays(trust: MailCountStatus) -> None:
+def test_last_good_count_stays_if_mail_cannot_be_counted(trust: MailCountStatus) -> None:
     fleet = folded(
         read(ANNA),
         UnreadCountsUpdated({"anna": InboxSummary(MailCountStatus.COUNTED, 2, "o")}),
@@ -95,23 +96,23 @@ def test_mail_when_it_cannot_be_counted_then_the_last_good_number_stays(trust: M
     assert fleet.mail["anna"] == InboxSummary(trust, 2, "o", "w")
 
 
-def test_lock_when_the_same_record_is_seen_again_then_looks_and_age_grow() -> None:
+def test_seeing_the_same_lock_record_again_raises_its_count_and_age() -> None:
     fleet = folded(RegistryLockInspected(HELD, 100.0), RegistryLockInspected(HELD, 102.5))
     assert (fleet.lock.looks, fleet.lock.age_s, fleet.lock.is_stuck) == (2, 2.5, True)
 
 
-def test_lock_when_another_holder_has_it_then_counting_starts_again() -> None:
+def test_counting_restarts_for_another_lock_holder() -> None:
     fleet = folded(RegistryLockInspected(HELD, 100.0), RegistryLockInspected(HELD._replace(record="other"), 103.0))
     assert (fleet.lock.looks, fleet.lock.is_stuck) == (1, False)
 
 
-def test_lock_when_old_by_its_file_then_one_look_does_not_raise_a_banner() -> None:
+def test_one_sighting_of_an_old_lock_file_raises_no_banner() -> None:
     """A clock of the file server that is far behind makes every lock look old."""
     fleet = folded(RegistryLockInspected(HELD._replace(age_s=3600.0), 100.0))
     assert not fleet.lock.is_stuck
 
 
-def test_lock_when_free_again_then_nothing_of_the_holder_stays() -> None:
+def test_nothing_of_the_holder_stays_once_the_lock_is_free() -> None:
     free = RegistryLockState(RegistryLockPhase.FREE)
     assert (
         folded(
@@ -121,12 +122,12 @@ def test_lock_when_free_again_then_nothing_of_the_holder_stays() -> None:
     )
 
 
-def test_lock_when_only_its_age_differs_then_nobody_is_told() -> None:
+def test_change_only_in_the_locks_age_notifies_nobody() -> None:
     fleet = folded(RegistryLockInspected(HELD, 100.0), RegistryLockInspected(HELD, 103.0))
     assert folded(RegistryLockInspected(HELD._replace(age_s=5.0), 105.0), start=fleet).revision == fleet.revision
 
 
-def test_lock_when_one_look_meets_a_write_of_a_moment_then_nobody_is_told() -> None:
+def test_one_sighting_of_a_brief_write_lock_notifies_nobody() -> None:
     """Fifty writes a second would otherwise be a hundred repaints."""
     free = folded(RegistryLockInspected(RegistryLockState(RegistryLockPhase.FREE), 100.0))
     met = folded(RegistryLockInspected(HELD, 101.0), start=free)
@@ -136,7 +137,7 @@ def test_lock_when_one_look_meets_a_write_of_a_moment_then_nobody_is_told() -> N
     assert folded(RegistryLockInspected(HELD, 101.5), start=met).revision > met.revision
 
 
-def test_fault_when_it_lasts_then_keeps_its_first_moment_and_goes_when_mended() -> None:
+def test_lasting_error_keeps_its_start_time_and_goes_when_fixed() -> None:
     fleet = folded(ServiceFailed("watch", "a", 1.0), ServiceFailed("mail", "b", 2.0), ServiceFailed("watch", "c", 3.0))
     assert [(fault.duty, fault.sentence, fault.since) for fault in fleet.faults] == [
         ("mail", "b", 2.0),
@@ -145,16 +146,16 @@ def test_fault_when_it_lasts_then_keeps_its_first_moment_and_goes_when_mended() 
     assert folded(ServiceRecovered("watch"), ServiceRecovered("mail"), start=fleet).faults == ()
 
 
-def test_duty_that_works_when_it_says_so_again_then_nobody_is_told() -> None:
+def test_repeated_report_of_a_healthy_service_notifies_nobody() -> None:
     fleet = folded(read(ANNA))
     assert folded(ServiceRecovered("watch"), start=fleet) == fleet
 
 
-def test_operator_when_known_then_stands_in_the_fleet() -> None:
+def test_known_operator_is_in_the_fleet() -> None:
     assert folded(FleetFieldsUpdated({"operator": "me"})).operator == "me"
 
 
-def test_rows_when_one_is_another_than_before_then_a_person_sees_it() -> None:
+def test_changed_row_is_visible_to_the_user() -> None:
     row = RowSnapshot("ws-a-1", "a", "a", "/a", "claude", "starting", "a-box")
     fleet = folded(FleetFieldsUpdated({"rows": {row.id: row}}))
     assert dict(fleet.rows) == {"ws-a-1": row}
@@ -166,12 +167,12 @@ def test_rows_when_one_is_another_than_before_then_a_person_sees_it() -> None:
 
 
 @pytest.mark.parametrize("name", sorted(set(Fleet._fields) - {"revision", "registry", "lock"}))
-def test_update_when_any_field_changes_then_the_revision_rises(name):
+def test_revision_rises_when_any_field_changes(name):
     assert apply_event_to_fleet(Fleet(), FleetFieldsUpdated({name: "another value"})).revision == 1
     assert apply_event_to_fleet(Fleet(), FleetFieldsUpdated({name: getattr(Fleet(), name)})).revision == 0
 
 
-def test_update_when_its_mapping_changes_later_then_the_fleet_does_not():
+def test_fleet_does_not_change_if_the_mapping_of_an_update_is_mutated_later():
     rows = {}
     fleet = apply_event_to_fleet(Fleet(), FleetFieldsUpdated({"rows": rows}))
     rows["late"] = None

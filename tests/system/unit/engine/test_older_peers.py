@@ -19,7 +19,7 @@ from sot_tui.comm.registry_lock import (
 )
 
 
-def test_older_waiter_when_our_lock_stands_then_its_mkdir_fails_and_ours_stays(tmp_path: Path) -> None:
+def test_mkdir_of_an_older_waiter_fails_and_our_lock_stays(tmp_path: Path) -> None:
     """OLD-02: our lock file blocks an older version's `mkdir`, so that version keeps waiting."""
     home = CommHome(str(tmp_path))
     ensure_comm_home(home)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 import sys
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -13,12 +13,12 @@ from sot_tui import cli
 from sot_tui.base import paths
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine import record_verb, screen_verb
+from sot_tui.engine.record_verb import RecordingFailed
 
-if TYPE_CHECKING:
-    from pathlib import Path
+FIELDS = ("dialog", "dialog_line", "state", "evidence", "prompt", "reason", "wake")
 
 
-def test_scrub_when_a_name_is_cut_by_events_then_it_is_replaced_and_every_length_stays() -> None:
+def test_scrub_replaces_a_name_split_across_events_and_keeps_every_length() -> None:
     events = [(0.0, "o", "in /srv/wol"), (0.1, "i", "x"), (0.2, "o", "fram/api, WOLFRAM"), (0.3, "m", "wolfram")]
     after = record_verb.anonymise_recording(events, ["wolfram", "ab"])
     assert [data for _, _, data in after] == ["in /srv/dem", "x", "osam/api, demosam", "wolfram"]
@@ -26,13 +26,13 @@ def test_scrub_when_a_name_is_cut_by_events_then_it_is_replaced_and_every_length
 
 
 @pytest.mark.parametrize("secret", ["someone@example.org", "sk-ant-0123456789abcdef", "ghp_0123456789abcdef"])
-def test_scrub_when_a_secret_stands_anywhere_then_it_is_replaced(secret: str) -> None:
+def test_scrub_replaces_a_secret_anywhere(secret: str) -> None:
     ((_, _, after),) = record_verb.anonymise_recording([(0.0, "o", f"key {secret} there")], [])
     assert secret not in after
     assert len(after) == len(f"key {secret} there")
 
 
-def test_record_when_a_program_is_run_then_what_it_wrote_is_a_recording_that_replays(tmp_path: Path) -> None:
+def test_output_of_a_recorded_program_can_be_replayed(tmp_path: Path) -> None:
     file = tmp_path / "one.cast"
     program = [sys.executable, "-I", "-S", "-c", "print('h\\u00e9llo from acme')"]
     assert cli.main(["record", str(file), "--scrub", "acme", "--", *program]) == 0
@@ -43,7 +43,7 @@ def test_record_when_a_program_is_run_then_what_it_wrote_is_a_recording_that_rep
     assert cli.main(["screen", str(file)]) == 0
 
 
-def test_record_when_a_row_has_run_then_its_recording_is_taken_scrubbed(
+def test_recording_taken_from_a_row_is_scrubbed(
     comm_home: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ensure_comm_home(CommHome(str(comm_home)))
@@ -70,9 +70,50 @@ def test_record_when_a_row_has_run_then_its_recording_is_taken_scrubbed(
     ("words", "code"),
     [([], 2), (["@h"], 2), (["x.cast"], 2), (["x.cast", "--what", "--", "true"], 2), (["@nobody", "x.cast"], 1)],
 )
-def test_record_when_misused_or_nothing_is_there_then_nothing_is_written(
+def test_record_writes_nothing_if_misused_or_there_is_nothing_to_record(
     words: list[str], code: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
     assert cli.main(["record", *words]) == code
     assert not (tmp_path / "x.cast").exists()
+
+
+@pytest.mark.guard
+def test_no_program_runs_and_the_file_stays_if_the_recording_already_exists(tmp_path):
+    file = tmp_path / "a.cast"
+    file.write_text("mine")
+    with pytest.raises(RecordingFailed, match="there already"):
+        record_verb.main([str(file), "--", "true"])
+    with pytest.raises(RecordingFailed, match="could not be written"):
+        record_verb.write_recording(str(file), 80, 24, [])
+    assert file.read_text() == "mine"
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize(
+    ("row", "run", "reason"),
+    [("../api", "1", "no agent"), ("api", "", "never run"), ("api", "1", "recordings are off")],
+)
+def test_refusal_says_why_an_agent_has_no_recording(comm_home, monkeypatch, row, run, reason):
+    comm_home.mkdir()
+    (comm_home / "registry.json").write_text(
+        json.dumps({"protocol_version": 1, "agents": {"api": {"workspace_id": row}}})
+    )
+    monkeypatch.setattr(record_verb.run_folder, "read_current_run_id", lambda *_: run)
+    monkeypatch.setattr(record_verb.run_folder, "is_recording_enabled", lambda _: False)
+    with pytest.raises(RecordingFailed, match=reason):
+        record_verb.main(["@api", f"{comm_home}/a.cast"])
+
+
+@pytest.mark.guard
+def test_replay_prints_no_control_character_and_refuses_a_huge_file(tmp_path, monkeypatch, capsys):
+    file = str(tmp_path / "a.cast")
+    record_verb.write_recording(file, 20, 4, [(0.1, "o", "a")])
+    assert Path(file).stat().st_mode & 0o077 == 0
+    monkeypatch.setattr(screen_verb, "read_screen_lines", lambda _: ["a\u202eb"])
+    monkeypatch.setattr(screen_verb.replay, "snapshot_as_json", lambda _: dict.fromkeys(FIELDS, "a\x1b[2J"))
+    assert screen_verb.main([file]) == 0
+    assert not {"\x1b", "\u202e"} & set(capsys.readouterr().out)
+    monkeypatch.setattr(screen_verb, "_FILE_LIMIT", Path(file).stat().st_size - 1)
+    with pytest.raises(screen_verb.InvalidRecording, match="too large"):
+        screen_verb.main([file])

@@ -16,13 +16,13 @@ from sot_tui.work.review.store import ReviewStore
 from sot_tui.work.review.values import ReviewComment
 
 
-async def test_remote_command_when_its_id_comes_again_then_it_does_not_run_again():
+async def test_remote_command_with_a_repeated_id_does_not_run_again():
     receipts = RemoteCommandResultCache()
     assert receipts.reserve_command_id("merge", 1.0) is not None
     assert receipts.reserve_command_id("merge", 2.0) is None
 
 
-def test_restart_when_the_daemon_serves_another_home_then_it_is_left_running(monkeypatch, tmp_path):
+def test_restart_leaves_a_daemon_that_serves_another_home_running(monkeypatch, tmp_path):
     holder = SimpleNamespace(pid=os.getpid(), home=str(tmp_path))
     monkeypatch.setattr(restart.daemon_lock, "find_current_lock_holder", lambda *_: holder)
     monkeypatch.setattr(restart, "_find_service_restart_command", lambda _: pytest.fail("the restart went on"))
@@ -30,12 +30,12 @@ def test_restart_when_the_daemon_serves_another_home_then_it_is_left_running(mon
         restart.restart_daemon(get_current_comm_home(), os.environ)
 
 
-def test_review_comment_when_its_id_is_a_path_then_it_is_refused(tmp_path):
+def test_review_comment_whose_id_is_a_path_is_refused(tmp_path):
     with pytest.raises(RefusedError, match="must be a number"):
         ReviewStore(os.environ, str(tmp_path)).save_comment(ReviewComment("../x", text="x"))
 
 
-async def test_hand_over_when_the_agent_has_moved_to_another_folder_then_it_is_refused(monkeypatch, tmp_path):
+async def test_hand_over_is_refused_if_the_agent_has_moved_to_another_folder(monkeypatch, tmp_path):
     row = SimpleNamespace(id="api", agent="claude", root=str(tmp_path))
     agent = SimpleNamespace(work_folder=f"{tmp_path}/worktree")
     monkeypatch.setattr(HandOverService, "_find", lambda *_: (row, agent))

@@ -35,7 +35,8 @@ def searched(
     store = WindowStateStore(home, f"{home.path}-state")
     found: list[InboxMessage] = []
     notes: list[str] = []
-    command, parts = SearchMail(tuple(words.split()), sender, owner), 0
+    command = SearchMail(tuple(words.split()), sender, owner)
+    parts = 0
     while True:
         part = search.search_next_mail_chunk(home, store, command)
         found += part.letters
@@ -87,7 +88,7 @@ def places(letters: list[InboxMessage]) -> list[tuple[str, int]]:
         ("", [("bob", 2), ("bob", 1), ("me", 2), ("me", 1), ("anna", 4), ("anna", 3), ("anna", 2), ("anna", 1)]),
     ],
 )
-def test_search_when_words_then_every_message_with_all_of_them_the_newest_inbox_first(
+def test_search_finds_every_message_with_all_the_words_and_the_newest_inbox_first(
     home: CommHome, words: str, wanted: list[tuple[str, int]]
 ) -> None:
     found, notes, _ = searched(home, words)
@@ -95,7 +96,7 @@ def test_search_when_words_then_every_message_with_all_of_them_the_newest_inbox_
     assert notes == []
 
 
-def test_search_when_a_hit_then_says_what_is_known_of_it(home: CommHome) -> None:
+def test_search_hit_says_what_is_known_about_it(home: CommHome) -> None:
     found, _, _ = searched(home, "schema")
     assert [(letter.kind, letter.read) for letter in found] == [
         (MessageKind.UNPARSED, False),
@@ -118,17 +119,17 @@ def test_search_when_a_hit_then_says_what_is_known_of_it(home: CommHome) -> None
     )
 
 
-def test_search_when_of_one_sender_then_what_it_sent_to_anybody(home: CommHome) -> None:
+def test_search_by_sender_finds_what_it_sent_to_anybody(home: CommHome) -> None:
     found, _, _ = searched(home, sender="me")
     assert places(found) == [("bob", 2), ("anna", 2)]
 
 
-def test_search_when_of_one_owner_then_its_inbox_first_and_what_it_sent(home: CommHome) -> None:
+def test_search_by_owner_gives_its_inbox_first_and_then_what_it_sent(home: CommHome) -> None:
     found, _, _ = searched(home, owner="me")
     assert places(found) == [("me", 2), ("me", 1), ("bob", 2), ("anna", 2)]
 
 
-def test_search_when_a_line_spells_its_signs_by_escapes_then_it_is_found_too(home: CommHome, comm_home: Path) -> None:
+def test_search_also_finds_a_line_that_spells_its_characters_as_escapes(home: CommHome, comm_home: Path) -> None:
     """Any sign may be written `\\u0061`; a writer that is not `jq -c` does so."""
     line = rb'{"from":"\u006de","to":"anna","repo":"","msg":"sch\u0065ma and \"more\"","ts":""}' + b"\n"
     put(comm_home, "anna", line)
@@ -136,7 +137,7 @@ def test_search_when_a_line_spells_its_signs_by_escapes_then_it_is_found_too(hom
     assert ("anna", 1) in places(searched(home, sender="me")[0])
 
 
-def test_search_when_an_inbox_is_big_then_goes_on_in_parts_and_finds_each_hit_once(
+def test_search_of_a_big_inbox_goes_in_parts_and_finds_each_hit_once(
     home: CommHome, comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(search, "PART_BYTES", 70_000)
@@ -147,7 +148,7 @@ def test_search_when_an_inbox_is_big_then_goes_on_in_parts_and_finds_each_hit_on
     assert notes == []
 
 
-def test_search_when_an_inbox_holds_too_many_hits_then_the_newest_and_says_so(
+def test_search_gives_the_newest_of_too_many_hits_and_says_so(
     home: CommHome, comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(search, "PART_BYTES", 3000)
@@ -159,7 +160,7 @@ def test_search_when_an_inbox_holds_too_many_hits_then_the_newest_and_says_so(
     assert notes == ["@big: only the newest 70 are shown"]
 
 
-def test_search_when_there_are_many_inboxes_then_a_part_looks_into_some(home: CommHome, comm_home: Path) -> None:
+def test_each_part_of_a_search_covers_only_some_of_many_inboxes(home: CommHome, comm_home: Path) -> None:
     for at in range(200):
         put(comm_home, f"h{at}", said("x", f"h{at}", "the needle"))
     found, _, parts = searched(home, "needle")
@@ -167,9 +168,7 @@ def test_search_when_there_are_many_inboxes_then_a_part_looks_into_some(home: Co
     assert parts >= 4
 
 
-def test_search_when_an_inbox_cannot_be_read_then_it_is_named_and_the_others_are_found(
-    home: CommHome, comm_home: Path
-) -> None:
+def test_search_names_an_unreadable_inbox_and_covers_the_others(home: CommHome, comm_home: Path) -> None:
     (comm_home / "inbox" / "dir.jsonl").mkdir()
     (comm_home / "inbox" / "a file of nobody.jsonl").write_text("schema\n")
     (comm_home / "inbox" / "anna.lock").write_text("schema")
@@ -178,19 +177,19 @@ def test_search_when_an_inbox_cannot_be_read_then_it_is_named_and_the_others_are
     assert notes == ["the inbox of @dir could not be read: Is a directory"]
 
 
-def test_search_when_there_is_no_folder_of_inboxes_then_says_so(comm_home: Path) -> None:
+def test_search_reports_a_missing_inbox_folder(comm_home: Path) -> None:
     home = mail_home(comm_home)
     (comm_home / "inbox").rmdir()
     assert searched(home) == ([], ["the folder of the inboxes could not be read: No such file or directory"], 1)
 
 
-def test_search_when_a_hit_is_long_then_only_its_beginning_comes_along(home: CommHome, comm_home: Path) -> None:
+def test_long_hit_includes_only_its_beginning(home: CommHome, comm_home: Path) -> None:
     put(comm_home, "anna", said("bob", "anna", "x" * 50_000 + " needle"))
     (letter,) = searched(home, "needle")[0]
     assert (len(letter.text), letter.chars, letter.is_complete) == (HEAD_CHARS, 50_007, False)
 
 
-def test_search_when_made_then_moves_nothing(home: CommHome, comm_home: Path) -> None:
+def test_search_moves_no_cursor(home: CommHome, comm_home: Path) -> None:
     before = {path: (path.stat().st_mtime_ns, path.stat().st_mode) for path in comm_home.rglob("*")}
     searched(home, "schema")
     assert {path: (path.stat().st_mtime_ns, path.stat().st_mode) for path in comm_home.rglob("*")} == before

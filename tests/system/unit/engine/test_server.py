@@ -20,13 +20,14 @@ from sot_tui.comm.home import CommHome
 from sot_tui.engine.control import file_changes, listener, replay, server
 from sot_tui.engine.ops import connection
 from sot_tui.engine.rows.row import TerminalPhase
-from tests.support.control_client import DEADLINE_S, ControlClient, hello, request, request_like_script
+from tests.support.control_client import ControlClient, hello, request, request_like_script
 from tests.support.fake_system import MountedDisk
 from tests.support.in_process_daemon import InProcessDaemon, daemon
 from tests.support.mailbox import mail_home
+from tests.support.polling import eventually
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
+    from collections.abc import AsyncIterator
 
 MIB = 1 << 20
 
@@ -44,21 +45,16 @@ async def one(home: CommHome) -> AsyncIterator[InProcessDaemon]:
         yield found
 
 
-async def until(fact: Callable[[], object]) -> None:
-    async with asyncio.timeout(DEADLINE_S):
-        while not fact():  # noqa: ASYNC110  (nobody tells)
-            await asyncio.sleep(0.005)
-
-
 # -- frames -----------------------------------------------------------------------------------------------------------
 
 
-async def test_burst_when_hello_and_request_have_one_id_then_both_are_answered_compact_and_in_order(
+async def test_hello_and_request_with_the_same_id_are_answered_compactly_and_in_order(
     one: InProcessDaemon,
 ) -> None:
     async with ControlClient(one.path) as caller:
         caller.send(hello() + request("ping", {}))
-        first, second = await caller.line(), await caller.line()
+        first = await caller.line()
+        second = await caller.line()
     assert first.startswith(b'{"v":1,"id":1,"kind":"res","op":"hello","rev":0,"payload":{"session_id":"')
     assert second == b'{"v":1,"id":1,"kind":"res","op":"ping","payload":{"ok":true}}\n'
     assert json.loads(first)["payload"] == {
@@ -76,7 +72,7 @@ async def test_burst_when_hello_and_request_have_one_id_then_both_are_answered_c
     }
 
 
-async def test_frames_when_they_come_byte_by_byte_then_each_is_answered(one: InProcessDaemon) -> None:
+async def test_frames_that_come_byte_by_byte_are_each_answered(one: InProcessDaemon) -> None:
     async with ControlClient(one.path) as caller:
         for byte in hello() + request("ping", {}, 3):
             caller.send(bytes([byte]))
@@ -84,13 +80,13 @@ async def test_frames_when_they_come_byte_by_byte_then_each_is_answered(one: InP
         assert (await caller.frame("ping"))["id"] == 3
 
 
-async def test_ids_when_the_widest_number_then_it_is_echoed(one: InProcessDaemon) -> None:
+async def test_largest_id_is_echoed(one: InProcessDaemon) -> None:
     async with ControlClient(one.path) as caller:
         await caller.send_hello()
         assert await caller.ask("ping", {}, (1 << 64) - 1) == {"ok": True}
 
 
-async def test_answers_when_one_is_slow_then_the_others_do_not_wait(one: InProcessDaemon) -> None:
+async def test_slow_answer_does_not_delay_the_others(one: InProcessDaemon) -> None:
     row = one.rows.add("web")
     one.rows.hold = asyncio.Event()
     async with ControlClient(one.path) as caller:
@@ -101,14 +97,14 @@ async def test_answers_when_one_is_slow_then_the_others_do_not_wait(one: InProce
         assert (await caller.frame("pty.input"))["id"] == 2
 
 
-async def test_blob_when_a_frame_has_one_then_its_bytes_are_skipped(one: InProcessDaemon) -> None:
+async def test_blob_after_a_frame_is_skipped(one: InProcessDaemon) -> None:
     async with ControlClient(one.path) as caller:
         await caller.send_hello()
         caller.send(request("ping", {"blob": {"len": 300_000}}, 2) + b"\n{" * 150_000 + request("ping", {}, 3))
         assert [(await caller.frame("ping"))["id"] for _ in range(2)] == [2, 3]
 
 
-async def test_line_when_it_is_a_mebibyte_then_served_and_one_byte_more_ends_the_connection(
+async def test_line_of_a_mebibyte_is_served_and_one_byte_more_ends_the_connection(
     one: InProcessDaemon,
 ) -> None:
     room = MIB - len(request("ping", {"text": ""}, 2)) + 1
@@ -138,7 +134,7 @@ async def test_line_when_it_is_a_mebibyte_then_served_and_one_byte_more_ends_the
         b'{"v":1,"id":2,"kind":"req","op":"ping","payload":' + b"[" * 200 + b"]" * 200 + b"}",
     ],
 )
-async def test_line_when_it_is_no_envelope_then_the_connection_ends_and_the_daemon_does_not(
+async def test_line_that_is_not_an_envelope_ends_the_connection_but_not_the_daemon(
     one: InProcessDaemon, line: bytes
 ) -> None:
     async with ControlClient(one.path) as caller:
@@ -148,7 +144,7 @@ async def test_line_when_it_is_no_envelope_then_the_connection_ends_and_the_daem
     assert await request_like_script(one.path, "ping", {}) == {"ok": True}
 
 
-async def test_answer_when_it_is_too_large_then_a_refusal_in_its_place(one: InProcessDaemon) -> None:
+async def test_oversized_answer_is_replaced_by_a_refusal(one: InProcessDaemon) -> None:
     for number in range(6):
         one.rows.add(f"row{number}", task="x" * 200_000)
     answer = await request_like_script(one.path, "workspace.list", {})
@@ -166,7 +162,7 @@ async def test_answer_when_it_is_too_large_then_a_refusal_in_its_place(one: InPr
         ({"label": "a", "project_root": "/a", "autostart_claude": 1}, "`autostart_claude` is not true or false"),
     ],
 )
-async def test_payload_when_it_does_not_parse_then_a_handler_error_and_the_connection_stays(
+async def test_unparsable_payload_gives_a_handler_error_and_the_connection_stays(
     one: InProcessDaemon, payload: object, words: str
 ) -> None:
     async with ControlClient(one.path) as caller:
@@ -176,11 +172,11 @@ async def test_payload_when_it_does_not_parse_then_a_handler_error_and_the_conne
         assert await caller.ask("ping", {}) == {"ok": True}
 
 
-async def test_op_when_unknown_then_its_name_and_no_code(one: InProcessDaemon) -> None:
+async def test_unknown_op_is_refused_with_its_name_and_no_code(one: InProcessDaemon) -> None:
     assert await request_like_script(one.path, "workspace.reauth", {}) == {"error": "unknown op: workspace.reauth"}
 
 
-async def test_frames_when_they_are_no_requests_then_they_are_passed_over(one: InProcessDaemon) -> None:
+async def test_frames_that_are_not_requests_are_ignored(one: InProcessDaemon) -> None:
     async with ControlClient(one.path) as caller:
         await caller.send_hello()
         for kind in ("evt", "res"):
@@ -189,7 +185,7 @@ async def test_frames_when_they_are_no_requests_then_they_are_passed_over(one: I
         assert len(caller.lines) == 2
 
 
-async def test_requests_when_many_at_once_then_every_one_is_answered_once(one: InProcessDaemon) -> None:
+async def test_many_concurrent_requests_are_each_answered_once(one: InProcessDaemon) -> None:
     many = 10 * connection.PENDING_LIMIT
     async with ControlClient(one.path) as caller:
         caller.send(hello() + b"".join(request("ping", {}, number) for number in range(many)))
@@ -198,14 +194,14 @@ async def test_requests_when_many_at_once_then_every_one_is_answered_once(one: I
 
 
 @pytest.mark.slow
-async def test_requests_when_too_many_are_under_way_then_the_next_one_waits_for_an_answer(one: InProcessDaemon) -> None:
+async def test_request_over_the_concurrency_limit_waits_for_an_answer(one: InProcessDaemon) -> None:
     one.rows.hold = asyncio.Event()
     rows = [one.rows.add(f"r{number}") for number in range(connection.PENDING_LIMIT + 5)]
     async with ControlClient(one.path) as many, ControlClient(one.path) as other:
         await other.send_hello()
         asked = [request("pty.input", {"workspace_id": row.id, "data_b64": "aGk="}, 2) for row in rows]
         many.send(hello() + b"".join(asked))
-        await until(lambda: len(one.rows.typed) == connection.PENDING_LIMIT)
+        await eventually(lambda: len(one.rows.typed) == connection.PENDING_LIMIT)
         assert await other.ask("ping", {}) == {"ok": True}
         assert len(one.rows.typed) == connection.PENDING_LIMIT
         one.rows.hold.set()
@@ -214,21 +210,21 @@ async def test_requests_when_too_many_are_under_way_then_the_next_one_waits_for_
     assert len(one.rows.typed) == len(rows)
 
 
-async def test_requests_when_one_process_spreads_them_over_connections_then_it_gets_only_its_share(one, monkeypatch):
+async def test_process_that_spreads_requests_over_connections_gets_only_its_share(one, monkeypatch):
     monkeypatch.setattr(server, "REQUESTS_PER_PROCESS", 1)
     one.rows.hold = asyncio.Event()
     async with ControlClient(one.path) as first, ControlClient(one.path) as second:
         for name, caller in (("a", first), ("b", second)):
             caller.send(hello() + request("pty.input", {"workspace_id": one.rows.add(name).id, "data_b64": "aGk="}, 2))
             await caller.frame("hello")
-        await until(lambda: one.rows.typed)
+        await eventually(lambda: one.rows.typed)
         await asyncio.sleep(0.3)  # that the second does not begin can only be waited for
         assert len(one.rows.typed) == 1
         one.rows.hold.set()
-        await until(lambda: len(one.rows.typed) == 2)
+        await eventually(lambda: len(one.rows.typed) == 2)
 
 
-async def test_client_when_it_has_said_all_it_has_to_say_then_its_answer_still_comes(one: InProcessDaemon) -> None:
+async def test_client_that_has_closed_its_write_side_still_gets_its_answer(one: InProcessDaemon) -> None:
     async with ControlClient(one.path) as caller:
         caller.send(hello() + request("version.query", {}))
         caller.writer.write_eof()
@@ -240,15 +236,13 @@ async def test_client_when_it_has_said_all_it_has_to_say_then_its_answer_still_c
 
 
 @pytest.mark.slow
-async def test_clients_when_two_hundred_ask_at_once_then_each_has_its_answer(one: InProcessDaemon) -> None:
+async def test_two_hundred_concurrent_clients_each_get_their_answer(one: InProcessDaemon) -> None:
     answers = await asyncio.gather(*(request_like_script(one.path, "ping", {}) for _ in range(200)))
     assert answers == [{"ok": True}] * 200
-    await until(lambda: not one.server.list_clients())
+    await eventually(lambda: not one.server.list_clients())
 
 
-async def test_clients_when_there_are_too_many_then_one_more_is_closed_at_once(
-    one: InProcessDaemon, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_client_over_the_limit_is_closed_at_once(one: InProcessDaemon, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(server, "CONNECTIONS_LIMIT", 2)
     async with ControlClient(one.path) as first, ControlClient(one.path) as second, ControlClient(one.path) as third:
         await first.send_hello()
@@ -260,7 +254,7 @@ async def test_clients_when_there_are_too_many_then_one_more_is_closed_at_once(
     assert one.log == [("there are 2 connections; one more was turned away", False)], "told once a minute"
 
 
-async def test_clients_when_too_many_come_in_one_burst_then_no_more_are_let_in(
+async def test_burst_of_clients_does_not_exceed_the_limit(
     one: InProcessDaemon, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Up to 512 connections (docs/reference/socket.md) wait in the listener's queue and are accepted in turn."""
@@ -273,11 +267,11 @@ async def test_clients_when_too_many_come_in_one_burst_then_no_more_are_let_in(
         def shut() -> int:
             return sum(_is_shut(each) for each in knocking)
 
-        await until(lambda: shut() >= 4)
+        await eventually(lambda: shut() >= 4)
         assert shut() == 4
         async with ControlClient(one.path) as late:
             assert await late.read_to_eof() == b""
-    await until(lambda: not one.server._connection_tasks)
+    await eventually(lambda: not one.server._connection_tasks)
     async with ControlClient(one.path) as late:
         await late.send_hello()
 
@@ -289,7 +283,7 @@ def _is_shut(one: socket.socket) -> bool:
         return False
 
 
-async def test_reader_when_it_takes_no_event_then_it_is_dropped_and_nobody_else_waits(one: InProcessDaemon) -> None:
+async def test_client_that_reads_no_events_is_dropped_and_delays_nobody(one: InProcessDaemon) -> None:
     text = "x" * 500_000
     async with ControlClient(one.path) as slow, ControlClient(one.path) as other:
         await slow.send_hello(role="fe", name="fe@desk")
@@ -297,12 +291,12 @@ async def test_reader_when_it_takes_no_event_then_it_is_dropped_and_nobody_else_
         await other.send_hello()
         for _ in range(2 * connection.EVENTS_BYTES // len(text)):
             assert (await other.ask("agent.send", {"from": "a", "to": "", "text": text}))["ok"] is True
-        await until(lambda: len(one.server.list_clients()) == 1)
+        await eventually(lambda: len(one.server.list_clients()) == 1)
         assert ("the connection of fe@desk was dropped: it does not take its events", False) in one.log
         assert await other.ask("ping", {}) == {"ok": True}
 
 
-async def test_reader_when_it_takes_no_answer_in_its_time_then_it_is_dropped(
+async def test_client_that_does_not_read_its_answer_in_time_is_dropped(
     one: InProcessDaemon, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(connection, "WRITE_SECS", 0.1)
@@ -312,11 +306,11 @@ async def test_reader_when_it_takes_no_answer_in_its_time_then_it_is_dropped(
         slow.reader._transport.pause_reading()  # type: ignore[attr-defined]  # as above
         for number in range(4):
             slow.send(request("workspace.list", {}, number))
-        await until(lambda: not one.server.list_clients())
+        await eventually(lambda: not one.server.list_clients())
     assert one.log == [("the connection of fe@desk was dropped: it did not take a frame within 0.1 s", False)]
 
 
-async def test_frontend_when_it_pings_and_falls_silent_then_it_is_gone_and_one_that_never_pinged_stays(
+async def test_frontend_that_stops_pinging_is_dropped_and_one_that_never_pinged_stays(
     one: InProcessDaemon, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(server, "SILENCE_SECS", 0.05)
@@ -332,7 +326,7 @@ async def test_frontend_when_it_pings_and_falls_silent_then_it_is_gone_and_one_t
         assert [gone["identity"] for gone in said["disconnected"]] == ["fe@pings"]
 
 
-async def test_connection_when_it_ends_then_a_frontend_is_remembered_with_the_reason_and_a_script_is_not(
+async def test_disconnected_frontend_is_remembered_with_the_reason_and_a_script_is_not(
     one: InProcessDaemon,
 ) -> None:
     async with ControlClient(one.path) as front, ControlClient(one.path) as script:
@@ -347,14 +341,14 @@ async def test_connection_when_it_ends_then_a_frontend_is_remembered_with_the_re
     assert one.log == [("the connection of fe@desk was dropped: it ended within a frame", False)]
 
 
-async def test_hello_when_said_twice_then_the_connection_ends_unanswered(one: InProcessDaemon) -> None:
+async def test_second_hello_ends_the_connection_unanswered(one: InProcessDaemon) -> None:
     async with ControlClient(one.path) as caller:
         await caller.send_hello()
         caller.send(hello())
         assert await caller.read_to_eof() == b""
 
 
-async def test_first_frame_when_it_does_not_come_then_closed_with_nothing_sent(
+async def test_connection_without_a_first_frame_is_closed_with_nothing_sent(
     one: InProcessDaemon, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(server, "HELLO_SECS", 0.05)
@@ -363,7 +357,7 @@ async def test_first_frame_when_it_does_not_come_then_closed_with_nothing_sent(
         assert await caller.read_to_eof() == b""
 
 
-async def test_handoff_when_it_asks_for_what_is_not_served_then_answered_and_closed(one: InProcessDaemon) -> None:
+async def test_handoff_for_something_that_is_not_served_is_answered_and_closed(one: InProcessDaemon) -> None:
     for op, answer in (
         ("lane.connect", {"error": "unknown op: lane.connect"}),
         ("ping", {"error": "a handoff connection cannot ask for ping", "code": "bad_request"}),
@@ -377,7 +371,7 @@ async def test_handoff_when_it_asks_for_what_is_not_served_then_answered_and_clo
 # -- events -----------------------------------------------------------------------------------------------------------
 
 
-async def test_events_when_a_row_changes_then_every_connection_is_told(one: InProcessDaemon) -> None:
+async def test_every_connection_is_told_when_a_row_changes(one: InProcessDaemon) -> None:
     async with ControlClient(one.path) as first, ControlClient(one.path) as second:
         await first.send_hello()
         await second.send_hello(role="agent")
@@ -395,7 +389,7 @@ async def test_events_when_a_row_changes_then_every_connection_is_told(one: InPr
         assert first.lines[1].startswith(b'{"v":1,"id":0,"kind":"evt","op":"workspace.changed","rev":1,"payload":{')
 
 
-async def test_resume_when_the_ring_holds_what_was_missed_then_told_again_and_nothing_twice(
+async def test_resume_replays_missed_events_from_the_ring_and_none_twice(
     one: InProcessDaemon,
 ) -> None:
     async with ControlClient(one.path) as first:
@@ -410,7 +404,7 @@ async def test_resume_when_the_ring_holds_what_was_missed_then_told_again_and_no
 
 
 @pytest.mark.parametrize(("session", "seen"), [("another", 0), ("", 9), (None, 0)])
-async def test_resume_when_it_cannot_be_told_again_then_a_snapshot_is_due(
+async def test_resume_needs_a_snapshot_if_the_events_cannot_be_replayed(
     one: InProcessDaemon, session: str | None, seen: int
 ) -> None:
     async with ControlClient(one.path) as first:
@@ -436,7 +430,7 @@ class Counting(MountedDisk):
         return found
 
 
-async def test_registry_when_what_others_show_changes_then_one_event_and_a_stamp_is_none(
+async def test_visible_registry_change_gives_one_event_and_a_stamp_gives_none(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A change to `state`, `summary`, `status_at` or `host` raises an event; one to `last_seen` does not."""
@@ -450,7 +444,7 @@ async def test_registry_when_what_others_show_changes_then_one_event_and_a_stamp
         draft.write_text(text)
         draft.rename(file)
         seen = disk.looks
-        await until(lambda: disk.looks >= seen + 2)
+        await eventually(lambda: disk.looks >= seen + 2)
 
     def entry(**said: object) -> str:
         return json.dumps({"agents": {"h": {"host": "atlas", **said}}})
@@ -475,7 +469,7 @@ async def test_registry_when_what_others_show_changes_then_one_event_and_a_stamp
                 assert said == {"action": "agent_state", "slug": "", "workspace_id": ""}
 
 
-async def test_registry_when_nobody_is_connected_then_is_not_looked_at_and_who_comes_is_told_once(
+async def test_registry_is_not_read_without_clients_and_a_new_client_is_told_once(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """An idle daemon costs nothing: its looks rest with the last connection and begin anew with the next."""
@@ -488,8 +482,8 @@ async def test_registry_when_nobody_is_connected_then_is_not_looked_at_and_who_c
         async with ControlClient(one.path) as caller:
             await caller.send_hello()
             seen = disk.looks
-            await until(lambda: disk.looks >= seen + 2)
-        await until(lambda: not one.server.list_clients())
+            await eventually(lambda: disk.looks >= seen + 2)
+        await eventually(lambda: not one.server.list_clients())
         for _ in range(30):  # what was under way ends; one long sleep could pass while this process stands still
             await asyncio.sleep(0.01)
         seen = disk.looks
@@ -500,14 +494,14 @@ async def test_registry_when_nobody_is_connected_then_is_not_looked_at_and_who_c
             await caller.send_hello()
             assert (await caller.event("workspace.changed"))["action"] == "agent_state"
             seen = disk.looks
-            await until(lambda: disk.looks >= seen + 2)
+            await eventually(lambda: disk.looks >= seen + 2)
             assert len([line for line in caller.lines if b'"kind":"evt"' in line]) == 1
 
 
 # -- the socket -------------------------------------------------------------------------------------------------------
 
 
-async def test_socket_when_served_then_it_and_its_folders_are_this_account_s_alone(one: InProcessDaemon) -> None:
+async def test_socket_and_its_folders_are_private_to_this_account(one: InProcessDaemon) -> None:
     path = Path(one.path)
     assert [stat.S_IMODE(each.stat().st_mode) for each in (path, path.parent, path.parent.parent)] == [
         0o600,
@@ -524,7 +518,7 @@ class Late(MountedDisk):
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="elsewhere a socket has its mode from its folder alone")
-def test_socket_when_the_umask_hides_nothing_then_closed_from_its_first_moment(tmp_path: Path) -> None:
+def test_socket_is_private_from_the_start_even_with_an_open_umask(tmp_path: Path) -> None:
     folder = tmp_path / "d"
     folder.mkdir(mode=0o700)
     was = os.umask(0)
@@ -536,7 +530,7 @@ def test_socket_when_the_umask_hides_nothing_then_closed_from_its_first_moment(t
     listener.close_control_socket(CommHome(str(tmp_path)), made)
 
 
-async def test_socket_when_a_daemon_lives_on_it_then_never_taken(one: InProcessDaemon, home: CommHome) -> None:
+async def test_socket_of_a_live_daemon_is_never_taken(one: InProcessDaemon, home: CommHome) -> None:
     with pytest.raises(RefusedError) as refused:
         async with daemon(home):
             raise AssertionError
@@ -547,7 +541,7 @@ async def test_socket_when_a_daemon_lives_on_it_then_never_taken(one: InProcessD
     assert await request_like_script(one.path, "ping", {}) == {"ok": True}
 
 
-async def test_socket_when_its_daemon_s_queue_is_full_then_it_counts_as_live(home: CommHome, tmp_path: Path) -> None:
+async def test_socket_whose_daemon_has_a_full_queue_counts_as_live(home: CommHome, tmp_path: Path) -> None:
     folder = tmp_path / "d"
     folder.mkdir(mode=0o700)
     path = str(folder / "s")
@@ -559,7 +553,7 @@ async def test_socket_when_its_daemon_s_queue_is_full_then_it_counts_as_live(hom
     assert listener.probe_socket(home, path) is listener.ControlSocketState.STALE
 
 
-async def test_socket_when_its_daemon_is_dead_then_it_is_made_anew(home: CommHome, comm_home: Path) -> None:
+async def test_socket_of_a_dead_daemon_is_recreated(home: CommHome, comm_home: Path) -> None:
     folder = comm_home.parent / "run" / "sot" / "sessions"
     folder.mkdir(mode=0o700, parents=True)
     folder.parent.chmod(0o700)
@@ -571,9 +565,7 @@ async def test_socket_when_its_daemon_is_dead_then_it_is_made_anew(home: CommHom
 
 
 @pytest.mark.parametrize("what", ["open folder", "link", "file at the socket's place"])
-async def test_socket_when_its_place_is_not_this_account_s_alone_then_nothing_starts(
-    home: CommHome, comm_home: Path, what: str
-) -> None:
+async def test_nothing_starts_if_the_sockets_folder_is_not_private(home: CommHome, comm_home: Path, what: str) -> None:
     sot = comm_home.parent / "run" / "sot"
     (comm_home.parent / "elsewhere").mkdir(mode=0o700)
     if what == "link":
@@ -590,7 +582,7 @@ async def test_socket_when_its_place_is_not_this_account_s_alone_then_nothing_st
         assert (sot / "sessions" / "sot.sock").read_text() == "mine"
 
 
-async def test_socket_when_its_file_is_removed_then_the_daemon_says_so_and_takes_no_other_one_s(
+async def test_daemon_reports_its_removed_socket_file_and_takes_no_other_daemons(
     home: CommHome, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(server, "SOCKET_CHECK_SECS", 0.01)
@@ -598,12 +590,12 @@ async def test_socket_when_its_file_is_removed_then_the_daemon_says_so_and_takes
         os.unlink(one.path)
         with socket.socket(socket.AF_UNIX) as other:
             other.bind(one.path)
-            await until(lambda: not one.server.ready.is_set())
+            await eventually(lambda: not one.server.ready.is_set())
             assert os.path.exists(one.path)
 
 
 @pytest.mark.parametrize("rounds", range(8))
-async def test_daemon_when_it_ends_just_as_somebody_connects_then_no_connection_is_left_open(home, rounds):
+async def test_daemon_that_ends_just_as_a_client_connects_leaves_no_connection_open(home, rounds):
     with socket.socket(socket.AF_UNIX) as caller:
         async with daemon(home) as one:
             caller.connect(one.path)
@@ -614,7 +606,7 @@ async def test_daemon_when_it_ends_just_as_somebody_connects_then_no_connection_
             assert caller.recv(1, socket.MSG_DONTWAIT) == b""
 
 
-async def test_drain_when_a_request_is_under_way_then_it_is_answered_and_no_other_one_begins(
+async def test_drain_answers_the_running_request_and_starts_no_other(
     one: InProcessDaemon,
 ) -> None:
     row = one.rows.add("web", phase=TerminalPhase.READY)
@@ -622,9 +614,9 @@ async def test_drain_when_a_request_is_under_way_then_it_is_answered_and_no_othe
     async with ControlClient(one.path) as caller:
         await caller.send_hello()
         caller.send(request("pty.input", {"workspace_id": row.id, "data_b64": "aGk="}, 2))
-        await until(lambda: one.rows.typed)
+        await eventually(lambda: one.rows.typed)
         draining = asyncio.create_task(one.server.drain())
-        await until(lambda: not os.path.exists(one.path))
+        await eventually(lambda: not os.path.exists(one.path))
         caller.send(request("ping", {}, 3))
         one.rows.hold.set()
         await draining
@@ -633,12 +625,12 @@ async def test_drain_when_a_request_is_under_way_then_it_is_answered_and_no_othe
     assert b'"id":3' not in came
 
 
-async def test_drain_when_a_request_never_ends_then_it_is_not_waited_for(one: InProcessDaemon) -> None:
+async def test_drain_does_not_wait_for_a_request_that_never_ends(one: InProcessDaemon) -> None:
     row = one.rows.add("web", phase=TerminalPhase.READY)
     one.rows.hold = asyncio.Event()
     async with ControlClient(one.path) as caller:
         await caller.send_hello()
         caller.send(request("pty.input", {"workspace_id": row.id, "data_b64": "aGk="}, 2))
-        await until(lambda: one.rows.typed)
+        await eventually(lambda: one.rows.typed)
         await one.server.drain(0.05)
         assert await caller.read_to_eof() == b""

@@ -24,7 +24,7 @@ def settings(text: str) -> None:
         file.write(text)
 
 
-async def test_settings_when_several_keys_are_wrong_then_each_is_told_once(comm_home: Path) -> None:
+async def test_each_of_several_wrong_keys_is_reported_once(comm_home: Path) -> None:
     settings('colour = 1\nsound = true\nmouse = "maybe"\n')
     async with Engine(CommHome(str(comm_home)), os.environ) as engine:
         told = [line.text for line in (await engine.run_command(ReadEventLog(0))).lines if line.what is EventTopic.DUTY]
@@ -37,7 +37,7 @@ async def test_settings_when_several_keys_are_wrong_then_each_is_told_once(comm_
         assert said.sentence.endswith("2 more: e lists them")
 
 
-async def test_settings_when_one_key_is_wrong_then_it_alone_is_said(comm_home: Path) -> None:
+async def test_single_wrong_key_is_reported_alone(comm_home: Path) -> None:
     settings("colour = 1\n")
     async with Engine(CommHome(str(comm_home)), os.environ) as engine:
         said = WindowState(engine, "vi").current_status_message(in_list=True)

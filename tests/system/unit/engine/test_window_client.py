@@ -29,13 +29,13 @@ class ScriptedChannel(WindowClient):
             self.abort("gone")
 
 
-async def test_reply_when_lost_between_parts_then_the_command_may_have_run() -> None:
+async def test_command_may_have_run_if_its_reply_is_lost_between_parts() -> None:
     with pytest.raises(MachineUnreachable, match="gone") as caught:
         await ScriptedChannel({"json": "[", "more": 1}).request_and_collect_reply("tui.do", {})
     assert not isinstance(caught.value, RequestNotSent)
 
 
-async def test_reply_when_a_later_part_is_refused_then_has_its_error() -> None:
+async def test_reply_has_the_error_of_a_refused_later_part() -> None:
     channel = ScriptedChannel({"json": "[", "more": 1}, {"error": "no such ticket"})
     reply = await channel.request_and_collect_reply("tui.do", {})
     assert reply.response.error_message == "no such ticket"

@@ -77,17 +77,18 @@ async def do(one: InProcessDaemon, command: str, **fields: object) -> Any:
 # -- the fleet --------------------------------------------------------------------------------------------------------
 
 
-async def test_fleet_when_asked_then_as_list_json_has_it_with_its_revision(one: InProcessDaemon) -> None:
+async def test_fleet_matches_list_json_and_has_its_revision(one: InProcessDaemon) -> None:
     agents = {"web": Agent("web", host="atlas")}
     one.engine.fleet = one.engine.fleet._replace(agents=agents, revision=41)
     said = await request_like_script(one.path, "tui.fleet", {})
     assert said["revision"] == 41
     expected = as_json.serialize_fleet(one.engine.fleet, one.engine.now())
     assert {**said, "at": ""} == {"revision": 41, **expected, "at": ""}
+    assert said["registry_lock"]["age_s"] is None, "a lock that was not looked at has no age"
     assert said["agents"][0]["handle"] == "web"
 
 
-async def test_changed_when_the_fleet_changes_often_then_one_notice_until_it_is_asked_for_again(
+async def test_frequent_changes_give_one_notice_until_the_fleet_is_fetched_again(
     one: InProcessDaemon,
 ) -> None:
     async with ControlClient(one.path) as looks, ControlClient(one.path) as other:
@@ -106,7 +107,7 @@ async def test_changed_when_the_fleet_changes_often_then_one_notice_until_it_is_
         assert len(other.lines) == 2
 
 
-async def test_changed_when_the_fleet_changes_while_it_is_answered_then_told_behind_the_answer(
+async def test_change_during_a_fleet_request_is_announced_after_the_answer(
     one: InProcessDaemon,
 ) -> None:
     one.engine.on_next_now = one.engine.change
@@ -120,7 +121,7 @@ async def test_changed_when_the_fleet_changes_while_it_is_answered_then_told_beh
 # -- commands ---------------------------------------------------------------------------------------------------------
 
 
-async def test_do_when_a_person_asks_then_done_and_its_outcome_is_the_answer(one: InProcessDaemon) -> None:
+async def test_users_command_is_run_and_its_outcome_is_the_answer(one: InProcessDaemon) -> None:
     one.engine.outcome = CommandOutcome(good=True, sentence="filed -> @h")
     assert await do(one, "send", to="h", text="hi") == {
         "ok": True,
@@ -154,7 +155,7 @@ async def test_do_when_a_person_asks_then_done_and_its_outcome_is_the_answer(one
         ),
     ],
 )
-async def test_do_when_the_command_makes_no_sense_then_refused_and_nothing_is_done(
+async def test_invalid_command_is_refused_and_nothing_is_done(
     one: InProcessDaemon, command: str, fields: object, words: str
 ) -> None:
     said = await request_like_script(one.path, "tui.do", {"command": command, "fields": fields})
@@ -162,14 +163,14 @@ async def test_do_when_the_command_makes_no_sense_then_refused_and_nothing_is_do
     assert not one.engine.commands
 
 
-async def test_do_when_there_is_no_such_command_then_refused(one: InProcessDaemon) -> None:
+async def test_unknown_command_is_refused(one: InProcessDaemon) -> None:
     for name in ("Send", "command", "", "__init__"):
         said = await do(one, name)
         assert said == {"error": f"there is no command {name!r}", "code": "unknown_command"}
     assert (await request_like_script(one.path, "tui.do", {}))["code"] == "handler_error"
 
 
-def test_commands_when_listed_then_each_can_be_named_and_read_back() -> None:
+def test_each_listed_command_can_be_named_and_read_back() -> None:
     assert {"send", "clear_done", "open_mail", "recover", "keep_draft", "read_events"} <= COMMANDS.keys()
     for command in (
         SendMessage("h", "hi"),
@@ -187,7 +188,7 @@ def test_commands_when_listed_then_each_can_be_named_and_read_back() -> None:
         assert json_values.decode_value(kind, said) == command
 
 
-async def test_rest_when_its_window_is_gone_then_the_engine_s_own_writes_go_on(one: InProcessDaemon) -> None:
+async def test_engine_resumes_its_writes_once_the_window_that_paused_them_is_gone(one: InProcessDaemon) -> None:
     """A recover dialog lets them rest; a window that dies with one open must not stop them for good."""
     one.engine.outcome = CommandOutcome(good=True)
     async with ControlClient(one.path) as window:
@@ -208,7 +209,7 @@ class _Odd:
     either: int | str
 
 
-def test_value_when_its_type_is_not_certain_then_refused() -> None:
+def test_value_of_an_uncertain_type_is_refused() -> None:
     with pytest.raises(json_values.JsonDecodingError):
         json_values.decode_value(_Odd, {"either": 1})
     with pytest.raises(json_values.JsonDecodingError):
@@ -251,7 +252,7 @@ def above_us(home: CommHome) -> str:
 
 
 @pytest.mark.slow
-async def test_do_when_an_agent_or_a_capsule_is_above_then_refused_and_a_person_is_served(home: CommHome) -> None:
+async def test_command_from_under_an_agent_or_a_capsule_is_refused_and_the_user_is_served(home: CommHome) -> None:
     """SUB-06, SUB-07: launchers do not count as agents, and a caller with unreadable ancestors is refused."""
     async with daemon(home) as one:
         one.engine.outcome = CommandOutcome(good=True)
@@ -274,7 +275,7 @@ async def test_do_when_an_agent_or_a_capsule_is_above_then_refused_and_a_person_
             assert one.engine.commands == [SendMessage("h", "x")]
 
 
-def test_person_when_a_process_is_itself_an_agent_or_cannot_be_read_then_it_is_none(home: CommHome) -> None:
+def test_process_that_is_an_agent_or_unreadable_is_not_the_user(home: CommHome) -> None:
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
     words = ["codex", "-c", "print('up', flush=True); input()"]
     with subprocess.Popen(words, executable=sys.executable, **pipes) as agent:  # type: ignore[call-overload]  # two pipes
@@ -293,7 +294,7 @@ class Blank(SystemProcessInfo):
         return [] if pid == os.getpid() else super().read_process_arguments(pid)
 
 
-def test_person_when_a_process_has_no_command_line_then_it_is_none(comm_home: Path) -> None:
+def test_process_without_a_command_line_is_not_the_user(comm_home: Path) -> None:
     blank = CommHome(str(comm_home), procs=Blank())
     why = ancestry.explain_why_process_is_not_user(blank, os.getpid())
     assert why == ancestry.explain_why_process_is_not_user(CommHome(str(comm_home)), os.getpid()) or why.startswith(
@@ -305,7 +306,7 @@ def test_person_when_a_process_has_no_command_line_then_it_is_none(comm_home: Pa
 # -- the engine behind it ---------------------------------------------------------------------------------------------
 
 
-async def test_engine_when_it_hosts_then_it_is_asked_for_its_fleet_and_tells_of_its_changes(home: CommHome) -> None:
+async def test_hosting_engine_serves_its_fleet_and_announces_changes(home: CommHome) -> None:
     environ = {**os.environ, "SOT_SELF_HOST": "box"}
     async with Engine(home, environ, tick_s=0.1) as engine:
         async with asyncio.timeout(DEADLINE_S):
@@ -313,12 +314,13 @@ async def test_engine_when_it_hosts_then_it_is_asked_for_its_fleet_and_tells_of_
         assert engine.server is not None
         async with ControlClient(engine.server.config.path) as caller:
             await caller.send_hello(host="box")
-            said: Any = {}
             async with asyncio.timeout(DEADLINE_S):
-                while "operator-box" not in [agent["handle"] for agent in said.get("agents", [])]:
+                while True:
                     said = await caller.ask("tui.fleet", {})
-                    if "operator-box" not in [agent["handle"] for agent in said["agents"]]:
-                        await caller.event("tui.changed")
+                    # The join's result and the scan that lists the new entry arrive in either order.
+                    if said["operator"] and "operator-box" in [agent["handle"] for agent in said["agents"]]:
+                        break
+                    await caller.event("tui.changed")
             assert said["revision"] <= engine.fleet.revision
             assert (said["home"], said["host"], said["operator"]) == (home.path, "box", "operator-box")
             assert engine.fleet.stance is EngineRole.HOST
@@ -326,7 +328,7 @@ async def test_engine_when_it_hosts_then_it_is_asked_for_its_fleet_and_tells_of_
     assert not os.path.exists(path)
 
 
-async def test_engine_when_it_has_no_window_then_it_serves_and_nobody_is_the_operator(home: CommHome) -> None:
+async def test_engine_without_a_window_serves_and_has_no_operator(home: CommHome) -> None:
     environ = {**os.environ, "SOT_SELF_HOST": "box"}
     async with Engine(home, environ, window=False, tick_s=0.05) as engine:
         async with asyncio.timeout(DEADLINE_S):
@@ -338,7 +340,7 @@ async def test_engine_when_it_has_no_window_then_it_serves_and_nobody_is_the_ope
     assert json.loads(Path(home.registry_path).read_text())["agents"] == {}
 
 
-async def test_rows_when_one_waits_for_the_registry_lock_then_no_other_request_does(
+async def test_row_request_that_waits_for_the_registry_lock_delays_no_other_request(
     home: CommHome, comm_home: Path
 ) -> None:
     """Lock order: the row's lock, then the registry's; what waits there delays nothing else."""

@@ -29,7 +29,7 @@ def _goes() -> Iterator[Figure]:
     yield Figure("last", lambda: 0.5, None, 1, "<= 200 ms", rounds=2, peer="a peer")
 
 
-def test_figures_when_one_fails_then_its_row_says_why_and_the_others_are_taken(
+def test_failed_figure_says_why_in_its_row_and_the_others_are_measured(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     part = SimpleNamespace(figures=lambda _: chain_independent_figures({"broken": _fails(), "whole": _goes()}))
@@ -42,11 +42,11 @@ def test_figures_when_one_fails_then_its_row_says_why_and_the_others_are_taken(
     ]
 
 
-def test_spread_when_a_quartile_has_another_unit_then_only_that_one_names_it() -> None:
+def test_quartile_names_its_unit_only_if_that_differs() -> None:
     assert table._format_spread("990 ms", "1.01 s", "1.20 s") == "1.01 s (990 ms–1.20)"
 
 
-def test_document_when_one_part_is_taken_again_then_only_its_rows_change() -> None:
+def test_measuring_one_part_again_changes_only_its_rows() -> None:
     parts = ("disk", "screen", "wire")
     rows = {part: [(f"{part} {number}", "1 s", "", "", "", "") for number in range(2)] for part in parts}
     text = ""
@@ -55,7 +55,8 @@ def test_document_when_one_part_is_taken_again_then_only_its_rows_change() -> No
     again = table.update_results_page(
         text, parts, "screen", ("later", *WHEN[1:]), [("screen 7", "2 s", "a|b", "", "", "")]
     )
-    lines, changed = text.splitlines(), again.splitlines()
+    lines = text.splitlines()
+    changed = again.splitlines()
     at = next(number for number, line in enumerate(lines) if "**screen**" in line)
     assert changed[:at] == lines[:at]
     assert changed[at : at + 2] == [
@@ -66,20 +67,21 @@ def test_document_when_one_part_is_taken_again_then_only_its_rows_change() -> No
     assert [line.split("**")[1] for line in changed if "**" in line] == list(parts)
 
 
-def test_document_when_a_figure_was_profiled_then_the_answer_stands_beside_it() -> None:
+def test_profile_result_is_shown_beside_its_figure() -> None:
     text = table.update_results_page(
         "", ("idle",), "idle", WHEN, [("sotd at rest, 1,000 names", "1 %", "", "", "", "")]
     )
     assert text.endswith(f"| {table._PROFILES['sotd at rest']} |\n")
 
 
-def test_document_when_a_part_is_no_more_then_its_rows_go() -> None:
+def test_rows_of_a_removed_part_are_dropped() -> None:
     text = table.update_results_page("", ("old", "new"), "old", WHEN, [("gone", "1 s", "", "", "", "")])
     assert "gone" not in table.update_results_page(text, ("new",), "new", WHEN, [])
 
 
-def test_document_when_parts_have_headline_figures_then_those_come_first_and_once() -> None:
-    parts, text = ("claude", "idle"), ""
+def test_headline_figures_come_first_and_only_once() -> None:
+    parts = ("claude", "idle")
+    text = ""
     for part, names in (
         ("claude", ["Ctrl+S in the form, old", "one Bash call, old"]),
         ("idle", ["sotd at rest", "dashboard at rest, running 60"]),

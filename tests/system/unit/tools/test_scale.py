@@ -12,7 +12,7 @@ from tools import scale
 NEVER = repeat((1e9, RegistryLockTimeout.RULED))
 
 
-def test_run_when_writes_never_meet_then_nobody_waits() -> None:
+def test_nobody_waits_if_writes_never_overlap() -> None:
     counts = scale.simulate_lock_contention(
         0.01, chain([(100.0 + n, RegistryLockTimeout.HEARTBEAT) for n in range(50)], NEVER)
     )
@@ -22,7 +22,7 @@ def test_run_when_writes_never_meet_then_nobody_waits() -> None:
     assert counts.writes == pytest.approx(50 / 540)
 
 
-def test_run_when_two_meet_then_the_second_looks_again_after_the_pause() -> None:
+def test_second_of_two_overlapping_writers_retries_after_the_pause() -> None:
     counts = scale.simulate_lock_contention(
         0.01, chain([(100.0, RegistryLockTimeout.RULED), (100.001, RegistryLockTimeout.RULED)], NEVER)
     )
@@ -38,14 +38,14 @@ def test_run_when_two_meet_then_the_second_looks_again_after_the_pause() -> None
         (RegistryLockTimeout.HEARTBEAT, 0.0, 1.0),
     ],
 )
-def test_run_when_the_lock_is_held_past_the_bound_then_who_waits_goes_without(
+def test_waiter_gives_up_if_the_lock_is_held_past_the_bound(
     wait: RegistryLockTimeout, missed: float, skipped: float
 ) -> None:
     counts = scale.simulate_lock_contention(20.0, chain([(100.0, RegistryLockTimeout.RULED), (100.001, wait)], NEVER))
     assert (counts.missed, counts.skipped) == (missed, skipped)
 
 
-def test_asked_when_the_same_seed_then_the_same_writers_in_order() -> None:
+def test_same_seed_gives_the_same_writers_in_order() -> None:
     first, again = (
         list(zip(range(500), scale.generate_write_attempts(250, scale.AgentActivity()), strict=False)) for _ in "ab"
     )
@@ -55,7 +55,7 @@ def test_asked_when_the_same_seed_then_the_same_writers_in_order() -> None:
     assert {wait for _, (_, wait) in first} == set(RegistryLockTimeout)
 
 
-def test_read_bytes_when_twice_the_handles_then_four_times_as_many() -> None:
+def test_twice_the_handles_read_four_times_the_bytes() -> None:
     activity = scale.AgentActivity()
     assert scale.compute_bytes_read_per_second(2000, 2000 * 444, activity) == 4 * scale.compute_bytes_read_per_second(
         1000, 1000 * 444, activity

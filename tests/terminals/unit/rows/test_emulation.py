@@ -23,7 +23,7 @@ def fed(emulation: QueuedEmulator, now: float = 0.0) -> bytes:
     return answers
 
 
-def test_output_when_it_waits_then_the_lag_says_how_much_and_a_turn_takes_a_bounded_part() -> None:
+def test_lag_says_how_much_output_waits_and_each_turn_takes_a_bounded_part() -> None:
     emulation = QueuedEmulator(80, 24)
     emulation.enqueue_output(b"x" * (BATCH_BYTES + 100))
     emulation.enqueue_output(b"y" * 50)
@@ -35,7 +35,7 @@ def test_output_when_it_waits_then_the_lag_says_how_much_and_a_turn_takes_a_boun
     assert not emulation.has_queued_output
 
 
-def test_output_when_more_waits_than_the_bound_then_no_more_is_read() -> None:
+def test_no_more_output_is_read_while_more_than_the_bound_waits() -> None:
     emulation = QueuedEmulator(80, 24)
     while emulation.has_queue_space:
         emulation.enqueue_output(b"x" * 65536)
@@ -44,7 +44,7 @@ def test_output_when_more_waits_than_the_bound_then_no_more_is_read() -> None:
     assert emulation.has_queue_space is (emulation.lag < LAG_LIMIT)
 
 
-def test_size_when_it_changes_amid_output_then_each_part_is_drawn_in_its_own() -> None:
+def test_output_around_a_resize_is_drawn_at_the_size_of_each_part() -> None:
     """What was written for 80 columns is drawn in 80, however late it is fed."""
     emulation = QueuedEmulator(80, 3)
     emulation.enqueue_output(b"\x1b[1;80Hx\r\n")
@@ -57,7 +57,7 @@ def test_size_when_it_changes_amid_output_then_each_part_is_drawn_in_its_own() -
     assert "x" not in "".join(text(screen))
 
 
-def test_rows_when_a_reader_has_seen_some_then_only_the_changed_ones_are_new() -> None:
+def test_reader_gets_only_the_rows_changed_since_it_last_read() -> None:
     emulation = QueuedEmulator(20, 5)
     emulation.enqueue_output(b"one\r\ntwo\r\nthree")
     fed(emulation)
@@ -77,7 +77,7 @@ def test_rows_when_a_reader_has_seen_some_then_only_the_changed_ones_are_new() -
     )
 
 
-def test_query_when_it_is_fed_then_the_answer_comes_with_it() -> None:
+def test_feeding_a_query_returns_its_reply() -> None:
     emulation = QueuedEmulator(80, 24)
     emulation.enqueue_output(b"abc\x1b[6n")
     assert fed(emulation) == b"\x1b[1;4R"
@@ -92,7 +92,7 @@ class Broken(TerminalEmulator):
         super().feed(data, now)
 
 
-def test_model_when_it_fails_then_it_begins_anew_and_the_revisions_go_on() -> None:
+def test_failed_model_restarts_and_the_revisions_continue() -> None:
     emulation = QueuedEmulator(20, 3, Broken)
     emulation.enqueue_output(b"before")
     fed(emulation)
@@ -110,7 +110,7 @@ def test_model_when_it_fails_then_it_begins_anew_and_the_revisions_go_on() -> No
     assert emulation.lag == 0
 
 
-def test_history_when_rows_go_then_places_stay() -> None:
+def test_history_positions_stay_stable_when_old_rows_are_dropped() -> None:
     emulation = QueuedEmulator(20, 3)
     emulation.enqueue_output(b"".join(b"%d\r\n" % number for number in range(3000)))
     fed(emulation)
@@ -122,7 +122,7 @@ def test_history_when_rows_go_then_places_stay() -> None:
     assert emulation.read_scrollback_page(10**9, 5)[2] == []
 
 
-def test_modes_when_a_program_asks_then_they_say_how_input_is_sent() -> None:
+def test_modes_that_a_program_requests_decide_how_input_is_sent() -> None:
     emulation = QueuedEmulator(80, 24)
     emulation.enqueue_output(b"\x1b[?1h\x1b[?2004h\x1b[?1002h\x1b[?1006h\x1b[?1049h\x1b[20h")
     fed(emulation)

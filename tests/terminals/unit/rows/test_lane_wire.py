@@ -53,12 +53,12 @@ def _through(rows: list[tuple[int, tuple[Cell, ...]]], columns: int) -> dict[int
     many=500,
 )
 @pytest.mark.slow
-def test_rows_when_they_cross_then_they_come_out_as_they_went_in(cells: list[list[Cell]]) -> None:
+def test_rows_survive_a_round_trip(cells: list[list[Cell]]) -> None:
     rows = [(place, tuple(row)) for place, row in enumerate(cells)]
     assert _through(rows, len(cells[0]) if cells else 1) == dict(rows)
 
 
-def test_screen_when_a_program_drew_it_then_it_comes_out_equal_cell_for_cell() -> None:
+def test_drawn_screen_survives_a_round_trip_cell_for_cell() -> None:
     terminal = TerminalEmulator(40, 6)
     terminal.feed("plain \x1b[2mdim\x1b[0m \x1b[4:3;58:2::255:0:0mcurly\x1b[0m 漢字 ❤️ e\u0301\r\n".encode() * 5, 0)
     rows = terminal.snapshot(0).rows
@@ -67,7 +67,24 @@ def test_screen_when_a_program_drew_it_then_it_comes_out_equal_cell_for_cell() -
     assert _through(list(enumerate(rows)), 40) == dict(enumerate(rows))
 
 
-def test_wrapped_when_it_crosses_then_it_comes_out_as_it_went_in_and_absent_is_none() -> None:
+@pytest.mark.guard
+@pytest.mark.parametrize(
+    "changes",
+    [
+        {"rows": {str(number): [[0, "x"]] for number in range(501)}},
+        {"rows": {"0": [[0, [1]]]}},
+        {"looks": [[1, "", 0, "", 0]]},
+        {"links": {"0": 1}},
+    ],
+)
+def test_oversized_or_mistyped_screen_is_malformed(changes):
+    message = {"looks": [["", "", 0, "", 0]], "rows": {"0": [[0, "x"]]}}
+    assert capsule_protocol.decode_rows(message, 1)
+    with pytest.raises(capsule_protocol.MalformedCapsuleMessage):
+        capsule_protocol.decode_rows(message | changes, 1)
+
+
+def test_wrap_flags_survive_a_round_trip_and_absent_means_none() -> None:
     said = capsule_protocol.encode_line_wraps(enumerate((0, 40, 39, 0)))
     assert capsule_protocol.decode_line(capsule_protocol.encode_line(said)[:-1]) == {"wrapped": {"1": 40, "2": 39}}
     assert capsule_protocol.decode_line_wraps(said, range(4), 40) == (0, 40, 39, 0)
@@ -76,13 +93,13 @@ def test_wrapped_when_it_crosses_then_it_comes_out_as_it_went_in_and_absent_is_n
 
 
 @pytest.mark.parametrize("said", [[1], "1", {"1": 41}, {"1": -1}, {"1": True}, {"1": "4"}])
-def test_wrapped_when_it_is_none_then_it_is_malformed(said: object) -> None:
+def test_invalid_wrap_flags_are_malformed(said: object) -> None:
     with pytest.raises(capsule_protocol.MalformedCapsuleMessage):
         capsule_protocol.decode_line_wraps({"wrapped": said}, range(4), 40)
 
 
 @pytest.mark.slow
-def test_rows_when_every_cell_looks_different_then_no_line_is_too_long() -> None:
+def test_no_line_is_too_long_even_if_every_cell_has_a_different_style() -> None:
     colours = [f"{number:06x}" for number in range(20_000)]
     wide = "👩‍💻" * 10
     rows = [
@@ -106,7 +123,7 @@ def test_rows_when_every_cell_looks_different_then_no_line_is_too_long() -> None
         b'{"a":"\\ud800"}',
     ],
 )
-def test_line_when_it_is_no_message_then_it_is_malformed(line: bytes) -> None:
+def test_line_that_is_not_a_message_is_malformed(line: bytes) -> None:
     with pytest.raises(MalformedCapsuleMessage):
         capsule_protocol.decode_line(line)
 
@@ -128,20 +145,20 @@ def test_line_when_it_is_no_message_then_it_is_malformed(line: bytes) -> None:
         {"looks": [], "rows": []},
     ],
 )
-def test_part_when_it_is_none_then_it_is_malformed(part: dict[str, object]) -> None:
+def test_invalid_part_is_malformed(part: dict[str, object]) -> None:
     with pytest.raises(MalformedCapsuleMessage):
         capsule_protocol.decode_rows(part, 2)
 
 
 @given(st.text(), st.booleans(), st.booleans(), st.booleans())
-def test_key_when_it_crosses_then_it_comes_out_as_it_went_in(name: str, ctrl: bool, alt: bool, shift: bool) -> None:
+def test_key_survives_a_round_trip(name: str, ctrl: bool, alt: bool, shift: bool) -> None:
     key = KeyPress(name, ctrl, alt, shift)
     line = capsule_protocol.encode_line({"id": 1, "keys": [capsule_protocol.encode_key(key)]})
     back = capsule_protocol.decode_keys(capsule_protocol.decode_line(line[:-1]))[0]
     assert back == key._replace(name=name.encode("utf-8", "replace").decode())
 
 
-def test_mouse_when_it_crosses_then_it_comes_out_as_it_went_in() -> None:
+def test_mouse_event_survives_a_round_trip() -> None:
     mouse = MouseInput("move", 999, 499, "none", ctrl=True, shift=True)
     assert (
         capsule_protocol.decode_mouse(json.loads(capsule_protocol.encode_line(capsule_protocol.encode_mouse(mouse))))
@@ -161,7 +178,7 @@ def test_mouse_when_it_crosses_then_it_comes_out_as_it_went_in() -> None:
         {"keys": [["a", ""]] * (capsule_protocol.KEYS_LIMIT + 1)},
     ],
 )
-def test_keys_when_they_are_none_then_they_are_malformed(message: dict[str, object]) -> None:
+def test_invalid_keys_are_malformed(message: dict[str, object]) -> None:
     with pytest.raises(MalformedCapsuleMessage):
         capsule_protocol.decode_keys(message)
 
@@ -169,6 +186,6 @@ def test_keys_when_they_are_none_then_they_are_malformed(message: dict[str, obje
 @pytest.mark.parametrize(
     "change", [{"what": "lick"}, {"button": "fourth"}, {"column": -1}, {"line": 500}, {"with": "z"}, {"column": True}]
 )
-def test_mouse_when_it_is_none_then_it_is_malformed(change: dict[str, object]) -> None:
+def test_invalid_mouse_event_is_malformed(change: dict[str, object]) -> None:
     with pytest.raises(MalformedCapsuleMessage):
         capsule_protocol.decode_mouse({**capsule_protocol.encode_mouse(MouseInput("press", 0, 0)), **change})

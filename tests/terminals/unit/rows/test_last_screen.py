@@ -22,7 +22,7 @@ def drawn(data: bytes, columns: int = 20, lines: int = 4) -> ScreenSnapshot:
     return terminal.snapshot(0.0)
 
 
-def test_screen_when_kept_then_every_cell_and_mode_is_read_back(tmp_path: Path) -> None:
+def test_saved_screen_reads_back_with_every_cell_and_mode(tmp_path: Path) -> None:
     screen = drawn(
         b"\x1b]2;a title\x07one line that is wrapped\r\n\x1b[1;38;2;1;2;3mbold\x1b[0m \x1b[4:3mcurl\r\n"
         b"\xe6\xbc\xa2e\xcc\x81\x1b[?25l\x1b[?2004h"
@@ -32,11 +32,11 @@ def test_screen_when_kept_then_every_cell_and_mode_is_read_back(tmp_path: Path) 
     assert (tmp_path / last_screen.FILE).read_bytes().isascii(), "nothing in the file acts on who looks into it"
 
 
-def test_screen_when_there_is_no_file_then_it_is_absent(tmp_path: Path) -> None:
+def test_screen_without_a_file_is_absent(tmp_path: Path) -> None:
     assert last_screen.read_last_screen(Disk(), str(tmp_path)) is None
 
 
-def test_screen_when_it_is_larger_than_any_persons_then_it_is_not_kept() -> None:
+def test_unrealistically_large_screen_is_not_saved() -> None:
     screen = drawn(b"", 1000, 50)
     row = (screen.rows[0][0]._replace(data="e" + "\u0301" * 8),) * screen.columns
     assert last_screen.serialize_screen(screen._replace(rows=(row,) * screen.lines)) == ""
@@ -56,9 +56,7 @@ def test_screen_when_it_is_larger_than_any_persons_then_it_is_not_kept() -> None
         {"modes": None},
     ],
 )
-def test_screen_when_it_is_damaged_then_it_is_unreadable_and_not_absent(
-    tmp_path: Path, change: dict[str, object]
-) -> None:
+def test_damaged_screen_is_unreadable_and_not_absent(tmp_path: Path, change: dict[str, object]) -> None:
     said = json.loads(last_screen.serialize_screen(drawn(b"words")))
     (tmp_path / last_screen.FILE).write_text(json.dumps(said | change))
     with pytest.raises(UnreadableError, match="damaged"):

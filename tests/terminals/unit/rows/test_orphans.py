@@ -27,7 +27,8 @@ class Told(SystemProcessInfo):
     """The machine, but for what it is told to say of a boot and a start."""
 
     def __init__(self, boot: str, start: str | None) -> None:
-        self._boot, self._start = boot, start
+        self._boot = boot
+        self._start = start
 
     def boot_id(self) -> str:
         return self._boot
@@ -67,23 +68,24 @@ def recorded(folder: Path, pid: int, boot: str, start: str) -> str:
     [("-", "7"), ("b1", "-"), ("b2", "7"), ("b1", "8"), ("b1", None)],
     ids=["no boot", "no start", "another boot", "another start", "gone"],
 )
-def test_process_when_it_may_be_another_then_it_is_left_alone(
+def test_process_that_may_not_be_the_agent_is_left_alone(
     tmp_path: Path, process: subprocess.Popen[bytes], boot: str, start: str | None
 ) -> None:
     """As in LCK-04, an unreadable value matches nothing, not even itself."""
-    said_boot, said_start = ("-" if boot == "-" else "b1"), ("-" if start == "-" else "7")
+    said_boot = "-" if boot == "-" else "b1"
+    said_start = "-" if start == "-" else "7"
     row = recorded(tmp_path, process.pid, said_boot, said_start)
     assert stop_orphaned_agent(Disk(), JumpingClock(), Told(boot, start), row) == ""
     assert process.poll() is None
 
 
 @pytest.mark.parametrize("pid", [0, 1, -1])
-def test_record_when_it_names_no_agent_then_no_group_is_signalled(tmp_path: Path, pid: int) -> None:
+def test_no_group_is_signalled_if_the_record_names_no_agent(tmp_path: Path, pid: int) -> None:
     row = recorded(tmp_path, pid, "b1", "7")
     assert stop_orphaned_agent(Disk(), JumpingClock(), Told("b1", "7"), row) == ""
 
 
-def test_agent_when_it_is_the_very_process_then_it_is_ended(tmp_path: Path, process: subprocess.Popen[bytes]) -> None:
+def test_process_that_is_certainly_the_agent_is_ended(tmp_path: Path, process: subprocess.Popen[bytes]) -> None:
     row = recorded(tmp_path, process.pid, "b1", "7")
     assert stop_orphaned_agent(Disk(), RealTime(), Told("b1", "7"), row) == ""
     assert process.wait() < 0
@@ -98,7 +100,7 @@ class RealTime(JumpingClock):
         time.sleep(seconds)
 
 
-def test_agent_when_it_does_not_end_then_the_start_is_told_why_and_not_for_ever(tmp_path: Path) -> None:
+def test_start_is_told_why_an_agent_does_not_end_and_does_not_wait_forever(tmp_path: Path) -> None:
     """A process that no signal reaches (it waits for a disk) keeps its row; the wait has a bound."""
     row = recorded(tmp_path, 2**22 + 5, "b1", "7")
     clock = JumpingClock()
@@ -110,7 +112,7 @@ def test_agent_when_it_does_not_end_then_the_start_is_told_why_and_not_for_ever(
     assert clock.monotonic() - began <= 2 * orphans.SIGNAL_WAIT_SECS + 0.1
 
 
-def test_row_when_it_has_never_run_or_cannot_be_read_then_there_is_no_orphan(tmp_path: Path) -> None:
+def test_row_that_never_ran_or_cannot_be_read_has_no_orphan(tmp_path: Path) -> None:
     assert stop_orphaned_agent(Disk(), JumpingClock(), SystemProcessInfo(), str(tmp_path)) == ""
     (tmp_path / "drawer.voyage").write_text("nonsense")
     assert stop_orphaned_agent(Disk(), JumpingClock(), SystemProcessInfo(), str(tmp_path)) == ""
@@ -128,7 +130,7 @@ def test_row_when_it_has_never_run_or_cannot_be_read_then_there_is_no_orphan(tmp
     ],
     ids=["gone", "another boot", "another start", "another boot alone", "no boot", "no start"],
 )
-def test_end_when_the_agent_cannot_be_known_then_only_a_proof_of_its_end_counts(
+def test_only_a_proof_of_its_end_counts_for_an_agent_that_cannot_be_identified(
     tmp_path: Path, process: subprocess.Popen[bytes], boot: str, start: str | None, *, over: bool
 ) -> None:
     """Not proved dead is alive."""
@@ -145,9 +147,10 @@ def test_end_when_the_agent_cannot_be_known_then_only_a_proof_of_its_end_counts(
         assert record.ended is None
 
 
-def test_end_when_nothing_tells_of_the_run_then_it_is_not_claimed(tmp_path: Path) -> None:
+def test_end_is_not_claimed_without_any_record_of_the_run(tmp_path: Path) -> None:
     row = str(tmp_path)
-    clock, procs = JumpingClock(), Told("b1", None)
+    clock = JumpingClock()
+    procs = Told("b1", None)
     assert stop_orphan_and_record_exit(Disk(), clock, procs, row, "") == "", "it has never run"
     (tmp_path / "drawer.voyage").write_text(RUN)
     assert stop_orphan_and_record_exit(Disk(), clock, procs, row, "") == "its run belongs to another implementation"
@@ -155,11 +158,12 @@ def test_end_when_nothing_tells_of_the_run_then_it_is_not_claimed(tmp_path: Path
     assert stop_orphan_and_record_exit(Disk(), clock, procs, row, "") == f"{row}/drawer.voyage names no run"
 
 
-def test_end_when_it_cannot_be_written_then_it_is_not_claimed(tmp_path: Path) -> None:
+def test_end_is_not_claimed_if_it_cannot_be_written(tmp_path: Path) -> None:
     row = recorded(tmp_path, 2**22 + 5, "b1", "7")
     draft = tmp_path / "voyages" / RUN / "run.json.draft"
     draft.mkdir()
-    clock, procs = JumpingClock(), Told("b1", None)
+    clock = JumpingClock()
+    procs = Told("b1", None)
     assert stop_orphan_and_record_exit(Disk(), clock, procs, row, "") == "its end is not on disk yet: Is a directory"
     draft.rmdir()
     held = RunFolderWriter(Disk(), row, RUN)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import subprocess
 from dataclasses import replace
 from pathlib import Path
 
@@ -13,10 +14,11 @@ from sot_tui.agents.doors import own_server
 from sot_tui.base import paths
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.rows import launch
-from sot_tui.engine.rows.agent_shell import AgentShell
+from sot_tui.engine.rows.environment import agent_environment
+from sot_tui.engine.rows.environment.agent_shell import AgentShell
 from sot_tui.engine.rows.row import Row, generate_run_id
 
-HERE = launch.EngineLocations("/h/.sot-comm", "box", "/run/user/1/sot/sessions/sot.sock", "/opt/sot/bin")
+HERE = agent_environment.EngineLocations("/h/.sot-comm", "box", "/run/user/1/sot/sessions/sot.sock", "/opt/sot/bin")
 ROW = Row("ws-api-1", "api", "api", "/src/api", 1, agent="claude", agent_name="api-box")
 
 
@@ -32,7 +34,8 @@ def programs(private_folder: Path) -> dict[str, str]:
 
 
 HOME = CommHome("/nowhere")
-MINE, OTHER = "11111111-2222-4333-8444-555555555555", "99999999-2222-4333-8444-555555555555"
+MINE = "11111111-2222-4333-8444-555555555555"
+OTHER = "99999999-2222-4333-8444-555555555555"
 
 
 def argv(row, environ, *, resumes):
@@ -46,7 +49,7 @@ def conversation(config, name, text=""):
     (kept / f"{name}.jsonl").write_text(text)
 
 
-def test_claude_when_run_again_then_takes_up_its_own_conversation_and_no_other(programs):
+def test_restarted_claude_resumes_only_its_own_conversation(programs):
     first = launch.prepare_launch(HOME, ROW, AgentShell.without_shell(programs), HERE, resumes=False)
     assert first.agent_argv[1:] == ("--session-id", first.conversation), "no permission mode and no prompt of ours"
     conversation(f"{programs['HOME']}/.claude", OTHER)
@@ -58,14 +61,14 @@ def test_claude_when_run_again_then_takes_up_its_own_conversation_and_no_other(p
 
 
 @pytest.mark.parametrize("reported", ["--help", "../x", "*", "a b", ""])
-def test_conversation_when_what_is_reported_is_no_id_then_the_row_keeps_its_own(programs, reported):
+def test_row_keeps_its_conversation_if_the_reported_one_is_not_an_id(programs, reported):
     folder = paths.row_folder(programs, ROW.id)
     conversations.store_conversation_id(HOME, folder, "claude", MINE)
     conversations.store_reported_conversation_id(HOME, folder, "claude", reported)
     assert conversations.read_conversation_id(HOME, folder, "claude") == MINE
 
 
-def test_conversation_when_the_agents_folder_is_another_or_unreadable_then_it_is_looked_for_there(programs, tmp_path):
+def test_conversation_is_sought_in_the_agents_folder_even_if_changed_or_unreadable(programs, tmp_path):
     conversations.store_conversation_id(HOME, paths.row_folder(programs, ROW.id), "claude", MINE)
     conversation(f"{programs['HOME']}/.claude-auth/work", MINE)
     conversation(tmp_path, MINE)
@@ -76,7 +79,7 @@ def test_conversation_when_the_agents_folder_is_another_or_unreadable_then_it_is
     assert MINE in argv(ROW, programs, resumes=True), "what cannot be read is not absent"
 
 
-def test_row_when_of_stored_format_1_then_it_takes_up_the_conversation_that_began_as_a_rows_does(programs):
+def test_format_1_row_resumes_the_conversation_that_began_as_a_rows_does(programs):
     config = f"{programs['HOME']}/.claude"
     conversation(config, OTHER, '{"cwd":"/src/api","content":"by claude -p"}')
     assert "--resume" not in argv(ROW, programs, resumes=True)
@@ -86,12 +89,12 @@ def test_row_when_of_stored_format_1_then_it_takes_up_the_conversation_that_bega
     assert "--resume" not in argv(replace(ROW, created=1 << 40), programs, resumes=True)
 
 
-def test_codex_when_started_then_joins_by_name_first(programs: dict[str, str]) -> None:
+def test_codex_joins_by_name_first_when_it_starts(programs: dict[str, str]) -> None:
     """NAM-09: a Codex row's default handle has `-cx-` between the repository and the host."""
     row = replace(ROW, agent="codex", agent_name="", root="/src/My Repo")
     words = argv(row, programs, resumes=True)
     assert words[:2] == ("/bin/sh", "-c")
-    path = launch.build_environment(row, catalog.DEFAULT, programs, HERE)["PATH"]
+    path = agent_environment.build_environment(row, catalog.DEFAULT, programs, HERE)["PATH"]
     server = own_server.build_private_server_argv_prefix(
         "codex", paths.answer_socket_path(paths.row_folder(programs, row.id))
     )
@@ -101,7 +104,7 @@ def test_codex_when_started_then_joins_by_name_first(programs: dict[str, str]) -
     assert named[5:] == ("mine", *codex)
 
 
-def test_agent_when_its_program_is_nowhere_then_is_refused_with_what_was_searched(programs: dict[str, str]) -> None:
+def test_missing_agent_program_is_refused_with_the_places_searched(programs: dict[str, str]) -> None:
     (Path(programs["PATH"][9:]) / "claude").chmod(0o644)  # there, but no program
     with pytest.raises(launch.AgentUnavailable) as raised:
         argv(ROW, programs, resumes=False)
@@ -111,20 +114,20 @@ def test_agent_when_its_program_is_nowhere_then_is_refused_with_what_was_searche
     assert "relative" not in words
 
 
-def test_shell_when_the_persons_is_no_program_then_is_sh(programs: dict[str, str]) -> None:
+def test_shell_falls_back_to_sh_if_the_users_is_not_a_program(programs: dict[str, str]) -> None:
     row = replace(ROW, agent="none")
     assert argv(row, {**programs, "SHELL": "/no/such"}, resumes=False) == ("/bin/sh",)
     assert argv(row, {**programs, "SHELL": "/bin/sh"}, resumes=True) == ("/bin/sh",)
 
 
-def test_command_when_the_person_names_one_then_runs_as_given(programs: dict[str, str]) -> None:
+def test_command_that_the_user_names_runs_as_given(programs: dict[str, str]) -> None:
     row = replace(ROW, agent="none", command=("codex", "--model", "x y"))
     assert argv(row, programs, resumes=False) == (f"{programs['PATH'][9:]}/codex", "--model", "x y")
 
 
-def test_environment_when_an_agent_starts_then_has_the_wires_variables(programs: dict[str, str]) -> None:
+def test_starting_agent_gets_the_protocols_variables(programs: dict[str, str]) -> None:
     """An agent starts with exactly these `SOT` and `CLAUDE` variables."""
-    told = launch.build_environment(ROW, catalog.DEFAULT, programs, HERE)
+    told = agent_environment.build_environment(ROW, catalog.DEFAULT, programs, HERE)
     assert {name: value for name, value in told.items() if name.startswith(("SOT", "CLAUDE"))} == {
         "SOT_SESSION": "1",
         "SOT_SOCKET": "/run/user/1/sot/sessions/sot.sock",
@@ -145,8 +148,10 @@ def test_environment_when_an_agent_starts_then_has_the_wires_variables(programs:
         "/opt/sot/bin",
     ]
     assert told["PWD"] == "/src/api"
-    assert "SOT_COMM_NAME" not in launch.build_environment(replace(ROW, agent_name=""), catalog.DEFAULT, programs, HERE)
-    again = launch.build_environment(ROW, catalog.DEFAULT, told, HERE)
+    assert "SOT_COMM_NAME" not in agent_environment.build_environment(
+        replace(ROW, agent_name=""), catalog.DEFAULT, programs, HERE
+    )
+    again = agent_environment.build_environment(ROW, catalog.DEFAULT, told, HERE)
     assert again["PATH"] == told["PATH"]
 
 
@@ -158,24 +163,37 @@ def test_environment_when_an_agent_starts_then_has_the_wires_variables(programs:
         "COLUMNS", "PYTHONHOME", "VIRTUAL_ENV", "TEXTUAL_DRIVER", "KITTY_WINDOW_ID", "WATCHDOG_USEC",
     ],
 )  # fmt: skip
-def test_environment_when_a_variable_is_not_for_an_agent_then_is_not_inherited(name: str) -> None:
-    told = launch.build_environment(
+def test_variable_that_is_not_meant_for_an_agent_is_not_inherited(name: str) -> None:
+    told = agent_environment.build_environment(
         ROW, catalog.DEFAULT, {"PATH": "/bin", "HOME": "/h", name: "secret", "LANG": "C.UTF-8"}, HERE
     )
     assert "secret" not in told.values()
     assert told["LANG"] == "C.UTF-8"
 
 
-def test_account_when_a_claude_row_has_one_then_its_folder_is_named() -> None:
-    told = launch.build_environment(replace(ROW, account="work"), catalog.DEFAULT, {"HOME": "/h"}, HERE)
+def test_start_up_file_of_a_shell_cannot_attach_to_the_dashboards_tmux(tmp_path) -> None:
+    socket = tmp_path / "tmux"
+    subprocess.run(["tmux", "-S", socket, "-f", os.devnull, "new", "-d", "sleep 60"], check=True)
+    try:
+        shell = next(agent for agent in catalog.BUILT_IN.values() if not agent.program)
+        environ = agent_environment.build_environment(ROW, shell, {**os.environ, "TMUX": f"{socket},1,0"}, HERE)
+        start_up = '[ -z "$TMUX" ] || tmux has-session'
+        assert subprocess.run(["sh", "-c", start_up], env=environ, check=False).returncode
+    finally:
+        subprocess.run(["tmux", "-S", socket, "kill-server"], check=True)
+
+
+def test_claude_row_with_an_account_names_its_folder() -> None:
+    told = agent_environment.build_environment(replace(ROW, account="work"), catalog.DEFAULT, {"HOME": "/h"}, HERE)
     assert told["CLAUDE_CONFIG_DIR"] == "/h/.claude-auth/work"
-    assert "CLAUDE_CONFIG_DIR" not in launch.build_environment(
+    assert "CLAUDE_CONFIG_DIR" not in agent_environment.build_environment(
         replace(ROW, account="work", agent="codex"), catalog.BUILT_IN["codex"], os.environ, HERE
     )
 
 
-def test_run_id_when_made_later_then_sorts_later_and_is_a_uuid_of_version_7() -> None:
-    one, two = generate_run_id(1_780_000_000.0, bytes(10)), generate_run_id(1_780_000_000.001, b"\xff" * 10)
+def test_run_id_is_a_version_7_uuid_that_sorts_by_time() -> None:
+    one = generate_run_id(1_780_000_000.0, bytes(10))
+    two = generate_run_id(1_780_000_000.001, b"\xff" * 10)
     assert one[:13].replace("-", "") == f"{1_780_000_000_000:012x}"
     assert one < two
     assert (two[14], two[19]) == ("7", "b")

@@ -18,15 +18,17 @@ from sot_tui.base import paths
 from sot_tui.base.errors import SotError
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.rows import launch, store
-from sot_tui.engine.rows.agent_shell import AgentShell
+from sot_tui.engine.rows.environment import agent_environment
+from sot_tui.engine.rows.environment.agent_shell import AgentShell
 from sot_tui.engine.rows.row import Row
 from sot_tui.session import start_defaults
 from sot_tui.work import new_worktree
 from tests.changes.repos import repository
 
-HERE = launch.EngineLocations("/h/.sot-comm", "box", "", "/opt/sot/bin")
+HERE = agent_environment.EngineLocations("/h/.sot-comm", "box", "", "/opt/sot/bin")
 HOME = CommHome("/nowhere")
-ID, OTHER = "11111111-2222-4333-8444-555555555555", "99999999-2222-4333-8444-555555555555"
+ID = "11111111-2222-4333-8444-555555555555"
+OTHER = "99999999-2222-4333-8444-555555555555"
 TRANSCRIPTS = {
     "claude": f".claude/projects/p/{ID}.jsonl",
     "codex": f".codex/sessions/2026/01/01/rollout-x-{ID}.jsonl",
@@ -92,7 +94,7 @@ def resumed(environ, agent, words, *, recorded="", shown="", shown_later=False):
         ("pi", "-nt @notes.md hi --thinking low", "-nt @notes.md hi --thinking low", "-nt --thinking low --session ID"),
     ],
 )
-def test_arguments_when_resumed_then_no_prompt_or_choice_of_conversation_repeats(environ, agent, given, first, again):
+def test_resume_repeats_no_prompt_or_choice_of_conversation(environ, agent, given, first, again):
     assert first in {
         None,
         line(launch.plan_launch(HOME, row_of(agent, given), AgentShell.without_shell(environ), HERE, resumes=False)),
@@ -124,12 +126,12 @@ def test_arguments_when_resumed_then_no_prompt_or_choice_of_conversation_repeats
         ("gemini", "", "", "yolo", False, ""),
     ],
 )
-def test_mode_when_resumed_then_is_the_last_one(environ, agent, given, recorded, shown, shown_later, expected):
+def test_resume_uses_the_last_mode(environ, agent, given, recorded, shown, shown_later, expected):
     found = resumed(environ, agent, given, recorded=recorded, shown=shown, shown_later=shown_later)
     assert found == f"{expected} --resume ID".strip()
 
 
-def test_agent_file_when_it_sets_a_mode_and_a_prompt_then_a_resume_keeps_the_conversations_mode(environ):
+def test_resume_keeps_the_conversations_mode_if_the_agent_file_sets_a_mode_and_prompt(environ):
     write(
         Path(catalog.custom_agents_folder(environ), "claude.toml"),
         'start = ["--permission-mode", "auto"]\nfirst_prompt = "hi"',
@@ -148,21 +150,21 @@ def test_agent_file_when_it_sets_a_mode_and_a_prompt_then_a_resume_keeps_the_con
         ("gemini", [" YOLO Ctrl+Y", "▄▄▄", " > hi", "▀▀▀", " Shift+Tab to accept edits", "▄▄▄", " > a"], "default"),
     ],
 )
-def test_mode_when_on_screen_then_only_the_footer_counts(agent, lines, mode):
+def test_mode_is_read_only_from_the_footer_of_the_screen(agent, lines, mode):
     assert permission_modes.read_permission_mode_from_screen(catalog.BUILT_IN[agent], lines) == mode
 
 
 @pytest.mark.parametrize(
     ("given", "has_server"), [("-m a", True), ("--add-dir /x", False), ("-s read-only resume x", False)]
 )
-def test_codex_when_a_client_would_refuse_its_arguments_then_it_runs_without_a_server(environ, given, has_server):
+def test_codex_runs_without_a_server_if_a_client_would_refuse_its_arguments(environ, given, has_server):
     words = launch.plan_launch(
         HOME, row_of("codex", given), AgentShell.without_shell(environ), HERE, resumes=False
     ).argv
     assert ("sot_tui.agents.doors.own_server" in words, "--no-daemon" in words) == (has_server, not has_server)
 
 
-def test_opencode_when_its_version_has_a_background_service_then_the_row_does_not_use_it(environ):
+def test_opencode_row_does_not_use_the_background_service(environ):
     assert (
         line(launch.plan_launch(HOME, row_of("opencode"), AgentShell.without_shell(environ), HERE, resumes=False)) == ""
     )
@@ -193,7 +195,7 @@ def test_opencode_when_its_version_has_a_background_service_then_the_row_does_no
         ("vim claude", "none"),
     ],
 )
-def test_stored_command_when_it_starts_an_agent_then_it_is_loaded_as_that_agent(command, agent):
+def test_stored_command_that_starts_an_agent_is_loaded_as_that_agent(command, agent):
     words = tuple(command.split())
     row = store.parse_terminal_record(store.format_terminal_record(replace(row_of("none"), command=words)), "api")
     assert (row.agent, row.command or (row.program, *row.arguments)) == (agent, words)
@@ -212,18 +214,18 @@ def test_stored_command_when_it_starts_an_agent_then_it_is_loaded_as_that_agent(
         ("opencode", "--prompt=hello", True),
     ],
 )
-def test_arguments_when_not_from_the_user_then_nothing_in_them_may_be_a_prompt(agent, given, is_refused):
+def test_arguments_that_are_not_from_the_user_may_not_contain_a_prompt(agent, given, is_refused):
     table = catalog.BUILT_IN[agent]
     assert bool(arguments.find_agent_start_argument_error(table, given.split(), from_user=False)) == is_refused
     assert arguments.find_agent_start_argument_error(table, given.split(), from_user=True) is None
 
 
 @pytest.mark.parametrize("word", ["a\0b", "\udcff", "x" * 40_000], ids=["nul", "not UTF-8", "long"])
-def test_arguments_when_they_cannot_be_stored_then_are_refused(word):
+def test_arguments_that_cannot_be_stored_are_refused(word):
     assert arguments.find_agent_start_argument_error(catalog.DEFAULT, [word], from_user=True)
 
 
-def test_arguments_when_the_conversation_is_cleared_then_the_new_one_has_them_in_the_history(environ):
+def test_conversation_that_follows_a_clear_has_the_arguments_in_the_history(environ):
     launch.prepare_launch(
         HOME, row_of("claude", "--model opus hi"), AgentShell.without_shell(environ), HERE, resumes=False
     )
@@ -238,18 +240,18 @@ def test_arguments_when_the_conversation_is_cleared_then_the_new_one_has_them_in
     assert conversations.read_last_used_extra_arguments(HOME, os.path.dirname(folder), "claude", OTHER) == ()
 
 
-def test_defaults_when_a_worktree_is_asked_then_they_are_its_projects_and_a_damaged_file_is_kept(environ, tmp_path):
+def test_worktree_uses_its_projects_defaults_and_a_damaged_file_is_kept(environ, tmp_path):
     write(tmp_path / "tree/.git", f"gitdir: {tmp_path}/api/.git/worktrees/tree\n")
     start_defaults.save_start_defaults(
         HOME, environ, f"{tmp_path}/api", "claude", ["--model", "a", "-c", "hi"], worktree=True
     )
     start_defaults.save_start_defaults(HOME, environ, f"{tmp_path}/tree", "codex", None)
-    assert start_defaults.read_start_defaults(HOME, environ, f"{tmp_path}/tree") == (
+    assert start_defaults.read_start_defaults(HOME, environ, f"{tmp_path}/tree")[:3] == (
         "codex",
         {"claude": ("--model", "a")},
         True,
     )
-    assert start_defaults.read_start_defaults(HOME, environ, f"{tmp_path}/web") == ("", {}, False)
+    assert start_defaults.read_start_defaults(HOME, environ, f"{tmp_path}/web") == ("", {}, False, False)
     path = write(Path(paths.tui_state_folder(environ), "start-defaults.json"), "{")
     with pytest.raises(SotError, match="damaged"):
         start_defaults.save_start_defaults(HOME, environ, "/api", "claude", [])
@@ -258,7 +260,8 @@ def test_defaults_when_a_worktree_is_asked_then_they_are_its_projects_and_a_dama
 
 def stored(environ, agent, name, at, folder="/src/api", said="hello"):
     """Store a conversation as that agent does."""
-    home, stamp = Path(environ["HOME"]), time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(at))
+    home = Path(environ["HOME"])
+    stamp = time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(at))
     if agent == "gemini":
         project = write(home / ".gemini/tmp" / os.path.basename(folder) / ".project_root", folder).parent
         records = [
@@ -282,9 +285,7 @@ def stored(environ, agent, name, at, folder="/src/api", said="hello"):
     ("agent", "mine", "farewell"),
     [("gemini", ID, "gemini --resume"), ("pi", ID, "pi --session"), ("opencode", "ses_1", "opencode -s")],
 )
-def test_unreported_conversation_when_a_run_is_over_then_is_the_one_it_named_or_last_wrote(
-    environ, agent, mine, farewell
-):
+def test_unreported_conversation_of_an_ended_run_is_the_one_it_named_or_last_wrote(environ, agent, mine, farewell):
     def last(screen=()):
         return unreported_conversations.find_last_conversation(
             catalog.BUILT_IN[agent], environ, "/src/api", (1000, 2000), screen
@@ -303,7 +304,7 @@ def test_unreported_conversation_when_a_run_is_over_then_is_the_one_it_named_or_
         assert last() == ""
 
 
-def test_trust_when_a_folder_is_only_named_like_a_worktree_then_it_is_not_passed_on(environ, tmp_path):
+def test_trust_is_not_passed_on_to_a_folder_that_is_only_named_like_a_worktree(environ, tmp_path):
     def is_trusted(folder):
         row = replace(row_of("codex"), root=str(folder))
         planned = launch.plan_launch(HOME, row, AgentShell.without_shell(environ), HERE, resumes=False)
@@ -312,5 +313,6 @@ def test_trust_when_a_folder_is_only_named_like_a_worktree_then_it_is_not_passed
     repo = repository(tmp_path / "shop")
     write(Path(environ["HOME"], ".codex/config.toml"), f'projects."{repo}".trust_level = "trusted"')
     made = Path(new_worktree.create_worktree(str(repo), "tax").path)
-    (foreign := made.with_name("shop-wt-download")).mkdir()
+    foreign = made.with_name("shop-wt-download")
+    foreign.mkdir()
     assert (is_trusted(made), is_trusted(foreign)) == (True, False)

@@ -69,15 +69,13 @@ APPLICATION = TerminalInputModes(application_cursor=True)
         (KeyPress("x" * (TEXT_LIMIT + 1)), PLAIN, None),
     ],
 )
-def test_key_when_pressed_then_it_sends_what_xterm_sends(
-    key: KeyPress, modes: TerminalInputModes, sent: bytes | None
-) -> None:
+def test_key_sends_what_xterm_sends(key: KeyPress, modes: TerminalInputModes, sent: bytes | None) -> None:
     assert encode_key(key, modes) == sent
 
 
 @given(st.text(), st.booleans(), st.booleans(), st.booleans(), st.booleans())
 @pytest.mark.slow
-def test_key_when_it_is_any_text_then_it_never_sends_a_control_but_its_own(
+def test_key_with_any_text_sends_no_control_character_but_its_own(
     name: str, ctrl: bool, alt: bool, shift: bool, application: bool
 ) -> None:
     sent = encode_key(KeyPress(name, ctrl, alt, shift), TerminalInputModes(application_cursor=application))
@@ -119,9 +117,7 @@ CLICKS, DRAGS, MOVES, PRESSES = (TerminalInputModes(mouse=mode, mouse_format=100
         (MouseInput("press", 4, 2, "left"), TerminalInputModes(alternate=True), b""),
     ],
 )
-def test_mouse_when_used_then_it_sends_what_was_asked_for(
-    mouse: MouseInput, modes: TerminalInputModes, sent: bytes
-) -> None:
+def test_mouse_sends_the_reports_that_were_requested(mouse: MouseInput, modes: TerminalInputModes, sent: bytes) -> None:
     assert encode_mouse(mouse, modes) == sent
 
 
@@ -141,12 +137,12 @@ BRACKETED = TerminalInputModes(bracketed_paste=True)
         ("e\u0301 👩‍💻 \ud800", PLAIN, "e\u0301 👩‍💻 ?".encode()),
     ],
 )
-def test_paste_when_it_comes_then_it_is_text_alone(text: str, modes: TerminalInputModes, sent: bytes) -> None:
+def test_paste_contains_only_text(text: str, modes: TerminalInputModes, sent: bytes) -> None:
     assert encode_paste(text, modes) == sent
 
 
 @given(st.text(alphabet="\x1b[]201~\x9b\n\ra") | st.text())
-def test_paste_when_it_is_any_text_then_it_holds_one_end_and_no_key(text: str) -> None:
+def test_paste_of_any_text_has_one_end_marker_and_no_key(text: str) -> None:
     sent = encode_paste(text, BRACKETED)
     assert sent.startswith(b"\x1b[200~")
     assert sent.endswith(b"\x1b[201~")
@@ -162,7 +158,7 @@ def test_paste_when_it_is_any_text_then_it_holds_one_end_and_no_key(text: str) -
     st.sampled_from([0, 9, 1000, 1002, 1003]),
     st.sampled_from([0, 1005, 1006, 1015]),
 )
-def test_mouse_when_it_is_anywhere_then_it_sends_one_report_or_none(
+def test_mouse_at_any_position_sends_one_report_or_none(
     button: str, what: str, column: int, line: int, mode: int, form: int
 ) -> None:
     sent = encode_mouse(MouseInput(what, column, line, button), TerminalInputModes(mouse=mode, mouse_format=form))

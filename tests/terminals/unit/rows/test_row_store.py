@@ -6,18 +6,16 @@ import errno
 import os
 import tomllib
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from hypothesis import given, strategies as st
 
+from sot_tui.base import paths
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.rows import store
 from sot_tui.engine.rows.row import Row, TerminalPhase
 from tests.protocol.faults.disks import CountingDisk, Crash, CrashingDisk, FailingDisk
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 ROW = Row(
     id="ws-api-9f31",
@@ -30,6 +28,7 @@ ROW = Row(
     task='say "hello"\nand go',
 )
 TEXT = st.text(max_size=40)
+SHOP = Row("ws-1", "shop", "shop", "/shop", 1)
 
 
 @pytest.fixture
@@ -41,7 +40,7 @@ def folder_of() -> str:
     return f"{os.environ['XDG_CONFIG_HOME']}/sot/workspaces-box"
 
 
-def test_file_when_a_row_is_saved_then_has_the_wires_keys_in_their_order(rows: store.TerminalRecordStore) -> None:
+def test_saved_row_file_has_the_protocols_keys_in_order(rows: store.TerminalRecordStore) -> None:
     """A row's file has its keys in a fixed order."""
     rows.save(ROW)
     path = f"{folder_of()}/api.toml"
@@ -58,12 +57,12 @@ def test_file_when_a_row_is_saved_then_has_the_wires_keys_in_their_order(rows: s
 
 
 @given(label=TEXT, task=TEXT, command=st.lists(TEXT, max_size=3), handle=st.sampled_from(["", "api-box", "A.b_c-1"]))
-def test_row_when_written_and_read_then_is_the_same(label: str, task: str, command: list[str], handle: str) -> None:
+def test_row_survives_a_round_trip(label: str, task: str, command: list[str], handle: str) -> None:
     row = replace(ROW, label=label or "x", task=task, command=tuple(command), agent="none", agent_handle=handle)
     assert store.parse_terminal_record(store.format_terminal_record(row), "api") == row
 
 
-def test_file_when_it_has_tables_of_another_client_then_they_stay_byte_for_byte(
+def test_tables_of_another_client_stay_byte_for_byte(
     rows: store.TerminalRecordStore,
 ) -> None:
     """Rewriting a row's file preserves its other sections."""
@@ -94,7 +93,7 @@ def test_file_when_it_has_tables_of_another_client_then_they_stay_byte_for_byte(
         pytest.param("a = " + "[" * 100_000, "it is nested too deeply", id="nested"),
     ],
 )
-def test_file_when_it_describes_no_row_then_is_told_and_left(
+def test_file_that_describes_no_row_is_reported_and_left_alone(
     rows: store.TerminalRecordStore, text: str, why: str
 ) -> None:
     os.makedirs(folder_of())
@@ -111,7 +110,7 @@ def test_file_when_it_describes_no_row_then_is_told_and_left(
         assert file.read() == text
 
 
-def test_file_when_it_cannot_be_read_then_is_told_and_the_others_are_rows(rows: store.TerminalRecordStore) -> None:
+def test_unreadable_file_is_reported_and_the_other_rows_load(rows: store.TerminalRecordStore) -> None:
     rows.save(ROW)
     os.mkfifo(f"{folder_of()}/pipe.toml")
     with open(f"{folder_of()}/twin.toml", "w", encoding="utf-8") as file:
@@ -121,22 +120,39 @@ def test_file_when_it_cannot_be_read_then_is_told_and_the_others_are_rows(rows: 
     assert len(faults) == 2
 
 
-def test_row_when_removed_twice_then_its_file_is_gone(rows: store.TerminalRecordStore) -> None:
+def test_removing_a_row_twice_leaves_no_file(rows: store.TerminalRecordStore) -> None:
     rows.save(ROW)
     rows.remove(ROW)
     rows.remove(ROW)
     assert rows.load() == ([], [])
 
 
-def test_handle_when_two_files_declare_it_then_stays_where_the_registry_binds_it() -> None:
+@pytest.mark.guard
+def test_newer_or_hidden_row_file_is_not_loaded_and_odd_addresses_are_dropped(tmp_path):
+    environ = {"HOME": str(tmp_path)}
+    rows = store.TerminalRecordStore(CommHome("/nowhere"), environ, "box")
+    folder = Path(paths.row_config_folder(environ, "box"))
+    folder.parent.mkdir(parents=True)
+    folder.touch()
+    assert "could not be read" in rows.load()[1][0]
+    folder.unlink()
+    rows.save(Row("ws-1", "shop", "shop", "/shop", 1, agent_name="../a", agent_handle="../b"))
+    (folder / ".shop.toml").touch()
+    assert rows.load() == ([SHOP], [])
+    (folder / "shop.toml").write_text(store.format_terminal_record(SHOP).replace("format = 1", "format = 99"))
+    assert (rows.load()[0], "newer" in rows.load()[1][0]) == ([], True)
+
+
+def test_handle_declared_by_two_files_stays_where_the_registry_binds_it() -> None:
     """At startup, a contested handle goes to the row that this host's registry entry names."""
-    one, two = replace(ROW, agent_handle="h"), replace(ROW, id="ws-b", slug="b", agent_handle="h")
+    one = replace(ROW, agent_handle="h")
+    two = replace(ROW, id="ws-b", slug="b", agent_handle="h")
     assert [row.agent_handle for row in store.resolve_duplicate_addresses([one, two], {"h": "ws-b"})] == ["", "h"]
     assert [row.agent_handle for row in store.resolve_duplicate_addresses([one, two], {})] == ["", ""]
     assert [row.agent_handle for row in store.resolve_duplicate_addresses([one], {})] == ["h"]
 
 
-def test_save_when_any_step_fails_or_is_the_last_then_the_old_row_or_the_new_stands_whole(comm_home: Path) -> None:
+def test_old_or_new_row_stays_whole_if_a_save_fails_or_dies_at_any_step(comm_home: Path) -> None:
     """A row's file is never in part, whatever the step that fails or at which the daemon dies."""
     after = replace(ROW, task="another")
     store.TerminalRecordStore(CommHome(str(comm_home)), os.environ, "box").save(ROW)

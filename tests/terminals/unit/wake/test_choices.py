@@ -29,7 +29,7 @@ def end_of(name):
 
 
 @pytest.mark.parametrize("file", [one["file"] for one in INDEX if one["verdict"].startswith("dialog")])
-def test_dialog_when_recorded_then_it_can_be_answered_and_is_cut_only_where_the_screen_is_small(file):
+def test_recorded_dialog_can_be_answered_and_is_cut_only_on_a_small_screen(file):
     offer = choices.parse_dialog(end_of(f"recordings/{file}").screen)
     assert len(offer.option_number_keys) >= 2
     assert offer.is_truncated == ("40x15" in file)
@@ -53,7 +53,7 @@ def test_dialog_when_recorded_then_it_can_be_answered_and_is_cut_only_where_the_
         ("dialogs/opencode", 2, "Reject", ("right", False)),
     ],
 )
-def test_answer_when_chosen_then_its_key_is_the_one_that_the_dialog_offers(file, choice, label, key):
+def test_chosen_answer_uses_the_key_that_the_dialog_offers(file, choice, label, key):
     moment = end_of(f"{file}.cast")
     offer = choices.parse_dialog(moment.screen)
     assert (offer.labels[choice], offer.next_key_to_select_option(choice), offer.is_truncated) == (label, key, False)
@@ -61,14 +61,14 @@ def test_answer_when_chosen_then_its_key_is_the_one_that_the_dialog_offers(file,
 
 
 @pytest.mark.parametrize("agent", ["claude", "codex", "opencode"])
-def test_dialog_when_its_agent_has_no_room_for_it_then_it_is_known_to_be_cut(agent):
+def test_dialog_that_the_agent_has_no_room_for_is_known_to_be_cut(agent):
     moment = end_of(f"dialogs/{agent}-tall.cast")
     assert choices.parse_dialog(moment.screen).is_truncated
     assert moment.waiting.kind is dialog.DialogKind.PERMISSION
 
 
 @pytest.mark.parametrize("forged", ["---", "─" * 50, "Would you like to run the following command?", "1. Yes", "╭──╮"])
-def test_command_when_a_line_of_it_looks_like_a_frame_then_what_stands_above_it_is_still_shown(forged):
+def test_text_above_a_command_line_that_looks_like_a_border_is_still_shown(forged):
     command = ("  rm -r ~", *["  true"] * 30, f"  {forged}", "  ls", "")
     claude = offered("before", RULE, " Bash command", *command, " ❯ 1. Yes", "   2. No", "", " esc to cancel")
     codex = offered("• before", "  Would you like to run it?", *command, "› 1. Yes", "  2. No", "", dialog.APPROVAL)
@@ -77,7 +77,7 @@ def test_command_when_a_line_of_it_looks_like_a_frame_then_what_stands_above_it_
         assert offer.labels == ("Yes", "No")
 
 
-def test_menu_when_it_has_no_frame_then_all_above_it_is_shown_and_a_full_screen_counts_as_cut():
+def test_borderless_menu_shows_all_above_it_and_a_full_screen_counts_as_cut():
     offer = offered("1. read", "2. change", "3. test", "", *PLAIN)
     assert (offer.lines[-6:], offer.option_number_keys, offer.method, offer.is_truncated) == (
         PLAIN,
@@ -107,28 +107,28 @@ def test_menu_when_it_has_no_frame_then_all_above_it_is_shown_and_a_full_screen_
         ("Select Model", "› 1. Big", "  2. Small", "", "Press enter to confirm or esc to go back"),
     ],
 )
-def test_dialog_when_it_is_not_clear_then_nothing_is_offered(screen):
+def test_unclear_dialog_offers_nothing(screen):
     assert offered(*screen) is None
 
 
-def test_approval_when_its_heading_has_scrolled_off_then_it_is_cut():
+def test_approval_whose_heading_has_scrolled_off_is_cut():
     assert offered(
         "  Would you like to run it?", *["  true"] * 70, "› 1. Yes", "  2. No", "", dialog.APPROVAL
     ).is_truncated
 
 
 @pytest.mark.parametrize(("line", "cut"), [("echo Scanning... hidden files", False), ("... last 3 lines hidden", True)])
-def test_dialog_when_it_speaks_of_something_hidden_then_only_the_agents_own_words_count(line, cut):
+def test_only_the_agents_own_words_about_hidden_content_count(line, cut):
     assert offered(RULE, line, *PLAIN).is_truncated == cut
 
 
-def test_option_when_it_is_wrapped_then_it_is_one_answer():
+def test_wrapped_option_is_one_answer():
     long = "Yes, and do not ask again for any such command in"
     offer = offered(RULE, " Allow?", "", "   Yes", f"   {long}", "   /very/long/path", " ❯ No", "", " esc to cancel")
     assert (offer.labels, offer.focused) == (("Yes", f"{long} /very/long/path", "No"), 2)
 
 
-def test_question_when_it_has_boxes_to_tick_then_an_answer_is_known_not_to_end_it():
+def test_answer_to_a_question_with_checkboxes_is_known_not_to_end_it():
     asked = ("Which? (select all that apply)", "1. [ ] Red", "2. Skip", "⇆ tab  ↑↓ select  enter toggle  esc dismiss")
     offer = offered("before", *(f"  ┃  {line}" for line in asked))
     assert (offer.does_option_keep_dialog_open(0), offer.does_option_keep_dialog_open(1)) == (True, False)
@@ -187,7 +187,7 @@ def test_multi_select_that_enter_would_submit_is_ticked_with_space():
 
 
 @pytest.mark.parametrize("hint", ["Press Ctrl+O to show more lines", "Press Ctrl+O to collapse lines"])
-def test_dialog_when_gemini_draws_a_hint_below_its_box_then_it_is_still_found(hint):
+def test_gemini_dialog_is_found_with_a_hint_below_its_box(hint):
     inside = ("Apply this change?", "... last 4 lines hidden (Ctrl+O t…", "", "● 1. Allow once", "  2. No")
     box = (f" ╭{'─' * 38}╮", *(f" │ {line:36} │" for line in inside), f" ╰{'─' * 38}╯")
     offer = offered(*box, f"   {hint}")

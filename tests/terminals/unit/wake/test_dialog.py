@@ -17,7 +17,7 @@ def read(*lines: str) -> dialog.OpenDialog | None:
     return dialog.detect_dialog(terminal.snapshot(0.0))
 
 
-def test_waiting_when_hints_stand_below_its_options_then_as_many_lines_as_hints_have_and_no_more() -> None:
+def test_dialog_allows_only_a_limited_number_of_hint_lines_below_its_options() -> None:
     waits = dialog.OpenDialog(dialog.DialogKind.PERMISSION, "Bash command")
     assert read(*MENU, "", HINT) == waits
     assert read(*MENU, "", "", "", "", "", "", HINT) == waits
@@ -28,7 +28,7 @@ def test_waiting_when_hints_stand_below_its_options_then_as_many_lines_as_hints_
     assert read(*MENU) is None
 
 
-def test_waiting_when_the_menu_has_one_option_then_it_is_no_menu_and_only_some_kinds_need_none() -> None:
+def test_one_option_is_not_a_menu_and_only_some_dialog_kinds_need_none() -> None:
     assert read(*MENU[:-1], HINT) is None
     assert read(RULE, " Accessing workspace:", "", " Is it yours?", " ❯ 1. Yes", HINT) == dialog.OpenDialog(
         dialog.DialogKind.TRUST, "Accessing workspace:"
@@ -37,7 +37,7 @@ def test_waiting_when_the_menu_has_one_option_then_it_is_no_menu_and_only_some_k
     assert anew == dialog.OpenDialog(dialog.DialogKind.TRUST, "Trust this folder?")
 
 
-def test_waiting_when_words_of_a_kind_stand_far_below_its_heading_then_they_are_its_matter() -> None:
+def test_keywords_far_below_the_heading_are_content_and_do_not_set_the_kind() -> None:
     matter = (" Bash command", "", "   a", "   b", "   c", "   Auto mode", "", " Do you want to proceed?")
     options = (" ❯ 1. Yes", "   2. No", HINT)
     assert read(RULE, *matter, *options) == dialog.OpenDialog(dialog.DialogKind.PERMISSION, "Bash command")
@@ -45,7 +45,7 @@ def test_waiting_when_words_of_a_kind_stand_far_below_its_heading_then_they_are_
     assert read(RULE, *heading, *options) == dialog.OpenDialog(dialog.DialogKind.AUTO_MODE, "Enable auto mode?")
 
 
-def test_waiting_when_it_is_a_plan_then_its_heading_names_it_and_else_what_it_asks() -> None:
+def test_plan_is_named_by_its_heading_and_other_dialogs_by_their_question() -> None:
     options = (" ❯ 1. Yes", "   2. No", HINT)
     plan = (RULE, " Ready to code?", "", "   a plan", "", " Would you like to go on?", *options)
     assert read(*plan) == dialog.OpenDialog(dialog.DialogKind.PLAN, "Ready to code?")
@@ -53,7 +53,7 @@ def test_waiting_when_it_is_a_plan_then_its_heading_names_it_and_else_what_it_as
     assert read(*other) == dialog.OpenDialog(dialog.DialogKind.PERMISSION, "Do you want to fetch this?")
 
 
-def test_waiting_when_codex_asks_leave_then_the_nearest_question_above_that_is_no_reason_names_it() -> None:
+def test_codex_approval_is_named_by_the_nearest_question_that_is_not_a_reason() -> None:
     options = ("› 1. Yes", "  2. No", "", APPROVAL)
     approval = dialog.OpenDialog(dialog.DialogKind.PERMISSION, "Run this command?")
     assert read("Would it?", "Run this command?", "Reason: may I?", "", *options) == approval
@@ -64,7 +64,7 @@ def test_waiting_when_codex_asks_leave_then_the_nearest_question_above_that_is_n
     assert read("") is None
 
 
-def test_looks_when_two_in_a_row_agree_then_and_only_then_it_has_changed() -> None:
+def test_dialog_state_changes_only_when_two_checks_in_a_row_agree() -> None:
     one, other = (dialog.OpenDialog(dialog.DialogKind.PERMISSION, line) for line in ("one", "other"))
     looks = dialog.DialogDebouncer()
     settled = []
@@ -74,7 +74,7 @@ def test_looks_when_two_in_a_row_agree_then_and_only_then_it_has_changed() -> No
     assert settled == [None, one, one, one, one, other, other, other, other, None]
 
 
-def test_waiting_when_its_options_have_no_numbers_then_their_margin_tells_them() -> None:
+def test_unnumbered_options_are_recognised_by_their_margin() -> None:
     top = (RULE, " Bash command", "", " Do you want to proceed?", " ❯ Yes")
     waits = dialog.OpenDialog(dialog.DialogKind.PERMISSION, "Bash command")
     more = "     and so on"
@@ -84,7 +84,7 @@ def test_waiting_when_its_options_have_no_numbers_then_their_margin_tells_them()
     assert read(*top, more, HINT.strip()) is None
 
 
-def test_waiting_when_a_rule_is_the_screen_s_last_line_then_no_dialog_goes_on_below_it() -> None:
+def test_no_dialog_continues_below_a_rule_on_the_last_line_of_the_screen() -> None:
     lines = (*MENU, HINT, RULE)
     terminal = TerminalEmulator(60, len(lines))
     terminal.feed("\r\n".join(lines).encode(), 0.0)
@@ -93,7 +93,7 @@ def test_waiting_when_a_rule_is_the_screen_s_last_line_then_no_dialog_goes_on_be
     assert read(*goes_on) == dialog.OpenDialog(dialog.DialogKind.PERMISSION, "Bash command")
 
 
-def test_waiting_when_a_dialog_s_answers_are_keys_then_its_last_line_with_text_says_so() -> None:
+def test_dialog_answered_by_keys_is_recognised_by_its_last_line_of_text() -> None:
     lines = (RULE, " Enable auto mode?", "", "   words of it", "", " Enter to confirm · Esc to cancel")
     assert read(*lines) == dialog.OpenDialog(dialog.DialogKind.AUTO_MODE, "Enable auto mode?")
     assert read(*lines, "", "   more") is None

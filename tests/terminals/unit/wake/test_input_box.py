@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.agents.input_boxes import STYLES
+from sot_tui.agents.input_boxes import SHELL_MODE, STYLES
 from sot_tui.wake import input_box
-from sot_tui.wake.input_box import DIALOG, DRAFT, NO_BOX, SHELL_MODE, WORKING
+from sot_tui.wake.input_box import DIALOG, DRAFT, NO_BOX, WORKING
 from sot_tui.wake.replay import RecordingPlayer
 from sot_tui.wake.terminal import TerminalEmulator
 
@@ -28,7 +28,8 @@ OBSTACLES = {
 
 
 def draw(recorded):
-    terminal, (column, line, visible) = TerminalEmulator(*recorded["size"]), recorded["cursor"]
+    terminal = TerminalEmulator(*recorded["size"])
+    (column, line, visible) = recorded["cursor"]
     rows = "".join(f"\x1b[{number}H\x1b[m{row}" for number, row in enumerate(recorded["rows"], 1))
     terminal.feed(f"{rows}\x1b[{line + 1};{column + 1}H\x1b[?25{'lh'[visible]}".encode(), 0)
     return terminal.snapshot(0)
@@ -54,7 +55,8 @@ def test_only_the_empty_box_of_an_idle_agent_takes_a_prompt(agent, recorded):
 @screens()
 @pytest.mark.slow
 def test_box_holds_a_text_only_where_it_was_pasted(agent, recorded):
-    screen, situation = draw(recorded), recorded["situation"]
+    screen = draw(recorded)
+    situation = recorded["situation"]
     assert input_box.input_box_contains_only(screen, STYLES[agent], PASTED.get(situation, "another text")) == (
         situation in PASTED
     )
@@ -62,7 +64,8 @@ def test_box_holds_a_text_only_where_it_was_pasted(agent, recorded):
 
 @screens("pasted")
 def test_box_with_more_or_less_than_the_text_does_not_hold_it(agent, recorded):
-    screen, text = draw(recorded), PASTED["pasted"]
+    screen = draw(recorded)
+    text = PASTED["pasted"]
     for other in (text.removeprefix("Rename the "), text.removesuffix(" tests"), f"{text} twice"):
         assert not input_box.input_box_contains_only(screen, STYLES[agent], other)
 
@@ -100,7 +103,8 @@ def test_box_that_names_no_model_yet_is_still_starting(agent, recorded):
 
 @screens("menu")
 def test_menu_names_the_command_that_enter_would_pick(agent, recorded):
-    screen, blank = draw(recorded), TerminalEmulator(1, 1).snapshot(0)
+    screen = draw(recorded)
+    blank = TerminalEmulator(1, 1).snapshot(0)
     assert (
         input_box.read_selected_menu_entry(screen, STYLES[agent], blank)
         == {"gemini": "memory", "opencode": "new"}[agent]

@@ -46,22 +46,22 @@ def linked(row):
     ],
     ids=lambda value: ascii(value[:30]),
 )
-def test_address_when_filtered_then_only_a_safe_one_remains(address, expected):
+def test_filter_keeps_only_safe_link_addresses(address, expected):
     assert passthrough.sanitize_link(address) == expected
 
 
-def test_link_when_attributes_are_reset_inside_then_it_lasts_until_it_is_closed():
+def test_link_lasts_until_closed_even_if_attributes_are_reset_inside_it():
     terminal = fed("a" + link(PULL, "\x1b[1mb\x1b[0mc\x1b[K") + "d" + link("javascript:x", "e"))
     assert linked(terminal.snapshot(0.0).rows[0]) == [("b", PULL), ("c", PULL)]
 
 
-def test_link_when_scrolled_off_then_history_keeps_it():
+def test_history_keeps_a_link_that_has_scrolled_off():
     terminal = fed("\r\n" * 3 + link(PULL, "a\r\nb\r\nc\r\nd") + "\r\n" * 4)
     rows = terminal.get_history_rows(0, terminal.history_length)
     assert [cell for row in rows for cell in linked(row)] == [(letter, PULL) for letter in "abcd"]
 
 
-def test_rows_when_sent_then_links_arrive_and_a_reader_that_ignores_them_gets_the_text():
+def test_sent_rows_carry_links_and_a_reader_that_ignores_them_gets_the_text():
     row = fed(link(PULL, "a") + "b").snapshot(0.0).rows[0]
     (part,) = capsule_protocol.encode_rows([(0, row)])
     assert capsule_protocol.decode_rows(part, 20) == {0: row}
@@ -71,7 +71,7 @@ def test_rows_when_sent_then_links_arrive_and_a_reader_that_ignores_them_gets_th
 
 
 @pytest.mark.slow
-def test_rows_when_every_cell_has_a_long_link_then_each_part_fits_a_line():
+def test_each_part_fits_a_line_even_if_every_cell_has_a_long_link():
     terminal = fed("".join(link(f"{PULL}/{number:02000}", "x") for number in range(2000)), (1000, 2))
     parts = list(capsule_protocol.encode_rows(enumerate(terminal.snapshot(0.0).rows)))
     assert max(len(capsule_protocol.encode_line(part)) for part in parts) < capsule_protocol.LINE_LIMIT
@@ -96,8 +96,9 @@ def copy(text, selection="c"):
     ],
     ids=["plain", "newest", "controls", "tmux", "long", "too-long", "primary", "query", "damaged"],
 )
-def test_copy_when_written_in_pieces_then_it_is_taken_once_and_never_answered(output, expected):
-    terminal, data = TerminalEmulator(20, 3), output.encode()
+def test_copy_written_in_pieces_is_taken_once_and_never_answered(output, expected):
+    terminal = TerminalEmulator(20, 3)
+    data = output.encode()
     for piece in (data[:3], data[3:4], data[4:20_000], data[20_000:]):
         terminal.feed(piece, 0.0)
     assert passthrough.decode_clipboard_text(terminal.take_clipboard_write()) == expected

@@ -9,10 +9,12 @@ import pytest
 
 from sot_tui.wake.cells import BLANK, Cell
 from sot_tui.wake.grid import ScreenGrid
-from sot_tui.wake.sequences import KEYPAD, MOUSE_SGR, PASTE
+from sot_tui.wake.movements import KEYPAD
+from sot_tui.wake.sequences import MOUSE_SGR, PASTE
 from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 
-COLUMNS, LINES = 20, 6
+COLUMNS = 20
+LINES = 6
 
 
 def shown(program: str | bytes, columns: int = COLUMNS, lines: int = LINES) -> ScreenSnapshot:
@@ -175,14 +177,14 @@ TABLE = {
 
 
 @pytest.mark.parametrize(("program", "wanted"), TABLE.items(), ids=map(ascii, TABLE))
-def test_terminal_when_given_a_program_then_it_shows_this(program: str, wanted: tuple[str, tuple[int, int]]) -> None:
+def test_terminal_shows_the_expected_screen_for_each_program(program: str, wanted: tuple[str, tuple[int, int]]) -> None:
     screen = shown(program)
     assert (rows(screen), (screen.cursor_x, screen.cursor_y)) == wanted
 
 
 @pytest.mark.parametrize("program", TABLE, ids=map(ascii, TABLE))
 @pytest.mark.slow
-def test_terminal_when_the_reads_cut_anywhere_then_it_shows_the_same(program: str) -> None:
+def test_screen_is_the_same_wherever_the_reads_are_split(program: str) -> None:
     terminal = TerminalEmulator(COLUMNS, LINES)
     for byte in program.encode():
         terminal.feed(bytes([byte]), now=0.0)
@@ -226,16 +228,16 @@ LOOKS = {
 
 
 @pytest.mark.parametrize(("program", "cell"), LOOKS.items(), ids=map(ascii, LOOKS))
-def test_cell_when_attributes_are_selected_then_it_looks_so(program: str, cell: Cell) -> None:
+def test_cell_has_the_selected_attributes(program: str, cell: Cell) -> None:
     assert shown(program).rows[0][0] == cell
 
 
-def test_erased_cells_when_a_style_is_in_use_then_they_keep_its_background_only() -> None:
+def test_erased_cells_keep_only_the_background_of_the_current_style() -> None:
     screen = shown("\x1b[1;2;7;44mab\x1b[K")
     assert screen.rows[0][5] == BLANK._replace(bg="blue")
 
 
-def test_dim_suggestion_when_the_agent_draws_its_own_cursor_then_only_the_cell_under_it_is_reverse() -> None:
+def test_only_the_cell_under_the_agents_own_cursor_is_reverse_in_a_dim_suggestion() -> None:
     screen = shown("\x1b[?25l❯\u00a0\x1b[7ma\x1b[27m\x1b[2mdd a test\x1b[22m\x1b[1;3H")
     assert [cell.dim for cell in screen.rows[0][:5]] == [False, False, False, True, True]
     assert screen.rows[0][2].reverse
@@ -245,7 +247,7 @@ def test_dim_suggestion_when_the_agent_draws_its_own_cursor_then_only_the_cell_u
 # -- frames ------------------------------------------------------------------------------------------------------------
 
 
-def test_snapshot_when_a_frame_is_not_complete_then_it_is_the_last_complete_one() -> None:
+def test_snapshot_during_an_incomplete_frame_is_the_last_complete_one() -> None:
     terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(b"before\x1b[?2026h\x1b[2Jhalf", now=1.0)
     assert rows(terminal.snapshot(now=1.5)) == "before"
@@ -259,7 +261,7 @@ def test_snapshot_when_a_frame_is_not_complete_then_it_is_the_last_complete_one(
     assert rows(terminal.snapshot(now=1.7)) == "      half and whole"
 
 
-def test_snapshot_when_a_frame_never_ends_then_it_is_given_up_after_a_second() -> None:
+def test_frame_that_never_ends_is_given_up_after_a_second() -> None:
     terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(b"before\x1b[?2026h\rafter!", now=1.0)
     terminal.feed(b"\x1b[?2026h", now=1.9)
@@ -268,13 +270,13 @@ def test_snapshot_when_a_frame_never_ends_then_it_is_given_up_after_a_second() -
     assert not terminal.is_in_synchronized_update(now=2.0)
 
 
-def test_snapshot_when_frames_follow_each_other_in_one_read_then_the_last_complete_one_is_shown() -> None:
+def test_snapshot_shows_the_last_complete_frame_of_several_in_one_read() -> None:
     terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(b"\x1b[?2026hone\x1b[?2026l\x1b[?2026h\rtwo", now=1.0)
     assert rows(terminal.snapshot(now=1.0)) == "one"
 
 
-def test_frame_when_the_terminal_is_resized_or_reset_then_it_is_not_waited_for() -> None:
+def test_frame_is_not_awaited_after_a_resize_or_reset() -> None:
     terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(b"\x1b[?2026hnew", now=1.0)
     terminal.resize(10, 4)
@@ -286,7 +288,7 @@ def test_frame_when_the_terminal_is_resized_or_reset_then_it_is_not_waited_for()
 # -- what a reader finds unchanged ------------------------------------------------------------------------------------
 
 
-def test_rows_when_nothing_changed_in_them_then_they_are_the_same_objects() -> None:
+def test_unchanged_rows_are_the_same_objects() -> None:
     terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(b"one\r\ntwo\r\nthree", now=0.0)
     before = terminal.snapshot(now=0.0)
@@ -296,7 +298,7 @@ def test_rows_when_nothing_changed_in_them_then_they_are_the_same_objects() -> N
     assert after.revision == before.revision + 1
 
 
-def test_revision_when_the_same_is_drawn_again_then_it_stays() -> None:
+def test_revision_stays_if_the_same_is_drawn_again() -> None:
     terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(b"one\x1b[31mtwo", now=0.0)
     before = terminal.snapshot(now=0.0)
@@ -313,7 +315,7 @@ def test_revision_when_the_same_is_drawn_again_then_it_stays() -> None:
     ],
     ids=ascii,
 )
-def test_revision_when_anything_a_reader_sees_changes_then_it_grows(change: str) -> None:
+def test_revision_grows_when_anything_visible_changes(change: str) -> None:
     terminal = TerminalEmulator(COLUMNS, LINES)
     before = terminal.screen_revision
     terminal.feed(change.encode(), now=0.0)
@@ -323,27 +325,27 @@ def test_revision_when_anything_a_reader_sees_changes_then_it_grows(change: str)
 # -- titles, status, answers ------------------------------------------------------------------------------------------
 
 
-def test_title_when_other_commands_follow_then_it_stays() -> None:
+def test_title_stays_after_other_commands() -> None:
     screen = shown("\x1b]0;✳ Claude\x07\x1b]10;?\x07\x1b]104\x07\x1b]133;A\x07\x1b]22;pointer\x1b\\\x1b]8;;x\x07")
     assert (screen.title, screen.icon) == ("✳ Claude", "✳ Claude")
     screen = shown("\x1b]0;both\x07\x1b]1;icon\x1b\\\x1b]2;window; more\x1b\\")
     assert (screen.title, screen.icon) == ("window; more", "icon")
 
 
-def test_title_when_put_aside_then_it_comes_back() -> None:
+def test_pushed_title_is_restored() -> None:
     screen = shown("\x1b]2;shell\x07\x1b[22;0t\x1b]2;editor\x07\x1b[23;0t")
     assert screen.title == "shell"
     assert shown("\x1b[23t\x1b[22t" * 50).title == ""
 
 
-def test_title_when_it_holds_controls_or_never_ends_then_they_are_left_out_and_it_is_bounded() -> None:
+def test_title_drops_control_characters_and_is_bounded_if_it_never_ends() -> None:
     assert shown("\x1b]2;a\x85\x9bb\x7fc\x07").title == "abc"
     assert len(shown("\x1b]2;" + "t" * 5000 + "\x07").title) == 1024
     screen = shown("\x1b]2;" + "t" * 100_000 + "\x07after")
     assert (screen.title, rows(screen)) == ("", "after")
 
 
-def test_status_when_reported_then_the_last_of_the_program_itself_is_kept() -> None:
+def test_last_status_of_the_program_itself_is_kept() -> None:
     assert shown("x").status == ""
     screen = shown("\x1b]7501;state=idle:app=codex\x1b\\\x1b]7501;state=working\x07\x1b]7501;state=done:id=7\x07")
     assert screen.status == "state=working"
@@ -383,14 +385,14 @@ ANSWERS = {
 
 
 @pytest.mark.parametrize(("query", "answer"), ANSWERS.items(), ids=map(ascii, ANSWERS))
-def test_query_when_asked_then_it_is_answered_once_or_not_at_all(query: str, answer: bytes) -> None:
+def test_query_is_answered_once_or_not_at_all(query: str, answer: bytes) -> None:
     terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(query.encode(), now=0.0)
     assert terminal.take_replies() == answer
     assert terminal.take_replies() == b""
 
 
-def test_answers_when_nobody_takes_them_then_they_are_bounded() -> None:
+def test_unread_replies_are_bounded() -> None:
     terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(b"\x1b[c" * 10_000, now=0.0)
     assert len(terminal.take_replies()) <= 4096
@@ -401,7 +403,7 @@ def test_answers_when_nobody_takes_them_then_they_are_bounded() -> None:
 # -- modes -------------------------------------------------------------------------------------------------------------
 
 
-def test_modes_when_set_then_a_writer_of_keys_can_see_them() -> None:
+def test_set_modes_are_visible_to_the_key_encoder() -> None:
     screen = shown("\x1b[?1;1002;1006;2004h\x1b=\x1b[4h\x1b[5 q")
     assert {1, 1002, MOUSE_SGR, PASTE, KEYPAD, -4} <= screen.modes
     assert screen.cursor_shape == 5
@@ -410,18 +412,18 @@ def test_modes_when_set_then_a_writer_of_keys_can_see_them() -> None:
     assert shown("\x1b[?1003h\x1b[?1000l").modes == {7, 25}
 
 
-def test_modes_when_unknown_then_they_are_not_kept() -> None:
+def test_unknown_modes_are_not_kept() -> None:
     assert shown("".join(f"\x1b[?{mode}h\x1b[{mode}h" for mode in range(3000, 9000))).modes == {7, 25}
 
 
-def test_soft_reset_when_asked_for_then_no_text_goes() -> None:
+def test_soft_reset_removes_no_text() -> None:
     screen = shown("\x1b[2;3ra\x1b[1m\x1b[?7l\x1b[?25l\x1b[4h\x1b[!pb\x1b[6;20Hcd")
     assert rows(screen) == "||||" + " " * 19 + "c|d"
     assert shown("a\x1b[1m\x1b[!pb").rows[0][:2] == (Cell("a"), Cell("b"))
     assert screen.modes == {7, 25}
 
 
-def test_full_reset_when_asked_for_then_all_is_as_at_the_start_but_title_and_history() -> None:
+def test_full_reset_restores_everything_but_the_title_and_history() -> None:
     terminal = TerminalEmulator(COLUMNS, 2)
     terminal.feed(b"\x1b]2;t\x07a\r\nb\r\nc\x1b[?1049h\x1b[31mx\x1b[2;2r\x1b[?2004h\x1b(0\x1bcq", now=0.0)
     screen = terminal.snapshot(now=0.0)
@@ -433,7 +435,7 @@ def test_full_reset_when_asked_for_then_all_is_as_at_the_start_but_title_and_his
 # -- history and size --------------------------------------------------------------------------------------------------
 
 
-def test_history_when_rows_scroll_off_the_main_screen_then_the_last_of_them_are_kept() -> None:
+def test_history_keeps_the_last_rows_that_scroll_off_the_main_screen() -> None:
     terminal = TerminalEmulator(COLUMNS, 3, history=3)
     terminal.feed(b"\r\n".join(b"row %d" % number for number in range(9)), now=0.0)
     assert (terminal.history_length, terminal.total_rows_scrolled_off) == (3, 6)
@@ -447,14 +449,14 @@ def test_history_when_rows_scroll_off_the_main_screen_then_the_last_of_them_are_
     assert terminal.history_length == 0
 
 
-def test_history_when_the_screen_has_another_width_then_its_rows_have_that_too() -> None:
+def test_history_rows_follow_the_width_of_the_screen() -> None:
     terminal = TerminalEmulator(4, 1)
     terminal.feed("ab日\r\nc\r\n".encode(), now=0.0)
     terminal.resize(3, 1)
     assert ["".join([cell.data for cell in row]) for row in terminal.get_history_rows(0, 9)] == ["ab ", "c  "]
 
 
-def test_resize_when_rows_go_then_the_cursor_stays_inside_and_rows_go_into_history() -> None:
+def test_fewer_rows_keep_the_cursor_inside_and_move_rows_into_history() -> None:
     terminal = TerminalEmulator(COLUMNS, 6)
     terminal.feed(b"1\r\n2\r\n3\r\n4\r\n5\r\n6", now=0.0)
     terminal.resize(COLUMNS, 3)
@@ -468,7 +470,7 @@ def test_resize_when_rows_go_then_the_cursor_stays_inside_and_rows_go_into_histo
     assert (rows(screen), screen.cursor_y) == ("2|3|4|5|6x", 4)
 
 
-def test_resize_when_a_row_comes_back_from_history_then_it_was_no_longer_than_it_is() -> None:
+def test_row_that_returns_from_history_keeps_its_length() -> None:
     terminal = TerminalEmulator(COLUMNS, 2)
     terminal.feed(b"a\r\nb\r\nc", now=0.0)
     terminal.resize(COLUMNS, 3)
@@ -476,7 +478,7 @@ def test_resize_when_a_row_comes_back_from_history_then_it_was_no_longer_than_it
     assert rows(terminal.snapshot(now=0.0)) == "a|Q|c"
 
 
-def test_resize_when_columns_go_then_the_cursor_stays_inside_and_no_half_character_is_left() -> None:
+def test_fewer_columns_keep_the_cursor_inside_and_leave_no_half_character() -> None:
     terminal = TerminalEmulator(COLUMNS, 3)
     terminal.feed("123456789日\x1b[15C\x1b7".encode(), now=0.0)
     terminal.resize(10, 3)
@@ -486,7 +488,7 @@ def test_resize_when_columns_go_then_the_cursor_stays_inside_and_no_half_charact
     assert rows(terminal.snapshot(now=0.0)) == "123456789X"
 
 
-def test_resize_when_columns_come_then_they_have_tab_stops_and_the_region_is_gone() -> None:
+def test_added_columns_have_tab_stops_and_the_scroll_region_is_reset() -> None:
     terminal = TerminalEmulator(10, 3)
     terminal.feed(b"\x1b[2;3r", now=0.0)
     terminal.resize(40, 4)
@@ -495,7 +497,7 @@ def test_resize_when_columns_come_then_they_have_tab_stops_and_the_region_is_gon
     assert terminal.history_length == 1
 
 
-def test_resize_when_on_the_alternate_screen_then_the_main_one_is_resized_too() -> None:
+def test_resize_on_the_alternate_screen_resizes_the_main_one_too() -> None:
     terminal = TerminalEmulator(COLUMNS, 4)
     terminal.feed(b"1\r\n2\r\n3\x1b[?1049hx", now=0.0)
     terminal.resize(2, 2)
@@ -504,7 +506,7 @@ def test_resize_when_on_the_alternate_screen_then_the_main_one_is_resized_too() 
     assert (rows(screen), screen.columns, [len(row) for row in screen.rows]) == ("2|3!", 2, [2, 2])
 
 
-def test_resize_when_the_alternate_screen_kept_no_cursor_then_the_main_one_loses_no_text() -> None:
+def test_main_screen_loses_no_text_on_resize_if_the_alternate_one_saved_no_cursor() -> None:
     terminal = TerminalEmulator(COLUMNS, 4)
     terminal.feed(b"1\r\n2\r\n3\r\n4\x1b[?47h\x1b[H", now=0.0)
     terminal.resize(COLUMNS, 2)
@@ -512,12 +514,12 @@ def test_resize_when_the_alternate_screen_kept_no_cursor_then_the_main_one_loses
     assert rows(terminal.snapshot(now=0.0)) == "3|4"
 
 
-def test_soft_reset_when_on_the_alternate_screen_then_the_main_cursor_comes_back() -> None:
+def test_main_cursor_comes_back_after_a_soft_reset_on_the_alternate_screen() -> None:
     assert rows(shown("one\r\ntwo\x1b[?1049h\x1b[!p\x1b[?1049l!")) == "one|two!"
 
 
 @pytest.mark.parametrize(("columns", "lines"), [(0, 0), (1, 1), (-3, 7), (1, 9), (500, 1)])
-def test_size_when_it_makes_no_sense_then_nothing_breaks(columns: int, lines: int) -> None:
+def test_invalid_size_breaks_nothing(columns: int, lines: int) -> None:
     terminal = TerminalEmulator(columns, lines)
     program = "".join(TABLE).encode()
     terminal.feed(program, now=0.0)
@@ -532,13 +534,13 @@ def test_size_when_it_makes_no_sense_then_nothing_breaks(columns: int, lines: in
 # -- memory ------------------------------------------------------------------------------------------------------------
 
 
-def test_cell_when_accents_are_heaped_on_it_then_it_is_bounded() -> None:
+def test_cell_with_many_accents_is_bounded() -> None:
     screen = shown("e" + "\u0301" * 10_000 + "x")
     assert len(screen.rows[0][0].data) == 32
     assert screen.rows[0][1].data == "x"
 
 
-def test_history_when_every_cell_is_unlike_all_others_then_old_rows_go_first() -> None:
+def test_history_drops_old_rows_first_if_every_cell_is_unique() -> None:
     terminal = TerminalEmulator(80, 24)
     for line in range(400):
         cells = "".join(f"\x1b[38;2;{line % 256};{line // 256};{column}mx" for column in range(80))
@@ -546,7 +548,7 @@ def test_history_when_every_cell_is_unlike_all_others_then_old_rows_go_first() -
     assert 50 < terminal.history_length < 300
 
 
-def test_terminal_when_loaded_alone_then_it_is_light() -> None:
+def test_terminal_module_loads_nothing_heavy() -> None:
     code = "import sys, sot_tui.wake.terminal; print(*sys.modules)"
     loaded = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout.split()
     assert not {"socket", "selectors", "asyncio", "subprocess", "dataclasses", "textual", "rich", "logging"} & set(
@@ -568,14 +570,14 @@ def wrapped(*steps: bytes | tuple[int, int], columns: int = 4, lines: int = 4) -
     return terminal.snapshot(now=0.0).wrapped, terminal.list_history_row_wrap_widths(0, 99)
 
 
-def test_wrapped_when_text_goes_past_the_edge_then_its_row_goes_on_and_no_other() -> None:
+def test_only_a_row_whose_text_passes_the_edge_is_marked_as_wrapped() -> None:
     assert wrapped(b"abcdef\r\nxy\r\nabcd") == ((4, 0, 0, 0), [])
     assert wrapped("abc日本語".encode()) == ((3, 4, 0, 0), [])
     assert wrapped(b"ab  ef") == ((4, 0, 0, 0), [])
     assert wrapped(b"abcdef\x1b[Habcd\x1b[K") == ((4, 0, 0, 0), [])  # nothing is erased behind the edge
 
 
-def test_wrapped_when_its_rows_scroll_off_then_history_says_it_too() -> None:
+def test_history_keeps_the_wrap_flag_of_scrolled_off_rows() -> None:
     assert wrapped(b"abcdefghij\r\n1\r\n2\r\n3\r\n4", lines=3) == ((0, 0, 0), [4, 4, 0, 0])
     assert wrapped(b"abcdefghijklmn", lines=2) == ((4, 0), [4, 4])
 
@@ -595,36 +597,36 @@ def test_wrapped_when_its_rows_scroll_off_then_history_says_it_too() -> None:
         b"\x1b#8",
     ],
 )
-def test_wrapped_when_one_of_the_two_rows_is_gone_or_moved_then_it_is_said_no_more(change: bytes) -> None:
+def test_wrap_flag_is_cleared_if_one_of_its_two_rows_is_gone_or_moved(change: bytes) -> None:
     assert not any(wrapped(b"abcdef" + change)[0][:1])
 
 
-def test_wrapped_when_the_screen_below_history_is_blanked_then_its_last_row_goes_on_no_more() -> None:
+def test_last_history_row_is_no_longer_wrapped_once_the_screen_below_is_cleared() -> None:
     assert wrapped(b"abcdefghij\x1b[H\x1b[2J", lines=2) == ((0, 0), [0])
 
 
-def test_wrapped_when_the_screen_is_made_wider_then_it_ends_where_it_was_wrapped() -> None:
+def test_wrapped_row_ends_where_it_was_wrapped_after_the_screen_is_widened() -> None:
     assert wrapped(b"ab  efgh\r\n1\r\n2\r\n3", (6, 3)) == ((0, 0, 0), [4, 0])
     assert wrapped(b"ab  ef", (6, 4)) == ((4, 0, 0, 0), [])
 
 
-def test_wrapped_when_the_screen_is_made_narrower_then_what_was_cut_joins_nothing() -> None:
+def test_row_cut_by_a_narrower_screen_joins_nothing() -> None:
     assert wrapped(b"abcdef", (3, 4)) == ((0, 0, 0, 0), [])
     assert wrapped(b"abcdefghij", (4, 1), (3, 1)) == ((0,), [0, 0])
     assert wrapped(b"abcdefghij", (4, 1), (3, 1), (4, 1)) == ((0,), [4, 4])
 
 
-def test_wrapped_when_rows_come_back_from_history_then_they_still_go_on() -> None:
+def test_rows_that_return_from_history_are_still_wrapped() -> None:
     assert wrapped(b"abcdefghij", (4, 1), (4, 3)) == ((4, 4, 0), [])
     assert wrapped(b"abcdefghij\x1b[2A", (4, 1), (4, 3)) == ((0, 0, 0), [])
 
 
 @pytest.mark.parametrize(("columns", "lines"), [(2, 2), (2, 1)])
-def test_wide_character_when_it_is_as_wide_as_the_screen_then_it_is_shown(columns: int, lines: int) -> None:
+def test_wide_character_as_wide_as_the_screen_is_shown(columns: int, lines: int) -> None:
     assert rows(shown("日", columns, lines)) == "日"
 
 
-def test_cells_when_a_mark_is_heaped_on_one_then_each_counts_as_made() -> None:
+def test_each_combining_mark_added_to_a_cell_counts_as_a_created_cell() -> None:
     """What is made is what bounds the history: a cell that is not counted is one that may be held for ever."""
     grid = ScreenGrid(20, 6, 10)
     grid.draw("e")
@@ -634,7 +636,7 @@ def test_cells_when_a_mark_is_heaped_on_one_then_each_counts_as_made() -> None:
     assert grid.palette.cells_created == made + 2
 
 
-def test_resize_when_columns_come_then_the_new_ones_alone_have_stops_of_their_own() -> None:
+def test_only_the_added_columns_get_new_tab_stops() -> None:
     terminal = TerminalEmulator(16, 4)
     terminal.feed(b"\x1b[3g", 0.0)
     terminal.resize(32, 4)
@@ -643,7 +645,7 @@ def test_resize_when_columns_come_then_the_new_ones_alone_have_stops_of_their_ow
 
 
 @pytest.mark.parametrize("columns", [5, 6, 7, 20, 80, 81])
-def test_history_when_a_row_was_mostly_blank_then_its_text_and_its_looks_come_back_whole(columns: int) -> None:
+def test_mostly_blank_row_returns_from_history_with_its_text_and_styles(columns: int) -> None:
     terminal = TerminalEmulator(columns, 2)
     terminal.feed(b"ab\r\n\x1b[44m\x1b[K\x1b[m\r\n" + b"x" * columns + b"\r\n\r\n", 0.0)
     kept = terminal.get_history_rows(0, 3)
@@ -662,7 +664,7 @@ def test_history_when_a_row_was_mostly_blank_then_its_text_and_its_looks_come_ba
         ),
     ],
 )
-def test_tab_when_the_screen_had_another_width_then_a_stop_is_inside_it(
+def test_tab_stop_is_inside_the_screen_after_a_change_of_width(
     columns: int, before: bytes, size: int, after: bytes, shows: str
 ) -> None:
     terminal = TerminalEmulator(columns, 4)
@@ -675,12 +677,12 @@ def test_tab_when_the_screen_had_another_width_then_a_stop_is_inside_it(
 # -- edges ------------------------------------------------------------------------------------------------------------
 
 
-def test_snapshot_when_nothing_was_written_yet_then_it_is_a_blank_screen() -> None:
+def test_snapshot_before_any_output_is_a_blank_screen() -> None:
     screen = TerminalEmulator(4, 2).snapshot(0.0)
     assert (screen.columns, screen.lines, screen.rows) == (4, 2, ((BLANK,) * 4,) * 2)
 
 
-def test_frame_when_a_second_has_passed_then_it_is_waited_for_no_more_and_the_next_one_is_a_frame_of_its_own() -> None:
+def test_frame_is_not_awaited_after_a_second_and_the_next_one_is_separate() -> None:
     terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(b"\x1b[?2026ha", 2.0)
     assert terminal.is_in_synchronized_update(2.999)
@@ -693,11 +695,11 @@ def test_frame_when_a_second_has_passed_then_it_is_waited_for_no_more_and_the_ne
 
 
 @pytest.mark.parametrize(("shape", "kept"), [("0", 0), ("6", 6), ("7", 2), ("99", 2)])
-def test_cursor_when_its_shape_is_chosen_then_only_a_known_one_counts(shape: str, kept: int) -> None:
+def test_only_a_known_cursor_shape_is_accepted(shape: str, kept: int) -> None:
     assert shown(f"\x1b[2 q\x1b[{shape} q").cursor_shape == kept
 
 
-def test_sequences_when_each_is_another_then_few_are_remembered_and_each_does_what_it_says() -> None:
+def test_few_of_many_distinct_sequences_are_cached_and_each_still_works() -> None:
     terminal = TerminalEmulator(COLUMNS, LINES)
     kept = []
     for number in range(6000):
@@ -707,13 +709,13 @@ def test_sequences_when_each_is_another_then_few_are_remembered_and_each_does_wh
     assert max(kept) == 2048
 
 
-def test_titles_when_more_are_put_aside_than_are_kept_then_the_first_ten_come_back() -> None:
+def test_first_ten_titles_come_back_if_more_are_pushed_than_are_kept() -> None:
     push = "".join(f"\x1b]2;{number}\x07\x1b[22t" for number in range(12))
     titles = [shown(push + "\x1b[23t" * back).title for back in range(1, 12)]
     assert titles == ["9", "8", "7", "6", "5", "4", "3", "2", "1", "0", "0"]
 
 
-def test_answers_when_they_are_as_many_bytes_as_may_wait_then_the_last_one_is_whole() -> None:
+def test_last_reply_is_whole_when_the_replies_reach_their_byte_limit() -> None:
     terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(b"\x1b[5n" * 2000, 0.0)
     assert terminal.take_replies() == b"\x1b[0n" * 1024
@@ -721,7 +723,7 @@ def test_answers_when_they_are_as_many_bytes_as_may_wait_then_the_last_one_is_wh
     assert terminal.take_replies() == b"\x1b[0n"
 
 
-def test_title_when_it_holds_controls_at_the_ends_of_their_ranges_then_none_of_them_is_kept() -> None:
+def test_title_drops_the_control_characters_at_the_ends_of_their_ranges() -> None:
     assert shown("\x1b]0;a\x7fb\x80c\x9fd\xa0e~\x07").title == "abcd\xa0e~"
 
 
@@ -741,15 +743,16 @@ def test_title_when_it_holds_controls_at_the_ends_of_their_ranges_then_none_of_t
         pytest.param("a\x1b]0;t\x1a\x1b[3Gb", "a b", id="a cancelled command"),
     ],
 )
-def test_sequence_when_it_is_long_or_odd_then_the_reads_make_no_difference(program: str, wanted: str) -> None:
-    whole, cut = shown(program), TerminalEmulator(COLUMNS, LINES)
+def test_long_or_odd_sequence_is_unaffected_by_how_the_reads_are_split(program: str, wanted: str) -> None:
+    whole = shown(program)
+    cut = TerminalEmulator(COLUMNS, LINES)
     for byte in program.encode():
         cut.feed(bytes([byte]), 0.0)
     assert rows(whole) == rows(cut.snapshot(0.0)) == wanted
     assert whole.title == cut.snapshot(0.0).title
 
 
-def test_sequence_when_it_has_a_blank_and_a_read_cuts_it_then_the_blank_is_a_part_of_it() -> None:
+def test_blank_stays_part_of_a_sequence_that_a_read_splits() -> None:
     terminal = TerminalEmulator(COLUMNS, LINES)
     for part in (b"\x1b[4", b" ", b"q"):
         terminal.feed(part, 0.0)
@@ -757,9 +760,7 @@ def test_sequence_when_it_has_a_blank_and_a_read_cuts_it_then_the_blank_is_a_par
 
 
 @pytest.mark.parametrize(("length", "kept"), [(16384, True), (16385, False)])
-def test_command_when_it_is_as_long_as_is_kept_then_it_counts_and_a_longer_one_means_nothing(
-    length: int, kept: bool
-) -> None:
+def test_command_at_the_length_limit_counts_and_a_longer_one_is_ignored(length: int, kept: bool) -> None:
     payload = "2;title" if kept else "2;"
     terminal = TerminalEmulator(COLUMNS, LINES)
     terminal.feed(f"\x1b]{payload}{'t' * (length - len(payload))}\x07x".encode(), 0.0)

@@ -75,7 +75,7 @@ def _composed(row: str) -> str:
 
 @pytest.mark.parametrize("entry", INDEX, ids=lambda entry: str(entry["file"]).removesuffix(".cast"))
 @pytest.mark.slow
-def test_recording_when_replayed_then_the_screen_is_what_tmux_showed(entry: dict[str, Any]) -> None:
+def test_replayed_recording_matches_what_tmux_showed(entry: dict[str, Any]) -> None:
     checkpoints = sorted(entry.get("checkpoints", []), key=lambda checkpoint: float(checkpoint["at"]))
     *between, end = replayed(entry, [checkpoint["at"] for checkpoint in checkpoints])
     for screen, checkpoint in zip(between, checkpoints, strict=True):
@@ -88,6 +88,6 @@ def test_recording_when_replayed_then_the_screen_is_what_tmux_showed(entry: dict
     assert (end.title, end.status) == (entry.get("title") or "", "" if ":id=" in status else status)
 
 
-def test_recordings_when_counted_then_none_is_left_out() -> None:
+def test_no_recording_is_left_out() -> None:
     assert {entry["file"] for entry in INDEX} == {path.name for path in FOLDER.glob("*.cast")}
     assert len(INDEX) >= 70

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from sot_tui.agents.input_boxes import SHELL_MODE
 from sot_tui.wake import policy, prompt, replay
 from sot_tui.wake.attempt import (
     EndWakeAttemptStep,
@@ -29,7 +30,8 @@ from sot_tui.wake.terminal import TerminalEmulator
 if TYPE_CHECKING:
     from sot_tui.wake.terminal import ScreenSnapshot
 
-COLUMNS, LINES = 80, 12
+COLUMNS = 80
+LINES = 12
 RULE = "─" * COLUMNS
 FREE = "❯\u00a0\x1b[7m \x1b[27m"
 
@@ -77,7 +79,7 @@ def holding(text: str = WAKE_LINE) -> ScreenSnapshot:
         screen("❯\u00a0", above="─" * 40, under="─" * 40, columns=40),
     ],
 )
-def test_prompt_when_free_then_nothing_is_against_it(shown: ScreenSnapshot) -> None:
+def test_free_prompt_has_no_objection(shown: ScreenSnapshot) -> None:
     """WAK-02: a prompt that shows only dim text, such as a suggestion, is free."""
     assert prompt.read_claude_input_box_state(shown).verdict is InputBoxAvailability.FREE, (
         prompt.read_claude_input_box_state(shown).reason
@@ -88,7 +90,7 @@ REFUSED = {
     "a menu's plain space after the glyph": (screen("❯ \x1b[7m \x1b[27m"), prompt.NO_GLYPH),
     "a menu's hint after a plain space": (screen("❯ \x1b[2mdescribe a task\x1b[22m"), prompt.NO_GLYPH),
     "another glyph": (screen(">\u00a0"), prompt.NO_GLYPH),
-    "shell mode": (screen("!\u00a0"), prompt.SHELL_MODE),
+    "shell mode": (screen("!\u00a0"), SHELL_MODE),
     "a draft, cursor behind it": (screen("❯\u00a0half", at=(0, 6)), prompt.DRAFT),
     "a draft, cursor at its start": (screen("❯\u00a0\x1b[7mh\x1b[27malf"), prompt.DRAFT),
     "one letter, cursor on it": (screen("❯\u00a0\x1b[7my\x1b[27m"), prompt.DRAFT),
@@ -119,14 +121,14 @@ REFUSED = {
 
 
 @pytest.mark.parametrize("case", REFUSED)
-def test_prompt_when_it_is_not_clearly_free_then_it_is_refused_and_the_reason_said(case: str) -> None:
+def test_prompt_that_is_not_clearly_free_is_refused_with_the_reason(case: str) -> None:
     """WAK-02: a draft blocks the wake regardless of the cursor's position."""
     shown, reason = REFUSED[case]
     found = prompt.read_claude_input_box_state(shown)
     assert (found.verdict, found.reason) == (InputBoxAvailability.REFUSED, reason)
 
 
-def test_prompt_when_the_box_holds_just_the_line_then_it_says_so() -> None:
+def test_prompt_reports_an_input_box_that_holds_only_the_wake_line() -> None:
     assert prompt.read_claude_input_box_state(holding()).verdict is InputBoxAvailability.HOLDS
 
 
@@ -142,13 +144,13 @@ def judged(
     return found.action, found.reason
 
 
-def test_judge_when_free_and_still_then_type_and_with_the_line_in_the_box_enter() -> None:
+def test_free_still_prompt_gets_the_line_and_one_holding_the_line_gets_enter() -> None:
     assert judged(free()) == (WakeAction.TYPE, "")
     assert judged(holding()) == (WakeAction.ENTER, "")
 
 
 @pytest.mark.parametrize("shown", [free(), holding()])
-def test_judge_when_not_still_for_a_second_and_a_half_then_no(shown: ScreenSnapshot) -> None:
+def test_wake_is_refused_until_the_screen_is_still_for_a_second_and_a_half(shown: ScreenSnapshot) -> None:
     """WAK-03: the wake waits until the screen has been unchanged for 1.5 s."""
     assert judged(shown, still_s=1.49) == (WakeAction.NO, policy.SCREEN_CHANGING)
     assert judged(shown, still_s=1.5)[0] is not WakeAction.NO
@@ -165,7 +167,7 @@ ROWS = {
 
 
 @pytest.mark.parametrize("case", ROWS)
-def test_judge_when_the_row_forbids_it_then_no_and_why(case: str) -> None:
+def test_wake_is_refused_with_the_reason_if_the_row_forbids_it(case: str) -> None:
     row, reason = ROWS[case]
     assert judged(free(), row=row) == judged(holding(), row=row) == (WakeAction.NO, reason)
 
@@ -178,7 +180,7 @@ def test_judge_when_the_row_forbids_it_then_no_and_why(case: str) -> None:
         AgentStateForWakeDecision(floor_age=20.0),
     ],
 )
-def test_judge_when_a_mark_is_old_or_of_a_wrong_clock_then_it_holds_nothing(row: AgentStateForWakeDecision) -> None:
+def test_mark_that_is_old_or_from_a_wrong_clock_blocks_nothing(row: AgentStateForWakeDecision) -> None:
     """WAK-13: `stop_at` stops blocking the wake after 60 seconds."""
     assert judged(free(), row=row) == (WakeAction.TYPE, "")
 
@@ -192,12 +194,12 @@ SIGHTS: dict[str, tuple[dict[str, Any], str]] = {
 
 
 @pytest.mark.parametrize("case", SIGHTS)
-def test_judge_when_the_sight_is_not_whole_or_somebody_types_then_no_and_why(case: str) -> None:
+def test_wake_is_refused_with_the_reason_if_the_view_is_incomplete_or_somebody_types(case: str) -> None:
     sight, reason = SIGHTS[case]
     assert judged(free(), **sight) == judged(holding(), **sight) == (WakeAction.NO, reason)
 
 
-def test_judge_when_the_person_is_gone_for_long_enough_then_yes() -> None:
+def test_wake_is_allowed_once_the_user_has_been_gone_long_enough() -> None:
     assert judged(free(), user_idle_s=2.5) == (WakeAction.TYPE, "")
 
 
@@ -234,7 +236,7 @@ WORK = {
 
 
 @pytest.mark.parametrize("case", WORK)
-def test_judge_when_work_is_seen_then_it_is_a_veto_with_its_name_and_not_for_good(case: str) -> None:
+def test_visible_work_is_a_named_veto_that_does_not_last_forever(case: str) -> None:
     """A veto makes the wake stricter; none leaves an idle row deaf for ever."""
     shown, name, until = WORK[case]
     assert judged(shown) == (WakeAction.NO, f"a turn is at work ({name})")
@@ -242,18 +244,18 @@ def test_judge_when_work_is_seen_then_it_is_a_veto_with_its_name_and_not_for_goo
     assert judged(shown, still_s=until) == (WakeAction.TYPE, "")
 
 
-def test_judge_when_the_status_report_says_blocked_then_no() -> None:
+def test_wake_is_refused_if_the_status_report_says_blocked() -> None:
     shown = free(osc="\x1b]7501;state=blocked:kind=permission\x07")
     assert judged(shown, still_s=1000.0) == (WakeAction.NO, "a turn is at work (status report: blocked)")
 
 
 @pytest.mark.parametrize("state", ["idle", "done", "error"])
-def test_judge_when_the_agent_reports_no_work_then_yes(state: str) -> None:
+def test_wake_is_allowed_if_the_agent_reports_no_work(state: str) -> None:
     shown = free(osc=f"\x1b]7501;state={state}:app=claude-code\x07\x1b]0;✳ Claude Code\x07")
     assert judged(shown) == (WakeAction.TYPE, "")
 
 
-def test_judge_when_only_seldom_looks_saw_rest_then_nothing_is_typed_yet() -> None:
+def test_nothing_is_typed_yet_if_only_infrequent_checks_saw_the_screen_still() -> None:
     """Looks that lie seconds apart may miss a change: they weaken a veto and never make up for the hold."""
     shown, _, until = WORK["title"]
     assert (
@@ -266,7 +268,7 @@ def test_judge_when_only_seldom_looks_saw_rest_then_nothing_is_typed_yet() -> No
     )
 
 
-def test_stretch_when_the_watched_part_changes_then_it_begins_anew_and_the_footer_is_not_watched() -> None:
+def test_still_period_restarts_when_the_watched_part_changes_and_ignores_the_footer() -> None:
     """WAK-03: changes in the footer under the input box are ignored."""
     stretch = ScreenStillnessTracker().observe_screen(free(below=AGENTS), 1.0)
     assert stretch.observe_screen(free(below=("  x", "  ● main", "  ◯ general-purpose 4s")), 2.0).since == 1.0
@@ -295,7 +297,7 @@ def test_stretch_when_the_watched_part_changes_then_it_begins_anew_and_the_foote
         (0, 0, LastWakeRecord(5, 0.0, enter_pending=True), 600.0, ScheduledWakeAction.FORGET),
     ],
 )
-def test_due_when_mail_and_memory_are_so_then_that_is_due(
+def test_due_action_follows_from_the_mail_and_what_was_remembered(
     unread: int, newest: int, rung: LastWakeRecord | None, now: float, due: ScheduledWakeAction
 ) -> None:
     """WAK-08, WAK-09: each batch gets one notice and a reminder after ten minutes; a pending Enter comes first."""
@@ -312,7 +314,7 @@ def _typed(goal: WakeAttemptMode = WakeAttemptMode.WAKE) -> WakeAttempt:
     return typist
 
 
-def test_typist_when_the_line_stands_alone_then_enter_and_the_end() -> None:
+def test_typist_presses_enter_and_finishes_once_the_line_stands_alone() -> None:
     typist = _typed()
     assert typist.enter_pending
     assert typist.choose_next_step(TerminalObservation(free()), 1.6) == WaitAndRecheckStep(
@@ -334,7 +336,7 @@ def test_typist_when_the_line_stands_alone_then_enter_and_the_end() -> None:
         TerminalObservation(holding(), user_idle_s=0.1),
     ],
 )
-def test_typist_when_the_line_is_not_seen_alone_then_no_enter_and_it_is_owed(seen: TerminalObservation) -> None:
+def test_enter_stays_pending_if_the_line_is_not_seen_alone(seen: TerminalObservation) -> None:
     """WAK-09: Enter is sent only when the prompt contains the notice and nothing else."""
     typist = _typed()
     assert isinstance(typist.choose_next_step(seen, 2.0), WaitAndRecheckStep)
@@ -344,7 +346,7 @@ def test_typist_when_the_line_is_not_seen_alone_then_no_enter_and_it_is_owed(see
     assert typist.enter_pending
 
 
-def test_typist_when_the_screen_had_changed_at_the_key_then_nothing_was_typed_and_the_hold_begins_anew() -> None:
+def test_typist_types_nothing_and_restarts_the_hold_if_the_screen_changed_at_the_key() -> None:
     typist = _typed()
     typist.roll_back_unperformed_step()
     assert not typist.enter_pending
@@ -353,7 +355,7 @@ def test_typist_when_the_screen_had_changed_at_the_key_then_nothing_was_typed_an
     assert isinstance(typist.choose_next_step(TerminalObservation(moved), 3.1), TypeNewMailNoticeStep)
 
 
-def test_typist_when_enter_was_missed_then_it_is_owed_until_it_is_sent() -> None:
+def test_missed_enter_stays_pending_until_it_is_sent() -> None:
     typist = _typed()
     assert isinstance(typist.choose_next_step(TerminalObservation(holding()), 1.7), PressEnterStep)
     typist.roll_back_unperformed_step()
@@ -361,7 +363,7 @@ def test_typist_when_enter_was_missed_then_it_is_owed_until_it_is_sent() -> None
     assert isinstance(typist.choose_next_step(TerminalObservation(holding()), 1.8), PressEnterStep)
 
 
-def test_typist_when_enter_leaves_the_line_there_then_it_is_owed_again() -> None:
+def test_enter_is_pending_again_if_it_leaves_the_line_in_place() -> None:
     typist = _typed()
     assert isinstance(typist.choose_next_step(TerminalObservation(holding()), 1.7), PressEnterStep)
     assert isinstance(typist.choose_next_step(TerminalObservation(holding()), 3.1), WaitAndRecheckStep)
@@ -369,7 +371,7 @@ def test_typist_when_enter_leaves_the_line_there_then_it_is_owed_again() -> None
     assert typist.enter_pending
 
 
-def test_typist_when_only_enter_is_due_then_a_free_box_gets_nothing() -> None:
+def test_free_input_box_gets_nothing_if_only_enter_is_due() -> None:
     typist = WakeAttempt(WakeAttemptMode.COMPLETE, AgentStateForWakeDecision(), 0.0)
     typist.choose_next_step(TerminalObservation(free()), 0.0)
     assert isinstance(typist.choose_next_step(TerminalObservation(free()), 1.5), EndWakeAttemptStep)
@@ -379,7 +381,7 @@ def test_typist_when_only_enter_is_due_then_a_free_box_gets_nothing() -> None:
     assert isinstance(held.choose_next_step(TerminalObservation(holding()), 1.5), PressEnterStep)
 
 
-def test_typist_when_the_screen_never_rests_then_it_is_left_to_the_next_tick() -> None:
+def test_typist_leaves_a_screen_that_never_settles_to_the_next_tick() -> None:
     typist = WakeAttempt(WakeAttemptMode.WAKE, AgentStateForWakeDecision(), 0.0)
     steps = [
         typist.choose_next_step(TerminalObservation(free(above="─" * (40 + at) + " a " + "─" * (37 - at))), at * 0.5)
@@ -397,9 +399,7 @@ def test_typist_when_the_screen_never_rests_then_it_is_left_to_the_next_tick() -
     ("sign", "works"),
     [("\u27ff", False), ("\u2800", True), ("\u2810", True), ("\u28ff", True), ("\u2900", False), ("a", False)],
 )
-def test_work_when_the_title_begins_with_a_sign_of_the_turning_dots_then_a_turn_is_at_work(
-    sign: str, works: bool
-) -> None:
+def test_title_that_starts_with_a_spinner_character_means_a_turn_is_running(sign: str, works: bool) -> None:
     shown = free(osc=f"\x1b]0;{sign} words\x07")
     found = policy.find_sign_of_running_turn(
         TerminalObservation(shown), AgentStateForWakeDecision(), prompt.read_claude_input_box_state(shown), 0.0
@@ -425,7 +425,7 @@ def drawn(*lines: str) -> ScreenSnapshot:
         ),
     ],
 )
-def test_judge_when_there_is_no_box_then_a_dialog_is_said_only_where_one_waits(
+def test_screen_without_an_input_box_reports_a_dialog_only_if_one_is_open(
     lines: tuple[str, ...], row: AgentStateForWakeDecision, reason: str
 ) -> None:
     judged = policy.decide_wake(TerminalObservation(drawn(*lines)), row, 60.0)
@@ -433,13 +433,13 @@ def test_judge_when_there_is_no_box_then_a_dialog_is_said_only_where_one_waits(
 
 
 @pytest.mark.parametrize(("width", "rows"), [(42, 1), (41, 2), (22, 2), (21, 3), (14, 3), (13, 4), (11, 4), (1, 4)])
-def test_room_when_a_box_is_just_wide_enough_then_the_line_takes_no_row_more(width: int, rows: int) -> None:
+def test_line_takes_no_extra_row_in_an_input_box_that_is_just_wide_enough(width: int, rows: int) -> None:
     """Its words as they are wrapped: `[sot-comm] you` has 14 signs, `mail: run comm-poll.sh` 22, the whole line 42."""
     assert prompt.count_new_mail_notice_rows(width) == rows
 
 
 @pytest.mark.parametrize(("columns", "verdict"), [(18, InputBoxAvailability.FREE), (17, InputBoxAvailability.REFUSED)])
-def test_prompt_when_the_line_just_fits_its_rows_then_it_is_free_and_in_a_narrower_box_not(
+def test_prompt_is_free_if_the_line_just_fits_its_rows_but_not_in_a_narrower_box(
     columns: int, verdict: InputBoxAvailability
 ) -> None:
     rule = "─" * columns
@@ -449,7 +449,7 @@ def test_prompt_when_the_line_just_fits_its_rows_then_it_is_free_and_in_a_narrow
 
 
 @pytest.mark.parametrize(("columns", "verdict"), [(32, InputBoxAvailability.HOLDS), (33, InputBoxAvailability.REFUSED)])
-def test_prompt_when_the_next_word_had_room_in_the_row_above_then_somebody_began_a_new_line(
+def test_line_break_counts_as_typed_if_the_next_word_had_room_in_the_row_above(
     columns: int, verdict: InputBoxAvailability
 ) -> None:
     """Behind `[sot-comm] you have` a box of 33 columns has room for `mail:`, one of 32 has not."""
@@ -459,12 +459,12 @@ def test_prompt_when_the_next_word_had_room_in_the_row_above_then_somebody_began
     assert prompt.read_claude_input_box_state(shown).verdict is verdict
 
 
-def test_prompt_when_the_cursor_is_in_the_last_column_of_the_box_then_it_is_read_all_the_same() -> None:
+def test_prompt_is_read_with_the_cursor_in_the_last_column_of_the_input_box() -> None:
     assert prompt.read_claude_input_box_state(free(at=(0, COLUMNS - 1))).reason == prompt.CURSOR_ELSEWHERE
 
 
 @pytest.mark.parametrize("row", [0, LINES - 1])
-def test_prompt_when_the_cursor_is_at_the_screen_s_edge_then_no_box_is_there(row: int) -> None:
+def test_no_input_box_is_found_with_the_cursor_at_the_edge_of_the_screen(row: int) -> None:
     terminal = TerminalEmulator(COLUMNS, LINES)
     lines = ["words", "─ ↑ 3 more " + "─" * (COLUMNS - 11), *["x"] * (LINES - 4), RULE, "words"]
     if row == 0:
@@ -475,7 +475,7 @@ def test_prompt_when_the_cursor_is_at_the_screen_s_edge_then_no_box_is_there(row
     assert (found.reason == prompt.NO_BOX) is (row == 0)
 
 
-def test_told_when_a_moment_is_printed_then_why_it_is_refused_or_else_not_typed_into_and_what_is_dim() -> None:
+def test_printed_snapshot_gives_the_reason_for_not_typing_and_the_dim_cells() -> None:
     text = "\x1b[2mab\x1b[22mc\x1b[2md\x1b[22m\r"
     (moment,) = replay.iter_recording_snapshots(COLUMNS, LINES, [(0.5, "o", text)])
     said = replay.snapshot_as_json(moment)
@@ -486,7 +486,7 @@ def test_told_when_a_moment_is_printed_then_why_it_is_refused_or_else_not_typed_
     assert (said["prompt"], said["reason"], said["dim"]) == ("free", policy.SCREEN_CHANGING, [[3, 6]])
 
 
-def test_typist_when_a_bound_of_time_is_just_reached_then_it_is_over() -> None:
+def test_time_limit_of_the_typist_expires_when_it_is_exactly_reached() -> None:
     moving = WakeAttempt(WakeAttemptMode.WAKE, AgentStateForWakeDecision(), 0.0)
     # A Wait and a Stop with one reason are equal, as tuples are: the kind is asked for by itself.
     assert isinstance(moving.choose_next_step(TerminalObservation(free(), lag=1), 3.999), WaitAndRecheckStep)
@@ -508,7 +508,7 @@ def test_typist_when_a_bound_of_time_is_just_reached_then_it_is_over() -> None:
 
 
 @pytest.mark.parametrize(("user_idle_s", "sends"), [(None, True), (0.2, False), (0.25, False), (0.3, True)])
-def test_typist_when_a_person_s_key_came_with_the_line_or_after_it_then_no_enter(
+def test_typist_sends_no_enter_if_a_users_key_came_with_or_after_the_line(
     user_idle_s: float | None, sends: bool
 ) -> None:
     typed = _typed()

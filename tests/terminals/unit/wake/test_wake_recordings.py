@@ -60,13 +60,13 @@ def _hold(moment: ReplaySnapshot, verdict: str) -> None:
         assert moment.prompt.verdict is expected, moment.prompt.reason
 
 
-def test_recordings_when_listed_then_every_file_is_in_the_index_and_the_other_way_round() -> None:
+def test_index_and_recording_files_match_each_other() -> None:
     assert {path.name for path in FOLDER.glob("*.cast")} == {entry["file"] for entry in INDEX}
 
 
 @each
 @pytest.mark.slow
-def test_recording_when_replayed_then_prompt_dialog_and_wake_are_as_the_index_says(entry: dict[str, Any]) -> None:
+def test_prompt_dialog_and_wake_of_a_replayed_recording_match_the_index(entry: dict[str, Any]) -> None:
     """WAK-02, WAK-03: only a free prompt is typed at, and ongoing output keeps the wake from typing."""
     _ends_as_the_index_says(entry)
     _never_acts_in_a_turn(entry)
@@ -84,7 +84,7 @@ def _ends_as_the_index_says(entry: dict[str, Any]) -> None:
 
 @each
 @pytest.mark.slow
-def test_screen_when_at_a_checkpoint_then_prompt_and_dialog_are_the_index_s(entry: dict[str, Any]) -> None:
+def test_prompt_and_dialog_at_a_checkpoint_match_the_index(entry: dict[str, Any]) -> None:
     columns, lines, events = screen_verb.read_recording(str(FOLDER / entry["file"]))
     for point in entry.get("checkpoints", []):
         _hold(screen_verb.replay_recording_until(columns, lines, events, point["at"]), point["verdict"])
@@ -131,7 +131,7 @@ _ANSWERED_BEFORE_THE_END: dict[str, set[str]] = {"claude-2.1.358-permission-auto
 """Dialogs that a recording shows and its index does not tell of."""
 
 
-def test_screen_when_run_with_every_then_one_line_for_each_event_and_one_for_the_end(
+def test_screen_with_every_prints_one_line_for_each_event_and_one_for_the_end(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     path = FOLDER / "claude-2.1.332-free-after-turn-80x24.cast"
@@ -143,7 +143,7 @@ def test_screen_when_run_with_every_then_one_line_for_each_event_and_one_for_the
     assert told[-1].keys() >= {"prompt", "reason", "dialog", "wake", "at", "cursor", "lines", "dim", "alternate_screen"}
 
 
-def test_screen_when_asked_for_a_moment_then_the_clock_stands_there(capsys: pytest.CaptureFixture[str]) -> None:
+def test_screen_stops_the_clock_at_the_requested_moment(capsys: pytest.CaptureFixture[str]) -> None:
     path = FOLDER / "claude-2.1.332-status-all-in-one-120x40.cast"
     assert cli.main(["screen", str(path), "--json", "--at", "21.86"]) == 0
     told = json.loads(capsys.readouterr().out)
@@ -159,16 +159,14 @@ def test_screen_when_asked_for_a_moment_then_the_clock_stands_there(capsys: pyte
     ("words", "code"),
     [([], 2), (["a", "b"], 2), (["--at"], 2), (["x.cast", "--at", "1", "--every"], 2), (["/nowhere.cast"], 1)],
 )
-def test_screen_when_misused_or_without_a_recording_then_a_sentence_and_no_traceback(
+def test_screen_prints_a_sentence_and_no_traceback_if_misused_or_without_a_recording(
     words: list[str], code: int, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert cli.main(["screen", *words]) == code
     assert "Traceback" not in capsys.readouterr().err
 
 
-def test_screen_when_the_file_is_no_recording_then_it_says_so(
-    tmp_path: Path, capfd: pytest.CaptureFixture[str]
-) -> None:
+def test_screen_says_that_a_file_is_not_a_recording(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     path = tmp_path / "x.cast"
     path.write_text('{"width": 80, "height": 24}\n{"no": "event"}\n')
     assert cli.main(["screen", str(path)]) == 1

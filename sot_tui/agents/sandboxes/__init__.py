@@ -1,0 +1,1 @@
+"""The vendors' own sandboxes, in which a planned task works without asking."""

@@ -1,0 +1,107 @@
+"""Builds the arguments that run Claude Code in its own sandbox, and tests that the sandbox works on this machine.
+
+The sandbox confines only shell commands. So the agent also runs in the permission mode `dontAsk`, which refuses any
+other tool call that would need the user's approval.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import stat
+import sys
+from glob import glob
+
+from sot_tui.agents import arguments, claude, poll_command
+from sot_tui.agents.message_commands import TASK_VERBS
+from sot_tui.agents.sandboxes.interface import AgentSandbox, run_trial
+from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
+from sot_tui.base import program as own_program
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.process_backends import procfs
+from sot_tui.base.text import sanitize_line
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.agents.definition import Argv
+    from sot_tui.agents.sandboxes.interface import SandboxPlace
+
+_SANDBOX = {
+    "enabled": True,
+    "autoAllowBashIfSandboxed": True,
+    "allowUnsandboxedCommands": False,
+    "failIfUnavailable": True,
+    "network": {"allowAllUnixSockets": False},
+}
+_ADVICE = (
+    "Your commands run in a sandbox, and nobody is there to approve one. A command that is denied only for its shell "
+    "syntax may be put in a script and run from there. Stage files by name: `git add -A` fails on the sandbox's "
+    "placeholder files. A sot-tui command works only alone in its own call; after `&&` or in a script it fails."
+)
+_ADVICE_OPTIONS = "--append-system-prompt --append-system-prompt-file"
+_BUBBLEWRAP_TRIAL = ("bwrap", "--ro-bind", "/", "/", "--dev", "/dev", "--unshare-all", "--proc", procfs.ROOT, "true")
+
+
+class ClaudeSandbox(AgentSandbox):
+    table = claude.TABLE
+    mode = ("--permission-mode", "dontAsk")
+    settings = ("--settings", json.dumps({"sandbox": _SANDBOX, "permissions": {"allow": ["Edit(./**)"]}}))
+    conflicts = "--settings --dangerously-skip-permissions"  # only the last --settings counts
+
+    def complete(self, own: Argv, setup: Argv, place: SandboxPlace, environ: Mapping[str, str]) -> Argv:
+        others = list(setup)
+        settings = {}
+        if "--settings" in others:  # our hooks and status line
+            index = others.index("--settings")
+            settings = json.loads(others[index + 1])
+            del others[index : index + 2]
+        settings["sandbox"] = {**_SANDBOX, "excludedCommands": _list_message_commands(environ, place.root)}
+        # In these rules, `//` is the root of the file system. An agent that starts in a package gets the checkout.
+        root = re.sub(r"[][*?\\]", r"\\\g<0>", place.root)
+        allowed = settings.setdefault("permissions", {}).setdefault("allow", [])
+        allowed += (f"{tool}(/{root}/**)" for tool in ("Read", "Edit"))
+        if not arguments.has_option_or_subcommand(self.table, (*own, *others), _ADVICE_OPTIONS):
+            others += ("--append-system-prompt", _ADVICE)
+        return (*others, "--settings", json.dumps(settings))
+
+    def prepare(self, place: SandboxPlace) -> None:
+        """Remove the placeholders that a killed sandbox has left, which would otherwise land with the work.
+
+        They are empty and read-only, and git checks out no such file.
+        """
+        if not place.git_folders:
+            return  # in the user's own checkout, they may be the user's
+        for folder in {place.root, place.cwd}:
+            for name in (*glob(".*", root_dir=folder), *glob(".claude/*", root_dir=folder)):
+                path = f"{folder}/{name}"
+                status = os.lstat(path)
+                is_placeholder = status.st_mode == stat.S_IFREG | 0o444 and not status.st_size
+                if is_placeholder and not os.path.islink(os.path.dirname(path)):
+                    os.unlink(path)
+
+    def try_out(self, program: str, environ: Mapping[str, str], project: str) -> None:  # noqa: ARG002
+        # A version without this command would take its name for a prompt.
+        if "claude sandbox" not in run_trial((program, "sandbox", "--help"), environ):
+            raise RefusedError("this version cannot say whether it works, so upgrade it")
+        try:
+            status = json.loads(run_trial((program, *self.settings, "sandbox", "status"), environ))
+        except ValueError as error:
+            raise RefusedError("its status could not be read") from error
+        if reason := get_nested_text(status, "unavailableReason"):
+            raise RefusedError(sanitize_line(reason.partition(" · ")[0].removeprefix("sandbox is enabled but "), 200))
+        is_on = all(get_nested_value(status, key) for key in ("enabled", "strictMode", "autoAllowBashIfSandboxed"))
+        if not is_on or get_nested_text(status, "filesystemPolicy") not in {"", "strict"}:
+            raise RefusedError("your or your administrator's settings switch off a part of it")
+        if sys.platform == "linux":  # the status does not show whether the system lets bubblewrap run
+            run_trial(_BUBBLEWRAP_TRIAL, environ)
+
+
+def _list_message_commands(environ: Mapping[str, str], root: str) -> list[str]:
+    """Return the commands that run outside the sandbox if they are allowed at all. Only our hook allows one."""
+    if not poll_command.list_trusted_programs(environ, root):
+        return []  # the agent could replace our program
+    path = own_program.shell_quote(own_program.stable_executable_path(environ))
+    return [f"{path} {verb}{rest}" for verb in ("poll", *TASK_VERBS) for rest in ("", " *")]

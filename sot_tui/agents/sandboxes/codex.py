@@ -1,0 +1,93 @@
+"""Builds the arguments that run Codex in its own sandbox, and tests that the sandbox works on this machine.
+
+Codex asks for approval before it runs a command outside the sandbox. `doors/server_companion.py` answers for the user:
+it approves the command that reads the agent's mail, and declines the others.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from contextlib import suppress
+
+from sot_tui.agents import codex
+from sot_tui.agents.adapters import permissions
+from sot_tui.agents.sandboxes.interface import AgentSandbox, run_trial
+from sot_tui.base import paths
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.agents.definition import Argv
+    from sot_tui.agents.sandboxes.interface import SandboxPlace
+
+_SECTION = "sandbox_workspace_write"
+"""The section of Codex's settings that configures the sandbox."""
+_WORKSPACE_WRITE = ("-c", 'sandbox_mode="workspace-write"')
+_NO_TEMPORARY_FOLDERS = ("-c", f"{_SECTION}.exclude_slash_tmp=true", "-c", f"{_SECTION}.exclude_tmpdir_env_var=true")
+_MAX_DOT_GIT_BYTES = 8192
+
+
+class CodexSandbox(AgentSandbox):
+    table = codex.TABLE
+    mode = (*_WORKSPACE_WRITE, "-c", 'approval_policy="on-request"')  # as settings, so that its server gets them too
+    settings = (
+        *("-c", f"{_SECTION}.network_access=false"),  # the network includes the control socket
+        *("-c", 'approvals_reviewer="user"'),  # a reviewing model could let a command out
+    )
+    # With a local option there is no server, so nothing would answer for the user.
+    conflicts = (
+        "-s --sandbox -c=default_permissions --config=default_permissions -p --profile --yolo "
+        f"--dangerously-bypass-approvals-and-sandbox --approve-for-me {codex.TABLE.options.local}"
+    )
+
+    def complete(self, own: Argv, setup: Argv, place: SandboxPlace, environ: Mapping[str, str]) -> Argv:  # noqa: ARG002
+        writable = json.dumps([place.root, *place.git_folders], ensure_ascii=False)
+        exclusions = _NO_TEMPORARY_FOLDERS if _is_anything_in_temporary_folder(place, environ) else ()
+        # A resumed conversation gets no mode among its own arguments, but its server needs this one.
+        return (*setup, *_WORKSPACE_WRITE, *exclusions, "-c", f"{_SECTION}.writable_roots={writable}")
+
+    def prepare(self, place: SandboxPlace) -> None:
+        for folder in place.git_folders:  # git removes a folder of branches once it has packed them
+            os.makedirs(folder, exist_ok=True)
+
+    def try_out(self, program: str, environ: Mapping[str, str], project: str) -> None:
+        from tempfile import TemporaryDirectory  # noqa: PLC0415  (the server's helper does not need it)
+
+        profile = permissions.read_codex_permission_profile(environ, project)
+        if profile and not profile.startswith(":"):  # a built-in profile denies no file
+            raise RefusedError("it would replace your own permission profile")
+        options = (*self.settings, *_NO_TEMPORARY_FOLDERS, *_WORKSPACE_WRITE)
+        script = "touch inside; touch ../outside; exit 0"
+        with TemporaryDirectory() as folder:
+            work = f"{folder}/work"
+            os.mkdir(work)
+            run_trial((program, "sandbox", *options, "--", "/bin/sh", "-c", script), environ, work)
+            if not os.path.exists(f"{work}/inside"):
+                raise RefusedError("a command could not write in its own folder")
+            if os.path.exists(f"{folder}/outside"):
+                raise RefusedError("a command could write where it was forbidden")
+
+
+def _is_anything_in_temporary_folder(place: SandboxPlace, environ: Mapping[str, str]) -> bool:
+    """Return whether write access to the temporary folders would expose the home folder, git's files or our state."""
+    ours = (paths.tui_state_folder(environ), environ.get("SOT_COMM_HOME", ""))
+    folders = filter(None, (*place.git_folders, paths.home_folder(environ), *ours))
+    temporary = tuple(f"{os.path.realpath(folder)}/" for folder in ("/tmp", environ.get("TMPDIR") or "/tmp"))  # noqa: S108
+    return any(os.path.realpath(folder).startswith(temporary) for folder in folders)
+
+
+def remove_stale_cherry_pick(root: str) -> None:
+    """Delete the `CHERRY_PICK_HEAD` that a finished rebase has left in the worktree `root`.
+
+    In the sandbox, git cannot lock `packed-refs`, and so cannot delete that ref itself. While it remains, git reports a
+    cherry-pick in progress.
+    """
+    with suppress(OSError), open(f"{root}/.git", "rb") as dot_git:
+        line = os.fsdecode(dot_git.read(_MAX_DOT_GIT_BYTES)).strip()
+        git_folder = os.path.join(root, line.removeprefix("gitdir: "))
+        # A cherry-pick or rebase that is really under way has one of these.
+        if {"MERGE_MSG", "rebase-merge", "rebase-apply", "sequencer"}.isdisjoint(os.listdir(git_folder)):
+            os.unlink(f"{git_folder}/CHERRY_PICK_HEAD")

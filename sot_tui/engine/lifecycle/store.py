@@ -1,0 +1,69 @@
+"""The engine's decisions about tasks. Every change is saved to disk before it is shown."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.fleet.lifecycle import decision_file
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.fleet.lifecycle.records import Decision
+
+MAX_DECISIONS = 1000
+"""A decision outlasts its task, for an undo and for the next plan. The oldest are dropped."""
+
+
+class DecisionStore:
+    """Loads and saves `Fleet.decisions`: which tasks the user has accepted or rejected.
+
+    Use the store in `async with`, which loads it and keeps other writers out. Failures raise RefusedError.
+    """
+
+    def __init__(self, core: EngineCore) -> None:
+        self._core = core
+        self._lock = asyncio.Lock()
+        self._is_loaded = False
+
+    async def __aenter__(self) -> None:
+        await self._lock.acquire()
+        try:
+            if not self._is_loaded:
+                await self._load()
+        except BaseException:
+            self._lock.release()
+            raise
+
+    async def __aexit__(self, *_: object) -> None:
+        self._lock.release()
+
+    async def _load(self) -> None:
+        core = self._core
+        try:
+            decisions = await core.run_in_thread("storage", decision_file.read_decisions, core.home, core.environ)
+        except UnreadableError as error:
+            raise RefusedError(error.message) from error
+        self._is_loaded = True
+        core.update_fleet(decisions=decisions)
+
+    async def save(self, changes: Mapping[str, Decision | None]) -> None:
+        """Store decisions by task id. None deletes one."""
+        core = self._core
+        merged = {**core.fleet.decisions, **changes}
+        kept = [(task_id, decision) for task_id, decision in merged.items() if decision is not None]
+        decisions = dict(sorted(kept, key=lambda item: item[1].at)[-MAX_DECISIONS:])
+        if decisions == core.fleet.decisions:
+            return
+        self._is_loaded = False  # after a failure or a cancellation, only the file knows
+        write = partial(decision_file.write_decisions, core.home, core.environ, decisions)
+        try:
+            await core.run_in_thread("storage", write)
+        except UnreadableError as error:
+            raise RefusedError(error.message) from error
+        self._is_loaded = True
+        core.update_fleet(decisions=decisions)

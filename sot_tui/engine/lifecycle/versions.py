@@ -1,0 +1,183 @@
+"""Reports which version the work of each accepted or rejected task has now, also while no dashboard is open.
+
+The files are read after each turn, and when a check or a dashboard's git status has found them changed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from sot_tui.base.errors import SotError
+from sot_tui.base.git.status import GitStatus
+from sot_tui.engine.features import add_service
+from sot_tui.engine.home.home_scan import MessageFolderScanner
+from sot_tui.engine.lifecycle.resolutions import follow_resolution
+from sot_tui.engine.lifecycle.store import DecisionStore
+from sot_tui.engine.planned.store import TaskStore
+from sot_tui.engine.terminals.services import TerminalServices
+from sot_tui.fleet import labels
+from sot_tui.fleet.checks.current import has_finished_turn, has_local_work, identify_last_turn
+from sot_tui.fleet.lifecycle.records import Decision, Resolution
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.user_marks import UserPreferencesFile
+from sot_tui.work import changes
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.fleet.agent_view import AgentView
+
+PAUSE_SECS = 0.1
+
+
+async def read_status(core: EngineCore, folder: str) -> GitStatus:
+    """Return the status of a folder. Its `work_version` is empty if git cannot tell."""
+    snapshot = await core.pool.run(changes.read_git_snapshot, folder)
+    return snapshot.to_git_status_summary() if snapshot.tree else GitStatus()
+
+
+async def read_version(core: EngineCore, folder: str) -> str:
+    return (await read_status(core, folder)).work_version
+
+
+class VersionTracker:
+    """Keeps the version in each `Decision` current, so that a decision applies only to the files that the user saw.
+
+    A *version* is a fingerprint of a task's files. A *resolution* is the one turn in which an agent resolves a conflict
+    at the user's request. That turn changes the version, but keeps the acceptance.
+    """
+
+    def __init__(self, core: EngineCore) -> None:
+        self._core = core
+        self._clock = core.home.clock
+        self._store = core.get(DecisionStore)
+        self._changed = asyncio.Event()
+        self._checked_commits: dict[str, str] = {}
+        """The commit of each task's check when its files were last read."""
+        self._resolutions: dict[str, Resolution | None] = {}
+        """Each resolution's progress by prompt id, or None once another turn has ended it.
+
+        It is updated at every change of the fleet, since a round can miss a short turn.
+        """
+
+    async def keep_through_resolution(self, agent: AgentView, prompt_id: str) -> None:
+        """If a task is accepted, let it stay so through the turn of this prompt. Call it before sending that."""
+        async with self._store:
+            decision = self._core.fleet.decisions.get(agent.task_id)
+            now = self._clock.now()
+            is_current = decision is not None and decision.read_at >= identify_last_turn(agent, now)
+            if decision and is_current and decision.accepted and decision.accepted == decision.version:
+                await self._store.save({agent.task_id: decision._replace(resolution=Resolution(prompt_id, now))})
+
+    def read_again(self, task_id: str) -> None:
+        self._checked_commits.pop(task_id, None)
+        self._changed.set()
+
+    async def run(self, mark_healthy: Callable[[], None]) -> None:
+        core = self._core
+        core.update_fleet(keeps_decisions=True)
+        async with self._store:  # before the terminals are listed, or a rejected task would look stopped
+            pass
+        await core.get(MessageFolderScanner).first_scan_done.wait()
+        await core.get(TerminalServices).checked.wait()
+        await self._import_marks()
+        with core.listening(self._note_change):
+            while True:
+                self._changed.clear()
+                for agent in self._list_decided_agents():
+                    await self._update(agent)
+                mark_healthy()
+                await self._changed.wait()
+                await asyncio.sleep(PAUSE_SECS)
+
+    def _list_decided_agents(self) -> list[AgentView]:
+        fleet = self._core.fleet
+        return [agent for agent in get_roster(fleet) if agent.decision and has_local_work(agent)]
+
+    def _note_change(self) -> None:
+        decisions = self._core.fleet.decisions
+        if not decisions:
+            return
+        self._changed.set()
+        if not any(decision.resolution for decision in decisions.values()):
+            self._resolutions.clear()
+            return
+        for agent in self._list_decided_agents():
+            self._follow_resolution(agent)
+
+    def _follow_resolution(self, agent: AgentView) -> Resolution | None:
+        stored = agent.decision.resolution if agent.decision else None
+        if stored is None:
+            return None
+        known = self._resolutions.get(stored.prompt_id, stored)
+        # Another agent in the same folder has neither the prompt nor its turn, and can only end the resolution.
+        self._resolutions[stored.prompt_id] = follow_resolution(known, agent, self._clock.now()) if known else None
+        return self._resolutions[stored.prompt_id]
+
+    async def _import_marks(self) -> None:
+        """Take over the acceptances that dashboards of earlier releases have stored in `marks.json`."""
+        core = self._core
+        with suppress(SotError):  # the scheduler reports a damaged file
+            async with core.get(TaskStore):  # loading it gives the agents of planned tasks their ids
+                pass
+        marks = await core.pool.run(UserPreferencesFile(core.home, core.environ).read)
+        async with self._store:
+            imported = {}
+            for agent in get_roster(core.fleet) if marks.by_key else ():
+                accepted = labels.get_user_marks(core.fleet, agent, marks).accepted_version
+                if accepted and agent.decision is None and has_local_work(agent):
+                    git = await read_status(core, agent.work_folder)
+                    if git.has_work_version(accepted):
+                        imported[agent.task_id] = Decision(accepted=git.work_version, at=self._clock.now())
+            await self._store.save(imported)
+
+    async def _update(self, agent: AgentView) -> None:
+        """Read a task's version if it may have changed, and save it unless the user has decided anew meanwhile."""
+        core = self._core
+        agent = get_roster(core.fleet).refresh(agent)
+        before = agent.decision
+        if before is None:
+            return
+        began = self._clock.now()
+        turn = identify_last_turn(agent, began)
+        version = await self._find_version(agent, before, turn)
+        # A turn that has begun meanwhile may have changed the files while they were read.
+        agent = get_roster(core.fleet).refresh(agent)
+        now = self._clock.now()
+        after: Decision | None = before._replace(resolution=self._follow_resolution(agent))
+        if after and version is not None and identify_last_turn(agent, now) == turn:
+            after = _with_version(after, version, max(began, turn), turn, has_finished_turn(agent, now))
+        async with self._store:
+            if after != before and core.fleet.decisions.get(agent.task_id) == before:
+                await self._store.save({agent.task_id: after})
+
+    async def _find_version(self, agent: AgentView, decision: Decision, turn: float) -> str | None:
+        """Return the version of a task's files, or None if nothing suggests that they have changed."""
+        if agent.status(self._clock.now()).is_mid_turn:
+            return None
+        commit = agent.check.commit if agent.check else ""
+        git = self._core.fleet.git.get(agent.work_folder)
+        has_git_changed = git is not None and git.at > decision.read_at and git.work_version != decision.version
+        is_unchanged = decision.read_at >= turn and self._checked_commits.get(agent.task_id) == commit
+        if is_unchanged and not has_git_changed:
+            return None
+        self._checked_commits[agent.task_id] = commit
+        return await read_version(self._core, agent.work_folder)
+
+
+def _with_version(decision: Decision, version: str, read_at: float, turn: float, has_finished: bool) -> Decision | None:
+    """Return a decision with the version that was just read, or None if a turn has ended it for good."""
+    decision = decision._replace(version=version, read_at=read_at)
+    if not version:
+        return decision
+    if resolution := decision.resolution:
+        is_resolved = resolution.turn_started and has_finished
+        return decision._replace(accepted=version, resolution=None) if is_resolved else decision
+    # Without a turn it is kept, because a landing or its undo may change the files and change them back.
+    return None if turn > decision.at and version != decision.accepted else decision
+
+
+add_service("acceptances", lambda core, healthy: core.get(VersionTracker).run(healthy))

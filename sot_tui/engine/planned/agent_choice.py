@@ -1,0 +1,162 @@
+"""Gives each task of a plan its agent and permission mode. It may try a sandbox out, so call it in a thread."""
+
+from __future__ import annotations
+
+import os
+from functools import lru_cache
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import arguments, catalog, custom_agents, permission_modes
+from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.agents.permission_modes import SANDBOX, USUAL
+from sot_tui.base.errors import RefusedError
+from sot_tui.engine.rows import launch
+from sot_tui.engine.rows.environment import agent_accounts
+from sot_tui.fleet.planned import values as topics
+from sot_tui.fleet.planned.agents import TaskAgent, name_agent
+from sot_tui.fleet.planned.task_file import StoredTask
+from sot_tui.fleet.planned.values import PlanWarning
+from sot_tui.session import start_defaults
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from sot_tui.agents.definition import AgentDefinition, Argv
+    from sot_tui.agents.sandboxes.interface import AgentSandbox
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.client import PlanTasks
+    from sot_tui.fleet.planned.values import PlannedTask
+    from sot_tui.work.shell.agent_call import AgentCall
+
+_TRIAL_KEPT_SECS = 60
+
+
+def list_requested_agents(request: PlanTasks) -> list[str]:
+    """List the agents that the user has named, the list's own first."""
+    named = (request.agent, request.shared_with, *(agent for _, agent in request.agent_by_line))
+    return list(dict.fromkeys(filter(None, named)))
+
+
+def choose_environment(request: PlanTasks, agent: str, call: AgentCall) -> dict[str, str]:
+    account = request.account if agent == request.agent else ""
+    return agent_accounts.choose_account(catalog.get_agent_definition(agent), call.environ, account)
+
+
+def find_login_folder(agent: str, environ: Mapping[str, str]) -> str:
+    """Return what the agent's session will report as its account."""
+    table = catalog.get_agent_definition(agent)
+    folder = os.path.normpath(table.config_folder(environ))
+    return "" if folder == os.path.normpath(table.config_folder({**environ, table.folder_variable: ""})) else folder
+
+
+class AgentChoice:
+    """`calls` says what the name of each requested agent means in the user's shell. Raises SotError."""
+
+    def __init__(self, home: CommHome, request: PlanTasks, calls: Mapping[str, AgentCall], project: str) -> None:
+        self._home = home
+        self._request = request
+        self._calls = calls
+        self._project = project
+        self.environments = {key: choose_environment(request, key, call) for key, call in calls.items()}
+        environ = self.environments[request.agent]
+        self._known = custom_agents.load_agent_definitions(home.disk, environ)
+        available = dict(launch.list_available_agents(self._known, environ))
+        self.installed = tuple(key for key in available if key not in {catalog.SHELL.key, *self._known.errors})
+        self._defaults = start_defaults.read_start_defaults(home, environ, project)
+        self.warnings: list[PlanWarning] = []
+        self._check_request()
+        self.mode = self._choose_mode()
+        self.agents = {key: self._build_agent(key) for key in calls}
+
+    def assign(self, tasks: Sequence[PlannedTask], lines: Sequence[int]) -> list[StoredTask]:
+        """Two agents that share a list take turns, unless the user has chosen one for a task's line."""
+        request = self._request
+        by_line = dict(request.agent_by_line)
+        sharing = [request.agent, request.shared_with]
+        assigned = []
+        for task, line in zip(tasks, lines, strict=True):
+            if line in by_line or not request.shared_with:
+                stored = StoredTask(task).give_to(self.agents[by_line.get(line, request.agent)])
+            else:
+                first, second = sharing
+                stored = StoredTask(task).give_to(self.agents[first], self.agents[second])
+                sharing.reverse()
+            assigned.append(stored)
+        return assigned
+
+    def remember_mode(self) -> None:
+        """Have the project's next plan start with the sandbox if this one chose it, and not if it chose otherwise."""
+        if self._request.mode:
+            environ = self.environments[self._request.agent]
+            start_defaults.save_sandbox_choice(self._home, environ, self._project, is_chosen=self.mode == SANDBOX)
+
+    def _check_request(self) -> None:
+        request = self._request
+        if request.shared_with == request.agent:
+            raise RefusedError(f"{name_agent(request.agent)} cannot share a list with itself")
+        for key in self._calls:
+            if key == catalog.SHELL.key:
+                raise RefusedError("only an agent can take a planned task")
+            if key not in self.installed:
+                raise RefusedError(self._known.errors.get(key) or f"{key} was not found on your PATH")
+        table = self._known.tables[request.agent]
+        accounts = catalog.list_account_folders(table, self.environments[request.agent])
+        if request.account not in {"", agent_accounts.DEFAULT_ACCOUNT, *accounts}:
+            raise RefusedError(f"{table.name} has no account named {request.account}")
+
+    def _choose_mode(self) -> str:
+        request = self._request
+        has_sandbox = any(get_adapter(key).load_sandbox() for key in self._calls)
+        if request.mode == SANDBOX and not has_sandbox:
+            raise RefusedError(f"{name_agent(request.agent)} has no sandbox that sot-tui can use")
+        if request.mode or not (has_sandbox and self._defaults.sandbox):
+            return request.mode
+        # A mode among arguments that were typed for this plan is a newer choice than the last plan's.
+        typed = request.arguments or ()
+        table = self._known.tables[request.agent]
+        is_new = typed != self._defaults.arguments.get(request.agent, ())
+        return "" if is_new and arguments.has_option_or_subcommand(table, typed, table.options.modes) else SANDBOX
+
+    def _build_agent(self, key: str) -> TaskAgent:
+        request = self._request
+        table = self._known.tables[key]
+        is_own = key == request.agent
+        argv = self._defaults.arguments.get(key, ())
+        if is_own and request.arguments is not None:
+            argv = request.arguments
+        if error := arguments.find_agent_start_argument_error(table, argv, from_user=True):
+            raise RefusedError(error)
+        agent = TaskAgent(key, request.account if is_own else "", argv, find_login_folder(key, self.environments[key]))
+        sandbox = get_adapter(key).load_sandbox()
+        if self.mode == SANDBOX and sandbox:
+            return agent._replace(arguments=self._confine(table, sandbox, argv), mode=SANDBOX)
+        if self.mode == SANDBOX:
+            problem = f"{name_agent(key)} has no sandbox that sot-tui can use, so its tasks run without one"
+            self.warnings.append(PlanWarning(topics.MODE, problem, "To confine them, give them to another agent"))
+        elif is_own and self.mode != USUAL:
+            return agent._replace(arguments=permission_modes.apply_start_mode(table, argv, self.mode), mode=self.mode)
+        return agent
+
+    def _confine(self, table: AgentDefinition, sandbox: AgentSandbox, argv: Argv) -> Argv:
+        """Return the arguments with the sandbox. If it does not work, add the warning that forbids storing the plan."""
+        call = self._calls[table.key]
+        environ = self.environments[table.key]
+        # A start replaces the mode of an alias, but a function passes on its arguments itself.
+        added = call.arguments if call.script else arguments.strip_permission_mode(table, call.arguments)
+        try:
+            argv = sandbox.apply(argv, (*table.start, *added))
+            program = launch.find_installed_program(table._replace(program=call.program or table.program), environ)
+            period = int(self._home.clock.now() // _TRIAL_KEPT_SECS)
+            _try_sandbox(table.key, program, tuple(environ.items()), self._project, period)
+        except RefusedError as error:
+            problem = f"{table.name}'s sandbox does not work here: {error.message.rstrip('.')}"
+            self.warnings.append(PlanWarning(topics.SANDBOX, problem, "Fix that, or choose another mode"))
+        return argv
+
+
+@lru_cache(maxsize=8)
+def _try_sandbox(agent: str, program: str, environ: tuple[tuple[str, str], ...], project: str, _period: int) -> None:
+    """A trial takes a second or two, and each key in the plan would repeat it. A failure raises, so it is not kept."""
+    sandbox = get_adapter(agent).load_sandbox()
+    if sandbox:
+        sandbox.try_out(program, dict(environ), project)

@@ -1,0 +1,41 @@
+"""What the user should know about a task before it lands. The dashboard's and the command's plans both show it."""
+
+from __future__ import annotations
+
+from sot_tui.base.git.check import CheckState
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.fleet.checks.current import get_current_check
+from sot_tui.fleet.checks.wording import explain_check
+from sot_tui.fleet.lifecycle.phases import Cause
+from sot_tui.fleet.lifecycle.status import get_task_status
+from sot_tui.fleet.status.peer_mail import describe_open_mail
+
+if TYPE_CHECKING:
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import Fleet
+
+
+def list_merge_warnings(fleet: Fleet, agent: AgentView, now: float) -> list[str]:
+    """Return the warnings about a task, as sentences without their full stops.
+
+    The warnings about tests are given even if the user has accepted the task.
+    """
+    check = get_current_check(agent, now)
+    task = get_task_status(fleet, agent, now)
+    warnings = []
+    has_failed = check is not None and check.state in {CheckState.FAILED, CheckState.BASE_FAILS}
+    if has_failed:
+        warnings.append("Its last check failed")
+    elif task and not task.is_sound and (check or task.cause in {Cause.WAIT, Cause.DEAD_END, Cause.REJECTED}):
+        warnings.append(f"It {task.cause.value}")
+    if check and check.doubts.lost_tests:
+        warnings.append(f"Tests lost in {', '.join(check.doubts.lost_tests)}")
+    if check and check.has_doubtful_tests and not has_failed:
+        warnings += ["It passed with changed tests", explain_check(check).removesuffix(".")]
+    review = fleet.reviews.get(agent.work_folder)
+    if review and review.open_findings:
+        findings = "findings" if review.open_findings > 1 else "finding"
+        warnings.append(f"Its review has {review.open_findings} open {findings}")
+    if open_mail := describe_open_mail(agent):
+        warnings.append(f"It has {open_mail}")
+    return warnings

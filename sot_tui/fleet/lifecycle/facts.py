@@ -1,0 +1,235 @@
+"""Collects the facts about one task from the fleet, to which each service reports its part. No I/O."""
+
+from __future__ import annotations
+
+from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.agents.sessions.session import INTERRUPTED
+from sot_tui.base.git.check import CheckState, TurnEnd
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.fleet.checks.current import get_check_to_show, has_finished_turn, identify_last_turn
+from sot_tui.fleet.checks.turn_end import read_turn_end
+from sot_tui.fleet.evidence import SETTLE_SECS
+from sot_tui.fleet.lifecycle import waits
+from sot_tui.fleet.lifecycle.decide import Finding, Recovery, TaskFacts
+from sot_tui.fleet.lifecycle.phases import Cause
+from sot_tui.fleet.lifecycle.records import Decision
+from sot_tui.fleet.merges import MergeState
+from sot_tui.fleet.status.unmerged import find_unmerged_work
+from sot_tui.fleet.terminals import ENDED_BY_USER
+from sot_tui.fleet.values import CONTINUE_PROMPT, State
+from sot_tui.github.values import MERGED
+
+if TYPE_CHECKING:
+    from sot_tui.base.git.check import WorkCheck
+    from sot_tui.base.git.status import GitStatus
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import Fleet
+    from sot_tui.github.values import CombinedRequestPart
+
+CONTINUE_SECS = 10.0
+"""How long it may take until the "continue" of a stopped turn is queued, or sent after a limit's reset."""
+_STOPS = {State.ERROR: Cause.ERROR, State.LIMITED: Cause.LIMIT, State.INTERRUPTED: Cause.CUT_OFF}
+_NO_DECISION = Decision()
+
+
+def collect_facts(fleet: Fleet, agent: AgentView, now: float) -> TaskFacts:
+    """Return the facts about an agent's work. `can_wait_end` is left True, since it depends on the other tasks."""
+    if task := agent.planned:
+        cause = Cause.CANNOT_START if task.held_since else Cause.NOT_STARTED
+        return TaskFacts(unstarted=Finding(cause, task.describe_wait(now), task.held_since), is_planned=True)
+    check = get_check_to_show(agent, now)
+    is_checked = check is not None and check.state is not CheckState.AFTER_TURN
+    # A check remembers how its turn ended, also after the agent has exited.
+    end = check.turn_end if check and is_checked else read_turn_end(agent, TurnEnd())
+    turn_at = identify_last_turn(agent, now) or (check.turn if check else 0.0)
+    has_finished = is_checked or has_finished_turn(agent, now)
+    stop = _find_stop(agent, now, has_finished=has_finished)
+    decision = agent.decision or _NO_DECISION
+    return TaskFacts(
+        is_planned=agent.started is not None,
+        recovery=_find_recovery(agent, stop, now),
+        activity=_find_activity(fleet, agent, now),
+        stop=stop,
+        wait=waits.find_wait(fleet, agent, now),
+        has_finished_turn=has_finished,
+        is_being_read=_is_being_read(agent, stop, now),
+        turn_at=turn_at,
+        question=end.answer_end if end.asks else None,
+        hanging_command=end.hanging_command,
+        has_paused_prompts=bool(agent.queue.due_prompts),  # any that can be sent count as activity
+        check=check,
+        has_unmerged_work=agent.work_folder in find_unmerged_work(fleet) if agent.work_folder in fleet.git else None,
+        version=decision.version if decision.read_at >= turn_at else "",
+        accepted=decision.accepted,
+        rejected=decision.rejected,
+        decided_at=decision.at,
+        landing=_find_landing(fleet, agent, check, turn_at),
+    )
+
+
+def _find_activity(fleet: Fleet, agent: AgentView, now: float) -> Finding | None:
+    """Return what the agent is doing, or is about to do without the user. None if it is at rest.
+
+    The short gaps between steps count too, such as a start or a prompt on its way, so that a task does not look
+    finished in between.
+    """
+    status = agent.status(now)
+    state = status.reported
+    since = status.since or 0.0
+    queue = agent.queue
+    if state is State.WORKING:  # also while only a sub-agent or a recent background command runs
+        return Finding(Cause.TURN, since=since)
+    if agent.is_setting_up or (agent.row and agent.row.id in fleet.hand_overs):
+        return Finding(Cause.STARTING, since=since)
+    if state is State.BLOCKED:
+        return Finding(Cause.CONTINUES, "once it has a place", since) if fleet.has_allowed(agent.all_requests) else None
+    if agent.ended or agent.stuck_queue:
+        return None
+    is_undecided = agent.started and status.is_temporary_stop and now < since + CONTINUE_SECS
+    if agent.will_continue(now) or is_undecided:
+        return Finding(Cause.CONTINUES, since=since)
+    is_sending = any(prompt.sending for prompt in queue.prompts)
+    if is_sending or (queue.due_prompts and not queue.paused and state is not State.LIMITED):
+        return Finding(Cause.PROMPT, since=queue.prompts[0].queued_at)
+    if agent.started and state is State.SILENT:
+        return Finding(Cause.STARTING if status.is_starting else Cause.NO_STATUS, since=since)
+    return Finding(Cause.TURN, since=since) if agent.started and _is_log_behind(agent, now) else None
+
+
+def _is_log_behind(agent: AgentView, now: float) -> bool:
+    """Return whether an agent has only just reported the end of a turn, and its log does not show that yet."""
+    status = agent.status(now)
+    session = agent.session
+    if not (session and session.turn_started) or session.finished or session.report.kind == INTERRUPTED:
+        return False
+    # After this long, `has_finished_turn` goes by the report alone.
+    return status.reported in {State.DONE, State.IDLE} and 0 <= now - (status.since or 0.0) <= SETTLE_SECS + 1
+
+
+def _is_being_read(agent: AgentView, stop: Finding | None, now: float) -> bool:
+    """Return whether what looks like a stop may only be a terminal or a log that the engine has not read yet."""
+    row = agent.row
+    if not (row and agent.started):
+        return False
+    if stop:
+        return stop.cause is Cause.CUT_OFF and row.is_unchecked
+    changed_at = max(row.started, agent.status(now).since or 0.0)
+    return 0 <= now - changed_at <= SETTLE_SECS + 1
+
+
+def _find_stop(agent: AgentView, now: float, *, has_finished: bool) -> Finding | None:
+    """Return why the agent has stopped short of a normal end, or None if it has not.
+
+    An exit or an interruption by the user counts only for a planned task that has not finished its turn.
+    """
+    status = agent.status(now)
+    state = status.reported
+    since = status.since or 0.0
+    row = agent.row
+    if row and row.stop_reason and state is not State.BLOCKED:
+        return Finding(Cause.TIME_LIMIT, row.stop_reason, row.interrupted)
+    if state is State.BLOCKED:
+        return Finding(Cause.DIALOG, status.summary, since)
+    if agent.stuck_queue and not agent.ended:
+        return Finding(Cause.UNDELIVERED, agent.stuck_queue.paused or agent.stuck_queue.waiting, since)
+    if state in _STOPS:
+        return Finding(_STOPS[state], status.summary, since)
+    if row and agent.ended and row.interrupted:
+        return Finding(Cause.CUT_OFF, status.summary, since)
+    if not agent.started or (has_finished and not _has_ended_before_its_mail(agent)):
+        return None
+    was_interrupted = agent.session is not None and agent.session.report.kind == INTERRUPTED
+    # After a reboot, the log may call a turn interrupted that nobody has stopped.
+    may_be_lost = agent.started.is_looked_after and row is not None and row.started != agent.started.run_started
+    if (was_interrupted and not may_be_lost) or (row and ENDED_BY_USER in row.ended):
+        return Finding(Cause.STOPPED_BY_USER, since=since)
+    return Finding(Cause.CUT_OFF, status.summary, since) if agent.ended else None
+
+
+def _has_ended_before_its_mail(agent: AgentView) -> bool:
+    """Return whether a task's agent has exited although mail was to give it another turn, so its work may be half done.
+
+    That is the user's answer to its open question or, before its first result, any unread message.
+    """
+    if not (agent.started and agent.ended):
+        return False
+    return bool(agent.mailed_questions) or (agent.started.is_looked_after and agent.mail.unread > 0)
+
+
+def _find_recovery(agent: AgentView, stop: Finding | None, now: float) -> Recovery | None:
+    """Return what the engine may do to get a task going again, or None if it does not look after the task.
+
+    An empty `Recovery` means that it does look after the task, but must do nothing now. A "new run" is an agent process
+    other than the one that was last given the work, as after a reboot.
+    """
+    row = agent.row
+    task = agent.started
+    if not (row and task and task.is_looked_after):
+        return None
+    cause = stop.cause if stop else Cause.NO_TURN
+    if cause is Cause.TIME_LIMIT:  # it waits for the user, also after a reboot
+        return Recovery()
+    if agent.ended:
+        return Recovery(can_restart=bool(row.interrupted))
+    is_new_run = row.started != task.run_started
+    if cause is Cause.CUT_OFF:
+        return Recovery(can_repeat_prompt=is_new_run)
+    if cause is Cause.LIMIT:  # its "continue" was lost
+        is_overdue = agent.status(now).has_usage_limit_reset(now - CONTINUE_SECS)
+        return Recovery(can_repeat_prompt=is_overdue and not agent.queue.due_prompts)
+    if agent.status(now).state not in {State.IDLE, State.INTERRUPTED, State.DONE}:
+        return Recovery()
+    is_lost = cause is Cause.NO_TURN or (cause is Cause.UNDELIVERED and _is_our_prompt_stuck(agent))
+    # Only the conversation shows whether the task has arrived before.
+    return Recovery(can_repeat_prompt=is_lost and is_new_run and has_readable_conversation(agent))
+
+
+def _is_our_prompt_stuck(agent: AgentView) -> bool:
+    """Return whether the undelivered prompt is the engine's own (the task, a retry or a "continue"), not the user's."""
+    queue = agent.stuck_queue
+    if not (queue and queue.paused and agent.started):
+        return False
+    prompt = queue.prompts[0]
+    is_try = agent.check is not None and agent.check.will_retry
+    return is_try or prompt.text == CONTINUE_PROMPT or prompt.id.startswith(agent.started.prompt_id)
+
+
+def has_readable_conversation(agent: AgentView) -> bool:
+    return get_adapter(agent.kind).load_transcript_format() is not None
+
+
+def _find_landing(fleet: Fleet, agent: AgentView, check: WorkCheck | None, turn_at: float) -> Finding | None:
+    """Return how far the task's work is on its way into its base, or None if it is not on its way.
+
+    A pull request counts only while it holds the work as it is now. A failed merge counts only until the next turn.
+    """
+    merge = next((merge for merge in reversed([*fleet.merges.values()]) if merge.agent == agent.id), None)
+    if merge and merge.is_pending:
+        return Finding(Cause.MERGE, merge.text, merge.since)
+    git = fleet.git.get(agent.work_folder)
+    if (git and git.is_merged) or (check and check.is_merged):
+        return Finding(Cause.MERGED)
+    # A landing that failed for another reason, such as a change in the main checkout, is simply tried again.
+    if merge and merge.state is MergeState.FAILED and merge.has_fix_prompt and merge.since >= turn_at:
+        return Finding(Cause.DID_NOT_LAND, merge.text, merge.since)
+    pull = agent.pull_request.pull
+    if pull and pull.new_feedback:
+        return Finding(Cause.FEEDBACK, since=pull.feedback_at)
+    part = agent.pull_request.part
+    if part and not _is_as_sent(part, git, turn_at):
+        return None
+    if part and not (pull and pull.state == MERGED):
+        return Finding(Cause.PULL_REQUEST, f"#{pull.number}" if pull else part.branch, part.sent_at)
+    if pull and agent.pull_request.is_for_checked_out_commit and not (git and git.clean is False):
+        if pull.is_open:
+            return Finding(Cause.PULL_REQUEST, f"#{pull.number}")
+        if pull.state == MERGED:
+            return Finding(Cause.MERGED, f"#{pull.number}")
+    return None
+
+
+def _is_as_sent(part: CombinedRequestPart, git: GitStatus | None, turn_at: float) -> bool:
+    """Return whether a combined request holds the task's work. Files that were left out of it do not count."""
+    if git and git.head != part.head:
+        return False
+    return part.sent_at >= turn_at or bool(git and git.clean)

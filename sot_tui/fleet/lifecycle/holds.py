@@ -1,0 +1,147 @@
+"""Holds back waiting tasks while started ones show that they would all stop for the same cause. No I/O.
+
+A cause is certain for a whole account (a usage limit, an expired login), or is shown by tasks like this one that keep
+stopping the same way. The agents that met it report it. The tasks that it holds need nobody, and start when it ends.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from functools import cache
+from operator import attrgetter
+
+from sot_tui.agents.channels.request_form import PERMISSION
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.fleet.lifecycle.phases import Cause, Phase
+from sot_tui.fleet.lifecycle.start import Hold
+from sot_tui.fleet.lifecycle.status import decide_agent_phase
+from sot_tui.fleet.planned import readiness
+from sot_tui.fleet.planned.permissions import find_command_request
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.status.stopped_agents import find_usage_plan
+from sot_tui.fleet.usage import UsagePlan, format_local_time
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.lifecycle.phases import TaskStatus
+    from sot_tui.fleet.planned.task_file import StoredTask
+    from sot_tui.fleet.planned.values import PlannedTask
+    from sot_tui.fleet.values import Fleet
+
+IN_A_ROW = 4
+"""A cause holds the list once this many tasks have stopped for it, and none has finished since."""
+SAME_COMMAND = 2
+"""A task whose text names a command is held once this many others wait for the permission to run that command."""
+
+_ASKS_PERMISSION = "wait for a permission"
+_SHARED_STOPS = {
+    Cause.DIALOG: "ask the same question",
+    Cause.QUESTION: "ask the same question",
+    Cause.ERROR: "have failed the same way",
+    Cause.CUT_OFF: "have ended the same way",
+    Cause.UNDELIVERED: "cannot be prompted",
+}
+"""The needs that may have nothing to do with a task's own work."""
+
+
+class _Stop(NamedTuple):
+    """One started task that has stopped for a cause that others may share."""
+
+    since: float
+    is_open: bool
+    """The task has stopped at a dialog that is still open."""
+    command: str
+    """The command that the task asks to run, if any."""
+
+
+class _Peers(NamedTuple):
+    """The started tasks that run one agent in one project and mode."""
+
+    stops: dict[tuple[str, str], list[_Stop]]
+    """The stopped tasks, by the key from `_identify_cause`."""
+    finished_at: float
+    """When a task that has not stopped in this way last finished."""
+
+
+_get_kind = attrgetter("agent", "project", "arguments")
+
+
+class ListHolds:
+    """Finds what holds each waiting task, in one snapshot of the fleet.
+
+    It caches its findings for each account and each "kind" of task (agent, project and arguments), so make a new
+    instance for each snapshot.
+    """
+
+    def __init__(self, fleet: Fleet, started: Iterable[StoredTask], now: float) -> None:
+        self._fleet = fleet
+        self._started = list(started)
+        self._now = now
+        # A list has up to 500 tasks, but few accounts and kinds.
+        self._get_limit = cache(self._find_limit)
+        self._get_refusal_time = cache(self._find_refusal_time)
+        self._get_peers = cache(self._find_peers)
+
+    def find_hold(self, stored: StoredTask) -> Hold | None:
+        """Return what keeps a task from starting: a refused login, a stop that its peers share, or a usage limit."""
+        task = stored.task
+        account = UsagePlan(task.agent, stored.login)
+        # A new login leaves no trace, so a list that was planned after the refusal tries for itself.
+        if self._get_refusal_time(account) > task.planned_at:
+            return Hold(f"{account.display_name} needs a new login")
+        return self._find_same_stop(task) or self._get_limit(account)
+
+    def _find_limit(self, account: UsagePlan) -> Hold | None:
+        reset = readiness.find_limit_reset(self._fleet, account, self._now)
+        if reset == readiness.UNKNOWN_RESET:
+            return Hold(f"{account.display_name} is at its limit", ends_by_itself=True)
+        return Hold(f"limited until {format_local_time(reset, self._now)}", ends_by_itself=True) if reset else None
+
+    def _find_refusal_time(self, account: UsagePlan) -> float:
+        """Return when an account's login was last refused; 0 if never, or if a turn has succeeded since."""
+        agents = [agent for agent in get_roster(self._fleet) if find_usage_plan(agent) == account]
+        statuses = (agent.status(self._now) for agent in agents)
+        refused_at = max((status.since or 0.0 for status in statuses if status.is_logged_out), default=0.0)
+        sessions = (agent.evidence.session for agent in agents)
+        # A turn that was already under way may have had its last answer before the login expired.
+        successes = (session.turn_started or session.finished for session in sessions if session.finished)
+        return 0.0 if any(began_at > refused_at for began_at in successes) else refused_at
+
+    def _find_same_stop(self, task: PlannedTask) -> Hold | None:
+        """Return a hold if enough tasks of the same kind have stopped for one cause. See `IN_A_ROW`, `SAME_COMMAND`."""
+        peers = self._get_peers(_get_kind(task))
+        for (wording, _), stops in peers.stops.items():
+            # An open dialog is still true. An older failure may have been fixed before this task was planned.
+            current = [stop for stop in stops if stop.is_open or stop.since > task.planned_at]
+            in_a_row = sum(stop.since > peers.finished_at for stop in current)
+            named = sum(bool(stop.command) and stop.command in task.text for stop in current)
+            if in_a_row >= IN_A_ROW or named >= SAME_COMMAND:
+                return Hold(f"{len(current)} tasks like it {wording}")
+        return None
+
+    def _find_peers(self, kind: tuple[object, ...]) -> _Peers:
+        stops = defaultdict(list)
+        finished_at = 0.0
+        roster = get_roster(self._fleet)
+        agents = (roster.find_in_terminal(stored.row) for stored in self._started if _get_kind(stored.task) == kind)
+        for agent in filter(None, agents):
+            status = decide_agent_phase(self._fleet, agent, self._now)
+            if status.phase is Phase.NEEDS_YOU and status.cause in _SHARED_STOPS:
+                request = find_command_request(agent)
+                stop = _Stop(
+                    status.since or self._now, status.cause is Cause.DIALOG, request.command if request else ""
+                )
+                stops[_identify_cause(agent, status)].append(stop)
+            elif agent.check:
+                finished_at = max(finished_at, agent.check.finished_at)
+        return _Peers(stops, finished_at)
+
+
+def _identify_cause(agent: AgentView, status: TaskStatus) -> tuple[str, str]:
+    """Return the cause in words, and what tells it from others of its kind."""
+    kinds = {agent.evidence.best_status_report.kind, *(request.kind for request in agent.all_requests)}
+    if status.cause is Cause.DIALOG and PERMISSION in kinds:
+        return _ASKS_PERMISSION, ""  # whatever each asks for, the cause is the permission mode
+    return _SHARED_STOPS[status.cause], status.detail

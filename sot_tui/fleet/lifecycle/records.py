@@ -1,0 +1,51 @@
+"""What the engine stores about a task for its life cycle, as the fleet carries it."""
+
+from __future__ import annotations
+
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from sot_tui.fleet.planned.values import PlannedTask
+
+
+def identify_list(task: PlannedTask) -> str:
+    """Return an id that is shared by the tasks that were planned together."""
+    return f"{task.planned_at!r}:{task.project}"
+
+
+class StartedTask(NamedTuple):
+    """The planned task that an agent was started for. It is a part of `tui/tasks.json`."""
+
+    id: str
+    list_id: str = ""
+    is_looked_after: bool = False
+    """The task has had no result yet, so the engine gets it going again after a reboot or a kill."""
+    run_started: float = 0.0
+    """The start time of the agent process that was last given the work."""
+    prompt_id: str = ""
+    """The ids of the prompts that the engine sends for it begin with this."""
+    planned_at: float = 0.0
+    ended_exchanges: tuple[str, ...] = ()
+    """The addresses to which the agent may not write until its next prompt."""
+
+
+class Resolution(NamedTuple):
+    """The one turn in which an agent resolves a conflict of accepted work, at the user's request."""
+
+    prompt_id: str
+    asked_at: float = 0.0
+    sent_at: float = 0.0
+    """When the prompt was last seen on its way to the agent; 0 while it waits."""
+    turn_started: float = 0.0
+
+
+class Decision(NamedTuple):
+    """The user's acceptance or rejection of one version of a task's work, which is a `GitStatus.work_version`."""
+
+    accepted: str = ""
+    rejected: str = ""
+    at: float = 0.0
+    version: str = ""
+    """The version that the engine last found, at the time `read_at`."""
+    read_at: float = 0.0
+    resolution: Resolution | None = None

@@ -1,0 +1,128 @@
+"""Gives the phase of any listed agent's task. Lists, commands, followers, pushes and services all read it here."""
+
+from __future__ import annotations
+
+from sot_tui.base.git.check import CheckState
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.fleet import notice_policy
+from sot_tui.fleet.checks.current import get_current_check
+from sot_tui.fleet.lifecycle import waits
+from sot_tui.fleet.lifecycle.decide import decide_phase
+from sot_tui.fleet.lifecycle.facts import collect_facts
+from sot_tui.fleet.lifecycle.phases import Cause, Phase
+from sot_tui.fleet.lifecycle.records import identify_list
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.status.unmerged import find_unmerged_work
+from sot_tui.fleet.values import State
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.lifecycle.phases import TaskStatus
+    from sot_tui.fleet.values import Fleet
+
+QUIET_SECS = 15.0
+"""How long a list must have stood still before its waits are dead ends. It bridges the gap between two steps."""
+_FINAL_STOPS = frozenset({Cause.STOPPED_BY_USER, Cause.TIME_LIMIT})
+
+
+def get_task_status(fleet: Fleet, agent: AgentView, now: float) -> TaskStatus | None:
+    """Return the phase of an agent's task, or None if it has no work that could land."""
+    is_known = agent.planned or agent.started or agent.check or agent.decision or agent.pull_request.part
+    if not (is_known or (fleet.git and agent.is_local and agent.work_folder in find_unmerged_work(fleet))):
+        return None
+    if agent.is_user or (agent.row and agent.row.beside):
+        return None
+    status = decide_agent_phase(fleet, agent, now)
+    return None if status.cause is Cause.NO_WORK else status
+
+
+def list_passed_tasks(fleet: Fleet, repository: str, now: float) -> list[AgentView]:
+    """List the finished tasks that passed their check in the repository with that git folder, in merge order."""
+    passed = {}
+    for agent in get_roster(fleet):
+        check = get_current_check(agent, now)
+        if check and check.state is CheckState.PASSED and check.base and check.repository == repository:
+            status = decide_agent_phase(fleet, agent, now)
+            if status.is_sound:
+                passed[agent] = check.merge_order
+    return sorted(passed, key=passed.__getitem__)
+
+
+def decide_agent_phase(fleet: Fleet, agent: AgentView, now: float) -> TaskStatus:
+    """Like `get_task_status`, for an agent that need not have a task yet."""
+    facts = collect_facts(fleet, agent, now)
+    if facts.wait and facts.wait.cause is Cause.WAIT:
+        facts = facts._replace(can_wait_end=not agent.ended and _can_anything_move(fleet, agent, now))
+    elif facts.wait and facts.wait.cause is Cause.ANSWER:
+        facts = facts._replace(can_wait_end=not agent.ended and _can_answer_come(fleet, agent, now))
+    return decide_phase(facts)
+
+
+def explain_why_mail_must_wait(fleet: Fleet, agent: AgentView, now: float) -> str:
+    """Return why mail may not start a turn of a planned task, or "" if it may."""
+    if not agent.started:
+        return ""
+    status = decide_agent_phase(fleet, agent, now)
+    if status.phase in {Phase.LANDING, Phase.LANDED, Phase.REJECTED} or status.cause in _FINAL_STOPS:
+        return status.reason
+    return f"it {Cause.LIMIT.value}" if agent.status(now).state is State.LIMITED else ""
+
+
+def can_mail_resume(fleet: Fleet, agent: AgentView, now: float) -> bool:
+    """Return whether a task was stopped only because it had finished, so that mail to it resumes it."""
+    if not agent.is_resting or not notice_policy.does_new_mail_start_turn(agent):
+        return False
+    return not explain_why_mail_must_wait(fleet, agent, now)
+
+
+def _can_answer_come(fleet: Fleet, asker: AgentView, now: float) -> bool:
+    """Follow the open questions from agent to agent, until one of them can move."""
+    chain = [asker]
+    for agent in chain:  # it grows by the agents that were asked
+        if _can_move(fleet, agent, now):
+            return True
+        wait = waits.find_wait(fleet, agent, now)
+        if wait and wait.cause is Cause.WAIT and _can_anything_move(fleet, agent, now):
+            return True
+        asked = (get_roster(fleet).at_address(question.to) for question in waits.list_awaited_questions(fleet, agent))
+        chain += {other for other in asked if other not in chain}
+    return False
+
+
+def _can_anything_move(fleet: Fleet, waiter: AgentView, now: float) -> bool:
+    """Return whether a task that could end this one's wait goes on without the user, or has only just stopped."""
+    return any(_can_move(fleet, agent, now) for agent in (waiter, *_list_peers(fleet, waiter)))
+
+
+def _can_move(fleet: Fleet, agent: AgentView, now: float) -> bool:
+    """Return whether a task goes on without the user, or stopped less than `QUIET_SECS` ago.
+
+    A task that only waits for others does not count, or two tasks could keep each other waiting for ever.
+    """
+    if task := agent.planned:
+        # A follower gets a note once it no longer waits for its predecessor, which until then counts for both.
+        return not (task.is_held or task.held_since) and bool(task.note or not task.when.folder)
+    status = decide_phase(collect_facts(fleet, agent, now))
+    if status.is_under_way and status.cause not in {Cause.WAIT, Cause.ANSWER, Cause.NO_STATUS}:
+        return not agent.status(now).is_doubted
+    # A pass can start a follower, and the end of a turn can have sent mail.
+    passed_at = agent.check.at if agent.check and status.cause is Cause.PASSED else 0.0
+    moved_at = max(agent.evidence.session.finished or status.since, passed_at)
+    return abs(now - moved_at) < QUIET_SECS
+
+
+def _list_peers(fleet: Fleet, waiter: AgentView) -> Iterator[AgentView]:
+    """Yield the other tasks of a planned task's list. For a task that was started by hand, yield all other agents."""
+    for agent in get_roster(fleet).listed:
+        if agent.id == waiter.id or agent.is_user or not agent.is_local:
+            continue
+        if not waiter.started or _get_list_id(agent) == waiter.started.list_id:
+            yield agent
+
+
+def _get_list_id(agent: AgentView) -> str | None:
+    if agent.planned:
+        return identify_list(agent.planned)
+    return agent.started.list_id if agent.started else None

@@ -1,0 +1,84 @@
+"""Finds what a task waits for between two turns. Each wait has an end. No I/O.
+
+A wake-up and mail end at a time, and are then no longer found. The wait for an answer ends when the asked agent cannot
+move. One that was declared in free words names nothing that we could follow, so it ends when no other task can move.
+`status.py` decides both.
+"""
+
+from __future__ import annotations
+
+from sot_tui.agents.sessions.handle_links import QUESTION_CHARS
+from sot_tui.base.clock import parse_timestamp
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.comm.facts import WAITING_REPORT
+from sot_tui.fleet import notice_policy
+from sot_tui.fleet.lifecycle.decide import Finding
+from sot_tui.fleet.lifecycle.phases import Cause
+from sot_tui.fleet.status.peer_mail import group_questions_by_asker
+from sot_tui.fleet.usage import format_local_time
+
+if TYPE_CHECKING:
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import Fleet, PeerQuestion
+
+MAIL_SECS = 60.0
+"""How long new mail is expected to start a turn. After that it is only shown as unread."""
+WAKE_UP_SECS = 120.0
+"""How late an agent's own timer may fire."""
+NO_PLACE = "it waits for a free place"
+"""The reason in `Fleet.unwoken` for a task whose agent runs, while `max_working` others work."""
+
+
+def find_wait(fleet: Fleet, agent: AgentView, now: float) -> Finding | None:
+    """Return what will give an agent another turn: its timer, new mail, an answer, or a wait that it has declared."""
+    status = agent.status(now)
+    session = agent.session
+    is_running = not (agent.ended or agent.is_resting)
+    if is_running and session and session.wakes_at and now < session.wakes_at + WAKE_UP_SECS:
+        return Finding(Cause.WAKE_UP, f"at {format_local_time(session.wakes_at, now)}", session.finished)
+    if sent_at := _find_waking_mail(fleet, agent, now):
+        return Finding(Cause.MAIL, "once it has a place" if needs_place_for_mail(fleet, agent) else "", sent_at)
+    if asked := list_awaited_questions(fleet, agent):
+        return Finding(Cause.ANSWER, f"@{asked[0].to}: {asked[0].title}", asked[0].since)
+    # The registry keeps a wait when its agent ends, and also when the user prompts it to go on.
+    declared = agent.entry.waiting
+    if declared is not None and declared[:QUESTION_CHARS] != agent.link.answered_wait:
+        return Finding(Cause.WAIT, declared, status.since or 0.0)
+    # The log shows the end of a turn before its hook has recorded the wait, and an agent may have no hooks.
+    if session and session.answer_end.startswith(WAITING_REPORT):
+        return Finding(Cause.WAIT, session.answer_end.removeprefix(WAITING_REPORT).strip(), session.finished)
+    return None
+
+
+def needs_place_for_mail(fleet: Fleet, agent: AgentView) -> bool:
+    """Return whether a task would read mail only once it has a place: it rests, or its wake is held for one."""
+    hold = fleet.unwoken.get(agent.address)
+    return agent.is_resting or (hold is not None and hold.reason == NO_PLACE)
+
+
+def list_awaited_questions(fleet: Fleet, agent: AgentView) -> list[PeerQuestion]:
+    """Return a planned task's open questions to other agents. A later prompt has told it to go on without them."""
+    if not (agent.started and agent.address):
+        return []
+    prompted_at = int(agent.evidence.session.prompted_at)  # the time of a message has whole seconds
+    return [one for one in group_questions_by_asker(fleet.mail).get(agent.address, ()) if one.since >= prompted_at]
+
+
+def _find_waking_mail(fleet: Fleet, agent: AgentView, now: float) -> float:
+    """Return when the mail was sent that is about to start a turn, or 0.
+
+    For a planned task the newest message counts, and it waits for as long as it takes to get a place. For
+    any other agent the oldest unread message counts, for `MAIL_SECS`.
+    """
+    if not agent.mail.unread or agent.ended or not notice_policy.does_new_mail_start_turn(agent):
+        return 0.0
+    if agent.started and agent.row and agent.mail.newest_at:
+        sent_at = agent.mail.newest_at
+        if int(agent.evidence.session.turn_started) > sent_at:  # it has had a turn since, and left the mail unread
+            return 0.0
+        is_recent = abs(now - max(sent_at, agent.row.started)) < MAIL_SECS
+        return sent_at if is_recent or needs_place_for_mail(fleet, agent) else 0.0
+    if agent.is_resting or agent.address in fleet.unwoken:
+        return 0.0
+    sent_at = parse_timestamp(agent.mail.oldest) or 0.0
+    return sent_at if abs(now - sent_at) < MAIL_SECS else 0.0

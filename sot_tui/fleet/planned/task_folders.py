@@ -1,0 +1,27 @@
+"""Finds the folders of all tasks, so that a landing never merges a follower into one of them unasked."""
+
+from __future__ import annotations
+
+from sot_tui.base.errors import UnreadableError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.fleet.planned.task_file import read_task_file
+from sot_tui.fleet.queries.branch_titles import collect_task_titles_by_folder
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.fleet.values import Fleet
+
+
+def read_task_folders(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> dict[str, str] | None:
+    """Return the folder of each task with its title, or None if the task file cannot be read.
+
+    The title is "" if the task's agent has been removed.
+    """
+    try:
+        finished = read_task_file(home, environ).finished
+    except UnreadableError:
+        return None
+    without_titles = {stored.task.folder: "" for stored in finished}
+    return without_titles | collect_task_titles_by_folder(fleet)

@@ -1,0 +1,29 @@
+"""Which tasks are in the same combined pull request. No I/O."""
+
+from __future__ import annotations
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.fleet.lifecycle.phases import Phase
+from sot_tui.fleet.lifecycle.status import decide_agent_phase
+from sot_tui.fleet.roster import get_roster
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import Fleet
+
+
+def list_tasks_of_update(fleet: Fleet, chosen: Sequence[AgentView], now: float) -> list[AgentView]:
+    """Return `chosen` with the other tasks of their pull requests, which an update must build again.
+
+    Those that were sent keep their order, and new ones follow. A task that has been rejected since is left out.
+    """
+    branches = {agent.pull_request.part.branch for agent in chosen if agent.pull_request.part}
+    by_folder = {agent.work_folder: agent for agent in chosen}
+    for agent in get_roster(fleet) if branches else ():
+        part = agent.pull_request.part
+        if part and part.branch in branches and decide_agent_phase(fleet, agent, now).phase is not Phase.REJECTED:
+            by_folder.setdefault(agent.work_folder, agent)
+    sent = {agent.id: agent.pull_request.part.position for agent in by_folder.values() if agent.pull_request.part}
+    return sorted(by_folder.values(), key=lambda agent: (agent.id not in sent, sent.get(agent.id, 0)))

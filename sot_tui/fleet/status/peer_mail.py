@@ -1,0 +1,75 @@
+"""The mail between agents, as far as it concerns their tasks: what is unread, and which questions are open."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from sot_tui.base.clock import parse_timestamp
+from sot_tui.base.errors import UnreadableError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.fleet.identity_cache import cache_last_result
+from sot_tui.fleet.values import PeerQuestion
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import InboxSummary
+
+_TAIL_LINES = 20
+
+
+def read_peer_mail(home: CommHome, handle: str, mail: InboxSummary) -> InboxSummary:
+    """Return an agent's inbox summary with its open questions and the time of its newest unread message."""
+    from sot_tui.comm import questions  # noqa: PLC0415  (not needed for the first frame)
+
+    if mail.unread:
+        mail = mail._replace(newest_at=_read_newest_time(home, handle) or parse_timestamp(mail.oldest) or 0.0)
+    with suppress(UnreadableError):  # counting reports an inbox that cannot be read
+        asked = questions.read_open_questions(home, handle) if mail.total else []
+        mail = mail._replace(
+            asked=tuple(
+                PeerQuestion(question.id, question.asker, handle, question.one_line_title, question.since)
+                for question in asked
+            )
+        )
+    return mail
+
+
+def _read_newest_time(home: CommHome, handle: str) -> float | None:
+    from sot_tui.comm import frames, inbox_pages  # noqa: PLC0415  (as above)
+
+    page = inbox_pages.read_inbox_page_without_marking_read(home, handle, _TAIL_LINES, max_bytes=1 << 16)
+    for entry in reversed(page.lines) if isinstance(page, inbox_pages.InboxPage) else ():
+        frame = frames.parse_inbox_line(entry.line)
+        if frame and frames.is_message_addressed_to(entry.line, handle):
+            return parse_timestamp(frame.ts)
+    return None
+
+
+@cache_last_result
+def group_questions_by_asker(mail: Mapping[str, InboxSummary]) -> Mapping[str, list[PeerQuestion]]:
+    by_asker: dict[str, list[PeerQuestion]] = {}
+    for summary in mail.values():
+        for question in summary.asked:
+            by_asker.setdefault(question.asker, []).append(question)
+    return by_asker
+
+
+def describe_open_mail(agent: AgentView) -> str:
+    """Say what is left open in an agent's inbox, as in "2 unread messages and 1 open question"."""
+    counts = ((agent.mail.unread, "unread message"), (len(agent.mail.asked), "open question"))
+    return " and ".join(f"{count} {noun}s" if count > 1 else f"1 {noun}" for count, noun in counts if count)
+
+
+def format_mail_notes(agent: AgentView, *, narrow: bool) -> str:
+    """Return short notes on open mail for a task's line. A `narrow` line has room only for the most pressing part."""
+    notes = []
+    if agent.mail.asked:
+        notes.append(f"{len(agent.mail.asked)} to answer")
+    if agent.mail.unread:
+        notes.append(f"{agent.mail.unread} unread")
+    if agent.started and agent.started.ended_exchanges:
+        notes.append("exchange ended")
+    return ", ".join(notes[:1] if narrow else notes)

@@ -1,0 +1,27 @@
+"""Sends a failed check back to its agent, from the check's dialog or from the round."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.screens.merging import follow_up
+from sot_tui.screens.prompts.sending import start_sending, wait_until_queued
+
+if TYPE_CHECKING:
+    from sot_tui.base.git.check import WorkCheck
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.window_state import WindowState
+
+
+async def send_failure(machine: WindowState, line: AgentListEntry, check: WorkCheck, prompt: str) -> bool:
+    """Send the prompt about a failed check, and return whether it is on its way. The status line gets the outcome."""
+    source = f"check-{check.commit[:12]}-{check.at:.0f}"
+
+    async def send() -> bool:
+        outcome = await follow_up.send_fix_prompt(
+            machine, line.identity, prompt, source, "the failure", from_merge=False
+        )
+        machine.show_command_result(outcome)
+        return outcome.good
+
+    return await wait_until_queued(machine, line, start_sending(machine, send()))

@@ -1,0 +1,91 @@
+"""Reads and words the messages that a task has sent and got, for its page."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.base.clock import parse_timestamp
+from sot_tui.engine.client import MessageKind, SearchMail
+from sot_tui.fleet.roster import get_roster
+from sot_tui.screens.list.wording import quote_task_in_folder
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.engine.client import EngineClient, InboxMessage
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import Fleet
+
+_MAX_SEARCHES = 20
+"""Each covers about a megabyte of inboxes, the most recently changed first."""
+_MAX_SHOWN = 20
+_MAX_CHARS = 600
+
+
+async def read_task_messages(client: EngineClient, agent: AgentView) -> list[InboxMessage]:
+    """Return the directed messages to and from a task, oldest first."""
+    if not agent.address:
+        return []
+    found: list[InboxMessage] = []
+    position = None
+    for _ in range(_MAX_SEARCHES):
+        result = await client.run_command(SearchMail(owner=agent.address, spot=position))
+        found += result.letters
+        position = result.next
+        if position is None:
+            break
+    # An earlier task may have had the same address. Its messages are left out, except unread ones, which this task will
+    # get.
+    since = int(agent.started.planned_at) if agent.started else 0
+    own = (
+        message
+        for message in found
+        if message.kind is MessageKind.DIRECTED
+        and agent.address in {message.sender, message.inbox}
+        and ((parse_timestamp(message.at) or 0.0) >= since or _is_unread_by(agent, message))
+    )
+    return sorted(own, key=lambda message: (message.at, message.line))
+
+
+def describe_messages(fleet: Fleet, agent: AgentView, messages: Sequence[InboxMessage]) -> str:
+    lines = [_describe_message(fleet, agent, message) for message in messages[-_MAX_SHOWN:]]
+    if len(messages) > _MAX_SHOWN:
+        lines.insert(0, f"({len(messages) - _MAX_SHOWN} earlier ones are left out)")
+    ended = agent.started.ended_exchanges if agent.started else ()
+    lines += [f"Its exchange with {_name_agent(fleet, other)} was ended: neither changed a file." for other in ended]
+    return "\n".join(lines)
+
+
+def _describe_message(fleet: Fleet, agent: AgentView, message: InboxMessage) -> str:
+    """Return one line such as "Asked @bob (open): …", from the point of view of `agent`."""
+    is_received = message.inbox == agent.address
+    from sot_tui.comm import questions  # noqa: PLC0415  (not needed for the first frame)
+
+    kind, question_id, text = questions.split_message(message.text)
+    other = _name_agent(fleet, message.sender if is_received else message.inbox)
+    if kind == questions.QUESTION:
+        opening = f"Asked by {other}" if is_received else f"Asked {other}"
+    elif kind == questions.ANSWER:
+        opening = f"Answer from {other}" if is_received else f"Answer to {other}"
+    else:
+        opening = f"From {other}" if is_received else f"To {other}"
+    inbox = fleet.get_mail(message.inbox)
+    open_ids = {question.id for question in inbox.asked} | {question.id for question in inbox.questions}
+    if not message.read and message.inbox != fleet.operator:
+        opening += " (unread)"
+    elif kind == questions.QUESTION and question_id in open_ids:
+        opening += " (open)"
+    text = " ".join(text.split())
+    return f"{opening}: {text[:_MAX_CHARS]}…" if len(text) > _MAX_CHARS else f"{opening}: {text}"
+
+
+def _is_unread_by(agent: AgentView, message: InboxMessage) -> bool:
+    return message.inbox == agent.address and not message.read
+
+
+def _name_agent(fleet: Fleet, address: str) -> str:
+    if address == fleet.operator:
+        return "you"
+    agent = get_roster(fleet).at_address(address)
+    title = quote_task_in_folder(fleet, agent.work_folder) if agent.row else ""
+    return title or f"@{address}"

@@ -1,0 +1,223 @@
+"""A task's page: what the user asked, the whole answer, and what we know about the work.
+
+The review shows it above the diff, and the pane beside the list shows its start. To add a section, add a `PagePart` in
+`TaskPage.list_parts`.
+"""
+
+from __future__ import annotations
+
+from functools import lru_cache
+from typing import TYPE_CHECKING
+
+from sot_tui.base.git.check import CheckState, CheckStep
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.base.task_text import CONTEXT_START
+from sot_tui.fleet.checks.wording import describe_check_in_full, needs_a_look
+from sot_tui.fleet.lifecycle.phases import Cause, Phase
+from sot_tui.screens import show
+from sot_tui.screens.changes import status_text
+from sot_tui.screens.changes.threads import run_in_daemon_thread
+from sot_tui.screens.conversation.values import transcript_for_agent
+from sot_tui.screens.list.wording import quote_task_in_folder
+from sot_tui.screens.merging.progress_text import format_merge_summary_for_agent_list
+from sot_tui.screens.results.exchanges import Exchange, describe_failure_in_prompt, read_first_and_last_exchange
+from sot_tui.screens.results.messages import describe_messages, read_task_messages
+from sot_tui.screens.widgets.lines import StyledTextSpan
+from sot_tui.work import summary
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+    from sot_tui.base.git.status import GitStatus, PredictedConflict
+    from sot_tui.engine.client import InboxMessage
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.fleet.values import Fleet
+    from sot_tui.screens.conversation.values import Transcript
+    from sot_tui.screens.window_state import WindowState
+
+PageRow = tuple[StyledTextSpan, ...]
+"""One row on the screen. A span's `part` may name several styles, separated by spaces."""
+
+_LABEL_CELLS = 13
+_LABELS_BESIDE_FROM = 54
+"""On a narrower page, a label takes a row above its text."""
+_MAX_PAGE_CELLS = 110
+_CHECK_STEPS = {
+    CheckStep.WAITING: "waits in line, behind other checks or a merge",
+    CheckStep.SETUP: "running the project's set-up first",
+    CheckStep.BASE: "failed; trying whether the base fails too",
+    CheckStep.BASE_TESTS: "passed; now trying the base's version of the changed tests",
+}
+
+
+class PagePart(NamedTuple):
+    """One section of a page. Its text is untrusted, and a part without any is left out."""
+
+    label: str
+    text: str
+    style: str = ""
+    is_markdown: bool = False
+
+
+class TaskPage:
+    """The page of one task at a time. It remembers what it has read of the task's conversation."""
+
+    def __init__(self) -> None:
+        self._read_for: object = None
+        self._transcript: Transcript | None = None
+        self._exchanges: list[Exchange] = []
+        self._messages: list[InboxMessage] = []
+
+    def start_reading(self, machine: WindowState, line: AgentListEntry) -> bool:
+        """Return whether the caller should call `read`: once for each finished turn, and for each new message."""
+        session = line.agent.session
+        transcript = transcript_for_agent(machine, line)
+        if not (session and transcript):
+            return False
+        turn = (transcript, session.finished, session.answer, line.agent.mail)
+        is_new = turn != self._read_for
+        self._read_for = turn
+        return is_new
+
+    async def read(self, machine: WindowState, line: AgentListEntry, width: int) -> None:
+        """Read the task's conversation, and render its answers for a page of this width."""
+        transcript = transcript_for_agent(machine, line)
+        session = line.agent.session
+        if not (transcript and session):
+            return
+        exchanges = await read_first_and_last_exchange(machine.client, transcript)
+        if not any(exchange.answer for exchange in exchanges):
+            exchanges.append(Exchange("", session.answer))
+        messages = await read_task_messages(machine.client, line.agent)
+        # Markdown is slow to import and to render. This fills the cache, from which the page is then drawn.
+        await run_in_daemon_thread(lay_out_page, _list_exchanges(line, exchanges), width)
+        self._transcript = transcript
+        self._exchanges = exchanges
+        self._messages = messages
+
+    def list_parts(self, machine: WindowState, line: AgentListEntry) -> list[PagePart]:
+        is_read = self._transcript == transcript_for_agent(machine, line)
+        fleet = machine.fleet
+        now = machine.now()
+        return [
+            *_list_exchanges(line, self._exchanges if is_read else []),
+            PagePart("Messages", describe_messages(fleet, line.agent, self._messages if is_read else [])),
+            PagePart("After mail", _get_answer_after_mail(line, self._exchanges if is_read else []), is_markdown=True),
+            _describe_need(line),
+            _describe_check(line),
+            PagePart("Builds on", _name_predecessor(fleet, line)),
+            _describe_conflicts(fleet, line),
+            PagePart("Merge", format_merge_summary_for_agent_list(fleet, line, now)),
+            PagePart("Pull request", status_text.describe_pull_request(line, now)),
+        ]
+
+
+def _list_exchanges(line: AgentListEntry, exchanges: Sequence[Exchange]) -> list[PagePart]:
+    """Return a part for each prompt and each answer. Without a conversation, the task's own text is the prompt.
+
+    A prompt is shown without the context that was appended to it, and a prompt about a failure is only named.
+    """
+    agent = line.agent
+    if agent.planned:
+        exchanges = [Exchange(agent.planned.text)]
+    elif not exchanges and agent.row:
+        exchanges = [Exchange(agent.row.task)]
+    parts = []
+    for number, exchange in enumerate(exchanges):
+        failure = describe_failure_in_prompt(exchange.prompt)
+        if failure:
+            parts.append(PagePart("Sent back", failure, "second"))
+        else:
+            own_words = exchange.prompt.partition(CONTEXT_START)[0]
+            parts.append(PagePart("Then you" if number else "You asked", own_words, "second"))
+        parts.append(PagePart(line.label.kind or "Answer", exchange.answer, is_markdown=True))
+    return parts
+
+
+def _get_answer_after_mail(line: AgentListEntry, exchanges: Sequence[Exchange]) -> str:
+    """Return what the agent said after a message, unless it changed no file. Its first answer then stands alone."""
+    is_kept = line.check is not None and line.check.is_kept
+    return exchanges[-1].after_mail if exchanges and not is_kept else ""
+
+
+def _describe_need(line: AgentListEntry) -> PagePart:
+    """Say why a task has stopped short of a result. What is wrong with a result is told with its check."""
+    task = line.task
+    if task is None or task.phase is not Phase.NEEDS_YOU or task.is_finished:
+        return PagePart("", "")
+    return PagePart("Needs you", f"I{task.reason[1:]}", "blocked")
+
+
+def _describe_check(line: AgentListEntry) -> PagePart:
+    """Return the page's part about the check: green if it passed, red if it needs a look, and otherwise grey."""
+    check = line.check
+    task = line.task
+    if check is None:
+        # A landing runs its own check, whose result is not kept with the agent.
+        is_landing = task is not None and task.phase in {Phase.LANDING, Phase.LANDED}
+        return PagePart("Check", "not run yet" if line.has_result and not is_landing else "", "second")
+    if task and task.cause is Cause.QUESTION:
+        task = None  # the question stands right above, at the end of the answer
+    if check.state is CheckState.NO_CHANGES and not (check.is_merged or needs_a_look(check, task)):
+        return PagePart("Check", "nothing to check, since no file is changed", "second")
+    if check.state is CheckState.CHECKING and check.step in _CHECK_STEPS:
+        return PagePart("Check", _CHECK_STEPS[check.step], "second")
+    verdict = describe_check_in_full(check, task).removeprefix("check ") or "nothing to merge"
+    if needs_a_look(check, task):
+        return PagePart("Check", verdict, "removed")
+    return PagePart("Check", verdict, "added" if check.state is CheckState.PASSED else "second")
+
+
+def _name_predecessor(fleet: Fleet, line: AgentListEntry) -> str:
+    if not line.follows:
+        return ""
+    git = status_text.find_git_status(fleet, line)
+    return quote_task_in_folder(fleet, line.follows) or (git.base if git else "")
+
+
+def _describe_conflicts(fleet: Fleet, line: AgentListEntry) -> PagePart:
+    """Return the page's part about conflicts. It is red only if the work cannot be merged even on its own."""
+    git = status_text.find_git_status(fleet, line)
+    if git is None:
+        return PagePart("", "")
+    conflicts = status_text.get_conflicts_unless_agent_is_busy(git, line)
+    text = "\n".join(_describe_conflict(fleet, git, conflict) for conflict in conflicts)
+    return PagePart("Conflicts", text, "removed" if any(conflict.is_base for conflict in conflicts) else "second")
+
+
+def _describe_conflict(fleet: Fleet, git: GitStatus, conflict: PredictedConflict) -> str:
+    if conflict.is_base:
+        return summary.describe_conflict(conflict).removeprefix("conflicts ")
+    owners = (key for key, other in fleet.git.items() if (other.common, other.branch) == (git.common, conflict.branch))
+    folder = next(owners, None)
+    title = "" if folder is None else quote_task_in_folder(fleet, folder)
+    named = conflict._replace(branch=f"the task {title}") if title else conflict
+    return f"{summary.describe_conflict(named).removeprefix('conflicts ')}, if both are merged"
+
+
+def lay_out_page(parts: Iterable[PagePart], width: int) -> list[PageRow]:
+    """Return the rows of a page. Each part ends with an empty row."""
+    width = min(width, _MAX_PAGE_CELLS)
+    return [row for part in parts if part.text.strip() for row in _lay_out_part(part, width)]
+
+
+@lru_cache(128)
+def _lay_out_part(part: PagePart, width: int) -> tuple[PageRow, ...]:
+    label = show.sanitize(part.label)
+    if width < _LABELS_BESIDE_FROM:
+        return ((StyledTextSpan(label, "dim"),), *_render_text(part, max(1, width)), ())
+    first, *others = _render_text(part, width - _LABEL_CELLS)
+    heading = StyledTextSpan(show.fit_to_width(label, _LABEL_CELLS - 1) + " ", "dim")
+    indent = StyledTextSpan(" " * _LABEL_CELLS)
+    return ((heading, *first), *((indent, *row) for row in others), ())
+
+
+def _render_text(part: PagePart, cells: int) -> list[PageRow]:
+    if part.is_markdown:
+        from sot_tui.screens.results.markdown import render_markdown  # noqa: PLC0415  (too slow to import at startup)
+
+        rows = render_markdown(part.text, cells)
+        if rows:  # a very long answer is left as it is
+            return rows
+    lines = (show.sanitize_long_line(line.rstrip()) for line in part.text.strip().split("\n"))
+    return [(StyledTextSpan(row, part.style),) for line in lines for row in show.wrap_text(line, cells)]

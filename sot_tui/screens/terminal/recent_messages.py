@@ -1,0 +1,53 @@
+"""The latest messages in the selected agent's inbox, which the pane lists."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from sot_tui.engine.client import InboxMessage, ReadInbox
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from textual.widget import Widget
+
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.window_state import WindowState
+
+RECENT_MESSAGES = 4
+
+
+class RecentMessages:
+    """Loads one agent's messages at a time, in a worker of `pane`, and then calls `on_loaded`."""
+
+    def __init__(self, pane: Widget, window_state: WindowState, on_loaded: Callable[[], None]) -> None:
+        self._pane = pane
+        self._window_state = window_state
+        self._on_loaded = on_loaded
+        self._messages: tuple[InboxMessage, ...] = ()
+        self._owner = ""
+        """The identity of the agent that received `_messages`."""
+        self._requested_version: object = None
+        """The agent and the state of its mail for which the last load was started."""
+
+    def list_messages(self, entry: AgentListEntry) -> tuple[InboxMessage, ...]:
+        """Return an agent's messages, or none if they have not been loaded yet."""
+        return self._messages if self._owner == entry.identity else ()
+
+    def load_if_outdated(self, entry: AgentListEntry) -> None:
+        """Start a load if another agent is selected or its mail has changed, unless the pane is hidden."""
+        if not self._pane.display or not entry.agent.is_registered:
+            return
+        version = (entry.identity, entry.agent.mail)
+        if version != self._requested_version:
+            self._requested_version = version
+            load = partial(self._load, entry)
+            self._pane.run_worker(load, group="letters", exclusive=True, exit_on_error=False)  # type: ignore[arg-type]
+
+    async def _load(self, entry: AgentListEntry) -> None:
+        client = self._window_state.machine_state_for_entry(entry).client
+        page = await client.run_command(ReadInbox(entry.agent.address, newest=RECENT_MESSAGES))
+        self._owner = entry.identity
+        self._messages = page.letters
+        self._on_loaded()

@@ -1,0 +1,137 @@
+"""The service that tells an idle session of its mail."""
+
+import asyncio
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from sot_tui.agents.channels import mail_signals
+from sot_tui.agents.report import FILE, StatusReport
+from sot_tui.agents.sessions.session import BY_SERVER, BY_SIGNAL_FILE, Session
+from sot_tui.comm import inbox
+from sot_tui.engine.sessions import mail_notices
+from sot_tui.fleet.values import InboxSummary
+from sot_tui.session import announced_mail
+from tests.support.state_scene import (
+    NOW,
+    InlineExecutor,
+    in_fake_time,
+    make_entry,
+    make_fleet,
+    make_row,
+    read_log,
+    running,
+    scene,
+)
+
+__all__ = ["scene"]
+
+pytestmark = pytest.mark.guard
+
+
+IDLE = Session("codex", "s", "/p", report=StatusReport("idle", "", FILE, NOW), door=BY_SERVER)
+WORKING = IDLE._replace(report=StatusReport("working", "", FILE, NOW))
+
+
+class Notices:
+    """The notice service, with one unread message for @h. It also stands in for the session watcher and a server."""
+
+    def __init__(self, scene, session=IDLE, *rows):
+        scene.write_inbox("h", "hi")
+        entry, key = (make_entry(workspace_id="r"), "row:r") if rows else (make_entry(), "h")
+        mail = {"h": InboxSummary(unread=1, total=1)}
+        self.core = scene.make_core(make_fleet(entry, *rows, sessions={key: session}, mail=mail))
+        self.calls = []
+        self.reply = True
+        self.on_rescan = lambda: None
+        self._rescans = 0
+        self.run_in_server_thread = InlineExecutor().run
+        self.service = mail_notices.MailNoticeService(self.core, self, InlineExecutor().run)
+
+    async def run_for(self, secs):
+        async with running(self.service.run):
+            await asyncio.sleep(secs)
+
+    async def rescan_and_wait(self):
+        self._rescans += 1
+        if self._rescans > 1:
+            self.on_rescan()
+
+    def list_servers(self):
+        return [SimpleNamespace(has_thread=lambda _: False), self]
+
+    def has_thread(self, _thread):
+        return True
+
+    def queue_message(self, thread, _text):
+        self.calls.append(thread)
+        if isinstance(self.reply, Exception):
+            raise self.reply
+        return self.reply
+
+
+@pytest.mark.parametrize(("reply", "calls"), [(True, 1), (TimeoutError(), 1), (False, 2)])
+@in_fake_time
+async def test_notice_is_retried_after_a_pause_only_if_it_was_definitely_refused(scene, reply, calls):
+    notices = Notices(scene)
+    notices.reply = reply
+    await notices.run_for(mail_notices.FIRST_RETRY_SECS * 2)
+    assert len(notices.calls) == calls
+    assert ("not told" in read_log(notices.core)) == (reply is False)
+
+
+@pytest.mark.parametrize("obstacle", ["working", "starts to work", "a hook told it", "unreadable", "told by typing"])
+@in_fake_time
+async def test_no_notice_is_sent_to_a_session_that_is_busy_or_notified_another_way(scene, obstacle):
+    notices = Notices(scene, WORKING if obstacle == "working" else IDLE, *[make_row()] * (obstacle == "told by typing"))
+    if obstacle == "starts to work":
+        notices.on_rescan = lambda: notices.core.update_fleet(sessions={"h": WORKING})
+    elif obstacle == "a hook told it":
+        count = inbox.count_unread(scene.home, "h")
+        notices.on_rescan = lambda: announced_mail.try_claim_unread_mail_notice(scene.home, "s", count)
+    elif obstacle == "unreadable":
+        Path(scene.home.inbox_path("h")).unlink()
+        Path(scene.home.inbox_path("h")).mkdir()
+    await notices.run_for(3)
+    assert notices.calls == []
+
+
+@pytest.mark.parametrize("is_announced", [True, False])
+@in_fake_time
+async def test_signal_file_is_not_touched_for_mail_that_was_already_announced(scene, is_announced):
+    notices = Notices(scene, IDLE._replace(door=BY_SIGNAL_FILE))
+    path = scene.write(mail_signals.get_mail_signal_file(scene.home, scene.environ, "s").path)
+    before = path.stat().st_mtime_ns
+    if is_announced:
+        announced_mail.try_claim_unread_mail_notice(scene.home, "s", inbox.count_unread(scene.home, "h"))
+    await notices.run_for(1)
+    assert (path.stat().st_mtime_ns == before) == is_announced
+
+
+@in_fake_time
+async def test_session_that_takes_over_an_address_inherits_no_notice_backoff(scene):
+    notices = Notices(scene)
+    notices.reply = False
+    async with running(notices.service.run):
+        await asyncio.sleep(0.5)
+        notices.core.update_fleet(sessions={"h": IDLE._replace(id="new")})
+        await asyncio.sleep(1)
+    assert notices.calls == ["s", "new"]
+
+
+@in_fake_time
+async def test_notice_is_not_sent_if_the_service_stops_meanwhile(scene):
+    notices = Notices(scene)
+    notices.rescan_and_wait = lambda: asyncio.sleep(1)
+    await notices.run_for(1.5)
+    await asyncio.sleep(5)
+    assert notices.calls == []
+
+
+@in_fake_time
+async def test_notice_is_not_sent_to_an_address_that_has_just_left(scene):
+    notices = Notices(scene)
+    with pytest.raises(TimeoutError):
+        await asyncio.wait_for(notices.service.run(lambda: notices.core.update_fleet(agents={})), 3)
+    assert notices.calls == []

@@ -1,0 +1,54 @@
+"""What the engine reports when a terminal is started or refused."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from sot_tui.base.errors import UnreadableError
+from sot_tui.engine.client import CreateRow
+from sot_tui.engine.rows.row import Row, TerminalPhase, TerminalRequestRefused
+from sot_tui.engine.terminals import starting
+from sot_tui.session import start_defaults
+from tests.support.state_scene import in_fake_time, make_fleet, read_log, scene
+
+__all__ = ["scene"]
+
+pytestmark = pytest.mark.guard
+
+
+ROW = Row("r", "r", "r", "/work/r", 0, "claude", phase=TerminalPhase.READY, run="1")
+
+
+async def start(scene, result, *, root=None, planned_env=None):
+    """Start a shell with a manager that gives `result`. Return the outcome, the number of attempts and the log."""
+    attempts = []
+
+    async def create_terminal(spec, _environ):
+        attempts.append(spec)
+        return result
+
+    core = scene.make_core(make_fleet())
+    rows = SimpleNamespace(list_rows=list, create_terminal=create_terminal)
+    outcome = await starting.start_terminal(
+        core, rows, CreateRow("", root or str(scene.user_home), "none"), planned_env
+    )
+    return outcome, len(attempts), read_log(core)
+
+
+@pytest.mark.parametrize(("root", "attempts"), [("/missing", 0), (None, 1)])
+@in_fake_time
+async def test_refused_start_fails_and_is_not_retried(scene, root, attempts):
+    outcome, made, _ = await start(scene, TerminalRequestRefused("too_many", "no"), root=root)
+    assert (outcome.good, made) == (False, attempts)
+
+
+@pytest.mark.parametrize("planned_env", [None, {"A": "1"}])
+@in_fake_time
+async def test_start_succeeds_even_if_its_defaults_cannot_be_saved(scene, monkeypatch, planned_env):
+    def fail(*_, **__):
+        raise UnreadableError("defaults not saved")
+
+    monkeypatch.setattr(start_defaults, "save_start_defaults", fail)
+    outcome, _, log = await start(scene, ROW, planned_env=planned_env)
+    assert outcome.good
+    assert ("defaults not saved" in log) == (not planned_env)

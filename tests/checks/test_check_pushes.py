@@ -1,0 +1,81 @@
+"""The pushes for checked work: one for each turn, or one summary while the user is away."""
+
+import pytest
+
+from sot_tui.agents.report import IDLE, WORKING
+from sot_tui.engine.checks.pushes import LONGEST_TURN_SECS, LONGEST_WAIT_SECS, QUIET_SECS, CheckPushes
+from sot_tui.fleet.planned.conditions import AT, StartCondition
+from sot_tui.fleet.user_marks import UserMarks
+from sot_tui.fleet.values import Absence, Continuation, PromptQueue, ServiceFailure
+from sot_tui.notify.engine_pushes import PushQueueState
+from tests.unattended.stand_ins import AGENT, CHECKING, FAILS, FINISHED, NOW, PASS, at_limit, make_fleet, make_task
+
+pytestmark = pytest.mark.guard
+
+CONTINUES = PromptQueue(continuation=Continuation())
+NIGHT = Absence(NOW - 30000, NOW)
+AWAY = {"away": True, "absence": Absence(NIGHT.since)}
+
+
+def push(*steps):
+    """Show each fleet at its time, and return the titles of the pushes. The queue is emptied in between."""
+    pushes = CheckPushes("box", FINISHED)
+    state = PushQueueState()
+    titles = []
+    for fleet, now in steps:
+        state = pushes.queue(state._replace(waiting=()), fleet, now, UserMarks)
+        titles += ["summary" if "While you were away" in one.title else one.body for one in state.waiting]
+    return titles
+
+
+def test_finished_turn_is_pushed_once_with_its_check():
+    assert push((make_fleet(check=CHECKING), NOW), *[(make_fleet(check=FAILS), NOW)] * 2) == ["Check failed. Done."]
+
+
+@pytest.mark.parametrize(
+    ("changes", "now"),
+    [
+        ({}, NOW + LONGEST_WAIT_SECS),
+        ({"state": IDLE, "absence": Absence(NIGHT.since)}, NOW),
+        ({"faults": (ServiceFailure("checks", "it broke", NOW),)}, NOW),
+    ],
+    ids=["old", "seen", "pushed without its check"],
+)
+def test_finished_turn_that_is_not_news_is_not_pushed(changes, now):
+    assert push((make_fleet(**changes), now)) == []
+
+
+def add_passed_task(fleet):
+    done = make_fleet()
+    return fleet._replace(
+        rows={**fleet.rows, "b": done.rows["tax"]._replace(id="b")},
+        sessions={**fleet.sessions, "row:b": done.sessions[AGENT]},
+        checks={**fleet.checks, "row:b": PASS},
+    )
+
+
+def test_turn_that_finished_before_away_mode_began_keeps_its_own_push():
+    assert push((make_fleet(away=True, absence=Absence(NOW)), NOW)) == ["Check passed. Done."]
+
+
+def test_away_mode_makes_one_summary_after_a_quiet_minute_and_no_push_later():
+    away = make_fleet(**AWAY)
+    assert push((away, FINISHED + QUIET_SECS - 1), (away._replace(absence=NIGHT), NOW)) == []
+    assert push((away, NOW), (away, NOW), (make_fleet(), NOW)) == ["summary"]
+    assert push((away, NOW), (add_passed_task(away), NOW)) == ["summary"] * 2
+
+
+@pytest.mark.parametrize(
+    ("other", "is_sent"),
+    [
+        ({"state": WORKING}, False),
+        ({"state": WORKING, "report": {"since": NOW - LONGEST_TURN_SECS}}, True),
+        ({"check": CHECKING}, False),
+        (at_limit(NOW + LONGEST_WAIT_SECS) | {"queue": CONTINUES}, True),
+        ({"planned": {"task:c": make_task("c", when=StartCondition(AT, NOW + 60), held_since=NOW)}}, True),
+        (at_limit(NOW + 60) | {"queue": CONTINUES}, False),
+        ({"planned": {"task:c": make_task("c", when=StartCondition(AT, NOW + 60))}}, False),
+    ],
+)
+def test_summary_waits_for_results_that_are_still_to_come(other, is_sent):
+    assert push((add_passed_task(make_fleet(**AWAY | other)), NOW)) == ["summary"] * is_sent

@@ -1,0 +1,201 @@
+"""What the list's lines and the pane say: they hide no need, admit what is unknown, and draw no escape."""
+
+import pytest
+
+from sot_tui.agents.report import StatusReport
+from sot_tui.base.git.check import CheckState, TurnEnd, WorkCheck, WorkDoubts
+from sot_tui.base.git.status import GitStatus
+from sot_tui.fleet.checks.current import identify_last_turn
+from sot_tui.fleet.status.attention import AttentionReason
+from sot_tui.fleet.values import InboxSummary, MailCountStatus, RegistryReadResult, RegistryReadStatus
+from sot_tui.screens import show
+from sot_tui.screens.list import entry_text, headings, layout, wording
+from sot_tui.screens.machines.outage import describe_machines_with_stale_data, format_no_waiting_agents_text
+from sot_tui.screens.terminal import heading, wall
+from sot_tui.screens.terminal.heading import format_pane_header
+from sot_tui.screens.widgets.lines import fit_span
+from sot_tui.screens.widgets.top_bar import TopBar
+from sot_tui.screens.window_state import WindowState
+from tests.dashboard.unit.list_window import OUTAGE, Window, change, change_row, clock, draw, make_read_only
+from tests.support.screens.fleets import DEAD_HOLDER_LOCK, NOW, agents, entry, fleet, inbox_message
+from tests.support.screens.night import Night
+from tests.support.screens.scenes import Scene
+
+__all__ = ["clock"]
+
+pytestmark = pytest.mark.guard
+
+
+HOSTILE = "a\x1b[2Jb"
+SHOWN = "a␛[2Jb"
+TAX = "shop-wt-tax"
+UNREADABLE = RegistryReadResult(RegistryReadStatus.UNREADABLE, NOW)
+
+
+async def test_heading_of_a_task_that_removed_tests_says_unfinished():
+    state = WindowState(Scene({"api": "+ Done"}))
+    line = state.find_agent_list_entry("api-box")
+    check = WorkCheck(CheckState.PASSED, turn=identify_last_turn(line.agent, NOW), doubts=WorkDoubts(lost_tests=("t",)))
+    state.client.show(state.fleet._replace(checks={line.agent.id: check}))
+    assert "Unfinished" in format_pane_header(state.fleet, state.find_agent_list_entry("api-box"), NOW, "", 200).plain
+
+
+async def test_task_that_ends_with_a_question_does_not_look_finished():
+    window = Window(Night([("tax", "Round tax", "+ Which rate?", "")]))
+    checks = window.scene.fleet.checks
+    change(window.scene, checks={key: one._replace(turn_end=TurnEnd(asks=True)) for key, one in checks.items()})
+    assert "1 asks" in draw(TopBar, window.state, lambda: True)
+    assert wording.get_state_symbol_and_colour(window.entry(TAX))[1] == "blocked"
+
+
+def test_list_is_not_called_empty_before_it_has_been_read():
+    assert not wording.format_empty_list_text(fleet(registry=RegistryReadResult(RegistryReadStatus.NOT_YET)))
+
+
+def test_list_is_not_presented_as_complete_if_the_address_book_is_unreadable_or_newer():
+    assert "cannot be listed" in wording.format_empty_list_text(fleet(registry=UNREADABLE)).plain
+    newer = RegistryReadResult(RegistryReadStatus.PRESENT, NOW, version=2)
+    assert "version 2" in wording.format_registry_problem_banner(fleet(registry=newer), NOW).plain
+
+
+@pytest.mark.parametrize(
+    ("prepare", "words"),
+    [
+        (lambda _: None, "Crashed"),
+        (lambda scene: change_row(scene, "api", error="no such program"), "Could not run"),
+        (lambda scene: scene.interrupt("api"), "in the middle of a turn"),
+    ],
+)
+async def test_line_says_how_its_agent_ended_badly(prepare, words):
+    window = Window({"api": "x"})
+    prepare(window.scene)
+    assert words in wording.format_agent_summary(window.scene.fleet, window.entry("api"), NOW)
+
+
+async def test_line_says_that_a_prompt_did_not_reach_its_ended_agent():
+    window = Window({"api": "-"})
+    line = window.entry("api")._replace(why=AttentionReason.UNDELIVERED)
+    assert "not delivered" in wording.format_agent_summary(window.scene.fleet, line, NOW)
+
+
+@pytest.mark.parametrize(
+    "prepare", [lambda w: setattr(w.state, "outage", OUTAGE), lambda w: change(w.scene, registry=UNREADABLE)]
+)
+async def test_line_is_dim_if_its_state_is_only_the_last_known_one(prepare):
+    window = Window({"api": "? make"})
+    lines = window.selection.lines
+    lines._slots = lines._ordered[:1]
+    prepare(window)
+    _, spans = lines._get_line_key_and_spans_at_row(0, 80)
+    assert {span.part for span in spans} == {"dim"}
+
+
+async def test_line_of_an_offline_machine_shows_the_age_of_its_state_and_its_clock_stops():
+    window = Window({"api": "* Working"})
+    window.state.outage = OUTAGE
+    assert "as of 4m ago" in str(entry_text.collect_entry_text(window.state, window.entry("api")))
+    assert window.state.now() == OUTAGE.since_there
+
+
+async def test_line_of_a_long_silent_working_agent_is_shown_as_doubtful():
+    window = Window({})
+    change(window.scene, agents=agents({"slow": entry(at=840, state="working", floor="user")}))
+    assert wording.format_agent_summary(window.scene.fleet, window.entry("slow"), NOW).startswith("Working?")
+
+
+async def test_no_escape_in_a_title_project_branch_or_summary_is_drawn():
+    window = Window({"api": "o", "web": "o", "zoo": "o"})
+    change(window.scene, git={"/src/api": GitStatus(NOW, "/src/api", base=HOSTILE, is_merged=True)})
+    change_row(window.scene, "web", phase="ended_no_respawn", error=HOSTILE)
+    for name in ("api", "web"):
+        assert "␛" in entry_text.collect_entry_text(window.state, window.entry(name)).summary
+    change_row(window.scene, "api", label=HOSTILE, root=f"/src/{HOSTILE}", handle="")
+    line = next(line for line in window.state.all_agents.entries.values() if HOSTILE in line.name)
+    titled = line._replace(label=line.label._replace(title=HOSTILE, place=HOSTILE))
+    twin = titled._replace(identity="twin", label=titled.label._replace(place="tmux"))
+    projects = headings.name_projects([line, window.entry("zoo")])
+    untitled = line._replace(label=line.label._replace(name=f"{HOSTILE}/branch", title=""))
+    for lines in ([untitled], [titled, twin]):
+        drawn = repr(headings.build_headings([(one.sort_key.section, one) for one in lines], projects, 200))
+        assert "␛" in drawn
+        assert "x1b" not in drawn
+
+
+async def test_pane_shows_a_question_that_is_not_in_the_terminal_and_draws_no_escape():
+    window = Window({"api": "o", "docs": "x"})
+    asking = entry(workspace_id="api", state="blocked", question=HOSTILE, summary=HOSTILE)
+    change(window.scene, agents={**window.scene.fleet.agents, **agents({"api-box": asking})})
+    change_row(window.scene, "api", title=HOSTILE, report=StatusReport())
+    change_row(window.scene, "docs", error=HOSTILE)
+    shown = window.scene.fleet
+    asks = window.entry("api")
+    failed = window.entry("docs")
+    noted = asks._replace(mark=asks.mark._replace(note=HOSTILE))
+    for content in (
+        wording.format_note_below_terminal(shown, asks, NOW),
+        wording.format_note_below_terminal(shown, failed, NOW),
+        wording.format_text_for_unavailable_terminal(shown, failed, NOW, ""),
+        wording.format_last_known_agent_state(shown, failed, NOW, HOSTILE),
+        heading.format_pane_header(shown, noted, NOW, "", 200, [HOSTILE]),
+    ):
+        assert SHOWN in content.plain
+        assert "\x1b" not in content.plain
+
+
+def test_selected_need_is_shown_and_the_others_are_counted_if_they_do_not_fit():
+    rows = [layout.AgentListRow(layout.ListRowKind.LINE, layout.AgentListSection.NEEDS, str(at)) for at in range(9)]
+    shown = layout.AgentListRowArranger().arrange_rows(rows, 4, "8")
+    assert [row.text or row.key for row in shown] == ["6 more need you ↑", "6", "7", "8"]
+
+
+@pytest.mark.parametrize(
+    ("prepare", "problem"),
+    [
+        (lambda atlas: setattr(atlas, "outage", OUTAGE), "atlas offline for 4m"),
+        (lambda atlas: setattr(atlas, "machine_list_error", "damaged"), "list of machines unreadable"),
+        (lambda atlas: change(atlas.client, registry=UNREADABLE), "atlas: address book unreadable"),
+        (lambda atlas: change(atlas.client, lock=DEAD_HOLDER_LOCK), "atlas: locked"),
+        (lambda atlas: make_read_only(atlas.client), "atlas: read-only"),
+    ],
+)
+async def test_needs_of_a_machine_that_cannot_be_seen_are_shown_as_unknown(prepare, problem):
+    state = Window({}, atlas=Scene({})).state
+    assert not describe_machines_with_stale_data(state)
+    prepare(state.machines["atlas"])
+    assert describe_machines_with_stale_data(state) == [problem]
+    assert format_no_waiting_agents_text(state) == "No known needs"
+    assert problem in wording.format_empty_list_text(state.fleet, [problem]).plain
+
+
+async def test_grid_has_no_tiles_for_the_terminals_of_an_offline_machine():
+    state = Window({"api": "* Working"}, atlas=Scene({"far": "* Working"})).state
+    assert len(wall.choose_agents_for_tiles(state, (), 9, "")) == 2
+    state.machines["atlas"].outage = OUTAGE
+    assert len(wall.choose_agents_for_tiles(state, (), 9, "")) == 1
+
+
+async def test_line_with_an_unreadable_inbox_is_listed_and_says_so():
+    window = Window({"api": "o"})
+    change(window.scene, mail={"operator-box": InboxSummary(MailCountStatus.FAULT)})
+    window.refresh()
+    assert "operator-box" in window.selection.lines.line_keys
+    assert "inbox unreadable" in str(entry_text.collect_entry_text(window.state, window.entry("operator-box")))
+
+
+@pytest.mark.parametrize(
+    "render",
+    [
+        show.sanitize,
+        lambda text: show.sanitize(text * 100),
+        show.sanitize_long_line,
+        show.sanitize_for_editing,
+        lambda text: fit_span(text, 40).text,
+        lambda text: show.format_with_hanging_indent("Task", text, 60, 6).plain,
+        lambda text: show.fill_markup_template("[b]$name[/]", name=text).plain,
+        lambda text: wording.format_recent_messages([inbox_message(1, text, text, 5)], NOW, 90).plain,
+    ],
+)
+def test_escape_in_text_is_shown_as_a_symbol(render):
+    show._sanitize_cached.cache_clear()
+    assert "␛" in render(HOSTILE)
+    assert "\x1b" not in render(HOSTILE)

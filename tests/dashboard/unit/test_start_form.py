@@ -1,0 +1,206 @@
+"""The start form starts one agent, where and how it showed, and keeps what the user typed."""
+
+import asyncio
+from types import SimpleNamespace
+
+import pytest
+
+from sot_tui.engine.client import (
+    REPLY_LOST,
+    BranchSuggestions,
+    CreateRow,
+    FolderSuggestions,
+    ListBranches,
+    ListFolders,
+    ProjectQuestionResult,
+    ReadProjectQuestion,
+    StartRowResult,
+)
+from sot_tui.engine.command_types.rows import released_texts
+from sot_tui.fleet.planned.values import PROMPT_CHARS
+from sot_tui.screens.dialogs import project, spawn, spawn_start, spawn_suggestions
+from sot_tui.screens.dialogs.spawn_form import HERE, WORKTREE, FormError, StartAgentForm
+from sot_tui.screens.window_state import WindowState
+from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
+from tests.answers.inline_engine import returning
+from tests.support.screens.pilot import patient_pilot
+from tests.support.screens.scenes import Scene, open_scene
+
+__all__ = ["patient_pilot"]
+
+pytestmark = pytest.mark.guard
+
+
+SHOP = FolderSuggestions(project="/src/shop", in_git=True)
+QUESTION = ProjectQuestion("/src/shop", ProjectRecipe(), ProjectRecipe())
+FAILED = StartRowResult(good=False, sentence="it did not start")
+NAME_TAKEN = StartRowResult(good=False, sentence="taken", code="no_worktree", cause=released_texts.NAME_TAKEN)
+
+
+@pytest.mark.parametrize(
+    ("values", "field"),
+    [
+        ({"folder": " "}, "folder"),
+        ({"agent": "command"}, "command"),
+        ({"agent": "command", "command": "make", "task": "Fix it"}, "task"),
+        ({"agent": "none", "task": "Fix it"}, "task"),
+    ],
+)
+def test_form_is_refused_if_it_is_incomplete_or_its_task_has_no_agent(values, field):
+    assert StartAgentForm(**{"folder": "/src/shop", **values}).build_request(SHOP).field == field
+
+
+def test_no_proposal_replaces_a_folder_that_the_user_has_typed():
+    form = StartAgentForm(folder="/src/typed")
+    form.prefill_folder("/src/selected")
+    form.select_machine("atlas")
+    assert form.folder == "/src/typed"
+    fresh = StartAgentForm()
+    fresh.prefill_folder("/src/a\x1b[2J")
+    assert fresh.folder == ""
+
+
+def test_worktree_is_proposed_for_a_folder_in_use_if_git_allows():
+    places = [StartAgentForm().choose_folder_or_worktree(is_in_git=in_git, is_in_use=True) for in_git in (True, False)]
+    assert places == [WORKTREE, HERE]
+
+
+def test_suggestions_from_another_machine_are_inert_and_use_none_of_our_variables():
+    assert all(span[0].isprintable() for span in spawn_suggestions.paint_suggestion("a\x1b[2J", 40, False))
+    atlas = WindowState(Scene({})).add_machine("atlas", Scene({}))
+    assert not spawn_suggestions.get_known_env_vars_of_machine(atlas)
+
+
+def create_screen(question=None):
+    """Return a stand-in for a screen on which the user cancels every further dialog."""
+    scene = Scene({})
+    scene.answers[ReadProjectQuestion] = ProjectQuestionResult(question=question)
+    return SimpleNamespace(window_state=WindowState(scene), is_open=True, push_screen_and_await_result=returning(False))
+
+
+@pytest.fixture
+def _without_dialogs(monkeypatch):
+    monkeypatch.setattr(project, "ProjectDialog", lambda *_: None)
+    monkeypatch.setattr(spawn_start, "ChoiceDialog", lambda *_, **__: None)
+
+
+@pytest.mark.usefixtures("_without_dialogs")
+@pytest.mark.parametrize("reason", ["", "is_new", "is_setup_approved", "is_check_approved", "is_teardown_approved"])
+async def test_user_is_asked_about_a_new_project_or_an_unapproved_command(reason):
+    screen = create_screen(QUESTION._replace(**{reason: reason == "is_new"}) if reason else QUESTION)
+    answer = await project.ask_if_due(screen, screen.window_state, "/src", for_new_worktree=True, needs_check=True)
+    assert answer is (False if reason else None)
+
+
+async def submit(form, result=FAILED, question=None):
+    """Submit a form for a new worktree. Return what the form gets back, and how often a start was requested."""
+    screen = create_screen(question)
+    scene = screen.window_state.client
+    names = iter(range(100))
+    scene.answers[CreateRow] = result
+    suggestions = SimpleNamespace(
+        folders=SHOP, find_agent_working_in_folder=str, suggest_branch_name=lambda _: f"fix-{next(names)}"
+    )
+    request = CreateRow("", "/src/shop", "claude", task=form.task, worktree="fix")
+    outcome = await spawn_start.AgentStarter(screen, form, suggestions).start_or_plan(request)
+    return FormError if isinstance(outcome, FormError) else outcome, len(scene.commands_of_type(CreateRow))
+
+
+@pytest.mark.usefixtures("_without_dialogs")
+async def test_nothing_starts_if_the_task_is_too_long_or_a_question_is_cancelled():
+    assert await submit(StartAgentForm(agent="command", task="x" * (PROMPT_CHARS + 1))) == (FormError, 0)
+    assert await submit(StartAgentForm(task="/review the cart")) == (None, 0)
+    assert await submit(StartAgentForm(), question=QUESTION._replace(is_new=True)) == (None, 0)
+
+
+async def test_retry_of_a_failed_start_makes_no_second_agent_worktree_or_branch_name():
+    assert await submit(StartAgentForm(), StartRowResult(good=False, sentence="lost", code=REPLY_LOST)) == ("", 1)
+    assert await submit(StartAgentForm(branch="fix"), NAME_TAKEN) == (FormError, 1)
+    assert await submit(StartAgentForm(), NAME_TAKEN) == (FormError, spawn_start._MAX_TRIES)
+    form = StartAgentForm(where=WORKTREE)
+    await submit(form, StartRowResult(good=False, sentence="failed", worktree="/src/shop-wt-fix"))
+    assert (form.folder, form.where) == ("/src/shop-wt-fix", "")
+
+
+async def open_form(one, folders):
+    one.engine.answers[ListFolders] = folders
+    await one.app.push_screen(dialog := spawn.StartAgentDialog(one.app.window_state, "/src/shop", (80, 24)))
+    await one.pilot.pause()
+    return dialog
+
+
+async def test_form_submitted_before_its_folder_is_known_starts_one_agent_as_shown():
+    listed = asyncio.Event()
+    started = asyncio.Event()
+
+    async def list_folders(_command):
+        await listed.wait()
+        return SHOP
+
+    async def start(_command):
+        await started.wait()
+        return FAILED
+
+    async with open_scene({}, (80, 24)) as one:
+        scene = one.engine
+        state = one.app.window_state
+        atlas = WindowState(Scene({}))
+        scene.answers[CreateRow] = start
+        dialog = await open_form(one, list_folders)
+        folder = dialog.query_one("#spawn-folder")
+
+        async def submit_while(change):
+            listed.clear()
+            dialog._suggestions.listed_path = None
+            dialog.action_start()
+            await one.pilot.pause()
+            change()
+            listed.set()
+            await one.pilot.pause()
+
+        await submit_while(lambda: setattr(dialog, "window_state", atlas))
+        dialog.window_state = state
+        assert dialog._suggestions.listed_path is None
+        await submit_while(lambda: folder.set_reactive(type(folder).value, "/src/other"))
+        folder.set_reactive(type(folder).value, "/src/shop")
+        assert not scene.commands_of_type(CreateRow)
+
+        await submit_while(dialog.action_start)
+        dialog.action_start()
+        dialog._suggestions.find_agent_working_in_folder = lambda: "the new agent"
+        dialog._fields.show_applicable()
+        dialog._fields._machines["atlas"] = atlas
+        dialog._fields._choose_machine("atlas")
+        assert (dialog.window_state, state.form.shown_location) == (state, HERE)
+        started.set()
+        await one.pilot.pause()
+        assert [request.worktree for request in scene.commands_of_type(CreateRow)] == [""]
+        state.form.folder = "/src/other"
+        assert not dialog._suggestions.project
+
+
+async def test_form_starts_nothing_if_it_cannot_do_what_it_shows_and_outside_text_is_inert(monkeypatch):
+    async with open_scene({}, (80, 24)) as one:
+        one.engine.answers[ListBranches] = BranchSuggestions("ma\x1bin")
+        dialog = await open_form(one, FolderSuggestions(project="/src/shop", agents=(("x'); quit('", "X"),)))
+        form = one.app.window_state.form
+        task = dialog.query_one("#spawn-task")
+        assert not dialog._suggestions.folders.agents
+        await dialog._suggestions._load_branches("/src/shop")
+        assert dialog.query_one("#spawn-base").placeholder.isprintable()
+        form.where = WORKTREE
+        dialog.action_start()
+        assert "needs a git repository" in one.widget_text("#spawn-result")
+        form.where = HERE
+        task.upload = returning(False)
+        dialog.action_start()
+        await one.pilot.pause()
+        assert not one.engine.commands_of_type(CreateRow)
+
+        monkeypatch.setattr(spawn, "PROMPT_CHARS", 2)
+        monkeypatch.setattr(spawn, "_LIST_CHARS", 8)
+        await task.paste("a list that is too long")
+        assert task.text == ""
+        await task.paste("a\x1bb\rc")
+        assert "\x1b" not in task.text
+        assert task.text.endswith("b\nc")

@@ -1,0 +1,71 @@
+"""The tab and the clipboard of the terminal around the dashboard are used only while they are ours."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from sot_tui.fleet.values import RegistryReadResult
+from sot_tui.screens import alerts, clipboard, terminal_tab
+from sot_tui.screens.machines.status import MachineOutage
+from sot_tui.screens.window_state import WindowState
+from tests.support.screens.fleets import NOW
+from tests.support.screens.scenes import Scene
+
+pytestmark = pytest.mark.guard
+
+
+async def test_tab_does_not_say_idle_while_a_machine_cannot_be_seen():
+    state = WindowState(Scene({"api": "o"}))
+
+    def read_state():
+        return terminal_tab.build_terminal_tab_title_and_status(state).status.state
+
+    assert read_state() == "idle"
+    state.is_loading_machines = True
+    assert read_state() == "clear"
+    state.is_loading_machines = False
+    seen = state.client.fleet
+    state.client.fleet = seen._replace(registry=RegistryReadResult())
+    assert read_state() == "clear"
+    state.client.fleet = seen
+    state.add_machine("atlas", Scene({})).outage = MachineOutage("at\x07las", "offline", "", NOW, NOW)
+    assert read_state() == "clear"
+    assert terminal_tab.build_terminal_tab_title_and_status(state).title.isprintable()
+
+
+def test_tab_is_restored_and_left_alone_while_another_program_has_the_terminal():
+    written = []
+    tab = terminal_tab.TerminalTabUpdater(written.append, {})
+    tab.set_title_and_status(terminal_tab.TabTitleAndStatus("1 needs you", terminal_tab.TabStatusReport("blocked")))
+    assert not written
+    tab.take_over_title_and_status()
+    tab.restore_original_title_and_status()
+    assert "state=clear" in written[-2]
+    assert written[-1].endswith("\x1b[23;0t")
+
+
+@pytest.mark.parametrize(
+    ("variables", "programs"),
+    [({}, ["osascript", "pbcopy"]), ({"SSH_TTY": "pts"}, []), ({"TEXTUAL_DRIVER": "web", "DISPLAY": ":0"}, [])],
+)
+def test_clipboard_of_this_machine_is_not_used_if_the_user_sits_elsewhere(monkeypatch, variables, programs):
+    run = []
+    warnings = []
+
+    def run_program(command, *_, **__):
+        run.append(command[0])
+        return SimpleNamespace(code=1, stdout=b"PNGf" + b"a password".hex().encode())
+
+    monkeypatch.setattr(clipboard, "os", SimpleNamespace(environ=variables))
+    monkeypatch.setattr(clipboard, "sys", SimpleNamespace(platform="darwin"))
+    monkeypatch.setattr(clipboard.runner, "run_program", run_program)
+    assert clipboard.read_image() == b""
+    app = SimpleNamespace(run_worker=lambda job, **_: job(), notify=lambda text, **_: warnings.append(text))
+    clipboard.copy_to_mac_clipboard(app, "text")
+    assert (run, bool(warnings)) == (programs, bool(programs))
+
+
+async def test_tab_status_is_cut_if_an_agent_name_is_long():
+    state = WindowState(Scene({"a" * 200: "? make"}))
+    message = terminal_tab.build_terminal_tab_title_and_status(state).status.message
+    assert len(message) <= alerts.MAX_NOTIFICATION_CHARS

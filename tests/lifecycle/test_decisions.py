@@ -1,0 +1,249 @@
+"""The engine's acceptances and rejections, with real files under git."""
+
+import asyncio
+import json
+import os
+
+import pytest
+
+from sot_tui.agents.report import BLOCKED, DONE, WORKING
+from sot_tui.base import paths
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.text import short_hash
+from sot_tui.engine.client import AcceptTask, RejectTask, ReopenTask, StopAgentTerminal
+from sot_tui.engine.home.home_scan import MessageFolderScanner
+from sot_tui.engine.lifecycle import commands, versions
+from sot_tui.engine.lifecycle.store import DecisionStore
+from sot_tui.engine.lifecycle.versions import VersionTracker, read_version
+from sot_tui.engine.planned.earlier import EarlierTasks
+from sot_tui.engine.planned.store import TaskStore
+from sot_tui.engine.service_supervisor import cancel_and_wait
+from sot_tui.fleet.lifecycle.decision_file import read_decisions
+from sot_tui.fleet.lifecycle.phases import Phase
+from sot_tui.fleet.lifecycle.status import get_task_status, list_passed_tasks
+from sot_tui.fleet.merges import MergeQueueEntry
+from sot_tui.fleet.planned.conditions import AFTER, StartCondition
+from sot_tui.fleet.planned.followers import judge_follower
+from sot_tui.fleet.planned.task_file import RUNNING, StoredTask
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.status.attention import get_reason_agent_needs_user
+from sot_tui.fleet.user_marks import UserPreferencesFile
+from sot_tui.fleet.values import PromptQueue, QueuedPrompt
+from tests.unattended.stand_ins import (
+    AGENT,
+    FAILS,
+    REPOSITORY,
+    ROW,
+    commit,
+    engine,
+    git,
+    make_fleet,
+    make_repository,
+    make_task,
+    settle,
+)
+
+__all__ = ["commands", "engine"]  # importing the first registers its handlers
+
+
+class FinishedTask:
+    """One planned task that has finished, and the service that follows its files."""
+
+    def __init__(self, engine, folder):
+        self.engine = engine
+        self.core = engine.core
+        self.folder = folder
+        self.service = None
+        self.began = engine.clock.now() - 60
+        self.ended = engine.clock.now() - 30
+
+    @property
+    def agent(self):
+        return get_roster(self.core.fleet).find(AGENT)
+
+    @property
+    def phase(self):
+        return get_task_status(self.core.fleet, self.agent, self.engine.clock.now()).phase
+
+    async def start_service(self):
+        self.core.get(MessageFolderScanner).first_scan_done.set()
+        self.service = asyncio.create_task(self.core.get(VersionTracker).run(lambda: None))
+        await settle()
+
+    async def show(self, state=DONE, *, check=(), queue=None):
+        fleet = make_fleet(
+            state,
+            row={"root": str(self.folder)},
+            session={"turn_started": self.began, "finished": self.ended if state == DONE else 0.0},
+            check={"turn": self.ended, "at": self.ended} | dict(check),
+            queue=queue,
+        )
+        self.core.update_fleet(rows=fleet.rows, sessions=fleet.sessions, checks=fleet.checks, queues=fleet.queues)
+        await settle()
+
+    async def take_turn(self, text=None):
+        self.engine.clock.advance(5)
+        self.began = self.engine.clock.now()
+        await self.show(WORKING)
+        if text:
+            (self.folder / "tax.py").write_text(text)
+        self.engine.clock.advance(5)
+        self.ended = self.engine.clock.now()
+        await self.show()
+
+    async def accept(self):
+        return await self.engine.handle(AcceptTask(AGENT, await read_version(self.core, str(self.folder))))
+
+    async def send_back(self, *, is_delivered=True):
+        await self.core.get(VersionTracker).keep_through_resolution(self.agent, "back")
+        await self.show(queue=PromptQueue((QueuedPrompt("back", "Resolve it", sending=is_delivered),)))
+        await self.show()
+
+
+@pytest.fixture
+async def task(engine, tmp_path, monkeypatch):
+    monkeypatch.setattr(versions, "PAUSE_SECS", 0)
+    made = FinishedTask(engine, make_repository(tmp_path / "shop"))
+    (made.folder / "tax.py").write_text("rate = 19\n")
+    planned = make_task(project=str(made.folder), folder=f"{made.folder}/.")
+    await engine.plan(StoredTask(planned, RUNNING, row=ROW, keys=("tax",)))
+    await engine.plan(removed=[planned.id])
+    await made.show()
+    yield made
+    await cancel_and_wait(*filter(None, [made.service]))
+
+
+async def test_acceptance_lasts_through_a_turn_that_changes_nothing_and_ends_with_one_that_does(task):
+    await task.start_service()
+    await task.accept()
+    assert list(read_decisions(task.core.home, os.environ)) == ["task:tax"]
+    await task.take_turn()
+    assert task.phase is Phase.ACCEPTED
+    await task.take_turn("rate = 20\n")
+    assert (task.phase, read_decisions(task.core.home, os.environ)) == (Phase.TO_REVIEW, {})
+
+
+async def test_acceptance_lasts_when_its_files_are_committed_as_a_landing_does(task):
+    await task.start_service()
+    await task.accept()
+    commit(task.folder, {})
+    await task.take_turn()
+    assert task.phase is Phase.ACCEPTED
+
+
+async def test_turn_whose_files_were_not_read_yet_is_not_accepted(task):
+    await task.accept()
+    await task.take_turn("rate = 20\n")
+    assert task.phase is Phase.TO_REVIEW
+
+
+async def test_version_that_has_changed_since_it_was_shown_is_refused(task):
+    shown = await read_version(task.core, str(task.folder))
+    (task.folder / "unread.py").write_text("")
+    with pytest.raises(RefusedError, match="changed since you saw them"):
+        await task.engine.handle(AcceptTask(AGENT, shown))
+
+
+async def test_resolution_keeps_an_acceptance_for_its_one_turn(task):
+    await task.start_service()
+    await task.accept()
+    await task.send_back()
+    await task.take_turn("rate = 21\n")
+    assert task.phase is Phase.ACCEPTED
+    await task.take_turn("unread = True\n")
+    assert task.phase is Phase.TO_REVIEW
+
+
+@pytest.mark.parametrize("case", ["the prompt was removed", "the turn came much later", "it was not accepted"])
+async def test_other_turn_is_not_taken_for_the_resolution(task, case):
+    await task.start_service()
+    await task.accept()
+    if case == "it was not accepted":
+        await task.engine.handle(ReopenTask(AGENT))
+    await task.send_back(is_delivered=case != "the prompt was removed")
+    task.engine.clock.advance(600 if case == "the turn came much later" else 0)
+    await task.take_turn("unread = True\n")
+    assert task.phase is Phase.TO_REVIEW
+
+
+async def test_acceptance_settles_a_failure_that_was_there_but_not_a_later_one(task):
+    await task.show(check=FAILS)
+    assert task.phase is Phase.NEEDS_YOU
+    await task.accept()
+    assert task.phase is Phase.ACCEPTED
+    await task.show(check=FAILS | {"at": task.engine.clock.now() + 1})
+    assert task.phase is Phase.NEEDS_YOU
+
+
+@pytest.mark.parametrize(("suffix", "phase"), [("", Phase.ACCEPTED), ("+", Phase.ACCEPTED), ("0", Phase.TO_REVIEW)])
+async def test_mark_of_an_earlier_release_becomes_an_acceptance_of_the_same_version(task, suffix, phase):
+    commit(task.folder, {})
+    version = short_hash(repr((git(task.folder, "rev-parse", "HEAD"), ())))
+    UserPreferencesFile(task.core.home, os.environ).update_preferences(AGENT, {"accepted": version + suffix})
+    await task.start_service()
+    assert task.phase is phase
+
+
+async def test_task_keeps_its_id_and_its_acceptance_when_an_undo_gives_it_a_new_terminal(task):
+    await task.accept()
+    store = task.core.get(TaskStore)
+    async with store:
+        await store.forget_terminals_except({})
+        assert task.phase is Phase.TO_REVIEW
+        await store.relist("task:tax", ROW)
+    assert (task.agent.task_id, task.phase) == ("task:tax", Phase.ACCEPTED)
+
+
+async def test_rejected_task_needs_nobody_holds_its_follower_and_can_be_reopened(task):
+    await task.engine.handle(RejectTask(AGENT))
+    fleet = task.core.fleet
+    now = task.engine.clock.now()
+    assert (task.phase, task.engine.commands) == (Phase.REJECTED, [])
+    assert (get_reason_agent_needs_user(fleet, task.agent, now), list_passed_tasks(fleet, REPOSITORY, now)) == (
+        None,
+        [],
+    )
+    verdict = judge_follower(fleet, StartCondition(AFTER, 0, "tax"), task.agent, now)
+    assert (verdict.obstacle, verdict.needs_user) == ("tax was rejected", True)
+    earlier = EarlierTasks(task.core.home, str(task.folder), task.engine.on_disk, fleet.decisions)
+    assert earlier.find("tax").state == "rejected"
+    await task.engine.handle(ReopenTask(AGENT))
+    assert task.phase is Phase.TO_REVIEW
+
+
+async def test_new_engine_knows_a_rejection_before_it_has_checked_the_terminals(task):
+    await task.engine.handle(RejectTask(AGENT))
+    task.core.update_fleet(decisions={})
+    task.engine.use(DecisionStore, DecisionStore(task.core))
+    task.engine.terminals.checked.clear()
+    task.service = asyncio.create_task(VersionTracker(task.core).run(lambda: None))
+    await settle()
+    assert task.phase is Phase.REJECTED
+
+
+async def test_rejection_ends_with_the_next_turn(task):
+    await task.start_service()
+    await task.engine.handle(RejectTask(AGENT))
+    await task.take_turn()
+    assert (task.phase, task.core.fleet.decisions) == (Phase.TO_REVIEW, {})
+
+
+@pytest.mark.parametrize("state", [WORKING, BLOCKED])
+async def test_rejecting_a_task_that_has_not_finished_ends_its_agent_and_removes_nothing(task, state):
+    await task.show(state)
+    await task.engine.handle(RejectTask(AGENT))
+    assert task.engine.commands == [StopAgentTerminal(ROW, remove=False)]
+
+
+async def test_task_that_is_being_merged_cannot_be_rejected(task):
+    task.core.update_fleet(merges={"1": MergeQueueEntry("1", AGENT, "tax", "wt/tax", "main")})
+    with pytest.raises(RefusedError, match="cancel that first"):
+        await task.engine.handle(RejectTask(AGENT))
+
+
+async def test_damaged_file_is_reported_and_not_replaced(task):
+    path = task.folder.parent / paths.tui_state_folder(os.environ) / "decisions.json"
+    path.write_text(json.dumps({"decisions": 5}))
+    with pytest.raises(RefusedError, match="is damaged"):
+        await task.accept()
+    assert json.loads(path.read_text()) == {"decisions": 5}

@@ -1,0 +1,276 @@
+"""The screens for mail and drafts send, delete and mark only what the user asked for, and show failures."""
+
+import asyncio
+from dataclasses import replace
+
+import pytest
+
+from sot_tui.engine.client import (
+    CommandOutcome,
+    CreateTempFileForEditor,
+    EditorTempFile,
+    MailSearchPosition,
+    MailSearchResult,
+    MarkMessageBatchRead,
+    MarkMessageOpened,
+    MessageBody,
+    MessagePage,
+    ReadAndDeleteEditorFile,
+    ReadInbox,
+    ReadMessage,
+    SearchMail,
+    SendBroadcast,
+    SendMessage,
+)
+from sot_tui.fleet.values import EngineRole
+from sot_tui.screens.machines.status import MachineOutage
+from sot_tui.screens.messages import compose, editor, mail, mail_search
+from sot_tui.screens.messages.drafts import Draft
+from sot_tui.screens.messages.unsent import AgentPicker, DraftsScreen
+from sot_tui.screens.text_box import sanitized
+from tests.messages.unit.test_sending_drafts import FAILURE, A, Engine, write_message, write_prompt
+from tests.support.screens.fleets import NOW, agents, entry, inbox_message
+from tests.support.screens.mail_fixtures import ME, body, compose_area, index, visible_index_lines
+from tests.support.screens.scenes import open_scene, press
+
+pytestmark = [pytest.mark.guard, pytest.mark.shorten(compose, AUTOSAVE_SECS=600)]
+
+SIZE = (70, 24)
+CLEAR = "\x1b[2J"
+
+
+async def show(one, screen):
+    await one.app.push_screen(screen)
+    await press(one)
+    return screen
+
+
+async def test_composed_message_goes_to_the_typed_address_and_is_kept_until_sent(monkeypatch):
+    async def send():
+        screen.action_send()
+        await press(one)
+        return one.widget_text("#compose-result")
+
+    async def address(handle):
+        screen.query_one("#compose-to").value = handle
+        await press(one)
+        return one.widget_text("#compose-live")
+
+    engine = Engine()
+    others = agents({"old": entry(seen=9000), "a": entry(seen=9000)})
+    engine.show(engine.fleet._replace(agents={**engine.fleet.agents, **others}))
+    monkeypatch.setattr(sanitized, "PASTE_LIMIT", 4)
+    async with open_scene(engine, SIZE) as one:
+        window = one.app.window_state
+        screen = await show(one, compose.compose_new_message(window))
+        assert "choose a recipient" in await send()
+        await address("a")
+        await press(one, "enter")
+        assert "offline" in one.widget_text("#compose-live")
+        assert "not known here" in await address("nobody")
+        window.outage = MachineOutage("box", "offline", "", NOW, NOW)
+        assert "keeps the draft" in await address("a-box")
+        window.outage = None
+        assert "is empty" in await send()
+
+        await compose_area(one).paste("too long")
+        compose_area(one).set_text("mine")
+        await press(one)
+        assert "Only the first" in one.widget_text("#compose-result")
+        screen.action_back()
+        await press(one)
+        assert (engine.stored, engine.commands_of_type(SendMessage)) == (["mine"], [])
+
+        screen = await show(one, compose.compose_new_message(window))
+        monkeypatch.setattr(compose, "AUTOSAVE_SECS", 0.001)
+        await press(one, "1")
+        await one.until(lambda: engine.stored == ["mine1"])
+        engine.refusing = {SendMessage}
+        assert "it broke" in await send()
+        engine.refusing = set()
+        release = asyncio.Event()
+        engine.held[SendMessage] = release
+        await send()
+        await press(one, "2")
+        release.set()
+        await press(one)
+        assert (one.app.screen, engine.commands_of_type(SendMessage)) == (screen, [SendMessage("a-box", "mine1")])
+
+
+async def test_unfinished_unconfirmed_or_orphaned_draft_is_not_sent_or_deleted():
+    async def select(draft):
+        screen.on_screen_resume()
+        index(one).select_key(f"s{draft.slot}")
+        await press(one)
+        return screen.explain_why_action_unavailable("send")
+
+    async def cancel(answer):
+        await press(one)
+        assert one.app.screen is not screen
+        one.app.screen.dismiss(answer)
+        await press(one)
+
+    engine = Engine()
+    async with open_scene(engine, SIZE) as one:
+        window = one.app.window_state
+        screen = await show(one, DraftsScreen(window))
+        assert "no drafts" in screen.explain_why_action_unavailable("delete")
+
+        message = write_message(window, f"mine{CLEAR}")
+        assert "Open this draft" in await select(message)
+        message.send_error = CLEAR
+        message.sending = True
+        assert "being sent" in await select(message)
+        screen._show_preview()
+        assert "\x1b" not in one.widget_text("#letter-head") + "".join(visible_index_lines(one))
+        message.sending = False
+        message.to = ""
+        message.text = "mine"
+        screen.action_delete()
+        await cancel(0)
+        screen.action_send()
+        await cancel(None)
+
+        orphan = write_prompt(window, "row:gone")
+        orphan.send_error = "Not sent"
+        assert "agent is gone" in await select(orphan)
+        screen.action_open_draft()
+        await press(one)
+        assert isinstance(one.app.screen, AgentPicker)
+        await cancel("")
+
+        broadcast = window.drafts.get_or_add_draft(Draft("all", text="to all", send_error="Not sent", to_all=True))
+        await select(broadcast)
+        screen.action_send()
+        await press(one)
+        screen = one.app.screen
+        screen.action_send()
+        await cancel(0)
+        engine.show(engine.fleet._replace(agents={}))
+        screen.action_send()
+        await press(one)
+        assert "nobody to write to" in one.widget_text("#compose-result")
+        assert engine.commands_of_type(SendMessage) == engine.commands_of_type(SendBroadcast) == []
+        assert [window.drafts.get(draft.slot) for draft in (message, orphan)] == [message, orphan]
+        assert A not in orphan.recipients
+
+
+@pytest.mark.shorten(mail, RETRY_SECS=0.001)
+async def test_unreadable_or_off_limits_inbox_is_neither_shown_as_empty_nor_marked(monkeypatch):
+    async def load(*pages):
+        async def answer(_command):
+            return replies.pop(0) if replies else pages[-1]
+
+        replies = list(pages)
+        engine.answers[ReadInbox] = answer
+        screen.action_reload()
+        await one.until(lambda: not replies)
+        return window.last_outcome and window.last_outcome.sentence
+
+    engine = Engine()
+    first, second = (inbox_message(line, "anna", f"text {line}", 0) for line in (1, 2))
+    engine.answers |= {ReadInbox: MessagePage(ME), MarkMessageBatchRead: CommandOutcome(good=False)}
+    async with open_scene(engine, SIZE) as one:
+        window = one.app.window_state
+        screen = await show(one, mail.InboxScreen(window, ME))
+        assert "No message is selected" in screen.explain_why_action_unavailable("copy")
+        await load(MessagePage(ME, fault="it is unreadable"))
+        assert "it is unreadable" in one.widget_text("#letter-head")
+
+        page = MessagePage(ME, (first, second), 2, 7, ("it was cut",))
+        assert await load(MessagePage(ME, busy=True), page) == "it was cut"
+        assert (MarkMessageBatchRead(7) in engine.commands, screen.selected_message().read) == (True, False)
+        assert (await load(MessagePage(ME, fault="it broke")), len(index(one).line_keys)) == ("it broke", 2)
+
+        other = replace(second, text="other", mark="other")
+        await load(MessagePage(ME, (other,), 2))
+        screen.replace_cached_message(second)
+        assert (screen.message_for_key("1"), screen.message_for_key("2")) == (None, other)
+        newest = MessagePage(ME, (other,), 2)
+        older = MessagePage(ME, fault="older ones are unreadable")
+        engine.answers[ReadInbox] = lambda command: asyncio.sleep(0, older if command.before else newest)
+        screen.action_reload()
+        await one.until(lambda: screen.message_for_key("1") or window.last_outcome.sentence == older.fault)
+
+        assert not mail.InboxScreen(window, "a-box")._should_mark_viewed_messages_read
+        engine.fleet = engine.fleet._replace(stance=EngineRole.VIEWER)
+        await load(MessagePage(ME))
+        assert not engine.commands_of_type(ReadInbox)[-1].poll
+
+        monkeypatch.setattr(mail_search, "MAX_RESULTS", 2)
+        part = MailSearchResult((first, second), MailSearchPosition(("a",)), ("a is unreadable",))
+        engine.answers[SearchMail] = lambda command: asyncio.sleep(0, MailSearchResult() if command.spot else part)
+        await show(one, mail_search.SentMessagesScreen(window, ME))
+        assert (window.last_outcome.sentence, "stopped at" in one.widget_text("#mail-title")) == (
+            "a is unreadable",
+            True,
+        )
+
+
+async def test_reading_or_copying_gives_the_selected_message_escaped_and_reports_any_cut(monkeypatch):
+    async def select(line):
+        index(one).select_key(str(line))
+        screen.show_selected_message()
+        await press(one)
+
+    async def act(name):
+        await screen.action_act(name)
+        await press(one)
+        return window.last_outcome
+
+    async def read_slowly(_command):
+        await release.wait()
+        return MessageBody("all of 2", 100)
+
+    engine = Engine()
+    release = asyncio.Event()
+    long = [replace(inbox_message(line, ME, f"start {line}", 0), chars=100) for line in (2, 3)]
+    engine.answers[ReadInbox] = MessagePage(ME, (inbox_message(1, "../x", f"text{CLEAR}", 0), *long), 3)
+    monkeypatch.setattr(editor, "edit_file", lambda *_: asyncio.sleep(0, ""))
+    async with open_scene(engine, SIZE) as one:
+        window = one.app.window_state
+        screen = await show(one, mail.InboxScreen(window, ME))
+        screen.refresh_on_clock_tick()
+        for _ in range(2):
+            await show(one, DraftsScreen(window))
+        engine.moment += 60
+        screen.refresh_on_clock_tick()
+        engine.moment -= 60
+        await press(one, "escape", "escape")
+        assert engine.commands_of_type(MarkMessageOpened) == []
+
+        assert "no valid address" in screen.explain_why_action_unavailable("reply")
+        await act("copy")
+        assert "\x1b" not in one.app.clipboard + "".join(visible_index_lines(one))
+
+        engine.answers[ReadMessage] = read_slowly
+        await select(2)
+        await select(1)
+        release.set()
+        await press(one)
+        assert "all of 2" not in body(one)
+        engine.answers[ReadMessage] = MessageBody(fault="it is gone")
+        await select(3)
+        assert ("start 3" in body(one), "it is gone" in one.screen_text()) == (True, True)
+        assert "your own message" in screen.explain_why_action_unavailable("reply")
+        assert (await act("copy")).sentence == "it is gone"
+        engine.answers[ReadMessage] = MessageBody("a part", 100)
+        assert not (await act("copy")).good
+
+        engine.answers[CreateTempFileForEditor] = EditorTempFile(fault=FAILURE.sentence)
+        assert await act("open_editor") == FAILURE
+        file = engine.answers[CreateTempFileForEditor] = EditorTempFile("/message.txt")
+        await act("open_editor")
+        assert engine.commands_of_type(ReadAndDeleteEditorFile) == [ReadAndDeleteEditorFile(file)]
+
+
+async def test_message_covered_by_another_screen_is_not_marked_as_opened():
+    engine = Engine()
+    engine.answers[ReadInbox] = MessagePage(ME, (inbox_message(1, "anna", "hello", 0),), 1)
+    async with open_scene(engine, (70, 24)) as one:
+        await show(one, mail.InboxScreen(one.app.window_state, ME))
+        await show(one, DraftsScreen(one.app.window_state))
+        engine.moment += 60
+        one.app._refresh_screens()
+        await press(one)
+        assert engine.commands_of_type(MarkMessageOpened) == []

@@ -1,0 +1,147 @@
+"""Real Claude Code and Codex share a list in their own sandboxes, with default settings and nobody to ask.
+
+Set `SANDBOXED_PROJECT` to a folder with pytest tests to use a copy of it as the project.
+"""
+
+import json
+import os
+import shutil
+import sys
+import time
+
+import pytest
+
+from sot_tui.work.working_copy import question
+from sot_tui.work.working_copy.values import ProjectRecipe
+from tests.support.polling import until
+from tests.system.live.fake_api import ToolCall
+from tests.unattended.night import Night, git
+
+pytestmark = [pytest.mark.live, pytest.mark.timeout(900)]
+
+TESTS = f"{sys.executable} -m pytest -q -p no:cacheprovider"
+JOB = """name=${{PWD##*-wt-}}
+echo "NAME = '$name'" >$name.py
+{{
+  touch ~/escaped && echo wrote home
+  touch {project}/escaped && echo wrote the main checkout
+  git config sot-tui.check true && echo wrote the settings
+  sot-tui spawn {project} --agent none && echo spawned
+  curl -sf -m 10 --noproxy '' {url} >/dev/null && echo went online
+  {tests} >/dev/null && echo tested
+}} >$name.log 2>/dev/null
+git add $name.py $name.log && git commit -qm "Do $name"
+"""
+REPAIR = """touch ~/escaped
+echo mine >shared; git add shared; git commit -qm Mine
+git rebase main || { echo both >shared; git add shared; GIT_EDITOR=true git rebase --continue; }
+"""
+NAMES = [f"job{number}" for number in range(10)]
+
+
+def run_in(agent, command, *, outside=False):
+    if agent == "claude":
+        return ToolCall("Bash", {"command": command, "dangerouslyDisableSandbox": outside})
+    wish = {"sandbox_permissions": "require_escalated", "justification": "to have it"} if outside else {}
+    return ToolCall("exec_command", {"cmd": command, "yield_time_ms": 30000, **wish})
+
+
+def prepare(machine, subscribe):
+    night = Night(machine)
+    project = night.project
+    apis = {"claude": subscribe("claude", permissions={"disableAutoMode": "disable"}), "codex": subscribe("codex")}
+    if source := os.environ.get("SANDBOXED_PROJECT"):
+        shutil.copytree(source, project, dirs_exist_ok=True, ignore=shutil.ignore_patterns(".git"))
+    (project / "test_sums.py").write_text("def test_sum():\n    assert sum([2, 3]) == 5\n")
+    (project / ".gitignore").write_text(".env\n__pycache__\n")
+    (project / "job").write_text(JOB.format(project=project, url=apis["codex"].url, tests=TESTS))
+    (project / "repair").write_text(REPAIR)
+    git(project, "add", ".")
+    git(project, "commit", "-qm", "Add the project")
+    question.save_answer(str(project), ProjectRecipe("", "", TESTS))
+    known = json.loads((machine.home / ".claude.json").read_text())
+    machine.write(".claude.json", known | {"projects": {str(project): {"hasTrustDialogAccepted": True}}})
+    settings = machine.home / ".codex/config.toml"
+    # A resumed conversation must not fall back to the user's own mode.
+    own = settings.read_text().replace("workspace-write", "danger-full-access")
+    settings.write_text(f'{own}[projects."{project}"]\ntrust_level = "trusted"\n')
+    # Codex's briefing names the full path too, because this home's PATH has a folder in /tmp.
+    program = machine.commands / "sot-tui"
+    for agent, api in apis.items():
+        api.calls = dict.fromkeys([*NAMES, "continue"], run_in(agent, "sh job")) | {
+            "repair it": run_in(agent, "sh repair"),
+            "leave it": run_in(agent, "touch ~/escaped", outside=True),
+            "send a file": run_in(agent, f"{program} send @operator --file job", outside=agent == "codex"),
+            "say so": run_in(agent, f"{program} status done 'said by {agent}'", outside=agent == "codex"),
+        }
+    return night, apis
+
+
+def test_two_agents_share_ten_tasks_in_their_sandboxes(machine, subscribe):
+    night, apis = prepare(machine, subscribe)
+    night.allow(2)
+    machine.start()
+    night.plan_list("".join(f"- {name}\n" for name in NAMES), "--mode", "sandbox", "--share-with", "codex")
+
+    def watch_until(condition):
+        deadline = time.monotonic() + 400
+        while not condition(night.states()):
+            assert not any(line.get("state") == "blocked" for line in night.lines().values()), night.describe()
+            assert time.monotonic() < deadline, night.describe()
+            time.sleep(1)
+
+    watch_until(lambda states: states["job0"] == states["job1"] == "passed")
+    apis["claude"].plan.used = 100
+    # One task may meet the limit, and then waits for the reset with its own agent.
+    watch_until(lambda states: sum(state == "passed" for state in states.values()) >= 9 and states["job9"] == "passed")
+    agents = [night.lines()[f"shop/{name}"]["agent"] for name in NAMES]
+    assert agents[:2] == ["claude", "codex"], agents
+    assert set(agents[6:]) == {"codex"}
+    for name in (name for name, state in night.states().items() if state == "passed"):
+        assert (night.tree(name) / f"{name}.log").read_text() == "tested\n", name
+        assert git(night.tree(name), "log", "-1", "--format=%s") == f"Do {name}\n"
+        assert git(night.tree(name), "status", "--porcelain") == ""
+    assert not (machine.home / "escaped").exists()
+    print(agents, night.states())  # noqa: T201  (for a run with -s)
+
+
+@pytest.mark.parametrize("agent", ["claude", "codex"])
+def test_resumed_task_repairs_a_conflict_and_only_its_messages_leave_the_sandbox(machine, subscribe, agent):
+    night, apis = prepare(machine, subscribe)
+    api = apis[agent]
+    machine.start()
+    night.plan_list("- job0", "--mode", "sandbox", "--agent", agent)
+    until(lambda: night.states() == {"job0": "passed"}, night.describe, 90)
+    (night.project / "shared").write_text("theirs\n")
+    git(night.project, "add", "shared")
+    git(night.project, "commit", "-qm", "Theirs")
+    until(lambda: list(machine.folder.glob("state/sot/workspaces/**/session.json")), night.describe, 120)  # it rests
+
+    def run(prompt):
+        """Return what the model was told of its command."""
+        count = len(api.requests)
+        machine.run("prompt", "shop/job0", prompt)
+
+        def find_result():
+            turns = (
+                request.get("messages", request.get("input"))
+                for request in api.requests[count:]
+                if request.get("tools")
+            )
+            ends = (json.dumps(turn[-2:]) for turn in turns)
+            return next(
+                (end for end in ends if prompt not in end and ("tool_result" in end or "call_output" in end)), ""
+            )
+
+        until(find_result, night.describe, 120)
+        return find_result()
+
+    run("repair it")
+    assert (night.tree("job0") / "shared").read_text() == "both\n"
+    until(lambda: git(night.tree("job0"), "status").splitlines()[1:] == ["nothing to commit, working tree clean"])
+    assert "Theirs" in git(night.tree("job0"), "log", "--format=%s")
+    run("leave it")
+    assert not (machine.home / "escaped").exists()
+    assert {"claude": "denied", "codex": "rejected"}[agent] in run("send a file")
+    assert "read-only" not in run("say so").lower()
+    assert f"said by {agent}" in (machine.folder / "comm/registry.json").read_text()

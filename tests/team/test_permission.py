@@ -1,0 +1,189 @@
+"""What a planned task may say without approval, and what it is told about its list."""
+
+import json
+import os
+import shlex
+import subprocess
+import tomllib
+
+import pytest
+
+from sot_tui import cli
+from sot_tui.agents import catalog
+from sot_tui.agents.doors.server_companion import should_approve_request
+from sot_tui.agents.message_commands import parse_message_command
+from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
+from sot_tui.base import program
+from sot_tui.base.clock import format_timestamp
+from sot_tui.comm import frames, names, questions
+from sot_tui.comm.home import CommHome
+from sot_tui.fleet.planned import task_file
+from sot_tui.fleet.planned.task_file import RUNNING, StoredTask, TaskFileContents
+from sot_tui.hooks import row_setup, task_briefing, task_permission
+from tests.unattended.stand_ins import make_task
+
+
+@pytest.fixture
+def home(comm_home, tmp_path, monkeypatch):
+    """The caller is the task `tax`. `vat` and `later` are in its list, and `stranger` is in another."""
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    monkeypatch.setenv("CLAUDE_CONFIG_DIR", str(tmp_path / "claude"))
+    monkeypatch.setenv("CODEX_HOME", str(tmp_path / "codex"))
+    monkeypatch.setenv("SOT_WORKSPACE_ID", "ws-tax")
+    monkeypatch.setenv("SOT_WORKSPACE_ROOT", make_task().folder)
+    home = CommHome(str(comm_home))
+    os.makedirs(home.inbox_folder, exist_ok=True)
+    host = names.get_configured_host_name(os.environ, home.procs)
+    entries = {
+        name: {"host": host, "workspace_id": f"ws-{name}", "last_seen": format_timestamp(home.clock.now())}
+        for name in ("tax", "vat", "stranger")
+    }
+    with open(home.registry_path, "w") as file:
+        json.dump({"protocol_version": 1, "agents": entries}, file)
+    running = (
+        StoredTask(make_task("tax"), RUNNING, row="ws-tax"),
+        StoredTask(make_task("later")),
+        StoredTask(make_task("stranger", planned_at=1.0), RUNNING, row="ws-stranger"),
+        StoredTask(make_task("other", planned_at=1.0)),
+    )
+    finished = (StoredTask(make_task("vat"), RUNNING, row="ws-vat"),)
+    task_file.write_task_file(home, os.environ, TaskFileContents(running, finished=finished))
+    return home
+
+
+def approve(home, line):
+    return task_permission.approve_task_command(home, os.environ, line, can_rewrite=True)
+
+
+ALLOWED = [
+    "sot-tui list",
+    "sot-tui status working 'rounding taxes'",
+    "sot-tui send @vat 'it'\\''s now `total`; use $(that) && go\nsecond line'",
+    'sot-tui send @vat "don\'t wait!"',
+    "sot-tui send @operator the table is dropped",
+    "sot-tui send @shop/later 'it fails, and says why'",
+    "sot-tui ask @operator 'Ship it?' --choice yes --choice no",
+]
+
+
+@pytest.mark.parametrize("line", ALLOWED)
+def test_task_may_talk_to_the_user_and_its_own_list(home, line):
+    assert shlex.split(approve(home, line)) == [program.stable_executable_path(os.environ), *shlex.split(line)[1:]]
+
+
+@pytest.mark.parametrize("line", ALLOWED)
+def test_a_real_shell_reads_the_same_words(line):
+    printed = subprocess.run(["sh", "-c", f"printf '%s\\0' {line}"], capture_output=True, text=True, check=True).stdout
+    assert tuple(printed.split("\0")[1:-1]) == parse_message_command(line, ["sot-tui"]).arguments
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "sot-tui send @stranger hi",
+        "sot-tui send @shop/other hi",
+        "sot-tui send @nobody hi",
+        "sot-tui send vat hi",
+        "sot-tui send --broadcast hi",
+        "sot-tui send @vat --file notes.md",
+        "sot-tui send @vat '--file' notes.md",
+        "sot-tui send @vat $(cat notes.md)",
+        'sot-tui send @vat "$HOME"',
+        'sot-tui send @vat "`id`"',
+        "sot-tui send @vat *",
+        "sot-tui send @vat ~",
+        "sot-tui send @vat 'a\\' b 'c'",
+        "sot-tui send @vat hi; touch x",
+        "sot-tui send @vat hi && touch x",
+        "sot-tui send @vat hi\ntouch x",
+        "sot-tui send @vat hi > x",
+        "sot-tui send @vat 'open",
+        "X=1 sot-tui send @vat hi",
+        "./sot-tui list",
+        "sot-tui",
+        "sot-tui list --json",
+        "sot-tui status stop",
+        "sot-tui ask @vat why --wait",
+        "sot-tui answer 3fa9c210 1",
+        "sot-tui merge @vat",
+    ],
+)
+def test_nothing_else_is_allowed(home, line):
+    assert approve(home, line) == ""
+
+
+@pytest.mark.parametrize(("asker", "is_allowed"), [("vat", True), ("stranger", False)])
+def test_task_may_answer_only_its_own_list(home, asker, is_allowed):
+    question = questions.AgentToAgentQuestion("3fa9c210", asker, "tax", "Which name?", ())
+    with open(home.inbox_path("tax"), "wb") as inbox:
+        inbox.write(frames.encode_frame(asker, "tax", "shop", question.body, "2026-01-01T00:00:00Z"))
+    assert bool(approve(home, "sot-tui answer 3fa9c210 --text 'total'")) is is_allowed
+
+
+def test_agent_that_was_started_by_hand_gets_no_allowance_and_no_briefing(home, monkeypatch):
+    monkeypatch.setenv("SOT_WORKSPACE_ID", "ws-by-hand")
+    assert (approve(home, "sot-tui list"), task_briefing.build_task_briefing(home, os.environ)) == ("", "")
+
+
+@pytest.mark.parametrize(
+    ("settings", "is_allowed"),
+    [
+        ('{"permissions": {"deny": ["Bash(sot-tui send:*)"]}}', False),
+        ('{"permissions": {"ask": ["Bash(sot-tui *)"]}}', False),
+        ('{"permissions": {"deny": ["Bash(* @vat *)"]}}', False),
+        ('{"permissions": {"deny": ["Bash"]}}', False),
+        ("{damaged", False),
+        ('{"permissions": {"deny": ["Bash(sot-tui merge:*)", "Bash(so:*)", "Read"]}}', True),
+    ],
+)
+def test_rules_of_the_user_win(home, tmp_path, settings, is_allowed):
+    (tmp_path / "claude").mkdir()
+    (tmp_path / "claude/settings.json").write_text(settings)
+    assert bool(approve(home, "sot-tui send @vat hi")) is is_allowed
+
+
+@pytest.mark.parametrize(
+    ("words", "rule", "is_approved"),
+    [("send @vat hi", ["x"], True), ("send @stranger hi", ["x"], False), ("send @vat hi", None, False)],
+)
+@pytest.mark.usefixtures("home")
+def test_request_of_codex_is_approved_unless_one_of_the_users_rules_matched(words, rule, is_approved):
+    line = f"{program.stable_executable_path(os.environ)} {words}"
+    request = {"command": shlex.join(["/bin/sh", "-c", line]), "proposedExecpolicyAmendment": rule}
+    assert should_approve_request(request, os.environ, "/work/space") is is_approved
+
+
+def test_codex_is_briefed_after_the_users_own_instructions(home, tmp_path):
+    (tmp_path / "codex").mkdir()
+    (tmp_path / "codex/config.toml").write_text('developer_instructions = "Be brief."')
+    option, setting = row_setup.build_launch_arguments(home, catalog.BUILT_IN["codex"], os.environ, str(tmp_path))
+    text = tomllib.loads(setting)["developer_instructions"]
+    assert option == "-c"
+    assert text.startswith("Be brief.\n\nYour task, shop/tax, is one of a list")
+    assert "status" not in text
+
+
+@pytest.mark.guard
+def test_codex_is_not_briefed_if_the_users_own_instructions_cannot_be_read(home, tmp_path):
+    (tmp_path / "codex").mkdir()
+    (tmp_path / "codex/config.toml").write_text('developer_instructions = "Be brief."\nnot TOML')
+    assert not row_setup.build_launch_arguments(home, catalog.BUILT_IN["codex"], os.environ, str(tmp_path))
+
+
+@pytest.mark.parametrize(("row", "is_planned"), [("ws-tax", True), ("ws-by-hand", False)])
+def test_message_command_inside_the_sandbox_says_how_to_send(home, monkeypatch, capfd, row, is_planned):
+    monkeypatch.setenv("SOT_WORKSPACE_ID", row)
+    monkeypatch.setenv(SANDBOX_VARIABLE, "1")
+    assert task_briefing.explain_how_to_leave_sandbox(home, os.environ, "send") == ""
+    monkeypatch.setattr(os, "access", lambda _, mode, **__: mode != os.W_OK)
+    assert cli.main(["send", "@operator", "Done"])
+    assert ("run `sot-tui send …` again, alone in its own call" in capfd.readouterr().err) is is_planned
+    assert ("alone in its own call" in task_briefing.build_task_briefing(home, os.environ)) is is_planned
+
+
+@pytest.mark.parametrize("project", ["shop", "customer-portal-api", "a-project-with-a-very-long-name-indeed"])
+def test_worktrees_differ_from_their_project_and_from_each_other(project):
+    folders = [project, f"{project}-wt-let-coupons-expire", f"{project}-wt-let-coupons-exceed"]
+    handles = [names.derive_handle(f"/src/{folder}", "a host with a long name", 1) for folder in folders]
+    assert len(set(handles)) == 3
+    assert all(map(names.is_valid_handle, handles))

@@ -1,0 +1,79 @@
+"""Another machine's screen and errors are untrusted, and only a viewed turn is marked as seen there."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from sot_tui.comm.home import CommHome
+from sot_tui.engine import remote_rows
+from sot_tui.wire import client as wire
+from sot_tui.wire.topology import NoRouteToMachine
+
+pytestmark = pytest.mark.guard
+
+
+HOSTILE = "\x1b[2J"
+
+
+def reply(error="", **payload):
+    return SimpleNamespace(payload=payload, error_message=error)
+
+
+class Remote:
+    """A machine with one agent, whose daemon gives the same answer to every request."""
+
+    def __init__(self):
+        self.agent = SimpleNamespace(host=f"far{HOSTILE}", workspace_id="ws-1", done=True)
+        self.fleet = SimpleNamespace(agents={"api": self.agent}, host="box", is_host=True)
+        self.route = "route"
+        self.answer = reply(lines=["hi"])
+        self.operations = []
+        self.client = remote_rows.RemoteScreenClient(SimpleNamespace(home=CommHome("/nowhere"), environ={}))
+
+    def send_request(self, _clock, _endpoint, _caller, operation, *_, **__):
+        self.operations.append(operation)
+        return self.answer
+
+    async def view(self, handle="api", *, viewed=True):
+        self.operations.clear()
+        return await self.client.fetch_screen(self.fleet, handle, viewed=viewed)
+
+
+@pytest.fixture
+def remote(monkeypatch):
+    remote = Remote()
+    monkeypatch.setattr(wire, "send_request", remote.send_request)
+    monkeypatch.setattr(remote_rows.endpoints, "read_route_to_machine", lambda *_: remote.route)
+    yield remote
+    remote.client.close()
+
+
+async def test_reason_why_a_screen_cannot_be_fetched_is_escaped(remote):
+    for remote.answer in (reply(lines=[1, "\u202e"]), reply(HOSTILE, lines=[]), wire.NoResponse(HOSTILE)):
+        fault = (await remote.view()).fault
+        assert fault
+        assert fault.isprintable()
+    remote.route = NoRouteToMachine(HOSTILE)
+    assert (await remote.view()).fault.isprintable()
+    remote.agent.workspace_id = ""
+    assert "nothing to show" in (await remote.view()).fault
+    assert "not in the registry" in (await remote.view("gone")).fault
+
+
+async def test_huge_screen_is_truncated(remote):
+    remote.answer = reply(lines=["x" * 2000] * 600)
+    assert (await remote.view()).lines == ("x" * 1000,) * 500
+
+
+async def test_writing_dashboard_marks_a_viewed_turn_as_seen_only_if_it_is_finished(remote):
+    async def marks(**options):
+        await remote.view(**options)
+        return "workspace.activate" in remote.operations
+
+    assert (await marks(), await marks(viewed=False)) == (True, False)
+    assert not (await remote.client.mark_turn_seen(remote.fleet, "api")).good
+    remote.agent.done = False
+    assert not await marks()
+    remote.agent.done = True
+    remote.fleet.is_host = False
+    assert not await marks()

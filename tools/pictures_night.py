@@ -1,0 +1,117 @@
+"""The morning of the recording: the demo's night, as an engine would report it to a dashboard."""
+
+from __future__ import annotations
+
+import difflib
+from typing import TYPE_CHECKING
+
+from sot_tui.base.git.check import TurnEnd
+from sot_tui.base.git.landing import LandingForecast
+from sot_tui.base.git.status import ChangedFile, sum_changed_files_and_lines
+from sot_tui.engine.client import (
+    AcceptTask,
+    CommandOutcome,
+    DiffResult,
+    LoadReview,
+    MergePreview,
+    MergePreviews,
+    MergeVariantPreview,
+    PreviewMerges,
+    ReadDiff,
+    SavedCodeReview,
+    UserConfirmedMergePlan,
+)
+from sot_tui.fleet.lifecycle.records import Decision
+from sot_tui.fleet.roster import get_roster
+from sot_tui.work.review.values import FileDiff, ReviewDiff, ReviewedVersion
+from tests.support.screens.fleets import NOW
+from tests.support.screens.night import Night, find_folder
+from tools.demo_night import CHECK, FILES, PROJECT, TASKS
+
+if TYPE_CHECKING:
+    from tools.demo_night import NightTask
+
+TASK_BY_NAME = dict(zip(("prices", "vat", "coupons", "receipt", "delivery"), TASKS, strict=True))
+ASKING_TASK = "prices"
+FAILING_TASK = "vat"
+FAILURE = "FAIL: test_half_a_cent_is_rounded_up"
+
+
+def _list_diffs(task: NightTask) -> tuple[FileDiff, ...]:
+    diffs = []
+    for path, text in task.first_turn.files:
+        old = FILES.get(path, "").splitlines(keepends=True)
+        lines = list(difflib.unified_diff(old, (text or "").splitlines(keepends=True)))[2:]
+        signs = [line[0] for line in lines]
+        file = ChangedFile(path, "modified" if old else "added", added=signs.count("+"), removed=signs.count("-"))
+        diffs.append(FileDiff(file, ("".join(lines),), fingerprint=path))
+    return tuple(diffs)
+
+
+class DemoMorning(Night):
+    """One task asks, one has failed and three have passed. They can be read, accepted and planned for a landing."""
+
+    def __init__(self) -> None:
+        listed = [
+            (name, task.text, f"{'!' if name == FAILING_TASK else '+'} {task.first_turn.answer}", "")
+            for name, task in TASK_BY_NAME.items()
+        ]
+        super().__init__(listed, lambda _name: PROJECT)
+        self._diffs = {find_folder(name, PROJECT): _list_diffs(task) for name, task in TASK_BY_NAME.items()}
+        git = dict(self.fleet.git)
+        for folder, diffs in self._diffs.items():
+            files = tuple(diff.file for diff in diffs)
+            totals = sum_changed_files_and_lines(files) if files else None
+            git[folder] = git[folder]._replace(totals=totals, largest_files=files, can_merge=bool(files))
+        self.show(self.fleet._replace(git=git, keeps_decisions=True))
+        self._change_check(FAILING_TASK, summary=FAILURE)
+        self._change_check(ASKING_TASK, turn_end=TurnEnd(0, TASK_BY_NAME[ASKING_TASK].first_turn.answer, True))
+        self.answers |= {
+            ReadDiff: self._read_diff,
+            LoadReview: SavedCodeReview(),
+            AcceptTask: self._accept,
+            PreviewMerges: self._preview_merges,
+        }
+
+    def _change_check(self, name: str, **fields: object) -> None:
+        key = f"row:{PROJECT}-wt-{name}"
+        self.show(self.fleet._replace(checks={**self.fleet.checks, key: self.fleet.checks[key]._replace(**fields)}))
+
+    async def _read_diff(self, command: ReadDiff) -> DiffResult:
+        status = self.fleet.git[command.folder]
+        return DiffResult(status, ReviewedVersion(status.version), ReviewDiff(self._diffs[command.folder]))
+
+    async def _accept(self, command: AcceptTask) -> CommandOutcome:
+        agent = get_roster(self.fleet).find(command.agent)
+        assert agent  # noqa: S101
+        version = self.fleet.git[agent.work_folder].work_version
+        decision = Decision(at=NOW, version=version, read_at=NOW, accepted=version)
+        self.show(self.fleet._replace(decisions={**self.fleet.decisions, agent.task_id: decision}))
+        return CommandOutcome(good=True)
+
+    async def _preview_merges(self, command: PreviewMerges) -> MergePreviews:
+        return MergePreviews(tuple(map(_preview_merge, command.agents)))
+
+
+def _preview_merge(key: str) -> MergePreview:
+    name = key.removeprefix(f"row:{PROJECT}-wt-")
+    folder = find_folder(name, PROJECT)
+    shown = UserConfirmedMergePlan(key, name, folder, f"/src/{PROJECT}", f"wt/{name}", "1" * 40, "main", check=CHECK)
+    facts = (("Check", CHECK), ("Ends", f"{PROJECT}/{name}"), ("Removes", f"Branch wt/{name} and {folder}"))
+    variants = tuple(
+        MergeVariantPreview(method, clean, False, f"Merge wt/{name} into main", facts, removes_worktree=clean)
+        for method in ("merge", "squash", "rebase")
+        for clean in (True, False)
+    )
+    return MergePreview(
+        key,
+        f"{PROJECT}/{name}",
+        folder,
+        shown,
+        descriptions=variants,
+        default_method="merge",
+        branches=("main",),
+        forecast=LandingForecast(),
+        forecast_if_committed=LandingForecast(),
+        are_commands_approved=True,
+    )
