@@ -1,6 +1,7 @@
 """The live test and the self-test answer only their own questions, and pass only what they have proved."""
 
 import os
+import socket
 from types import SimpleNamespace
 
 import pytest
@@ -85,10 +86,13 @@ def run_self_test(monkeypatch):
         entry = {"row": "ws-test", "handle": "test", "session": {"session_id": proofs.stand_in_agent.SESSION_ID}}
         engine = Engine(agents=[entry] * listed)
         folders = []
+        listener = socket.socket(socket.AF_UNIX)
 
         def start_daemon(_argv, cwd, env, **_):
             folders.append(cwd)
             assert (env["HOME"], "STEWARD_NTFY_URL" in env) == (cwd, False)
+            listener.bind(env["SOT_SOCKET"])
+            listener.listen()
             return SimpleNamespace(poll=lambda: None, wait=int, terminate=lambda: engine.commands.append("stop"))
 
         def create_row(name, **_):
@@ -101,7 +105,8 @@ def run_self_test(monkeypatch):
         monkeypatch.setattr(proofs, "LocalEngineClient", lambda *_: engine)
         monkeypatch.setattr(proofs, "CommHome", lambda path: CommHome(path, clock=JumpingClock()))
         monkeypatch.setattr(proofs.shutil, "which", lambda _: None)
-        report = problems(proofs.run_self_test({**os.environ, "STEWARD_NTFY_URL": "secret"}))
+        with listener:
+            report = problems(proofs.run_self_test({**os.environ, "STEWARD_NTFY_URL": "secret"}))
         assert (engine.commands, os.path.exists(folders[0])) == (["create_row", "end_row", "stop"], False)
         assert folders[0] not in report
         return report
@@ -124,6 +129,21 @@ def run_self_test(monkeypatch):
 def test_self_test_does_not_pass_if_a_proof_fails(run_self_test, changes, problem):
     report = run_self_test(**changes)
     assert (problem in report, bool(report)) == (True, bool(problem))
+
+
+def test_self_test_does_not_pass_a_daemon_that_binds_its_socket_but_never_listens(monkeypatch):
+    bound = socket.socket(socket.AF_UNIX)
+
+    def start_daemon(_argv, env, **_):
+        bound.bind(env["SOT_SOCKET"])
+        return SimpleNamespace(poll=lambda: None, wait=int, terminate=int)
+
+    monkeypatch.setattr(proofs, "subprocess", SimpleNamespace(Popen=start_daemon, DEVNULL=None))
+    monkeypatch.setattr(proofs, "CommHome", lambda path: CommHome(path, clock=JumpingClock()))
+    monkeypatch.setattr(proofs.shutil, "which", lambda _: None)
+    with bound:
+        report = problems(proofs.run_self_test(os.environ))
+    assert "daemon starts: sotd did not open its socket" in report
 
 
 def test_self_test_reports_a_daemon_that_cannot_start_and_kills_one_that_does_not_end(monkeypatch):
