@@ -40,7 +40,7 @@ from sot_tui.fleet.values import (
 from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Iterable, Iterator, Mapping
     from typing import Any
 
     from sot_tui.comm.home import CommHome
@@ -53,6 +53,8 @@ LOCK_RECHECK_SECS = 0.1
 
 ROWS_TIMEOUT_SECS = 2.0
 """The timeout for listing the local daemon's rows. A healthy daemon answers in milliseconds."""
+MAX_REREADS = 3
+"""How often a command reads the agents again because one has started or stopped while it read them."""
 
 _NO_DAEMON = (
     "no background service runs, so the agents' status may be out of date; open sot-tui, or start one with: sotd run"
@@ -155,10 +157,36 @@ def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Conf
     adds the other inboxes, the registry lock, pull requests, snoozes and mail notice failures.
     """
     fleet = from_registry.build_fleet_from_registry(home, environ, settings, snapshot)
-    fleet = _with_questions_to_user(home, fleet)
+    registered = _with_questions_to_user(home, fleet)
+    terminals = fetch_terminals_from_daemon(home, environ, registered.host)
+    fleet = _join_terminals_with_files(home, environ, settings, registered, terminals)
+    if terminals is None:  # asking again would only double the wait
+        return fleet
+    # The files are read after the terminals. If the engine has started or stopped an agent in between, they do not fit
+    # together: a finished task would have lost its session, and with it the result of its check.
+    for _ in range(MAX_REREADS):
+        later = fetch_terminals_from_daemon(home, environ, registered.host)
+        if later is None or _identify_runs(later) == _identify_runs(terminals):
+            break
+        terminals = later
+        fleet = _join_terminals_with_files(home, environ, settings, registered, terminals)
+    return fleet
 
+
+def _identify_runs(terminals: Iterable[RowSnapshot]) -> set[tuple[str, str, float, bool]]:
+    """Return a value that changes when a terminal is added or removed, or its program starts, stops or rests."""
+    return {(row.id, row.phase, row.started, row.last_session is not None) for row in terminals}
+
+
+def _join_terminals_with_files(
+    home: CommHome,
+    environ: Mapping[str, str],
+    settings: Config,
+    fleet: Fleet,
+    terminals: tuple[RowSnapshot, ...] | None,
+) -> Fleet:
+    """Add the terminals, the sessions and the engine's files. `terminals` is None if the daemon did not list them."""
     # Read the sources, and collect an error message for each that fails.
-    terminals = fetch_terminals_from_daemon(home, environ, fleet.host)
     with closing(SessionScanner(home, environ, settings.get_str("agent_folders"))) as scanner:
         sessions = scanner.scan_sessions()
         links = handle_links.read_address_to_session_links(home, environ, fleet.agents)
