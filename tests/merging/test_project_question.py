@@ -103,6 +103,7 @@ async def test_declined_dialog_does_not_reappear_but_can_be_opened_and_edited(sh
         await press("equals_sign", until="like this?")
         await press("down", "down", "down", *" -s", "ctrl+s", until="Yes, merge (y)")
         assert shop.git("config", "sot-tui.check") == "make test -s\n"
+        await press(until="Check make test -s")  # the earlier plan is shown until the new one has arrived
         await press(until="exist only there: .env.mine")
         await press("up", "right", until="For good, the ignored .env.mine")
         await press("ctrl+s", until="Removed its worktree")
