@@ -35,7 +35,7 @@ class ServerTurn(NamedTuple):
 
     id: str
     status: str
-    """`completed`, `interrupted`, `failed` or `inProgress`."""
+    """`completed`, `interrupted`, `failed`, `inProgress`, or `starting` until the server notices that it runs."""
     prompt: str
     message_id: str
     """The id that the client gave to the prompt, by which a delivery is recognised later."""

@@ -44,6 +44,8 @@ ENGINE_TIMEOUT_SECS = 4.0
 """The total server timeout per scan, for a verb and for the engine, which loses its pending requests on a timeout."""
 
 _SEARCHED_TURNS = 10
+_TURN_START_SECS = 10.0
+"""How long the server may take to notice that a turn has begun. It usually needs a tenth of a second."""
 _COMMANDS_SECS = 10.0
 """How often a thread's left-over commands are listed again. Their end is announced only to subscribers."""
 _REPORTED_METHODS = frozenset({"initialize", "thread/loaded/list", "thread/read", "thread/resume", "thread/queue/add"})
@@ -141,9 +143,7 @@ class CodexClient:
             return None
         turns = self._fetch_turns(thread)
         # A turn may have started between the two calls.
-        if turns and turns[0].status == "inProgress":
-            return None
-        return turns
+        return None if _is_latest_turn_running(turns) else turns
 
     def start_turn_if_idle(self, thread_id: str, text: str, message_id: str, images: Sequence[str] = ()) -> bool:
         """Send a prompt or a slash command, and return True. If a turn is running, send nothing and return False.
@@ -182,9 +182,11 @@ class CodexClient:
     def was_message_delivered(self, thread_id: str, message_id: str) -> bool | None:
         """Return whether the message started a recent turn. None if not yet known, as a turn is running."""
         thread = get_nested_value(self.call_method("thread/read", threadId=thread_id), "thread")
-        if any(turn.message_id == message_id for turn in self._fetch_turns(thread)):
+        turns = self._fetch_turns(thread)
+        if any(turn.message_id == message_id for turn in turns):
             return True
-        return None if _is_thread_active(thread) else False
+        # A turn that has just begun does not list its prompt yet.
+        return None if _is_thread_active(thread) or _is_latest_turn_running(turns) else False
 
     def _fetch_commands(self, thread_id: str) -> tuple[BackgroundTask, ...]:
         """List the commands that have outlived their turn.
@@ -218,7 +220,8 @@ class CodexClient:
             if get_nested_text(thread, "preview"):
                 raise
             return []  # an empty thread has no log to list
-        return list(map(_parse_turn, list_or_empty(get_nested_value(page, "data"))))
+        now = self._clock.now()
+        return [_parse_turn(turn, now) for turn in list_or_empty(get_nested_value(page, "data"))]
 
     def _update_thread_subscription(self, thread_id: str, thread: Any) -> None:
         """Subscribe to a thread while it waits for the user. Afterwards, unsubscribe and forget its requests."""
@@ -388,7 +391,23 @@ def _is_thread_active(thread: Any) -> bool:
     return get_nested_text(thread, "status", "type") == "active"
 
 
-def _parse_turn(turn: Any) -> ServerTurn:
+def _is_latest_turn_running(turns: Sequence[ServerTurn]) -> bool:
+    return bool(turns) and turns[0].status in {"starting", "inProgress"}
+
+
+def _parse_turn_status(turn: Any, now: float) -> str:
+    """Return the status that the server gives a turn, or `starting` if the server has not noticed the turn yet.
+
+    The server calls every unfinished turn of an idle thread `interrupted`, and a thread becomes active a moment after
+    its turn has begun. A turn that the user stopped has an end time. One that was killed has none, but it grows old.
+    """
+    status = get_nested_text(turn, "status")
+    has_ended = bool(parse_timestamp(get_nested_value(turn, "completedAt")))
+    is_new = abs(now - parse_timestamp(get_nested_value(turn, "startedAt"))) < _TURN_START_SECS
+    return "starting" if status == "interrupted" and is_new and not has_ended else status
+
+
+def _parse_turn(turn: Any, now: float) -> ServerTurn:
     items = list_or_empty(get_nested_value(turn, "items"))
     message = next((item for item in items if get_nested_value(item, "type") == "userMessage"), None)
     replies = [item for item in items if get_nested_value(item, "type") == "agentMessage"]
@@ -397,7 +416,7 @@ def _parse_turn(turn: Any) -> ServerTurn:
     prompt = next(filter(None, texts), "")  # images come first
     return ServerTurn(
         get_nested_text(turn, "id"),
-        get_nested_text(turn, "status"),
+        _parse_turn_status(turn, now),
         prompt,
         get_nested_text(message, "clientId"),
         answer,

@@ -12,7 +12,7 @@ from sot_tui.agents.sessions import codex_files, codex_server
 from sot_tui.agents.sessions.discovery import THREAD_CLOSE_SECS
 from sot_tui.agents.sessions.session import INTERRUPTED, CachedFileReader, Session
 from sot_tui.base.errors import RefusedError
-from tests.support.fake_system import JumpingClock
+from tests.support.fake_system import EPOCH, JumpingClock
 from tests.support.state_scene import NOW, scene, stamp
 
 __all__ = ["scene"]
@@ -280,10 +280,26 @@ def test_prompt_of_a_finished_turn_counts_as_delivered_and_nothing_is_interrupte
     assert "turn/interrupt" not in server.sent
 
 
-def test_turn_listed_as_running_in_an_idle_thread_is_not_over(server, client):
+@pytest.mark.parametrize("status", ["inProgress", "interrupted"])
+def test_turn_that_is_starting_in_an_idle_thread_is_not_over_and_its_prompt_is_undecided(server, client, status):
     server.set_thread()
-    server.turns = [{"id": "u", "status": "inProgress"}]
+    server.turns = [{"id": "u", "status": status, "startedAt": EPOCH - 1, "completedAt": None, "items": []}]
     assert client.fetch_latest_turns("t1") is None
+    assert client.was_message_delivered("t1", "m1") is None
+
+
+@pytest.mark.parametrize(
+    "times",
+    [
+        pytest.param({"startedAt": EPOCH - 1, "completedAt": EPOCH}, id="stopped with Esc"),
+        pytest.param({"startedAt": EPOCH - 60, "completedAt": None}, id="killed"),
+        pytest.param({}, id="no times"),
+    ],
+)
+def test_turn_that_was_really_interrupted_is_over(server, client, times):
+    server.set_thread()
+    server.turns = [{"id": "u", "status": "interrupted", **times}]
+    assert [turn.status for turn in client.fetch_latest_turns("t1")] == ["interrupted"]
 
 
 def test_refused_or_impossible_call_is_not_taken_for_a_result(server, client):
