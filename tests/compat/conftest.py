@@ -1,10 +1,22 @@
 from tests.answers.conftest import claude
 from tests.compat.release import released
 from tests.compat.release_049137a import morning
+from tests.compat.release_2d6cb4a import decided
 from tests.compat.release_59f187a import stored
 from tests.compat.release_b0aee30 import night
 from tests.compat.release_b35f239 import old_commands, shop
 from tests.support.machine import machine
 from tests.support.second_machine import other_machines
 
-__all__ = ["claude", "machine", "morning", "night", "old_commands", "other_machines", "released", "shop", "stored"]
+__all__ = [
+    "claude",
+    "decided",
+    "machine",
+    "morning",
+    "night",
+    "old_commands",
+    "other_machines",
+    "released",
+    "shop",
+    "stored",
+]

@@ -13,7 +13,7 @@ import subprocess
 import sys
 import time
 from contextlib import suppress
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 
 from sot_tui.base.process_proof import SystemProcessInfo
 from tests.compat.release import DATA
@@ -21,13 +21,16 @@ from tests.compat.release_59f187a import OLD_ROOT, adapt_search_index, sha
 from tests.support.polling import until
 
 _SEAL = re.compile(r"(?s)(.*)(<!-- written by sot-tui hooks install; sha256 )\w+( -->)(.*)")
+# These match the days on which the homes were written. A home from a later day needs wider patterns.
+_RECORDED_EPOCH = re.compile(r"\b1798\d{6}\b")
+_RECORDED_DATE = re.compile(r"2026-12-[23]\dT\d\d:\d\d:\d\d")
 
 
 def _shift_times(text, secs):
     """Move every time of the recording forward, so that nothing expires as the fixture ages."""
-    text = re.sub(r"\b1798\d{6}\b", lambda match: str(int(match[0]) + secs), text)
+    text = _RECORDED_EPOCH.sub(lambda match: str(int(match[0]) + secs), text)
     shift = timedelta(seconds=secs)
-    return re.sub(r"2026-12-2\dT\d\d:\d\d:\d\d", lambda at: (datetime.fromisoformat(at[0]) + shift).isoformat(), text)
+    return _RECORDED_DATE.sub(lambda at: (datetime.fromisoformat(at[0]) + shift).isoformat(), text)
 
 
 def _renew_seal(text):
@@ -40,6 +43,8 @@ def _renew_seal(text):
 
 def unpack_home(release, root, packed_at, hashed=()):
     """Unpack a release's home into `root`/home as if it had been written there a moment ago, and return its ids."""
+    packed_on = datetime.fromtimestamp(packed_at, UTC).isoformat()
+    assert _RECORDED_DATE.match(packed_on), "the times in this home would not be moved, so it would expire"
     subprocess.run(["tar", "--no-same-owner", "-xpmzf", DATA / release / "state.tar.gz"], cwd=root, check=True)
     home = root / "home"
     age = int(time.time()) - packed_at
@@ -117,3 +122,19 @@ def read_fleet_field(machine, name):
 
 def wait_for_fleet_field(machine, name):
     return until(lambda: read_fleet_field(machine, name))
+
+
+def read_tasks(machine):
+    """Return the daemon's entries for the started and the planned tasks of `shop`, by short name."""
+    listed = machine.ask("tui.fleet")
+    lines = (*listed.get("agents", ()), *listed.get("planned", ()))
+    return {line["listed_as"].removeprefix("shop/"): line for line in lines if line["listed_as"].startswith("shop/")}
+
+
+def wait_for_phases(machine, **names_by_phase):
+    expected = {name: phase for phase, names in names_by_phase.items() for name in names}
+
+    def read():
+        return {name: line["phase"] for name, line in read_tasks(machine).items() if name in expected}
+
+    until(lambda: read() == expected, read)

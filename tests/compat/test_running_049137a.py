@@ -3,7 +3,7 @@
 import pytest
 
 from sot_tui.base import about
-from tests.compat.packed_home import wait_for_agent
+from tests.compat.packed_home import read_tasks, wait_for_agent, wait_for_phases
 from tests.compat.release import install
 from tests.compat.release_049137a import SHIP
 from tests.compat.release_b0aee30 import git, read_prompts, wait_for_merges
@@ -22,21 +22,6 @@ PHASES = {
     "accepted": ("coupons",),
     "landing": ("ship",),
 }
-
-
-def read_tasks(machine):
-    listed = machine.ask("tui.fleet")
-    lines = (*listed.get("agents", ()), *listed.get("planned", ()))
-    return {line["listed_as"].removeprefix("shop/"): line for line in lines if line["listed_as"].startswith("shop/")}
-
-
-def wait_for_phases(machine, **names_by_phase):
-    expected = {name: phase for phase, names in names_by_phase.items() for name in names}
-
-    def read():
-        return {name: line["phase"] for name, line in read_tasks(machine).items() if name in expected}
-
-    until(lambda: read() == expected, read)
 
 
 def fill_the_remaining_phases(machine):

@@ -4,7 +4,7 @@ import pytest
 
 from tests.compat.packed_home import has_result, wait_for_agent
 from tests.compat.release_049137a import BROKEN, COUPONS, ROUNDING, SHIP, SLOW, VAT
-from tests.compat.surface import find_lost_facts, observe_call, observe_calls_in_order
+from tests.compat.surface import find_lost_facts_since, observe_call, observe_calls_in_order
 from tests.support.polling import until
 
 READING_CALLS = (
@@ -46,11 +46,11 @@ def running(morning):
 @pytest.mark.usefixtures("running")
 def test_commands_that_read_tasks_keep_their_exit_codes_and_json_keys():
     def lost():
-        return find_lost_facts("049137a", "reading tasks", {line: observe_call(line) for line in READING_CALLS})
+        return find_lost_facts_since("049137a", "reading tasks", {line: observe_call(line) for line in READING_CALLS})
 
     until(lambda: not lost(), lost)  # some keys appear only once the daemon has read everything
 
 
 def test_commands_that_plan_and_land_tasks_keep_their_exit_codes(running):
     running.write("spring.md", "# Spring\n\n- [ ] Tulips\n  - [ ] Vases\n- [ ] Roses\n- [x] Snowdrops\n")
-    assert find_lost_facts("049137a", "writing tasks", observe_calls_in_order(WRITING_CALLS)) == []
+    assert find_lost_facts_since("049137a", "writing tasks", observe_calls_in_order(WRITING_CALLS)) == []
