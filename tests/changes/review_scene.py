@@ -19,7 +19,7 @@ from sot_tui.screens.changes.comments import ReviewComments
 from sot_tui.screens.window_state import WindowState
 from sot_tui.work.review.values import FileDiff, ReviewComment, ReviewDiff, ReviewedVersion
 from tests.support.screens.night import Night, find_folder
-from tests.unattended.stand_ins import settle
+from tests.support.simulated_engine import run_inline, settle
 
 FOLDER = find_folder("tax")
 AGENT = "row:shop-wt-tax"
@@ -35,12 +35,8 @@ def make_diff(status, fingerprint="f1"):
 
 def make_scene(monkeypatch, *others):
     """Return an engine with a finished task and its diff. Nothing is left to threads."""
-
-    async def run_at_once(function, *args):
-        return function(*args)
-
     for module in (loading, comments_module, diff_view):
-        monkeypatch.setattr(module, "run_in_daemon_thread", run_at_once)
+        monkeypatch.setattr(module, "run_in_daemon_thread", run_inline)
     scene = Night([(name, f"Round {name}", "+ Done", "") for name in ("tax", *others)])
     scene.answers[ReadDiff] = make_diff(scene.fleet.git[FOLDER])
     scene.answers[LoadReview] = SavedCodeReview()

@@ -18,7 +18,7 @@ from sot_tui.work import diff
 from sot_tui.work.review import comments
 from sot_tui.work.review.values import ReviewComment
 from tests.changes.review_scene import AGENT, FINDING, FOLDER, OWN, list_saved, review
-from tests.unattended.stand_ins import settle
+from tests.support.simulated_engine import settle
 
 __all__ = ["review"]
 pytestmark = pytest.mark.guard

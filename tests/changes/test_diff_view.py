@@ -29,7 +29,7 @@ from sot_tui.screens.changes.reloading import DiffReloader
 from sot_tui.work import diff
 from sot_tui.work.review.values import DiffRange, FileDiff
 from tests.changes.review_scene import AGENT, FINDING, FOLDER, OWN, list_saved, make_diff, review
-from tests.unattended.stand_ins import settle
+from tests.support.simulated_engine import settle
 
 __all__ = ["review"]
 pytestmark = pytest.mark.guard

@@ -14,7 +14,8 @@ from sot_tui.engine.git import status
 from sot_tui.fleet.values import State
 from sot_tui.work import changes
 from sot_tui.work.changes import GitSnapshot
-from tests.changes.stub_core import core, folder, run_ready_tasks
+from tests.changes.service_scene import core, folder
+from tests.support.simulated_engine import settle
 
 __all__ = ["core", "folder"]
 pytestmark = pytest.mark.guard
@@ -66,16 +67,16 @@ async def test_status_is_read_after_a_turn_or_a_commit_but_not_without_a_dashboa
     agent.status.return_value.state = State.IDLE
     running = asyncio.create_task(service.run(Mock()))
     service.set_dashboard_open(watched=True)
-    await run_ready_tasks()
+    await settle()
     turns.put_nowait(SimpleNamespace(agent=agent, previous=agent))
-    await run_ready_tasks()
+    await settle()
     os.utime(marker, (1, 1))
     polls.put_nowait(None)
-    await run_ready_tasks()
+    await settle()
     assert core.fleet.git[folder].at == 2
     service.request_refresh(folder)
     service.set_dashboard_open(watched=False)
-    await run_ready_tasks()
+    await settle()
     running.cancel()
     await asyncio.wait([running])
     assert (len(reads), core.fleet.git) == (3, {})

@@ -18,16 +18,16 @@ from sot_tui.work.review.store import ReviewStore
 from sot_tui.work.review.values import ReviewComment
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
-from tests.changes.stub_core import core, folder, raise_disk_error, replace_worktree
+from tests.changes.service_scene import core, folder, raise_disk_error, replace_worktree
 
 __all__ = ["core", "folder"]
 pytestmark = pytest.mark.guard
 
 
 async def test_comments_of_a_removed_worktree_are_deleted_only_once_they_are_a_draft(core, folder):
+    save_draft = core.provide(open_window_store, Mock()).save_draft
     service = reviews.ReviewService(core)
     store = ReviewStore(os.environ, folder)
-    save_draft = core.get(open_window_store).save_draft
     store.save_comment(ReviewComment("1", text="Unsent"))
     store.save_comment(ReviewComment("2", text="Delivered", sent="p1"))
     await service._end_review(store)
@@ -54,7 +54,6 @@ async def test_review_that_cannot_be_written_is_refused(core, folder):
 
 async def test_diff_is_left_out_only_if_the_dashboard_has_this_version(core, folder, monkeypatch):
     snapshot = GitSnapshot(1, files=())
-    core.get(status.GitStatusService).pool = core.pool
     monkeypatch.setattr(ReviewDiffReader, "take_snapshot", lambda *_: snapshot)
     monkeypatch.setattr(ReviewDiffReader, "build_diff", lambda *_: "the diff")
     for version, is_sent in (("older", True), (snapshot.content_hash, False)):
@@ -65,6 +64,7 @@ async def test_diff_is_left_out_only_if_the_dashboard_has_this_version(core, fol
 
 
 async def test_project_answer_is_tried_only_when_saved_and_new(core, folder, monkeypatch):
+    core.provide(BaseTrials, Mock())
     recipe = ProjectRecipe(check="make test")
     monkeypatch.setattr(question, "read_question", lambda *_, **__: ProjectQuestion(folder, recipe, recipe))
     monkeypatch.setattr(question, "save_answer", lambda *_, **__: [])
@@ -87,7 +87,7 @@ async def test_sweep_ends_the_review_of_a_removed_worktree(core, folder):
     store = ReviewStore(os.environ, folder)
     store.save_comment(ReviewComment("1", text="Delivered", sent="p1"))
     replace_worktree(folder)
-    core.services[status.GitStatusService] = Mock(pool=core.pool, watched=AsyncMock())
+    core.provide(status.GitStatusService, Mock(pool=core.pool, watched=AsyncMock()))
     with pytest.raises(EOFError):
         await reviews.ReviewService(core).end_reviews_of_removed_worktrees(Mock(side_effect=EOFError))
     assert store.load_comments().comments == ()

@@ -12,7 +12,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.git.check import CheckState
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import SaveReviewComment
-from sot_tui.engine.git import commands, reviewer_start, reviewers, reviews
+from sot_tui.engine.git import commands, reviewer_start, reviewers
 from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.environment import agent_shell
 from sot_tui.engine.terminals.services import TerminalServices
@@ -20,7 +20,8 @@ from sot_tui.fleet.status.reviews import AFTER_CHECK, FAILED, RUNNING, read_revi
 from sot_tui.work.review.reviewer_run import ReviewResult, ReviewTask
 from sot_tui.work.review.store import ReviewStore
 from sot_tui.work.review.values import ReviewComment
-from tests.changes.stub_core import core, folder, raise_disk_error, replace_worktree, run_ready_tasks
+from tests.changes.service_scene import core, folder, raise_disk_error, replace_worktree
+from tests.support.simulated_engine import settle
 
 __all__ = ["core", "folder"]
 pytestmark = pytest.mark.guard
@@ -33,11 +34,8 @@ async def service(core, monkeypatch):
     monkeypatch.setattr(
         reviewers, "WorkerLauncher", lambda *_: AsyncMock(**{"read_environment.return_value": os.environ})
     )
-    core.services |= {
-        TerminalServices: AsyncMock(),
-        CheckStore: AsyncMock(),
-        reviews.ReviewService: reviews.ReviewService(core),
-    }
+    core.provide(TerminalServices, AsyncMock())
+    core.provide(CheckStore, AsyncMock())
     service = reviewers.ReviewerService(core)
     service.runs = []
 
@@ -54,7 +52,7 @@ async def service(core, monkeypatch):
 
 async def scan(service):
     await service._start_due_reviews()
-    await run_ready_tasks()
+    await settle()
 
 
 async def test_request_that_cannot_be_served_is_refused(service, folder, monkeypatch):
@@ -64,7 +62,6 @@ async def test_request_that_cannot_be_served_is_refused(service, folder, monkeyp
     monkeypatch.setattr(launch, "find_installed_program", lambda *_: "")
     with pytest.raises(RefusedError):
         await service.request(folder)
-    monkeypatch.setattr(reviewers, "_LOAD_SECS", 0.001)
     service._loaded.clear()
     with pytest.raises(RefusedError, match="not available"):
         await service.request(folder)
@@ -109,7 +106,7 @@ async def test_failed_review_is_not_repeated_and_its_findings_stay(service, core
         service.runs[0].set_result(ReviewResult())
     else:
         service.runs[0].set_exception(RefusedError("disk error"))
-    await run_ready_tasks()
+    await settle()
     await scan(service)
     assert (core.fleet.reviews[folder].state, len(service.runs), len(store.load_comments().comments)) == (FAILED, 1, 1)
 
@@ -147,7 +144,7 @@ async def test_open_findings_are_those_of_this_worktree_that_the_user_has_not_dr
     finding = ReviewComment("1", text="Bad", author="codex", severity="high")
     store.save_comment(finding)
     assert (await service.request(folder, after_check=True)).open_findings == 1
-    core.services[reviewers.ReviewerService] = service
+    core.provide(reviewers.ReviewerService, service)
     await commands._save_review_comment(core.context, SaveReviewComment(folder, finding._replace(text="")))
     assert core.fleet.reviews[folder].open_findings == 0
     store.save_comment(finding)
@@ -160,10 +157,9 @@ async def test_service_removes_leftover_copies_and_stops_its_reviews_when_it_end
         patch.setattr(ReviewStore, "read_worktree_id", lambda _: "")  # as before the worktree is made
         await service.request(folder)
     os.makedirs(service._scratch)
-    core.subscribe_to_changes = Mock()
     running = asyncio.create_task(service.run(Mock()))
-    await run_ready_tasks()
+    await settle()
     assert core.fleet.reviews[folder].worktree
     running.cancel()
-    await run_ready_tasks()
+    await settle()
     assert (running.done(), service.runs[0].cancelled(), os.path.exists(service._scratch)) == (True, True, False)

@@ -19,6 +19,7 @@ from sot_tui.fleet.checks.morning import LONG_ABSENCE_SECS
 from sot_tui.fleet.merges import MergedTask, MergeQueueEntry, MergeState
 from sot_tui.fleet.values import Absence, Fleet
 from sot_tui.work.merge import records
+from tests.support.simulated_engine import settle
 from tests.unattended.stand_ins import (
     AGENT,
     EXITED,
@@ -33,7 +34,6 @@ from tests.unattended.stand_ins import (
     make_fleet,
     make_queue,
     record_merge,
-    settle,
 )
 
 __all__ = ["engine"]
@@ -51,7 +51,7 @@ async def test_absence_survives_a_restart_and_is_not_replaced_by_a_minute_in_whi
         return engine.core.fleet.absence
 
     engine.show(away=True)
-    await engine.run_rounds(AbsenceTracker(engine.core), 1, LONG_ABSENCE_SECS)
+    await engine.core.run_rounds(AbsenceTracker(engine.core), 1, LONG_ABSENCE_SECS)
     service = asyncio.create_task(AbsenceTracker(engine.core).run(lambda: None))
     try:
         night = Absence(NOW, NOW + LONG_ABSENCE_SECS)

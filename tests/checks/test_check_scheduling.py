@@ -32,6 +32,7 @@ from tests.checks.without_workers import (
     PASSED,
     checks,
 )
+from tests.support.simulated_engine import settle
 from tests.unattended.stand_ins import (
     AGENT,
     EXITED,
@@ -43,7 +44,6 @@ from tests.unattended.stand_ins import (
     engine,
     make_agent,
     make_queue,
-    settle,
 )
 
 __all__ = ["checks", "commands", "engine"]
@@ -185,8 +185,8 @@ async def test_service_fails_if_a_check_crashes(checks):
 
 
 async def test_stopping_the_service_ends_its_checks_and_trials(engine, checks):
-    engine.use(MessageFolderScanner, SimpleNamespace(first_scan_done=engine.terminals.checked))
-    engine.use(create_session_watcher, SimpleNamespace(rescan_and_wait=settle))
+    engine.core.provide(MessageFolderScanner, SimpleNamespace(first_scan_done=engine.terminals.checked))
+    engine.core.provide(create_session_watcher, SimpleNamespace(rescan_and_wait=settle))
     engine.show(checks={})
     trials = engine.core.get(base_trial.BaseTrials)
     trials.start("/src/shop", 0)
@@ -219,21 +219,21 @@ async def test_request_is_refused_if_the_check_file_cannot_be_read_or_written(ch
 async def test_check_request_is_refused_if_there_is_no_work_to_check(engine, checks, changes, error):
     engine.show(**changes)
     with pytest.raises(RefusedError, match=error):
-        await engine.handle(RunCheck(AGENT))
+        await engine.core.handle(RunCheck(AGENT))
     assert checks.saved is None
 
 
 async def test_check_on_request_runs_anew_but_not_during_a_turn_and_old_output_is_not_shown(engine, checks):
     await checks.show()
     await checks.finish(FAILED)
-    await engine.handle(RunCheck(AGENT))
+    await engine.core.handle(RunCheck(AGENT))
     assert checks.saved.state is CHECKING
     await settle()
-    assert (checks.running[0].task["reuse_pass"], (await engine.handle(ReadCheckOutput(AGENT))).fix_prompt) == (
+    assert (checks.running[0].task["reuse_pass"], (await engine.core.handle(ReadCheckOutput(AGENT))).fix_prompt) == (
         False,
         "",
     )
     await checks.show(state=WORKING)
-    await engine.handle(RunCheck(AGENT))
+    await engine.core.handle(RunCheck(AGENT))
     await settle()
-    assert (checks.running, (await engine.handle(ReadCheckOutput(AGENT))).fix_prompt) == ([], "")
+    assert (checks.running, (await engine.core.handle(ReadCheckOutput(AGENT))).fix_prompt) == ([], "")

@@ -107,7 +107,7 @@ async def test_checks_end_and_no_old_failure_is_offered_if_the_files_keep_changi
     for _ in range(lapses.MAX_RERUNS + 1):
         engine.core.get(CheckService).note_possible_edits(FOLDER)
         states.append(await checks.finish(FAILED, inputs=INPUTS))
-    assert (states[-1], (await engine.handle(ReadCheckOutput(AGENT))).fix_prompt) == (NOT_RUN, "")
+    assert (states[-1], (await engine.core.handle(ReadCheckOutput(AGENT))).fix_prompt) == (NOT_RUN, "")
 
 
 @pytest.mark.parametrize(
@@ -189,11 +189,11 @@ async def test_stopping_the_retries_withdraws_the_queued_one(engine, checks):
     prompt_id = checks.store.records[AGENT].prompt_id
     await checks.show(queue=PromptQueue((QueuedPrompt(prompt_id, "Fix it"),)))
     with pytest.raises(RefusedError, match="on its way"):
-        await engine.handle(RunCheck(AGENT))
-    await engine.handle(StopTries(AGENT))
+        await engine.core.handle(RunCheck(AGENT))
+    await engine.core.handle(StopTries(AGENT))
     assert (checks.saved.is_final, engine.commands) == (True, [RemovePrompt(prompt_id)])
     with pytest.raises(RefusedError, match="no tries left"):
-        await engine.handle(StopTries(AGENT))
+        await engine.core.handle(StopTries(AGENT))
     await checks.show(**NEXT_TURN)
     await checks.finish(FAILED, work_tree="other")
     assert engine.prompts.sent == ["Fix it"]

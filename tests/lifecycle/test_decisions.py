@@ -29,6 +29,7 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import get_reason_agent_needs_user
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.fleet.values import PromptQueue, QueuedPrompt
+from tests.support.simulated_engine import settle
 from tests.unattended.stand_ins import (
     AGENT,
     FAILS,
@@ -40,7 +41,6 @@ from tests.unattended.stand_ins import (
     make_fleet,
     make_repository,
     make_task,
-    settle,
 )
 
 __all__ = ["commands", "engine"]  # importing the first registers its handlers
@@ -92,7 +92,7 @@ class FinishedTask:
         await self.show()
 
     async def accept(self):
-        return await self.engine.handle(AcceptTask(AGENT, await read_version(self.core, str(self.folder))))
+        return await self.engine.core.handle(AcceptTask(AGENT, await read_version(self.core, str(self.folder))))
 
     async def send_back(self, *, is_delivered=True):
         await self.core.get(VersionTracker).keep_through_resolution(self.agent, "back")
@@ -141,7 +141,7 @@ async def test_version_that_has_changed_since_it_was_shown_is_refused(task):
     shown = await read_version(task.core, str(task.folder))
     (task.folder / "unread.py").write_text("")
     with pytest.raises(RefusedError, match="changed since you saw them"):
-        await task.engine.handle(AcceptTask(AGENT, shown))
+        await task.engine.core.handle(AcceptTask(AGENT, shown))
 
 
 async def test_resolution_keeps_an_acceptance_for_its_one_turn(task):
@@ -159,7 +159,7 @@ async def test_other_turn_is_not_taken_for_the_resolution(task, case):
     await task.start_service()
     await task.accept()
     if case == "it was not accepted":
-        await task.engine.handle(ReopenTask(AGENT))
+        await task.engine.core.handle(ReopenTask(AGENT))
     await task.send_back(is_delivered=case != "the prompt was removed")
     task.engine.clock.advance(600 if case == "the turn came much later" else 0)
     await task.take_turn("unread = True\n")
@@ -195,7 +195,7 @@ async def test_task_keeps_its_id_and_its_acceptance_when_an_undo_gives_it_a_new_
 
 
 async def test_rejected_task_needs_nobody_holds_its_follower_and_can_be_reopened(task):
-    await task.engine.handle(RejectTask(AGENT))
+    await task.engine.core.handle(RejectTask(AGENT))
     fleet = task.core.fleet
     now = task.engine.clock.now()
     assert (task.phase, task.engine.commands) == (Phase.REJECTED, [])
@@ -207,14 +207,14 @@ async def test_rejected_task_needs_nobody_holds_its_follower_and_can_be_reopened
     assert (verdict.obstacle, verdict.needs_user) == ("tax was rejected", True)
     earlier = EarlierTasks(task.core.home, str(task.folder), task.engine.on_disk, fleet.decisions)
     assert earlier.find("tax").state == "rejected"
-    await task.engine.handle(ReopenTask(AGENT))
+    await task.engine.core.handle(ReopenTask(AGENT))
     assert task.phase is Phase.TO_REVIEW
 
 
 async def test_new_engine_knows_a_rejection_before_it_has_checked_the_terminals(task):
-    await task.engine.handle(RejectTask(AGENT))
+    await task.engine.core.handle(RejectTask(AGENT))
     task.core.update_fleet(decisions={})
-    task.engine.use(DecisionStore, DecisionStore(task.core))
+    task.engine.core.provide(DecisionStore, DecisionStore(task.core))
     task.engine.terminals.checked.clear()
     task.service = asyncio.create_task(VersionTracker(task.core).run(lambda: None))
     await settle()
@@ -223,7 +223,7 @@ async def test_new_engine_knows_a_rejection_before_it_has_checked_the_terminals(
 
 async def test_rejection_ends_with_the_next_turn(task):
     await task.start_service()
-    await task.engine.handle(RejectTask(AGENT))
+    await task.engine.core.handle(RejectTask(AGENT))
     await task.take_turn()
     assert (task.phase, task.core.fleet.decisions) == (Phase.TO_REVIEW, {})
 
@@ -231,14 +231,14 @@ async def test_rejection_ends_with_the_next_turn(task):
 @pytest.mark.parametrize("state", [WORKING, BLOCKED])
 async def test_rejecting_a_task_that_has_not_finished_ends_its_agent_and_removes_nothing(task, state):
     await task.show(state)
-    await task.engine.handle(RejectTask(AGENT))
+    await task.engine.core.handle(RejectTask(AGENT))
     assert task.engine.commands == [StopAgentTerminal(ROW, remove=False)]
 
 
 async def test_task_that_is_being_merged_cannot_be_rejected(task):
     task.core.update_fleet(merges={"1": MergeQueueEntry("1", AGENT, "tax", "wt/tax", "main")})
     with pytest.raises(RefusedError, match="cancel that first"):
-        await task.engine.handle(RejectTask(AGENT))
+        await task.engine.core.handle(RejectTask(AGENT))
 
 
 async def test_damaged_file_is_reported_and_not_replaced(task):

@@ -1,3 +1,4 @@
-from tests.prompts.simulated_engine import clock, engine, stopped_engine
+from tests.prompts.prompt_scene import engine, stopped_engine
+from tests.support.simulated_engine import simulation
 
-__all__ = ["clock", "engine", "stopped_engine"]
+__all__ = ["engine", "simulation", "stopped_engine"]

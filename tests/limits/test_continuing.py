@@ -1,7 +1,6 @@
 """An agent is told to continue only if the user asked, only when it is due, and once for each stop."""
 
 import os
-import time
 from asyncio import sleep
 from dataclasses import replace
 from pathlib import Path
@@ -12,9 +11,7 @@ import pytest
 from sot_tui.agents import conversations
 from sot_tui.agents.report import DONE, ERROR, REPORT, StatusReport
 from sot_tui.base import paths
-from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import ChangeAccount, ContinueStoppedAgents, SendPromptResult
-from sot_tui.engine.core import EngineCore
 from sot_tui.engine.limits import continuing
 from sot_tui.engine.limits.auto_continue import MAX_RETRIES, RECENT_SECS, AutoContinuer
 from sot_tui.engine.prompts import keyboard
@@ -26,7 +23,7 @@ from sot_tui.engine.rows.environment import agent_accounts
 from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.fleet.queue_file import UNDELIVERED
 from sot_tui.fleet.values import Continuation, Fleet, RowSnapshot
-from tests.prompts.simulated_engine import API, ENDED, SESSION, make_prompt
+from tests.prompts.prompt_scene import API, ENDED, SESSION, make_prompt
 from tests.support.fake_system import EPOCH
 
 pytestmark = pytest.mark.guard
@@ -127,7 +124,7 @@ async def test_continue_is_refused_until_the_terminals_are_loaded(engine):
 
 async def review(engine, record, secs=1):
     await engine.records.save(engine.agent, record)
-    engine.start(engine.core.get(AutoContinuer))
+    engine.core.start_service(engine.core.get(AutoContinuer))
     await sleep(secs)
     return await ContinueRecords(engine.core).find(engine.agent)
 
@@ -154,13 +151,13 @@ async def test_retry_is_queued_for_a_new_transient_stop_if_the_user_chose_that(e
 
 def make_limited_fleet():
     says = "You've hit your weekly limit · try again at Jan 1st, 2100 9:00 AM (UTC)"
-    report = StatusReport(ERROR, says, REPORT, time.time() - 60)
+    report = StatusReport(ERROR, says, REPORT, EPOCH - 60)
     row = RowSnapshot("api", "", "api", "/", "claude", "ready", report=report, is_agent=True)
     return Fleet(host="box", rows={row.id: row})
 
 
 @pytest.mark.parametrize(("settings", "expected"), [("", []), ("auto_continue = true", ["row:api"])])
-async def test_limited_agent_is_continued_only_if_the_user_chose_that(monkeypatch, settings, expected):
+async def test_limited_agent_is_continued_only_if_the_user_chose_that(simulation, monkeypatch, settings, expected):
     async def send_continue(_dispatcher, agent_id, _continuation):
         continued.append(agent_id)
         return SendPromptResult(good=False)
@@ -169,30 +166,29 @@ async def test_limited_agent_is_continued_only_if_the_user_chose_that(monkeypatc
     file.parent.mkdir(parents=True, exist_ok=True)
     file.write_text(settings)
     monkeypatch.setattr(PromptDispatcher, "send_continue", send_continue)
-    core = EngineCore(get_current_comm_home(), os.environ, make_limited_fleet())
+    core = simulation.make_core(make_limited_fleet())
     continued = []
     await core.get(AutoContinuer)._review_agents()
-    await core.close()
     assert continued == expected
 
 
 async def test_stop_is_not_retried_if_the_program_takes_no_prompts(engine):
     engine.show(**OVERLOADED, agent="none", is_agent=False)
     await review(engine, ContinueRecord())
-    assert engine.log == ""
+    assert engine.core.log == ""
 
 
 async def test_user_is_told_when_the_retries_are_used_up(engine):
     engine.show(**OVERLOADED)
     stored = await review(engine, ContinueRecord(retries=MAX_RETRIES))
-    assert (engine.queued, stored.handled_at, "still fails" in engine.log) == ([], EPOCH, True)
+    assert (engine.queued, stored.handled_at, "still fails" in engine.core.log) == ([], EPOCH, True)
 
 
 async def test_user_is_told_if_continue_cannot_be_queued(engine):
     engine.show(**OVERLOADED)
     engine.disk.full = "prompts.json"
     await review(engine, ContinueRecord())
-    assert "is not continued" in engine.log
+    assert "is not continued" in engine.core.log
 
 
 @pytest.mark.parametrize(

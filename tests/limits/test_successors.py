@@ -29,7 +29,7 @@ from sot_tui.engine.rows.row import TerminalPhase, TerminalRequestRefused
 from sot_tui.engine.terminals.hand_over_journal import RETURNING, STARTING, AgentLaunch, HandOver, HandOverJournal
 from sot_tui.fleet.queue_file import AGENT_ENDED
 from sot_tui.fleet.values import Continuation
-from tests.prompts.simulated_engine import ENDED, SESSION, make_prompt
+from tests.prompts.prompt_scene import ENDED, SESSION, make_prompt
 from tests.support.fake_system import EPOCH
 
 __all__ = ["continuing"]  # importing it registers its handlers
@@ -110,7 +110,7 @@ async def rows(engine, tmp_path, monkeypatch):
     rows.folder = paths.row_folder(os.environ, "api")
     os.makedirs(rows.folder)
     conversations.store_conversation_id(engine.core.home, rows.folder, "claude", CONVERSATION)
-    engine.start(engine.core.get(successors.HandOverService))
+    engine.core.start_service(engine.core.get(successors.HandOverService))
     return rows
 
 
@@ -193,7 +193,7 @@ async def test_failed_hand_over_restores_the_first_agent_and_makes_the_prompt_a_
     await hand_over(engine)
     assert (rows.actions, engine.route.sent, engine.queued) == (actions, [], [])
     assert [draft.text for draft in engine.drafts] == ["my words"]
-    assert reason in engine.log
+    assert reason in engine.core.log
 
 
 @pytest.mark.parametrize("by_user", [False, True], ids=["had ended", "the user ends the successor"])
@@ -238,7 +238,7 @@ async def test_journal_keeps_a_prompt_whose_draft_cannot_be_saved(engine, rows):
     rows.refused = {1}
     engine.disk.full = "drafts"
     await hand_over(engine, 1)
-    assert engine.tasks.pop().exception()
+    assert engine.core.tasks.pop().exception()
     assert engine.core.get(HandOverJournal).by_row["api"].prompt == "my words"
 
 
@@ -258,9 +258,9 @@ async def test_stored_step_does_not_start_an_agent_that_is_already_running(engin
 
 
 async def test_stored_step_waits_until_the_terminals_are_checked(engine, rows):
-    engine.tasks.pop().cancel()
+    engine.core.tasks.pop().cancel()
     engine.services.checked.clear()
-    engine.start(engine.core.get(successors.HandOverService))
+    engine.core.start_service(engine.core.get(successors.HandOverService))
     await resume_journal(engine, STARTING)
     assert rows.actions == []
 

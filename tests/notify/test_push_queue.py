@@ -8,7 +8,7 @@ from sot_tui.fleet.evidence import COMMAND_SECS
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import ServiceFailure
 from sot_tui.notify import background_work, delivery, engine_pushes, hook, socket_lines, unhooked_needs
-from tests.answers.inline_engine import SESSION
+from tests.answers.request_scene import SESSION
 from tests.notify.sample_events import PERMISSION_REQUEST, STOP
 from tests.notify.stand_ins import home, make_channel
 from tests.support.screens.fleets import DEAD_HOLDER_LOCK, NOW, fleet

@@ -16,7 +16,6 @@ from sot_tui.work.pulls import matching, remotes, tracking
 from sot_tui.work.pulls.plan import PullRequestPlan, PullRequestStep
 from sot_tui.work.pulls.push import CommitSummary, PushPlan
 from sot_tui.work.worktrees import Worktree
-from tests.changes.stub_core import StubCore
 from tests.support.fake_system import JumpingClock
 
 PROJECT = GitHubRepository("github.com", "team", "shop")
@@ -75,11 +74,6 @@ def hub(monkeypatch):
     monkeypatch.setattr(gh, "run_gh", scripted.run_gh)
     monkeypatch.setattr(gh, "is_gh_installed", lambda: True)
     return scripted
-
-
-@pytest.fixture
-def core(tmp_path):
-    return StubCore(tmp_path)
 
 
 @pytest.fixture

@@ -2,7 +2,7 @@
 
 import asyncio
 from types import SimpleNamespace
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -10,8 +10,8 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import MarkPullRequestFeedbackHandled, PullRequestJobProgress, RunPlannedPullRequestStep
 from sot_tui.engine.pulls import commands, polling
 from sot_tui.github.cache import PullRequestCache
-from tests.changes.stub_core import raise_disk_error, run_ready_tasks
-from tests.pulls.scripted_github import core
+from tests.changes.service_scene import core, raise_disk_error
+from tests.support.simulated_engine import settle
 
 __all__ = ["core"]
 pytestmark = pytest.mark.guard
@@ -31,15 +31,15 @@ async def test_job_excludes_others_and_ends_when_cancelled_or_closed(core, monke
         jobs.start(0, {}, AsyncMock(), "/a")
     jobs.cancel(job.id)
     reports.put_nowait({"step": "Checking", "output": None})
-    await run_ready_tasks()
+    await settle()
     ended = await jobs.wait_for_change(job.id)
     assert (ended.done, ended.good, ended.sentence) == (True, False, "Cancelled")
     with pytest.raises(RefusedError, match="not known how that ended"):
         await jobs.wait_for_change("earlier")
     jobs.start(0, {}, on_done := AsyncMock(), "/a")
-    await run_ready_tasks()
+    await settle()
     jobs.close()
-    await run_ready_tasks()
+    await settle()
     assert not on_done.call_args.args[0].good
 
 
@@ -52,8 +52,9 @@ async def test_marking_feedback_is_refused_if_the_agent_is_elsewhere_or_the_disk
 
 async def test_step_is_logged_with_its_result(core, monkeypatch):
     monkeypatch.setattr(commands.event_log, "describe_command_origin", lambda _: "the dashboard")
+    core.provide(commands.PullRequestJobs, Mock())
     await commands._run_pull_request_step(core.context, RunPlannedPullRequestStep("here", "f"))
-    core.services[polling.PullRequestPoller] = AsyncMock()
+    core.provide(polling.PullRequestPoller, AsyncMock())
     on_done = core.get(commands.PullRequestJobs).start.call_args.args[2]
     await on_done(PullRequestJobProgress.failure("Refused"))
-    assert core.log_event.call_args.args[1].endswith(": Refused")
+    assert core.log.endswith(": Refused")

@@ -18,9 +18,9 @@ from sot_tui.github.cache import PullRequestCache
 from sot_tui.work import gh
 from sot_tui.work.changes import GitSnapshot
 from sot_tui.work.pulls import matching, remotes
-from tests.changes.stub_core import InlinePool
+from tests.changes.service_scene import core
 from tests.pulls.local_github import let_a_minute_pass
-from tests.pulls.scripted_github import CHECKOUT, PROJECT, core, hub
+from tests.pulls.scripted_github import CHECKOUT, PROJECT, hub
 from tests.support.screens.real_engine import joined_dashboard
 
 __all__ = ["core", "hub"]
@@ -44,7 +44,6 @@ async def test_pull_request_is_looked_up_again_when_an_answer_mentions_one(shop,
 
 @pytest.mark.guard
 async def test_pushed_branch_is_looked_up_once_by_the_host_and_again_after_a_failure(core, hub, tmp_path, monkeypatch):
-    monkeypatch.setattr(polling, "GrowingThreadPool", InlinePool)
     monkeypatch.setattr(remotes, "read_repository_remotes", lambda _: remotes.RepositoryRemotes((), PROJECT, "", {}))
     monkeypatch.setattr(matching, "list_possible_remote_branch_names", lambda _: ["wt/a"])
     monkeypatch.setattr(matching, "fingerprint_pushed_state_of_branch", lambda _: "pushed")

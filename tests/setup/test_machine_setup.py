@@ -41,10 +41,10 @@ def refuse(*_, **__):
 
 async def test_hooks_are_set_up_only_as_confirmed_and_a_failure_is_reported(engine, claude, monkeypatch):
     with pytest.raises(RefusedError, match="have changed"):
-        await engine.handle(ApplyHookSetup(()))
+        await engine.core.handle(ApplyHookSetup(()))
     assert not list(claude.iterdir())
     monkeypatch.setattr(machine_setup.other_terminals, "apply_setup_plan", refuse)
-    outcome = await engine.handle(ApplyHookSetup((await engine.handle(PreviewHookSetup())).summary))
+    outcome = await engine.core.handle(ApplyHookSetup((await engine.core.handle(PreviewHookSetup())).summary))
     assert (outcome.good, outcome.sentence) == (False, "it is read-only")
 
 
@@ -56,24 +56,24 @@ async def test_no_topic_is_saved_if_pushes_cannot_be_set_up_as_confirmed(engine,
     file = Path(paths.ntfy_url_file_path(os.environ))
     if error == "off":
         monkeypatch.setenv("STEWARD_NTFY_DISABLED", "1")
-        assert (await engine.handle(PreviewPushSetup())).unavailable
+        assert (await engine.core.handle(PreviewPushSetup())).unavailable
     elif error == "not save":
         file.mkdir(parents=True)
     with pytest.raises(RefusedError, match=error):
-        await engine.handle(ApplyPushSetup(address, agents))
+        await engine.core.handle(ApplyPushSetup(address, agents))
     assert not file.is_file()
 
 
 @pytest.mark.parametrize("is_delivered", [True, False])
 async def test_pushes_count_as_on_only_if_the_test_arrived(engine, push, is_delivered):
     push.delivered = is_delivered
-    outcome = await engine.handle(ApplyPushSetup(TOPIC, ""))
+    outcome = await engine.core.handle(ApplyPushSetup(TOPIC, ""))
     assert outcome.good is ("are on" in outcome.sentence) is is_delivered
-    assert (await engine.handle(PreviewPushSetup())).saved_address == TOPIC
+    assert (await engine.core.handle(PreviewPushSetup())).saved_address == TOPIC
 
 
 @pytest.mark.usefixtures("claude")
 async def test_push_setup_reports_an_agent_whose_hooks_cannot_be_added(engine, monkeypatch):
     monkeypatch.setattr(machine_setup.install_targets, "install_hooks_and_skills", refuse)
-    outcome = await engine.handle(ApplyPushSetup(TOPIC, "Claude Code"))
+    outcome = await engine.core.handle(ApplyPushSetup(TOPIC, "Claude Code"))
     assert (outcome.good, "Claude Code: it is read-only" in outcome.sentence) == (False, True)

@@ -1,11 +1,9 @@
 """Agents and a project's commands get what the user's real shell has in the project."""
 
-import asyncio
 import os
 import subprocess
 import time
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
@@ -20,6 +18,9 @@ from sot_tui.work.shell.running import SHELL_VARIABLE
 from sot_tui.work.working_copy.environment import find_working_copy
 from tests.changes.repos import worktree
 from tests.shell.environments import direnv_diff, dump
+from tests.support.simulated_engine import simulation
+
+__all__ = ["simulation"]
 
 only_bash = pytest.mark.parametrize("user", ["bash"], indirect=True)
 NVM = "nvm() { PATH=$HOME/node$(cat .nvmrc):$PATH; }", "function nvm; set -gx PATH ~/node(cat .nvmrc) $PATH; end"
@@ -72,11 +73,9 @@ def test_what_the_user_unset_at_their_prompt_stays_unset(user):
 
 
 @only_bash
-async def test_dashboard_is_told_what_the_shell_would_not_give(user):
+async def test_dashboard_is_told_what_the_shell_would_not_give(user, simulation):
     user.use_direnv("export DATABASE=shop", allowed=False)
-    core = SimpleNamespace(
-        home=get_current_comm_home(), environ=user.environ, pool=SimpleNamespace(run=asyncio.to_thread)
-    )
+    core = simulation.make_core(environ=user.environ)
     resolver = CallerEnvironmentResolver(core)
     first, second = [await resolver.read_shell(0, str(user.project), "none", preview=True) for _ in range(2)]
     assert "direnv allow" in first.notes[0]

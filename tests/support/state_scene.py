@@ -5,9 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import os
-import selectors
 from contextlib import asynccontextmanager, closing
-from functools import wraps
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -18,10 +16,10 @@ from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.base import processes
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_backends.interface import ProcessStatus
-from sot_tui.engine import core as engine_core
 from sot_tui.fleet.values import Agent, Fleet, RegistryReadResult, RegistryReadStatus, RowSnapshot
-from tests.support.fake_system import EPOCH, FakeMachine, JumpingClock
+from tests.support.fake_system import EPOCH, FakeMachine
 from tests.support.mailbox import mail_home
+from tests.support.simulated_engine import simulate
 
 NOW = EPOCH
 LIMIT = "You've hit your 5-hour limit"
@@ -123,27 +121,13 @@ class ProcessTable:
         return {path: pid for path, pid in self.lock_holders.items() if path in files}
 
 
-class InlineExecutor:
-    """Runs blocking work at once, in the caller's thread."""
-
-    def __init__(self, *_):
-        pass
-
-    async def run(self, function, /, *args, **kwargs):
-        await asyncio.sleep(0)
-        return function(*args, **kwargs)
-
-    def close(self):
-        pass
-
-
 class StateScene:
     """One user's home folder, comm home and processes."""
 
-    def __init__(self, folder, monkeypatch):
+    def __init__(self, simulation, folder, monkeypatch):
         self.folder = folder
         self.user_home = folder / "home"
-        self._monkeypatch = monkeypatch
+        self._simulation = simulation
         self._writes = 0
         self.user_home.mkdir()
         self.environ = {
@@ -151,7 +135,7 @@ class StateScene:
             "PATH": f"{folder}/bin",
             "XDG_RUNTIME_DIR": os.environ["XDG_RUNTIME_DIR"],
         }
-        self.clock = JumpingClock()
+        self.clock = simulation.clock
         self.processes = ProcessTable(str(self.user_home))
         self.home = mail_home(folder / "comm", clock=self.clock, procs=self.processes.own)
         monkeypatch.setattr(processes, "_select_backend", lambda: self.processes)
@@ -189,45 +173,12 @@ class StateScene:
             return scanner.scan_sessions()
 
     def make_core(self, fleet, stand_ins=(), **settings):
-        """Return an engine's core without threads. `stand_ins` replaces components, by what creates them."""
-        for name in ("SingleThreadExecutor", "GrowingThreadPool"):
-            self._monkeypatch.setattr(engine_core, name, InlineExecutor)
-        core = engine_core.EngineCore(self.home, self.environ, fleet)
-        core._components.update(stand_ins)
-        config = core.settings.config
-        core.settings.config = config._replace(values={**config.values, **settings})
+        """Return a simulated core on this machine. `stand_ins` replaces components, by what creates them."""
+        core = self._simulation.make_core(fleet, home=self.home, environ=self.environ)
+        for component, stand_in in dict(stand_ins).items():
+            core.provide(component, stand_in)
+        core.configure(**settings)
         return core
-
-
-def read_log(core):
-    return "\n".join(line.text for line in core.event_buffer.get_lines_after(0))
-
-
-class _JumpingSelector(selectors.DefaultSelector):
-    def __init__(self, clock):
-        super().__init__()
-        self._clock = clock
-
-    def select(self, timeout=None):
-        ready = super().select(0)
-        if not ready and timeout != 0:
-            assert timeout is not None, "every task waits for ever"
-            self._clock.advance(max(timeout, 1e-6))
-        return ready
-
-
-def in_fake_time(test):
-    """Run an async test on a loop that advances the clock of its `scene` instead of waiting."""
-
-    @wraps(test)
-    def run(**fixtures):
-        clock = fixtures["scene"].clock
-        loop = asyncio.SelectorEventLoop(_JumpingSelector(clock))
-        loop.time = clock.monotonic
-        with asyncio.Runner(loop_factory=lambda: loop) as runner:
-            runner.run(test(**fixtures))
-
-    return run
 
 
 @asynccontextmanager
@@ -244,5 +195,6 @@ async def running(service, *args):
 
 
 @pytest.fixture
-def scene(tmp_path, monkeypatch):
-    return StateScene(tmp_path, monkeypatch)
+async def scene(tmp_path, monkeypatch):
+    async with simulate() as simulation:
+        yield StateScene(simulation, tmp_path, monkeypatch)

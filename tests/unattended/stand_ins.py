@@ -1,9 +1,8 @@
-"""One task's agent as a fleet, and an engine whose terminals, prompts and workers only record what is asked of them."""
+"""One task's agent as a fleet, and terminals and prompts for the simulated engine that only record their calls."""
 
 import asyncio
 import os
 import subprocess
-from contextlib import suppress
 from types import SimpleNamespace
 
 import pytest
@@ -12,10 +11,8 @@ from sot_tui.agents.report import DONE, ERROR, REPORT, StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import SessionUsage
 from sot_tui.base.git.check import CheckState, WorkCheck
-from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import CommandOutcome, SendPromptResult
-from sot_tui.engine.commands import HANDLERS, CommandContext
-from sot_tui.engine.core import EngineCore
+from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.rows.environment import planned_environment
@@ -27,7 +24,8 @@ from sot_tui.fleet.queue_file import StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import Fleet, PromptQueue, QueuedPrompt, RowSnapshot
 from sot_tui.work.merge import records
-from tests.support.fake_system import EPOCH as NOW, JumpingClock
+from tests.support.fake_system import EPOCH as NOW
+from tests.support.simulated_engine import simulate
 
 ROW = "tax"
 AGENT = "row:tax"
@@ -102,12 +100,6 @@ def record_merge(home, common, **fields):
     merge = records.MergeRecord("1", "", "the user", "merge", "wt/tax", "", "", "main", "", "")._replace(**fields)
     os.makedirs(records.locking.get_merge_state_folder(str(common)), exist_ok=True)
     records.add_merge_records(home, str(common), [merge])
-
-
-async def settle():
-    """Let every task run until it waits. The engine below uses no thread, so this takes no time into account."""
-    for _ in range(25):
-        await asyncio.sleep(0)
 
 
 class Terminals:
@@ -186,31 +178,17 @@ class Prompts:
     send_prompt_next = send_prompt
 
 
-class _LastRound(BaseException):
-    """Ends a service as a cancellation would, without its handling of errors."""
+class TaskScene:
+    """The stores are real. Commands that one handler sends to another are recorded in `commands`."""
 
-
-class Engine:
-    """A real core and real stores. Commands that one handler sends to another are recorded in `commands`."""
-
-    def __init__(self, home):
-        self.clock = JumpingClock(NOW)
-        self.core = EngineCore(CommHome(str(home), clock=self.clock), os.environ, Fleet(host="box"))
-        self.core.pool.run = self._run_at_once
-        self.core.run_in_thread = lambda _thread, *call: self._run_at_once(*call)
-        self.terminals = self.use(TerminalServices, Terminals())
-        self.prompts = self.use(PromptDispatcher, Prompts())
+    def __init__(self, core):
+        self.core = core
+        self.clock = core.home.clock
+        self.terminals = core.provide(TerminalServices, Terminals())
+        self.prompts = core.provide(PromptDispatcher, Prompts())
         self.commands = []
         self.outcome = CommandOutcome(good=True)
         self.lacks = ""
-
-    @staticmethod
-    async def _run_at_once(function, *args):
-        return function(*args)
-
-    def use(self, component, stand_in):
-        self.core._components[component] = stand_in
-        return stand_in
 
     def show(self, **changes):
         before = self.core.fleet
@@ -224,25 +202,9 @@ class Engine:
     def on_disk(self):
         return task_file.read_task_file(self.core.home, os.environ)
 
-    async def handle(self, command):
-        """Run a command's handler, which raises its refusal."""
-        return await HANDLERS[type(command)].run(CommandContext(self.core), command)
-
-    async def run_rounds(self, service, count, secs=0):
-        """Run a service until it has reported its health `count` times. After each report, `secs` pass."""
-        rounds = []
-
-        def end_round():
-            rounds.append(self.clock.advance(secs))
-            if len(rounds) == count:
-                raise _LastRound
-
-        with suppress(_LastRound):
-            await service.run(end_round)
-
 
 @pytest.fixture
-async def engine(comm_home, tmp_path, monkeypatch):
+async def engine(tmp_path, monkeypatch):
     async def record(_context, command):
         made.commands.append(command)
         return made.outcome
@@ -250,6 +212,6 @@ async def engine(comm_home, tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     monkeypatch.setattr(CommandContext, "run_command", record)
     monkeypatch.setattr(planned_environment, "restore_environment", lambda *_: ({}, made.lacks))
-    made = Engine(comm_home)
-    yield made
-    await made.core.close()
+    async with simulate() as simulation:
+        made = TaskScene(simulation.make_core())
+        yield made

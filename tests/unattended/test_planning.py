@@ -53,12 +53,12 @@ def plan(engine, tmp_path, monkeypatch):
     (tmp_path / "claude").touch(0o755)
     (tmp_path / "plain").mkdir()
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
-    engine.use(CallerEnvironmentResolver, SimpleNamespace(read_shell=read_shell))
+    engine.core.provide(CallerEnvironmentResolver, SimpleNamespace(read_shell=read_shell))
     monkeypatch.setattr(commands.planned_environment, "keep_environment", lambda *args: nullcontext(args[2]))
     monkeypatch.setattr(commands.stay_awake, "can_prevent_sleep", lambda _: True)
     monkeypatch.setattr(obstacles, "list_obstacles", lambda *_: ())
     monkeypatch.setattr(obstacles, "list_questions", lambda *_: ())
-    return lambda root="shop", tasks=ONE, **fields: engine.handle(PlanTasks(f"{tmp_path}/{root}", tasks, **fields))
+    return lambda root="shop", tasks=ONE, **fields: engine.core.handle(PlanTasks(f"{tmp_path}/{root}", tasks, **fields))
 
 
 @pytest.fixture
@@ -142,7 +142,7 @@ async def test_list_with_an_ambiguous_shape_is_not_planned_without_asking(engine
 async def test_task_is_a_command_only_if_it_was_confirmed_as_one(engine, plan, is_confirmed, text):
     (task,) = (await plan("plain", (ListedTask("/clear now"),), commands=is_confirmed)).tasks
     assert engine.on_disk.tasks[0].task.text == text.replace("all", "now")
-    await engine.handle(ChangeTask(task.id, "/clear all"))
+    await engine.core.handle(ChangeTask(task.id, "/clear all"))
     assert engine.on_disk.tasks[0].task.text == text
 
 

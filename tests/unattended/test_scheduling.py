@@ -1,17 +1,14 @@
 """What the night's services decide for a given fleet. The clock is fake, and no agent is started."""
 
 import asyncio
-import os
 from types import SimpleNamespace
 
 import pytest
 
 from sot_tui.agents.sessions.usage import RateLimitWindow
 from sot_tui.base.errors import RefusedError
-from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import ResumeRow
 from sot_tui.engine.commands import CommandContext
-from sot_tui.engine.core import EngineCore
 from sot_tui.engine.planned import recovery, resources, scheduler
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.planned.time_limits import TimeLimits
@@ -26,9 +23,11 @@ from sot_tui.fleet.planned.task_file import RUNNING, STARTING, WAITING, StoredTa
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import Fleet
-from tests.support.fake_system import JumpingClock
 from tests.support.screens.fleets import NOW
 from tests.support.screens.night import Night, find_folder
+from tests.support.simulated_engine import simulation
+
+__all__ = ["simulation"]
 
 ROW = "shop-wt-tax"
 AGENT = "row:shop-wt-tax"
@@ -52,9 +51,10 @@ def make_fleet(activity, session=(), **row):
 
 
 @pytest.fixture
-async def engine(comm_home, monkeypatch):
+async def engine(simulation, monkeypatch):
     """An engine's core, in which the starts of tasks and the commands are only recorded."""
-    core = EngineCore(CommHome(str(comm_home), clock=JumpingClock(NOW)), os.environ, Fleet())
+    simulation.clock.wall = NOW
+    core = simulation.make_core(Fleet())
     started = []
     commands = []
 
@@ -87,15 +87,13 @@ async def engine(comm_home, monkeypatch):
         await cancel_and_wait(service)
         return [(stored.stage, stored.task.note) for stored in core.get(TaskStore).tasks.values()]
 
-    monkeypatch.setattr(scheduler, "POLL_SECS", 0.01)
     monkeypatch.setattr(scheduler.TaskStart, "run", start)
     monkeypatch.setattr(resources, "describe_shortage", lambda _: "")
     monkeypatch.setattr(CommandContext, "run_command", run_command)
     monkeypatch.setattr(PromptDispatcher, "wait_until_running", wait_for_queues)
     monkeypatch.setattr(TerminalServices, "require_rows", lambda _: None)
     core.get(TerminalServices).checked.set()
-    yield SimpleNamespace(core=core, store=store, schedule=schedule, started=started, commands=commands)
-    await core.close()
+    return SimpleNamespace(core=core, store=store, schedule=schedule, started=started, commands=commands)
 
 
 async def test_tasks_start_in_order_and_not_before_their_time_if_slots_are_few(engine):

@@ -13,7 +13,8 @@ from sot_tui.engine.planned.store import TaskStore
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.conditions import AT, StartCondition
 from sot_tui.fleet.planned.task_file import FAILED, RUNNING, STARTING, WAITING, StoredTask
-from tests.unattended.stand_ins import AGENT, NOW, ROW, engine, make_task, settle
+from tests.support.simulated_engine import settle
+from tests.unattended.stand_ins import AGENT, NOW, ROW, engine, make_task
 
 __all__ = ["engine"]
 pytestmark = pytest.mark.guard
@@ -25,7 +26,7 @@ async def test_task_that_has_started_or_is_gone_cannot_be_changed(engine, comman
     tasks = (StoredTask(make_task(), stage),) * bool(stage)
     await engine.plan(*tasks)
     with pytest.raises(RefusedError, match=error):
-        await engine.handle(command)
+        await engine.core.handle(command)
     assert engine.on_disk.tasks == tasks
 
 
@@ -33,18 +34,18 @@ async def test_task_that_has_started_or_is_gone_cannot_be_changed(engine, comman
 async def test_cancel_spares_running_tasks_and_other_lists(engine, whole_list, left):
     tasks = [StoredTask(make_task(name)) for name in "ab"] + [StoredTask(make_task("c"), RUNNING)]
     await engine.plan(*tasks, StoredTask(make_task("d", planned_at=1)))
-    await engine.handle(CancelTask("task:a", whole_list))
+    await engine.core.handle(CancelTask("task:a", whole_list))
     assert ("".join(stored.task.text for stored in engine.on_disk.tasks), engine.on_disk.finished) == (left, ())
     assert "task:c" not in engine.core.fleet.planned
 
 
 async def test_failed_task_waits_again_after_an_edit_but_not_after_a_move_or_a_refusal(engine):
     await engine.plan(failed := StoredTask(make_task(held_since=NOW), FAILED))
-    await engine.handle(ChangeTask("task:tax", step=1))
+    await engine.core.handle(ChangeTask("task:tax", step=1))
     with pytest.raises(RefusedError, match="at most"):
-        await engine.handle(ChangeTask("task:tax", "x" * 100_001))
+        await engine.core.handle(ChangeTask("task:tax", "x" * 100_001))
     assert engine.on_disk.tasks == (failed,)
-    await engine.handle(ChangeTask("task:tax", "New", when := StartCondition(AT, NOW + 60)))
+    await engine.core.handle(ChangeTask("task:tax", "New", when := StartCondition(AT, NOW + 60)))
     assert engine.on_disk.tasks == (StoredTask(make_task(text="New", when=when), WAITING),)
 
 
@@ -54,7 +55,7 @@ async def test_resting_task_counts_as_entered_only_once_it_is_resumed(engine, is
     engine.show(row={"last_session": engine.core.fleet.sessions[AGENT]})
     await engine.plan(StoredTask(make_task(), RUNNING, row=ROW))
     engine.outcome = CommandOutcome(is_resumed)
-    assert (await engine.handle(EnterTask(ROW))).good is engine.on_disk.tasks[0].was_entered is is_resumed
+    assert (await engine.core.handle(EnterTask(ROW))).good is engine.on_disk.tasks[0].was_entered is is_resumed
 
 
 async def test_damaged_task_file_is_kept_and_commands_are_refused(engine):
@@ -63,7 +64,7 @@ async def test_damaged_task_file_is_kept_and_commands_are_refused(engine):
     file.write_text("{")
     for _ in range(2):
         with pytest.raises(RefusedError, match=r"tasks\.json"):
-            await engine.handle(CancelTask("task:tax"))
+            await engine.core.handle(CancelTask("task:tax"))
     assert file.read_text() == "{"
 
 
@@ -76,7 +77,7 @@ async def test_file_decides_if_a_write_fails_after_taking_effect(engine, monkeyp
     await engine.plan(StoredTask(make_task()))
     monkeypatch.setattr(task_file, "write_task_file", write_and_fail)
     with pytest.raises(RefusedError, match="Input/output"):
-        await engine.handle(CancelTask("task:tax"))
+        await engine.core.handle(CancelTask("task:tax"))
     await engine.plan()
     assert engine.core.fleet.planned == {}
 

@@ -13,11 +13,11 @@ from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.remote_rows import RemoteScreenClient
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.values import AgentStateWhenSnoozed
-from tests.answers.inline_engine import SESSION, inline_core, returning
+from tests.answers.request_scene import SESSION, core, returning, show_terminals
 from tests.support.screens.fleets import NOW, agents, entry
 from tests.support.screens.scenes import Scene
 
-__all__ = ["inline_core"]
+__all__ = ["core"]
 
 pytestmark = pytest.mark.guard
 
@@ -77,7 +77,7 @@ async def test_marking_a_remote_turn_seen_is_answered_by_its_machine(core):
 
 
 async def test_marking_a_registered_turn_seen_tells_its_terminal_unless_the_write_fails(core, seen_rows):
-    core.show_terminals(Scene({"api": "+ Done"}))
+    show_terminals(core, Scene({"api": "+ Done"}))
     core.update_fleet(rows={"api": core.fleet.rows["api"]._replace(report=StatusReport("done"))})
     assert (await mark_seen(core, "api-box")).good
     assert seen_rows == ["api"]
@@ -86,7 +86,7 @@ async def test_marking_a_registered_turn_seen_tells_its_terminal_unless_the_writ
 
 
 async def test_new_snooze_keeps_the_snooze_of_an_agent_whose_mail_is_not_counted_yet(core):
-    core.show_terminals(Scene({"api": "? make", "web": "o"}))
+    show_terminals(core, Scene({"api": "? make", "web": "o"}))
     core.update_fleet(mail={}, aside=dict.fromkeys(("web-box", "gone-box"), AgentStateWhenSnoozed("idle", unread=2)))
     assert (await CommandContext(core).run_command(SnoozeWaitingAgent("api-box", True))).good
     assert core.fleet.aside.keys() == {"api-box", "web-box"}

@@ -20,10 +20,16 @@ from sot_tui.engine.requests.pending import NOT_CONFIRMED, TOO_LATE, PendingRequ
 from sot_tui.fleet import needs
 from sot_tui.hooks.hook_input import HookInput
 from sot_tui.wire.hook_to_engine import ANSWER_CONFIRMED
-from tests.answers.inline_engine import SESSION, InlineExecutor, draw_screen, inline_core, returning
-from tests.support.screens.fleets import NOW
+from tests.answers.request_scene import (
+    SESSION,
+    core,
+    draw_screen,
+    returning,
+    show_session,
+)
+from tests.support.simulated_engine import run_inline
 
-__all__ = ["inline_core"]
+__all__ = ["core"]
 
 
 SESSION_ID = "0f8fad5b-d9cb-469f-a165-70867728950e"
@@ -33,10 +39,8 @@ HEADING = f"{'─' * 80}\n Bash command\n\n   make\n\n Do you want to proceed?\n
 DIALOG = HEADING + " ❯ 1. Yes\n   2. Yes, and switch to auto mode\n   3. No"
 
 
-async def test_answer_is_not_written_after_the_hook_has_ended():
-    core = Mock()
+async def test_answer_is_not_written_after_the_hook_has_ended(core):
     writer = Mock()
-    core.home.clock.now.return_value = NOW
     message = HookInput({"since": "2026-01-01T00:00:00Z", "event": {"tool_name": "Bash"}})
     request = hook_requests._HookRequest(core, Mock(), AsyncMock(), message, Session("claude", "id"))
     request._pending = Mock(id="id")
@@ -68,10 +72,10 @@ class Agent:
         self.screen = DIALOG
         self.session = SESSION._replace(id=SESSION_ID)
         self.handler = hook_requests.HookRequestHandler(core, self.requests, self, lambda: self)
-        core.machine.start(SESSION.pid)
+        core.home.procs.machine.start(SESSION.pid)
 
     async def rescan_and_wait(self):
-        self.core.show_session(self.session)
+        show_session(self.core, self.session)
 
     def read_status(self, *_):
         return self.report
@@ -98,7 +102,6 @@ class Agent:
 
 @pytest.fixture
 def agent(core, monkeypatch):
-    monkeypatch.setattr(hook_requests, "GrowingThreadPool", InlineExecutor)
     monkeypatch.setattr(hook_requests.processes, "iter_ancestors", lambda _: iter([SESSION.pid]))
     agent = Agent(core)
     monkeypatch.setattr(hook_requests, "get_adapter", lambda _: agent)
@@ -141,7 +144,7 @@ async def test_yes_is_refused_if_the_file_changed_after_the_diff_was_shown(agent
     hook = await agent.ask(event)
     file.write_text("precious\n")
     with pytest.raises(RefusedError, match="the file has changed"):
-        (await agent.answer()).result()
+        raise agent.core.take_error(await agent.answer())
     assert not hook.received
     assert "-precious" in agent.listed[0].lines
     await agent.answer()
@@ -242,7 +245,7 @@ async def test_form_that_only_its_terminal_can_answer_is_listed_until_the_dialog
     elif end == "ends the call":
         agent.is_call_finished = True
     elif end == "exits":
-        core.machine.end(SESSION.pid)
+        core.home.procs.machine.end(SESSION.pid)
     else:
         signal.delete_flag_file("c0ffee")
     await core.advance(hook_requests.DIALOG_POLL_SECS)
@@ -299,7 +302,7 @@ async def test_labels_are_read_only_from_the_complete_dialog_of_their_own_reques
     monkeypatch.setattr(dialog_labels, "MAX_READS", 1)
     monkeypatch.setattr(dialog_labels, "PAUSE_SECS", 0)
     agent.screen = screen
-    reader = dialog_labels.DialogLabelReader({}, lambda: agent, InlineExecutor().run)
+    reader = dialog_labels.DialogLabelReader({}, lambda: agent, run_inline)
     assert len(await reader.read_option_labels(SESSION._replace(row="shop"), subject)) == count
 
 
@@ -328,7 +331,7 @@ async def test_socket_is_not_opened_in_a_shared_folder_that_is_not_private(agent
     monkeypatch.setattr(paths, "answer_socket_path", lambda _: f"{tmp_path}/lanes/door")
     serving = await core.start(hook_socket.HookSocketServer(core, agent.handler, None).run(lambda: None))
     with pytest.raises(RefusedError, match="is not private"):
-        serving.result()
+        raise core.take_error(serving)
 
 
 @pytest.mark.guard

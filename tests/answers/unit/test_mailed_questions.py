@@ -13,11 +13,11 @@ from sot_tui.engine.client import AnswerAgentRequest, SendMessage
 from sot_tui.fleet.open_questions import convert_mailed_question_to_request
 from sot_tui.fleet.values import InboxSummary
 from sot_tui.session.replying import SentAnswer
-from tests.answers.inline_engine import inline_core
+from tests.answers.request_scene import core, show_terminals
 from tests.support.screens.fleets import unread_summary
 from tests.support.screens.scenes import Scene
 
-__all__ = ["inline_core"]
+__all__ = ["core"]
 
 pytestmark = pytest.mark.guard
 
@@ -44,7 +44,7 @@ def inbox(core):
     ],
 )
 async def test_only_a_valid_answer_to_a_mailed_question_is_sent(core, monkeypatch, command, good, sent):
-    core.show_terminals(Scene({}))
+    show_terminals(core, Scene({}))
     replies = []
 
     def send(*arguments):

@@ -28,11 +28,12 @@ from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import InboxSummary, PendingAgentRequest, RowSnapshot
 from sot_tui.wake.choices import OptionSelectionMethod, ParsedDialog
-from tests.answers.inline_engine import SESSION, InlineExecutor, inline_core, returning
+from tests.answers.request_scene import SESSION, core, returning, show_session, show_terminals
 from tests.support.screens.fleets import NOW
 from tests.support.screens.scenes import Scene
+from tests.support.simulated_engine import run_inline
 
-__all__ = ["inline_core"]
+__all__ = ["core"]
 
 
 FORM = request_form.build_permission_form(
@@ -47,16 +48,16 @@ MAKE = PendingAgentRequest(
 
 
 @pytest.mark.parametrize(("on_screen", "answers"), [("make db", 1), ("git push", 0)])
-async def test_allowed_command_is_answered_by_keys_only_if_the_dialog_shows_it(monkeypatch, on_screen, answers):
+async def test_allowed_command_is_answered_by_keys_only_if_the_dialog_shows_it(core, monkeypatch, on_screen, answers):
     fleet = Scene({"api": "o"}).fleet
     agent = get_roster(fleet).find_in_terminal("api")
     request = PendingAgentRequest("id", "api", "", NOW, "permission", "Run?", ("make db",), (), command="make db")
     dialog = request._replace(lines=(on_screen,), effects=(ALLOW_ONCE,))
     monkeypatch.setattr(identical, "read_screen_dialogs_as_requests", AsyncMock(return_value={agent.id: dialog}))
     monkeypatch.setattr(identical.AllowedRequests, "_find", lambda *_: (agent, request))
-    core = Mock(fleet=fleet)
-    core.home.clock.now.return_value = NOW
-    core.get().count_free_places.return_value = 1
+    core.fleet = fleet
+    core.provide(TerminalServices, Mock())
+    core.provide(identical.Places, Mock()).count_free_places.return_value = 1
     context = AsyncMock()
     await identical.AllowedRequests(core)._allow_in_turn(context, "id")
     assert context.run_command.await_count == answers
@@ -158,7 +159,7 @@ async def test_answer_to_a_screen_dialog_sends_a_key_only_to_the_terminal_with_t
 
 @pytest.mark.guard
 async def test_screen_dialog_that_its_hook_has_reported_is_not_listed_twice(core):
-    core.show_terminals(Scene({"api": "? make"}))
+    show_terminals(core, Scene({"api": "? make"}))
     core.update_fleet(sessions={"row:api": SESSION._replace(row="api")}, requests={"make": MAKE})
     assert not await screen_dialogs.read_screen_dialogs_as_requests(Terminals(), None, core.fleet, NOW)
     requests = OpenRequests(core, returning(KeyboardOnlyDialogs()))
@@ -168,7 +169,7 @@ async def test_screen_dialog_that_its_hook_has_reported_is_not_listed_twice(core
 
 @pytest.mark.guard
 async def test_lasting_dialog_is_read_once_and_again_after_an_answer(core):
-    core.show_terminals(Scene({"api": "? make", "docs": "o"}))
+    show_terminals(core, Scene({"api": "? make", "docs": "o"}))
     commands = []
 
     async def run_command(command):
@@ -237,7 +238,7 @@ async def test_answer_that_the_server_does_not_accept_is_reported(core, result, 
         if result:
             raise result
 
-    tracker = ServerRequestTracker(core.get(pending.PendingRequests), InlineExecutor().run, None)
+    tracker = ServerRequestTracker(core.get(pending.PendingRequests), run_inline, None)
     request = ServerRequest(1, "thread", "turn", "item", NOW, FORM, "s1", "")
     tracker.sync_with_open_requests([(SimpleNamespace(answer_request=answer_request), request)])
     outcome = await answer(core, *core.fleet.requests)
@@ -257,7 +258,7 @@ async def test_answer_that_the_server_does_not_accept_is_reported(core, result, 
 )
 async def test_leftover_dialog_is_closed_only_with_no_and_only_if_it_is_the_same_one(core, thread, labels, count, key):
     requests = {str(number): MAKE._replace(id=str(number), asker="Ada") for number in range(count)}
-    core.show_session(SESSION._replace(row="api"), requests=requests)
+    show_session(core, SESSION._replace(row="api"), requests=requests)
     terminals = Terminals(DIALOG._replace(lines=("Run?", f"Thread: {thread} [worker]"), labels=labels))
     keypress = await SubagentDialogCloser(core, terminals, lambda: terminals).find_keypress_to_close_dialog("s1", "Ada")
     assert (keypress and keypress.key) == key
@@ -296,7 +297,7 @@ class Allowing:
 )
 async def test_only_the_allowed_request_is_approved_once_when_a_slot_is_free(core, request_now, answers):
     allowing = Allowing(core, places=0)
-    core.show_session(requests={"make": MAKE})
+    show_session(core, requests={"make": MAKE})
     await allowing.allow("make")
     assert not allowing.answered
     core.update_fleet(requests={request_now.id: request_now})
@@ -316,7 +317,7 @@ async def test_no_key_is_typed_if_an_allowed_request_is_settled_while_its_screen
 
     monkeypatch.setattr(identical, "read_screen_dialogs_as_requests", read_screens)
     core.provide(TerminalServices, SimpleNamespace(dialogs=None, require_rows=lambda: None))
-    core.show_session(requests={"make": MAKE._replace(door="")})
+    show_session(core, requests={"make": MAKE._replace(door="")})
     allowing = Allowing(core)
     await allowing.allow("make")
     assert (allowing.answered, core.fleet.requests, allowing.task.done()) == ([], {}, False)
@@ -341,7 +342,7 @@ async def test_repeated_answer_does_not_answer_the_next_question_of_a_series(cor
 
 @pytest.mark.guard
 async def test_subagent_dialog_is_closed_after_an_answer_through_the_server(core):
-    core.show_session(SESSION._replace(row="api"))
+    show_session(core, SESSION._replace(row="api"))
     terminals = Terminals(DIALOG._replace(lines=("Run?", "Thread: Ada")))
     closer = SubagentDialogCloser(core, terminals, lambda: terminals)
     tracker = ServerRequestTracker(core.get(pending.PendingRequests), returning(True), closer)

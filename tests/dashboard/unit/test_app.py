@@ -16,13 +16,13 @@ from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.messages.drafts import Draft
 from sot_tui.screens.terminal.view import TerminalView
 from sot_tui.screens.terminal.wall import TerminalGridScreen
-from tests.answers.inline_engine import inline_core
+from tests.answers.request_scene import core
 from tests.dashboard.unit.list_window import OUTAGE, change, change_row, ignore, make_read_only
 from tests.support.screens.fleets import NOW
 from tests.support.screens.pilot import patient_pilot
 from tests.support.screens.scenes import Scene, open_scene, press
 
-__all__ = ["inline_core", "patient_pilot"]
+__all__ = ["core", "patient_pilot"]
 
 pytestmark = pytest.mark.guard
 

@@ -22,7 +22,7 @@ from sot_tui.screens.dialogs import project, spawn, spawn_start, spawn_suggestio
 from sot_tui.screens.dialogs.spawn_form import HERE, WORKTREE, FormError, StartAgentForm
 from sot_tui.screens.window_state import WindowState
 from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
-from tests.answers.inline_engine import returning
+from tests.answers.request_scene import returning
 from tests.support.screens.pilot import patient_pilot
 from tests.support.screens.scenes import Scene, open_scene
 

@@ -10,7 +10,6 @@ from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.git.landing import RESUME_HINT
 from sot_tui.base.json_values import encode_value
-from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import (
     CancelMerges,
     ConfirmedMergeRequest,
@@ -27,14 +26,12 @@ from sot_tui.engine.client import (
     UserMergeOptions,
 )
 from sot_tui.engine.commands import CommandContext
-from sot_tui.engine.core import EngineCore
 from sot_tui.engine.jobs.worker_process import WorkerDiedError
 from sot_tui.engine.merges import commands, queue as queues
 from sot_tui.engine.merges.commands import _undo_merge
 from sot_tui.engine.merges.queue import MergeQueue
 from sot_tui.engine.merges.store import MergeJobFile
 from sot_tui.fleet.merges import MergeState
-from sot_tui.fleet.values import Fleet
 from sot_tui.work.merge.context import MergeResult
 from tests.merging.prepared import raising
 from tests.merging.queue.without_worker import (
@@ -82,18 +79,15 @@ async def test_enqueue_is_refused_and_does_not_overwrite_a_damaged_queue(engine)
     assert os.path.getsize(path) == 1
 
 
-async def test_waiting_merge_blocks_the_same_branch_and_an_undo(tmp_path):
+async def test_waiting_merge_blocks_the_same_branch_and_an_undo(engine, tmp_path):
     shown = UserConfirmedMergePlan("row:a", "a", f"{tmp_path}/a", str(tmp_path), "wt/a", "1" * 40, "main")
     requests = [ConfirmedMergeRequest(shown, UserMergeOptions("merge"))]
-    core = EngineCore(get_current_comm_home(), os.environ, Fleet())
-    try:
-        await core.get(MergeQueue).enqueue_merges("first", requests, "you", 0)
-        with pytest.raises(RefusedError, match="already in the merge queue"):
-            await core.get(MergeQueue).enqueue_merges("second", requests, "you", 0)
-        with pytest.raises(RefusedError, match="Other merges are queued"):
-            await _undo_merge(CommandContext(core), UndoMerge(str(tmp_path), "2" * 40))
-    finally:
-        await core.close()
+    core = engine.core
+    await core.get(MergeQueue).enqueue_merges("first", requests, "you", 0)
+    with pytest.raises(RefusedError, match="already in the merge queue"):
+        await core.get(MergeQueue).enqueue_merges("second", requests, "you", 0)
+    with pytest.raises(RefusedError, match="Other merges are queued"):
+        await _undo_merge(CommandContext(core), UndoMerge(str(tmp_path), "2" * 40))
 
 
 async def test_only_the_worker_decides_on_cancelling_a_merge_that_may_have_landed(engine):

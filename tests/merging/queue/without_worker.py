@@ -6,7 +6,6 @@ from dataclasses import replace
 
 import pytest
 
-from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import (
     ConfirmedMergeRequest,
     MarkTurnSeen,
@@ -15,15 +14,14 @@ from sot_tui.engine.client import (
     UserConfirmedMergePlan,
     UserMergeOptions,
 )
-from sot_tui.engine.commands import HANDLERS, CommandContext, CommandHandler
-from sot_tui.engine.core import EngineCore
+from sot_tui.engine.commands import HANDLERS, CommandHandler
 from sot_tui.engine.merges.queue import MergeQueue
 from sot_tui.engine.merges.store import MergeJob, MergeJobFile
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from tests.merging.prepared import raising
-from tests.support.fake_system import JumpingClock
 from tests.support.screens.fleets import NOW
 from tests.support.screens.scenes import Scene
+from tests.support.simulated_engine import simulate
 
 WAITING, RUNNING, MERGED, FAILED, HANDED_BACK, CANCELLED, UNDONE = MergeState
 
@@ -41,13 +39,13 @@ def build_job(name, state=WAITING, job=None, **facts):
 class QueueWithoutWorker:
     """An engine's merge queue. `work` stands in for the worker process, and `sent` has the commands for agents."""
 
-    def __init__(self, monkeypatch):
+    def __init__(self, simulation, monkeypatch):
         self.scene = Scene({"a": "+ Done", "b": "+ Done", "c": "o"})
-        self.core = EngineCore(get_current_comm_home()._replace(clock=JumpingClock(NOW)), os.environ, self.scene.fleet)
+        self.core = simulation.make_core(self.scene.fleet)
         self.queue = self.core.get(MergeQueue)
         self.file = MergeJobFile(self.core.home.disk, os.environ)
         self.queue.workers = self
-        self.run_command = CommandContext(self.core).run_command
+        self.run_command = self.core.context.run_command
         self.tasks = []
         self.sent = []
         self.work = None
@@ -120,6 +118,5 @@ class QueueWithoutWorker:
 @pytest.fixture
 async def engine(monkeypatch, tmp_path):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    engine = QueueWithoutWorker(monkeypatch)
-    yield engine
-    await engine.core.close()
+    async with simulate(NOW) as simulation:
+        yield QueueWithoutWorker(simulation, monkeypatch)

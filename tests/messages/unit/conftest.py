@@ -5,11 +5,12 @@ import pytest
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames
-from tests.prompts.simulated_engine import clock, stopped_engine
+from tests.prompts.prompt_scene import stopped_engine
 from tests.support.fake_system import EPOCH, JumpingClock
 from tests.support.mailbox import mail_home
+from tests.support.simulated_engine import simulation
 
-__all__ = ["clock", "stopped_engine"]
+__all__ = ["simulation", "stopped_engine"]
 
 
 class Mailroom:

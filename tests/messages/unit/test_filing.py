@@ -9,7 +9,7 @@ import pytest
 from sot_tui.comm import inbox_lock, mounts
 from sot_tui.engine.mail import filer
 from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliverer, InboxDeliverySuccess
-from tests.prompts.simulated_engine import run_inline
+from tests.support.simulated_engine import run_inline
 
 pytestmark = pytest.mark.guard
 

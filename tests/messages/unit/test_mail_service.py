@@ -189,7 +189,7 @@ def test_users_own_address_and_online_addresses_are_not_removed(mail, service):
 def engine(stopped_engine, mail, service):
     stopped_engine.core.home = mail.home
     stopped_engine.run_command = CommandContext(stopped_engine.core).run_command
-    stopped_engine.core._components[create_mail_service] = service
+    stopped_engine.core.provide(create_mail_service, service)
     return stopped_engine
 
 

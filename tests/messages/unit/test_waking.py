@@ -18,9 +18,10 @@ from sot_tui.engine.rows.row import Row, TerminalPhase
 from sot_tui.session import announced_mail
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.prompts.delivery.test_typing import CLOSED, ENTER, Terminal, box
-from tests.prompts.simulated_engine import SESSION, run_inline
+from tests.prompts.prompt_scene import SESSION
 from tests.support.fake_system import EPOCH
 from tests.support.screens.fleets import inbox_message
+from tests.support.simulated_engine import run_inline
 
 pytestmark = [pytest.mark.guard, pytest.mark.shorten(waking, SCREEN_POLL_SECS=0.8)]
 
@@ -78,8 +79,8 @@ class Agent:
 
 
 @pytest.fixture
-async def agent(mail, clock):
-    agent = Agent(mail, clock)
+async def agent(mail, simulation):
+    agent = Agent(mail, simulation.clock)
     yield agent
     await agent.service.close()
 
@@ -224,7 +225,7 @@ async def test_reason_for_a_failed_wake_is_shown_and_logged(agent, monkeypatch):
     monkeypatch.setattr(waking, "SPANS_KEPT", 1)
     agent.service._spans["api"] = [waking.AnnouncedInboxRange(5, 5)]
     assert agent.service.was_woken_for_message(message) is YesNoUnknown.UNKNOWN
-    agent.home.clock.elapsed += waking.LOG_AFTER_SECS
+    agent.home.clock.advance(waking.LOG_AFTER_SECS)
     await agent.check()
     Path(paths.tui_state_folder(os.environ)).parent.touch()
     await agent.service._save_reasons_for_not_waking()

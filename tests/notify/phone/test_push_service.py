@@ -21,13 +21,13 @@ from sot_tui.notify import decision_log, engine_pushes, quiet, settings, unhooke
 from sot_tui.notify.decide import DONE, PushNotification
 from sot_tui.notify.decision_log import PushSendResult
 from sot_tui.notify.phone import offers, switch
-from tests.answers.inline_engine import SESSION, InlineExecutor, inline_core
+from tests.answers.request_scene import SESSION, core, show_session, show_terminals
 from tests.notify.sample_events import PERMISSION_REQUEST
 from tests.support.fake_system import JumpingClock
 from tests.support.screens.fleets import NOW
 from tests.support.screens.scenes import Scene
 
-__all__ = ["inline_core"]
+__all__ = ["core"]
 
 pytestmark = pytest.mark.guard
 
@@ -95,7 +95,7 @@ class Phone:
         """Start or restart the service for buttons. `buttons_file` is what a crash has left on disk."""
         await self.core.stop_tasks()
         if request:
-            self.core.show_session(requests={request.id: request})
+            show_session(self.core, requests={request.id: request})
         if buttons_file:
             (self.folder / "buttons.json").write_text(buttons_file)
         self.switch_on(consent)
@@ -127,7 +127,6 @@ class Phone:
 
 @pytest.fixture
 def phone(core, monkeypatch):
-    monkeypatch.setattr(pushing, "SingleThreadExecutor", InlineExecutor)
     phone = Phone(core)
     monkeypatch.setattr(phone_service, "PhoneTapListener", phone.listen)
     return phone
@@ -206,7 +205,7 @@ async def test_yes_allows_nothing_if_the_file_has_become_a_link_out_of_the_proje
     file = tmp_path / "shop/notes"
     file.parent.mkdir()
     request = PERMISSION._replace(action="read", paths=(str(file),))
-    core.show_session(SESSION._replace(folder=str(file.parent)), requests={"q": request})
+    show_session(core, SESSION._replace(folder=str(file.parent)), requests={"q": request})
     await phone.start()
     file.symlink_to(tmp_path / "keys")
     await phone.tap("Yes")
@@ -225,7 +224,7 @@ async def test_push_refused_by_the_server_is_retried_after_a_pause(phone, core):
 
 @pytest.mark.parametrize("hold", ["snooze", "quiet hours", "limit"])
 async def test_dialog_is_not_pushed_while_pushes_are_held(phone, core, hold):
-    core.show_terminals(Scene({"api": "? make"}))
+    show_terminals(core, Scene({"api": "? make"}))
     if hold == "snooze":
         core.update_fleet(aside={"api-box": capture_state_for_snooze(get_roster(core.fleet).find("api-box"))})
     elif hold == "limit":
@@ -280,7 +279,7 @@ async def test_hook_push_is_not_dropped_if_buttons_cannot_replace_it(phone, monk
     await phone.start(QUESTION)
     assert (is_replaced(event), is_replaced(PERMISSION_REQUEST)) == (True, False)
     monkeypatch.setattr(phone_service, "PhoneTapListener", None)
-    assert (await phone.start()).exception()
+    assert phone.core.take_error(await phone.start())
     assert not is_replaced(event)
     monkeypatch.setattr(phone_service, "PhoneTapListener", phone.listen)
     await phone.start()
@@ -364,7 +363,7 @@ async def test_only_new_messages_without_buttons_are_pushed_as_mail(phone, core)
     inbox.mkdir()
     core.update_fleet(mail={"operator-box": InboxSummary(MailCountStatus.COUNTED, 4, total=4)})
     await core.advance(pushing.TICK_SECS)
-    assert "the inbox of" in rounds.exception().message
+    assert "the inbox of" in core.take_error(rounds).message
 
 
 async def test_failed_digest_backs_off_and_an_unreadable_queue_is_reported(phone, core):
@@ -377,7 +376,7 @@ async def test_failed_digest_backs_off_and_an_unreadable_queue_is_reported(phone
     Path(held.path).unlink()
     Path(held.path).mkdir()
     await core.advance(engine_pushes.FIRST_PAUSE)
-    assert isinstance(rounds.exception(), UnreadableError)
+    assert isinstance(core.take_error(rounds), UnreadableError)
     assert held.count_held_pushes() is None
 
 

@@ -22,7 +22,7 @@ from sot_tui.fleet.queue_file import (
     write_queue_file,
 )
 from sot_tui.fleet.values import Continuation
-from tests.prompts.simulated_engine import API, ENDED, LATER, SESSION, make_prompt
+from tests.prompts.prompt_scene import API, ENDED, LATER, SESSION, make_prompt
 from tests.support.fake_system import EPOCH, FakeMachine
 
 __all__ = ["commands"]  # importing it registers its handlers
@@ -191,7 +191,7 @@ async def test_queue_becomes_drafts_for_its_conversation_if_the_session_stays_aw
     engine.core.update_fleet(sessions={})
     await sleep(2)
     assert engine.queued == ["next"]
-    engine.clock.elapsed += GONE_SECS
+    engine.clock.advance(GONE_SECS)
     await sleep(1)
     assert (engine.queued, [(draft.text, draft.left) for draft in engine.drafts]) == ([], [("next", (agent.id,))])
 
@@ -225,8 +225,8 @@ async def test_worker_failure_fails_the_service_so_that_the_user_is_told(engine)
     engine.route.choose_route = None
     await engine.enqueue("next")
     await sleep(0.3)
-    assert isinstance(engine.tasks[0].exception(), TypeError)
-    engine.tasks.clear()
+    assert isinstance(engine.core.tasks[0].exception(), TypeError)
+    engine.core.tasks.clear()
 
 
 @pytest.mark.parametrize("is_limited", [False, True])
@@ -258,7 +258,7 @@ async def test_stop_requested_twice_presses_esc_once_and_holds_the_queue(engine,
     engine.show(state)
     engine.route.report(busy=True)
     await engine.enqueue("next")
-    engine.start(SimpleNamespace(run=lambda _: interfere()))
+    engine.core.start_service(SimpleNamespace(run=lambda _: interfere()))
     first = await engine.run_command(InterruptTurn(API))
     assert (escapes, engine.queue.hold, first.sentence[:7]) == (["api"], INTERRUPTED, "Stopped")
     assert "Still running in the background: a sub-agent" in first.sentence

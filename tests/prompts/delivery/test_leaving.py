@@ -14,8 +14,9 @@ from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.status.reviews import RUNNING, AgentReview
 from sot_tui.fleet.values import Fleet, PromptQueue, QueuedPrompt, RowSnapshot
 from sot_tui.wire.daemon_lock import DaemonLockHolder
-from tests.prompts.simulated_engine import ENDED, SESSION, run_inline
+from tests.prompts.prompt_scene import ENDED, SESSION
 from tests.support.fake_system import EPOCH
+from tests.support.simulated_engine import run_inline
 
 pytestmark = [pytest.mark.guard, pytest.mark.shorten(hand_over, POLL_SECS=1.0)]
 
@@ -43,7 +44,7 @@ def test_daemon_is_needed_if_anything_waits_for_one():
 
 
 @pytest.fixture
-def leave(clock, comm_home, monkeypatch):
+def leave(simulation, comm_home, monkeypatch):
     """Return a function that closes a dashboard, and returns whether it started a daemon and its exit message."""
 
     async def leave(fleet=RUNNING_AGENT, on_leave="rows", is_complete=True, **changes):
@@ -60,7 +61,7 @@ def leave(clock, comm_home, monkeypatch):
         monkeypatch.setattr(hand_over.restart, "start_daemon", start_daemon)
         monkeypatch.setattr(hand_over.endpoints, "is_engine_listening", lambda *_: system.listens)
         monkeypatch.setattr(hand_over.daemon_lock, "read_last_lock_holder", lambda *_: system.holder)
-        handover = hand_over.DaemonHandover(CommHome(str(comm_home), clock=clock), os.environ, run_inline)
+        handover = hand_over.DaemonHandover(CommHome(str(comm_home), clock=simulation.clock), os.environ, run_inline)
         await handover.start_daemon_if_needed(fleet, on_leave, is_complete=is_complete)
         await handover.wait_for_daemon()
         await handover.set_agents_still_running_message(fleet)

@@ -11,7 +11,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import CheckAttachments, CompleteWord, PromptTarget
 from sot_tui.engine.prompts import completions
 from sot_tui.work.git import GitResult
-from tests.prompts.simulated_engine import API, SESSION
+from tests.prompts.prompt_scene import API, SESSION
 
 pytestmark = pytest.mark.guard
 

@@ -11,7 +11,7 @@ from sot_tui.engine.prompts.queues import PromptQueueStore, hold_after_interrupt
 from sot_tui.fleet.planned.conditions import NOW, ConditionVerdict
 from sot_tui.fleet.queue_file import AGENT_ENDED, BY_USER, UNDELIVERED, StoredPrompt, StoredPromptQueue, queue_file_path
 from sot_tui.fleet.values import Continuation
-from tests.prompts.simulated_engine import API, ENDED, LATER, make_prompt
+from tests.prompts.prompt_scene import API, ENDED, LATER, make_prompt
 
 pytestmark = pytest.mark.guard
 
@@ -32,7 +32,7 @@ async def test_damaged_queue_file_is_set_aside_and_reported(engine):
     await engine.store.load()
     await engine.enqueue("next")
     (backup,) = path.parent.glob("*.damaged-*")
-    assert (backup.read_text(), str(backup) in engine.log) == ('{"queues": my words', True)
+    assert (backup.read_text(), str(backup) in engine.core.log) == ('{"queues": my words', True)
 
 
 async def test_unreadable_queue_file_is_not_set_aside_as_damaged(engine):

@@ -21,8 +21,9 @@ from sot_tui.engine.prompts.server_route import QueueCommandRoute, ServerRoute
 from sot_tui.engine.rows.terminal_values import TerminalSnapshot
 from sot_tui.fleet.queue_file import StoredPrompt
 from sot_tui.wake.prompt import WAKE_LINE
-from tests.prompts.simulated_engine import SESSION, make_prompt, run_inline
+from tests.prompts.prompt_scene import SESSION, make_prompt
 from tests.support.fake_system import EPOCH
+from tests.support.simulated_engine import run_inline
 
 pytestmark = pytest.mark.guard
 
@@ -57,8 +58,8 @@ class Plugin:
 
 
 @pytest.fixture
-async def plugin(clock):
-    del clock
+async def plugin(simulation):
+    del simulation
     plugin = Plugin()
     yield plugin
     plugin.reader.feed_eof()
@@ -69,7 +70,7 @@ async def plugin(clock):
 def engine(stopped_engine, plugin):
     engine = stopped_engine
     engine.router = PromptRouter(engine.core, engine.terminals, engine.sessions, plugin.connections, run_inline)
-    engine.clock.elapsed += CONNECT_SECS
+    engine.clock.advance(CONNECT_SECS)
     return engine
 
 

@@ -1,14 +1,12 @@
 """The next prompt waits for the outcome of a turn, even if its route is ready before that is reported."""
 
 import asyncio
-from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.base.clock import SystemClock, format_timestamp
+from sot_tui.base.clock import format_timestamp
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
 from sot_tui.engine.prompts.worker import PromptQueueWorker
-from sot_tui.engine.turn_events import TurnEvents
 from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import Agent, Fleet, State
@@ -32,10 +30,8 @@ class Route:
 
 
 class ResumedQueue:
-    def __init__(self):
+    def __init__(self, core):
         self.queues = {"key": StoredPromptQueue(prompts=(StoredPrompt("id", "next", 0.0),), acknowledged=None)}
-        core = SimpleNamespace(home=SimpleNamespace(clock=SystemClock()), fleet=FLEET, log_event=lambda *_, **__: None)
-        core.turns = TurnEvents(lambda: core.fleet, core.home.clock)
         self.core = core
         self.worker = PromptQueueWorker(core, self, self, "key", lambda: None, lambda _: asyncio.sleep(0))
 
@@ -59,14 +55,11 @@ class ResumedQueue:
     [(State.DONE, 0, True), (State.BLOCKED, 1, False), (State.IDLE, 0, False), (State.WORKING, 1, True)],
 )
 async def test_next_prompt_waits_for_the_outcome_even_if_the_route_is_ready_first(
-    monkeypatch, outcome, later, delivered
+    simulation, outcome, later, delivered
 ):
-    now = 1_780_000_000.0
-    for name in ("now", "monotonic"):
-        monkeypatch.setattr(SystemClock, name, lambda _: now)
-    queue = ResumedQueue()
+    queue = ResumedQueue(simulation.make_core(FLEET))
     ready = Route("plugin:1")
-    stamp = format_timestamp(now)
+    stamp = format_timestamp(simulation.clock.now())
 
     def report(state):
         entry = Agent("api", "box", state=state, status_at=stamp, last_seen=stamp)
@@ -76,6 +69,6 @@ async def test_next_prompt_waits_for_the_outcome_even_if_the_route_is_ready_firs
     await queue.step_through(Route("plugin:1", busy=True), ready)
     assert not ready.delivered
     report(outcome)
-    now += later
+    simulation.clock.advance(later)
     await queue.step_through(ready)
     assert bool(ready.delivered) is delivered

@@ -13,11 +13,11 @@ from sot_tui.engine.rows.capsule_client import CapsuleUnreachable
 from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.engine.rows.terminal_values import TerminalSnapshot
 from sot_tui.wake.terminal import TerminalEmulator
-from tests.prompts.simulated_engine import ScriptedRoute, make_prompt
+from tests.prompts.prompt_scene import ScriptedRoute, make_prompt
 
 pytestmark = [
     pytest.mark.guard,
-    pytest.mark.usefixtures("clock"),
+    pytest.mark.usefixtures("simulation"),
     pytest.mark.shorten(keyboard, POLL_SECS=0.15, STALLED_SECS=3.0, MENU_SECS=1.0, START_SECS=2.0, QUEUE_LIMIT=400),
 ]
 

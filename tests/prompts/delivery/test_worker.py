@@ -15,7 +15,7 @@ from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
 from sot_tui.fleet.queue_file import AGENT_ENDED, BY_USER, INTERRUPTED, UNDELIVERED, read_queue_file
 from sot_tui.fleet.values import Agent, Continuation
 from sot_tui.wake.input_box import DRAFT
-from tests.prompts.simulated_engine import API, ENDED, LATER, SESSION, make_prompt
+from tests.prompts.prompt_scene import API, ENDED, LATER, SESSION, make_prompt
 from tests.support.fake_system import EPOCH
 
 pytestmark = pytest.mark.guard
@@ -361,7 +361,7 @@ async def test_prompt_whose_delivery_fails_is_kept_held_and_reported(engine, sta
     await engine.enqueue("next")
     await sleep(2)
     assert (engine.route.sent, engine.queued, engine.queue.hold) == (["next"], ["next"], UNDELIVERED)
-    assert f"{words}: it broke" in engine.log
+    assert f"{words}: it broke" in engine.core.log
 
 
 @pytest.mark.parametrize(("status", "queued"), [(FAILED, []), (UNKNOWN, ["next"])])
@@ -416,6 +416,6 @@ async def test_queue_needs_the_user_if_an_idle_agent_cannot_take_its_prompt(engi
     engine.route.report(obstacle=DRAFT, needs_user=True)
     await engine.enqueue(prompt)
     await sleep(1)
-    engine.clock.elapsed += secs
+    engine.clock.advance(secs)
     await sleep(1)
     assert (engine.queue.stuck, bool(engine.agent.stuck_queue)) == (stuck, bool(stuck))

@@ -27,7 +27,7 @@ from sot_tui.screens.prompts import box as prompt_box
 from sot_tui.screens.prompts.queue_dialog import PromptQueueDialog
 from sot_tui.screens.text_box import attaching, box as text_box, prompt_field, recall, sanitized
 from tests.messages.unit.test_sending_drafts import FAILURE, FILE, A, B, Engine, write_prompt
-from tests.prompts.simulated_engine import LATER
+from tests.prompts.prompt_scene import LATER
 from tests.support.screens.scenes import open_scene, press
 
 pytestmark = [

@@ -17,16 +17,7 @@ from sot_tui.engine.rows.row import NewTerminalSpec, Row
 from sot_tui.engine.rows.row_manager import RowManager
 from sot_tui.engine.rows.row_monitor import RowMonitor
 from tests.support.fake_system import JumpingClock
-
-
-async def inline(function, /, *args, **kwargs):
-    return function(*args, **kwargs)
-
-
-async def settle():
-    """Let the other tasks run until they wait for a timer or an event."""
-    for _ in range(150):
-        await asyncio.sleep(0)
+from tests.support.simulated_engine import run_inline
 
 
 class BreakableDisk(Disk):
@@ -137,8 +128,8 @@ class RowBench:
             self.home,
             self.environ,
             agent_environment.make_engine_paths(self.home.path, "box", ""),
-            blocking=inline,
-            starting=inline,
+            blocking=run_inline,
+            starting=run_inline,
             log=lambda text, _good: self.log.append(text),
         )
         rows.capsules.end_secs = 0

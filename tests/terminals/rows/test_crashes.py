@@ -14,7 +14,8 @@ from sot_tui.engine.rows.capsule_client import CapsuleUnreachable, CapsuleVersio
 from sot_tui.engine.rows.capsule_start import CapsuleStartFailure
 from sot_tui.engine.rows.row import TerminalPhase as Phase
 from sot_tui.wake.terminal import TerminalEmulator
-from tests.terminals.rows.fake_capsules import bench, inline, monitored, settle
+from tests.support.simulated_engine import run_inline, settle
+from tests.terminals.rows.fake_capsules import bench, monitored
 
 __all__ = ["bench", "monitored"]
 
@@ -229,7 +230,7 @@ async def test_stop_ends_the_run_of_a_row_that_was_not_polled_yet(bench):
 
 async def test_viewer_invents_no_end_if_the_terminal_does_not_answer(bench):
     async def view(row_id=""):
-        return repr(await open_terminal_viewer(bench.disk, bench.environ, row_id or bench.row.id, inline))
+        return repr(await open_terminal_viewer(bench.disk, bench.environ, row_id or bench.row.id, run_inline))
 
     capsule = await bench.create()
     assert "unknown workspace" in await view(f"../workspaces/{bench.row.id}")

@@ -22,7 +22,8 @@ from sot_tui.engine.rows.environment import planned_environment
 from sot_tui.engine.rows.row import TerminalPhase as Phase
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.values import Fleet
-from tests.terminals.rows.fake_capsules import bench, inline, monitored, settle
+from tests.support.simulated_engine import run_inline, settle
+from tests.terminals.rows.fake_capsules import bench, monitored
 
 __all__ = ["bench", "monitored"]
 
@@ -323,7 +324,7 @@ class Context:
     def __init__(self, bench):
         self.home = bench.home
         self.environ = bench.environ
-        self.in_thread = inline
+        self.in_thread = run_inline
         self.core = SimpleNamespace(fleet=Fleet())
         self.opening_shell = asyncio.Lock()
         self.require_rows = lambda: bench.rows

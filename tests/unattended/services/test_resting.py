@@ -57,7 +57,7 @@ def make_typed_screen(draft):
 
 
 async def rest(engine, rounds=2):
-    await engine.run_rounds(resting.FinishedAgentStopper(engine.core), rounds, resting.GRACE_SECS)
+    await engine.core.run_rounds(resting.FinishedAgentStopper(engine.core), rounds, resting.GRACE_SECS)
     return engine.terminals.calls
 
 
@@ -137,7 +137,7 @@ async def test_commands_are_ended_once_after_the_terminal_of_a_finished_task_was
     stopper = resting.FinishedAgentStopper(engine.core)
     for command in ("sleep 600", "a later one"):
         finished.append(command)
-        await engine.run_rounds(stopper, 3, resting.RETRY_SECS)
+        await engine.core.run_rounds(stopper, 3, resting.RETRY_SECS)
     assert engine.terminals.calls == ["end sleep 600"]
 
 

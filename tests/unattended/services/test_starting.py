@@ -19,7 +19,8 @@ from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.conditions import IN_TURN, ConditionVerdict, StartCondition
 from sot_tui.fleet.planned.task_file import FAILED, RUNNING, STARTING, WAITING, StoredTask, TaskFileContents
 from sot_tui.fleet.values import PromptQueue, QueuedPrompt
-from tests.unattended.stand_ins import AGENT, FOLDER, NOW, ROW, STARTED, engine, make_task, settle
+from tests.support.simulated_engine import settle
+from tests.unattended.stand_ins import AGENT, FOLDER, NOW, ROW, STARTED, engine, make_task
 
 __all__ = ["engine"]
 pytestmark = [pytest.mark.guard, pytest.mark.shorten(scheduler, POLL_SECS=0, _PAUSE_SECS=0, WARM_UP_SECS=3600)]
@@ -37,8 +38,8 @@ class Starter:
         self.worktree = SimpleNamespace(path=FOLDER, errors=())
         self.result = StartRowResult(True, "", ROW)
         self.is_readable = True
-        engine.use(AutoContinuer, self)
-        engine.use(ReviewerService, self)
+        engine.core.provide(AutoContinuer, self)
+        engine.core.provide(ReviewerService, self)
         monkeypatch.setattr(starting, "start_terminal", self.start_terminal)
         monkeypatch.setattr(starting, "send_first_task", lambda _, *prompt: engine.prompts.send_prompt(*prompt))
         monkeypatch.setattr(starting.new_row, "create_worktree", self.create_worktree)
@@ -160,7 +161,7 @@ async def test_task_runs_even_if_the_files_of_other_features_are_damaged(engine,
         raise RefusedError("its file is damaged")
 
     starter.is_readable = False
-    engine.use(CheckStore, SimpleNamespace(request_checks=refuse))
+    engine.core.provide(CheckStore, SimpleNamespace(request_checks=refuse))
     assert (await starter.start()).stage == RUNNING
 
 
@@ -179,7 +180,7 @@ def starts(monkeypatch):
 
 
 async def schedule(engine, rounds=3):
-    await engine.run_rounds(scheduler.TaskScheduler(engine.core), rounds)
+    await engine.core.run_rounds(scheduler.TaskScheduler(engine.core), rounds)
     return [(stored.stage, stored.task.note) for stored in engine.on_disk.tasks]
 
 

@@ -8,7 +8,8 @@ import pytest
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.planned import stay_awake
 from sot_tui.fleet.planned.task_file import StoredTask
-from tests.unattended.stand_ins import engine, make_task, settle
+from tests.support.simulated_engine import settle
+from tests.unattended.stand_ins import engine, make_task
 
 __all__ = ["engine"]
 pytestmark = pytest.mark.guard
@@ -61,7 +62,7 @@ async def test_failed_sleep_lock_is_reported(engine, sleep_lock, error, words):
     sleep_lock.error = error
     await engine.plan(StoredTask(make_task()))
     with pytest.raises(RefusedError, match=f"may fall asleep.*{words}"):
-        await engine.run_rounds(stay_awake.SleepGuard(engine.core, is_mac=True), 1)
+        await engine.core.run_rounds(stay_awake.SleepGuard(engine.core, is_mac=True), 1)
 
 
 async def test_sleep_lock_program_is_ended_when_no_work_is_left(engine, sleep_lock):

@@ -15,7 +15,8 @@ from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.fleet.planned.task_file import RUNNING, STARTING, StoredTask
 from sot_tui.fleet.values import MAIL, InboxSummary, PendingAgentRequest
 from tests.lifecycle.test_waits import ENTRY
-from tests.unattended.stand_ins import FINISHED, NOW, ROW, engine, make_queue, make_task, settle
+from tests.support.simulated_engine import settle
+from tests.unattended.stand_ins import FINISHED, NOW, ROW, engine, make_queue, make_task
 
 __all__ = ["engine"]
 pytestmark = pytest.mark.guard
@@ -64,7 +65,7 @@ async def limits(engine, monkeypatch):
     polls = asyncio.Queue()
     engine.terminals.screen = SCREEN
     monkeypatch.setattr(time_limits, "wait_for_next_poll", wait)
-    interrupter = engine.use(TurnInterrupter, Interrupter(engine.terminals.calls))
+    interrupter = engine.core.provide(TurnInterrupter, Interrupter(engine.terminals.calls))
     await engine.plan(TASK)
     service = asyncio.create_task(time_limits.TimeLimits(engine.core).run(lambda: None))
     yield SimpleNamespace(poll=poll, interrupter=interrupter)

@@ -11,7 +11,7 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.terminals import dialog_facts
 from sot_tui.fleet.values import RegistryReadResult
 from tests.agents.unit.engine.registry_scene import load_registry
-from tests.support.state_scene import NOW, in_fake_time, make_entry, make_fleet, make_row, read_log, running, scene
+from tests.support.state_scene import NOW, make_entry, make_fleet, make_row, running, scene
 
 __all__ = ["scene"]
 
@@ -55,7 +55,6 @@ def test_any_later_report_closes_a_dialog_that_was_seen_open():
 
 
 @pytest.mark.parametrize("obstacle", ["", "too brief", "paused", "a hook wrote", "damaged"])
-@in_fake_time
 async def test_dialog_is_recorded_only_after_it_has_lasted_and_overwrites_nothing(scene, obstacle):
     entry = {"workspace_id": "r", "floor": "user", "state": "working"}
     scene.write_registry(h=entry)
@@ -71,4 +70,4 @@ async def test_dialog_is_recorded_only_after_it_has_lasted_and_overwrites_nothin
             scene.write(scene.home.registry_path, "{")
         await asyncio.sleep(dialog_facts.DEBOUNCE_SECS * (4 if obstacle == "damaged" else 1))
     assert ('"dialog"' in Path(scene.home.registry_path).read_text()) == (not obstacle)
-    assert read_log(core).count("was not stamped") == (obstacle == "damaged")
+    assert core.log.count("was not stamped") == (obstacle == "damaged")

@@ -8,14 +8,13 @@ from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.terminals import conversation_excerpts, hand_over_journal
 from sot_tui.fleet.roster import get_roster
-from tests.support.state_scene import NOW, in_fake_time, make_fleet, make_row, scene, stamp
+from tests.support.state_scene import NOW, make_fleet, make_row, scene, stamp
 
 __all__ = ["scene"]
 
 pytestmark = pytest.mark.guard
 
 
-@in_fake_time
 async def test_new_engine_holds_back_all_but_the_first_prompt_of_a_saved_hand_over(scene):
     launch = hand_over_journal.AgentLaunch("claude")
     core = scene.make_core(make_fleet())
@@ -29,7 +28,6 @@ async def test_new_engine_holds_back_all_but_the_first_prompt_of_a_saved_hand_ov
     assert [journal.holds_back("r", prompt) for prompt in ("first", "other")] == [False, True]
 
 
-@in_fake_time
 async def test_damaged_hand_over_file_is_not_treated_as_empty(scene):
     scene.write(f"{paths.tui_state_folder(scene.environ)}/hand-overs.json", "{")
     with pytest.raises(UnreadableError):

@@ -16,7 +16,7 @@ from sot_tui.engine.home.registry_observer import RegistryAndLockReader
 from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.fleet.values import RegistryReadResult, RegistryReadStatus
 from tests.agents.unit.engine.registry_scene import forget_cleared_locks, load_registry, lock_registry
-from tests.support.state_scene import in_fake_time, make_row, read_log, running, scene, stamp
+from tests.support.state_scene import make_row, running, scene, stamp
 
 __all__ = ["forget_cleared_locks", "scene"]
 
@@ -40,7 +40,6 @@ def stamp_agents(sender, *handles):
     )
 
 
-@in_fake_time
 async def test_heartbeat_waits_while_writes_are_paused_and_stamps_only_our_entries(scene):
     scene.write_registry(h={}, far={"host": "atlas"})
     core = load_registry(scene)
@@ -58,7 +57,6 @@ async def test_heartbeat_waits_while_writes_are_paused_and_stamps_only_our_entri
     ("is_open", "last_seen", "waited", "is_kept"),
     [(True, -30, 0, True), (False, -30, 0, False), (True, -590, 0, False), (True, -30, DEAD_LOCK_SECS, False)],
 )
-@in_fake_time
 async def test_heartbeat_does_not_clear_a_dead_lock_while_the_user_has_time_to_decide(
     scene, is_open, last_seen, waited, is_kept
 ):
@@ -72,7 +70,6 @@ async def test_heartbeat_does_not_clear_a_dead_lock_while_the_user_has_time_to_d
     assert lock.exists() == is_kept
 
 
-@in_fake_time
 async def test_failed_heartbeats_are_logged(scene):
     scene.write_registry(h={})
     core = load_registry(scene)
@@ -83,12 +80,11 @@ async def test_failed_heartbeats_are_logged(scene):
         await asyncio.sleep(PASS_SECS)
     async with stamp_agents(sender, "h"):
         await asyncio.sleep(5)
-    assert "your stamp was missed" in read_log(core)
-    assert "(handles: h)" in read_log(core)
+    assert "your stamp was missed" in core.log
+    assert "(handles: h)" in core.log
 
 
 @pytest.mark.parametrize("obstacle", ["absent", "paused", "unreadable"])
-@in_fake_time
 async def test_user_is_not_joined_if_absent_or_if_the_registry_must_not_be_written(scene, obstacle):
     scene.write_registry()
     core = load_registry(scene)
@@ -103,7 +99,6 @@ async def test_user_is_not_joined_if_absent_or_if_the_registry_must_not_be_writt
 
 
 @pytest.mark.parametrize("obstacle", ["", "left", "paused", "dead lock"])
-@in_fake_time
 async def test_user_is_stamped_after_leaving_but_not_while_asked_about_a_lock(scene, obstacle):
     scene.write_registry()
     core = load_registry(scene)
@@ -119,7 +114,6 @@ async def test_user_is_stamped_after_leaving_but_not_while_asked_about_a_lock(sc
     assert core.get(create_mail_service).user is not None
 
 
-@in_fake_time
 async def test_user_rejoins_after_being_removed_from_the_registry(scene):
     scene.write_registry()
     sender = open_dashboard(load_registry(scene))
@@ -139,7 +133,6 @@ async def test_user_rejoins_after_being_removed_from_the_registry(scene):
         (RegistryReadStatus.UNREADABLE, ["you are not joined while the registry cannot be read"]),
     ],
 )
-@in_fake_time
 async def test_slow_first_read_of_the_registry_is_not_reported_as_a_failure(scene, reading, faults):
     scene.write_registry()
     core = load_registry(scene)
@@ -149,7 +142,6 @@ async def test_slow_first_read_of_the_registry_is_not_reported_as_a_failure(scen
         assert [fault.sentence for fault in core.fleet.faults] == faults
 
 
-@in_fake_time
 async def test_heartbeat_waits_if_a_dead_lock_guards_a_damaged_registry(scene):
     scene.write(scene.home.registry_path, "{")
     core = load_registry(scene)
@@ -159,7 +151,6 @@ async def test_heartbeat_waits_if_a_dead_lock_guards_a_damaged_registry(scene):
     assert lock.exists()
 
 
-@in_fake_time
 async def test_last_session_of_a_stopped_terminal_keeps_no_address_alive(scene):
     scene.write_registry(h={"workspace_id": "r"})
     core = load_registry(

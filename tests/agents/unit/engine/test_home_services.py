@@ -16,14 +16,13 @@ from sot_tui.engine.home.registry_observer import RegistryAndLockReader
 from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.fleet.values import EngineRole
 from tests.agents.unit.engine.registry_scene import forget_cleared_locks, load_registry, lock_registry
-from tests.support.state_scene import in_fake_time, make_fleet, running, scene
+from tests.support.state_scene import make_fleet, running, scene
 
 __all__ = ["forget_cleared_locks", "scene"]
 
 pytestmark = pytest.mark.guard
 
 
-@in_fake_time
 async def test_scan_reports_a_lock_that_stays_held_as_stuck(scene):
     scene.write_registry()
     core = load_registry(scene)
@@ -33,7 +32,6 @@ async def test_scan_reports_a_lock_that_stays_held_as_stuck(scene):
     assert core.fleet.lock.is_stuck
 
 
-@in_fake_time
 async def test_read_only_watch_waits_for_a_missing_comm_home(scene):
     shutil.rmtree(scene.home.path)
     scanner = scene.make_core(make_fleet(stance=EngineRole.READ_ONLY)).get(MessageFolderScanner)
@@ -64,7 +62,6 @@ def test_recovery_does_not_report_a_lock_as_cleared_if_it_cannot_be_removed(scen
     assert result.what is LockRecoveryStatus.REFUSED
 
 
-@in_fake_time
 async def test_comm_home_is_not_recreated_after_the_user_deletes_it(scene):
     async with running(MailFolderInitializer(scene.make_core(make_fleet())).keep_mail_folder_initialized):
         await asyncio.sleep(1)
@@ -74,7 +71,6 @@ async def test_comm_home_is_not_recreated_after_the_user_deletes_it(scene):
 
 
 @pytest.mark.parametrize("is_file", [True, False])
-@in_fake_time
 async def test_failed_comm_home_setup_is_reported_and_scans_continue(scene, is_file):
     if is_file:
         shutil.rmtree(scene.home.path)

@@ -13,14 +13,12 @@ from sot_tui.comm import inbox
 from sot_tui.engine.sessions import mail_notices
 from sot_tui.fleet.values import InboxSummary
 from sot_tui.session import announced_mail
+from tests.support.simulated_engine import run_inline
 from tests.support.state_scene import (
     NOW,
-    InlineExecutor,
-    in_fake_time,
     make_entry,
     make_fleet,
     make_row,
-    read_log,
     running,
     scene,
 )
@@ -46,8 +44,8 @@ class Notices:
         self.reply = True
         self.on_rescan = lambda: None
         self._rescans = 0
-        self.run_in_server_thread = InlineExecutor().run
-        self.service = mail_notices.MailNoticeService(self.core, self, InlineExecutor().run)
+        self.run_in_server_thread = run_inline
+        self.service = mail_notices.MailNoticeService(self.core, self, run_inline)
 
     async def run_for(self, secs):
         async with running(self.service.run):
@@ -72,17 +70,15 @@ class Notices:
 
 
 @pytest.mark.parametrize(("reply", "calls"), [(True, 1), (TimeoutError(), 1), (False, 2)])
-@in_fake_time
 async def test_notice_is_retried_after_a_pause_only_if_it_was_definitely_refused(scene, reply, calls):
     notices = Notices(scene)
     notices.reply = reply
     await notices.run_for(mail_notices.FIRST_RETRY_SECS * 2)
     assert len(notices.calls) == calls
-    assert ("not told" in read_log(notices.core)) == (reply is False)
+    assert ("not told" in notices.core.log) == (reply is False)
 
 
 @pytest.mark.parametrize("obstacle", ["working", "starts to work", "a hook told it", "unreadable", "told by typing"])
-@in_fake_time
 async def test_no_notice_is_sent_to_a_session_that_is_busy_or_notified_another_way(scene, obstacle):
     notices = Notices(scene, WORKING if obstacle == "working" else IDLE, *[make_row()] * (obstacle == "told by typing"))
     if obstacle == "starts to work":
@@ -98,7 +94,6 @@ async def test_no_notice_is_sent_to_a_session_that_is_busy_or_notified_another_w
 
 
 @pytest.mark.parametrize("is_announced", [True, False])
-@in_fake_time
 async def test_signal_file_is_not_touched_for_mail_that_was_already_announced(scene, is_announced):
     notices = Notices(scene, IDLE._replace(door=BY_SIGNAL_FILE))
     path = scene.write(mail_signals.get_mail_signal_file(scene.home, scene.environ, "s").path)
@@ -109,7 +104,6 @@ async def test_signal_file_is_not_touched_for_mail_that_was_already_announced(sc
     assert (path.stat().st_mtime_ns == before) == is_announced
 
 
-@in_fake_time
 async def test_session_that_takes_over_an_address_inherits_no_notice_backoff(scene):
     notices = Notices(scene)
     notices.reply = False
@@ -120,7 +114,6 @@ async def test_session_that_takes_over_an_address_inherits_no_notice_backoff(sce
     assert notices.calls == ["s", "new"]
 
 
-@in_fake_time
 async def test_notice_is_not_sent_if_the_service_stops_meanwhile(scene):
     notices = Notices(scene)
     notices.rescan_and_wait = lambda: asyncio.sleep(1)
@@ -129,7 +122,6 @@ async def test_notice_is_not_sent_if_the_service_stops_meanwhile(scene):
     assert notices.calls == []
 
 
-@in_fake_time
 async def test_notice_is_not_sent_to_an_address_that_has_just_left(scene):
     notices = Notices(scene)
     with pytest.raises(TimeoutError):

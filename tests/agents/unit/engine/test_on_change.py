@@ -9,15 +9,16 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.engine import on_change
+from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.terminals.services import TerminalServices
-from tests.support.state_scene import InlineExecutor, in_fake_time, make_fleet, make_row, read_log, running, scene
+from tests.support.state_scene import make_fleet, make_row, running, scene
 
 __all__ = ["scene"]
 
 pytestmark = pytest.mark.guard
 
 
-class SlowPool(InlineExecutor):
+class SlowPool(GrowingThreadPool):
     async def run(self, function):
         await asyncio.sleep(10)
         return function()
@@ -35,11 +36,10 @@ async def fail_turns(scene, monkeypatch, command, *, agents=1, secs=15, **settin
         await asyncio.sleep(1)
         core.update_fleet(rows={f"r{n}": make_row("error", f"r{n}", "boom\x1b[2J\nreboot", 1) for n in range(agents)})
         await asyncio.sleep(secs)
-    return read_log(core)
+    return core.log
 
 
 @pytest.mark.shorten(on_change, MAX_WAITING=1)
-@in_fake_time
 async def test_user_command_gets_sanitized_text_and_its_failure_is_logged(scene, monkeypatch):
     log = await fail_turns(scene, monkeypatch, 'printf %s "$SOT_SUMMARY" >> summary; exit 3', agents=2)
     assert (scene.user_home / "summary").read_text().isprintable()
@@ -47,7 +47,6 @@ async def test_user_command_gets_sanitized_text_and_its_failure_is_logged(scene,
 
 
 @pytest.mark.parametrize(("command", "secs", "line"), [(": > ran", 1, "was skipped"), ("a\0b", 15, "could not start")])
-@in_fake_time
 async def test_command_does_not_start_if_it_is_invalid_or_the_engine_is_stopping(
     scene, monkeypatch, command, secs, line
 ):

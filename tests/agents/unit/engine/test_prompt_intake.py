@@ -20,7 +20,7 @@ from sot_tui.engine.conditions import prompt_intake
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.fleet.planned.conditions import AT, StartCondition
 from sot_tui.fleet.roster import get_roster
-from tests.support.state_scene import NOW, in_fake_time, make_entry, make_fleet, make_row, read_log, scene
+from tests.support.state_scene import NOW, make_entry, make_fleet, make_row, scene
 
 __all__ = ["scene"]
 
@@ -66,7 +66,6 @@ class Intake:
         return CommandOutcome(good=True)
 
 
-@in_fake_time
 async def test_prompt_with_a_refused_condition_is_not_queued(scene, monkeypatch):
     intake = Intake(scene, monkeypatch, make_fleet(make_row()), accepts=True)
     assert "unknown here" in (await intake.send(when=StartCondition("eclipse"))).refusal
@@ -81,7 +80,6 @@ async def test_prompt_with_a_refused_condition_is_not_queued(scene, monkeypatch)
         (make_row(), (SaveDraft,), [], "the disk is full"),
     ],
 )
-@in_fake_time
 async def test_user_is_told_where_to_find_a_first_task_that_was_not_queued(
     scene, monkeypatch, row, refused, drafts, sentence
 ):
@@ -92,7 +90,6 @@ async def test_user_is_told_where_to_find_a_first_task_that_was_not_queued(
 
 
 @pytest.mark.parametrize(("refused", "mailed", "drafts"), [((), ["the task"], []), ((SendMessage,), [], ["the task"])])
-@in_fake_time
 async def test_mailed_first_task_is_sent_once_and_stays_a_draft_until_then(scene, monkeypatch, refused, mailed, drafts):
     fleet = make_fleet(make_row(agent="custom"), make_entry(workspace_id="r"))
     intake = Intake(scene, monkeypatch, fleet, refused=refused)
@@ -100,10 +97,9 @@ async def test_mailed_first_task_is_sent_once_and_stays_a_draft_until_then(scene
         await intake.send(first_task=True)
     await asyncio.sleep(prompt_intake.SESSION_SECS + 1)
     assert (intake.mailed, list(intake.drafts.values())) == (mailed, drafts)
-    assert ("kept as a draft" in read_log(intake.core)) == bool(drafts)
+    assert ("kept as a draft" in intake.core.log) == bool(drafts)
 
 
-@in_fake_time
 async def test_first_task_stays_a_draft_if_the_engine_stops_before_mailing_it(scene, monkeypatch):
     intake = Intake(scene, monkeypatch, make_fleet(make_row(agent="custom"), make_entry(workspace_id="r")))
     await intake.send(first_task=True)
@@ -113,7 +109,6 @@ async def test_first_task_stays_a_draft_if_the_engine_stops_before_mailing_it(sc
     assert (intake.mailed, list(intake.drafts.values())) == ([], ["the task"])
 
 
-@in_fake_time
 async def test_rescheduling_a_prompt_gives_its_queue_the_new_condition(scene):
     conditions = {}
     when = StartCondition(AT, NOW + 60)

@@ -18,7 +18,7 @@ from sot_tui.engine.requests.pending import PendingRequests
 from sot_tui.engine.sessions import process_exits, session_watch
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import EngineRole
-from tests.support.state_scene import NOW, in_fake_time, make_entry, make_fleet, make_row, running, scene
+from tests.support.state_scene import NOW, make_entry, make_fleet, make_row, running, scene
 
 __all__ = ["scene"]
 
@@ -44,7 +44,6 @@ def watch(core):
     return session_watch.SessionWatcher(core, core.get(PendingRequests), "", 2.0, None, lambda: None)
 
 
-@in_fake_time
 async def test_top_bar_reports_unreadable_sessions_until_they_can_be_read(scene, scanner):
     core = scene.make_core(make_fleet())
     scanner.error = "unreadable"
@@ -59,7 +58,6 @@ async def test_top_bar_reports_unreadable_sessions_until_they_can_be_read(scene,
         assert (core.fleet.faults, list(core.fleet.sessions.values())) == ((), [IDLE])
 
 
-@in_fake_time
 async def test_open_server_request_is_listed_and_the_connection_ends_with_the_service(scene, scanner):
     form = server_forms.form_from_codex_request(server_forms.COMMAND, {"command": "ls"})
     scanner.servers["socket"] = SimpleNamespace(requests={1: ServerRequest(1, "s", "u", "i", NOW, form, "s", "")})
@@ -71,7 +69,6 @@ async def test_open_server_request_is_listed_and_the_connection_ends_with_the_se
 
 
 @pytest.mark.parametrize(("role", "count"), [(EngineRole.HOST, 1), (EngineRole.READ_ONLY, 0)])
-@in_fake_time
 async def test_only_the_main_engine_lists_a_plan_that_awaits_approval(scene, scanner, role, count):
     log = scene.write("log", {"payload": {"type": "item_completed", "item": {"type": "Plan", "text": "Step 1"}}})
     core = scene.make_core(make_fleet(stance=role))
@@ -92,7 +89,6 @@ async def test_only_the_main_engine_lists_a_plan_that_awaits_approval(scene, sca
         ("wrapper", "old", [("codex", "old", 5), ("codex", "new", 5), ("codex", "helper", 6)], EngineRole.HOST, "new"),
     ],
 )
-@in_fake_time
 async def test_conversation_is_not_stored_for_a_terminal_that_does_not_own_it(
     scene, scanner, agent, stored, seen, role, result
 ):
@@ -106,7 +102,6 @@ async def test_conversation_is_not_stored_for_a_terminal_that_does_not_own_it(
     assert conversations.read_conversation_id(scene.home, folder, agent) == result
 
 
-@in_fake_time
 async def test_scan_continues_if_the_stored_conversation_is_unreadable(scene, scanner):
     Path(paths.row_folder(scene.environ, "r"), "conversation.wrapper").mkdir(parents=True)
     core = scene.make_core(make_fleet(make_row(agent="wrapper")))
@@ -126,7 +121,6 @@ async def test_scan_continues_if_the_stored_conversation_is_unreadable(scene, sc
         ({}, {"stance": EngineRole.READ_ONLY}, False),
     ],
 )
-@in_fake_time
 async def test_result_stays_unseen_if_the_user_did_not_watch_it_arrive(scene, scanner, fields, fleet, is_seen):
     scene.write_program("tmux", "echo '%1 focused'")
     scene.write_registry(h={"done": True, "state": "done"})
@@ -149,7 +143,6 @@ def test_result_stays_unseen_if_its_pane_gets_focus_only_later(scene):
 
 
 @pytest.mark.shorten(process_exits, MAX_WATCHED=1)
-@in_fake_time
 async def test_exit_watcher_reports_each_exit_once_and_limits_its_descriptors(scene, monkeypatch):
     def open_exited_process(_pid):
         reader, writer = os.pipe()
@@ -173,7 +166,6 @@ async def test_exit_watcher_reports_each_exit_once_and_limits_its_descriptors(sc
         os.close(writer)
 
 
-@in_fake_time
 async def test_engine_knows_at_once_that_a_turn_has_begun(scene):
     core = scene.make_core(make_fleet(make_row()))
     assert not core.turns.is_in_turn(get_roster(core.fleet).find("row:r"))

@@ -17,7 +17,7 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import PromptQueue, QueuedPrompt
 from sot_tui.work import awaited
 from sot_tui.work.awaited import AwaitedWork
-from tests.support.state_scene import LIMIT, NOW, in_fake_time, make_fleet, make_row, running, scene
+from tests.support.state_scene import LIMIT, NOW, make_fleet, make_row, running, scene
 
 __all__ = ["scene"]
 
@@ -68,7 +68,6 @@ def find(core, name="r"):
         (AFTER_R, UNREADABLE, "", "git failed"),
     ],
 )
-@in_fake_time
 async def test_condition_that_could_never_be_met_is_refused(scene, git, condition, work, waiter, refusal):
     git.work = work
     with pytest.raises(RefusedError, match=refusal):
@@ -77,7 +76,6 @@ async def test_condition_that_could_never_be_met_is_refused(scene, git, conditio
 
 @pytest.mark.usefixtures("git")
 @pytest.mark.parametrize(("preview", "checked"), [(True, []), (False, ["/work/r"])])
-@in_fake_time
 async def test_previewing_a_condition_requests_no_check(scene, preview, checked):
     requested = []
 
@@ -89,7 +87,6 @@ async def test_previewing_a_condition_requests_no_check(scene, preview, checked)
     assert requested == checked
 
 
-@in_fake_time
 async def test_reset_condition_waits_for_the_time_that_the_agent_named(scene):
     core = scene.make_core(make_fleet(make_row("error", says=f"{LIMIT} · resets 11:59pm (UTC)")))
     condition = await ConditionJudge(core).resolve(StartCondition(RESET), "/work/r")
@@ -97,7 +94,6 @@ async def test_reset_condition_waits_for_the_time_that_the_agent_named(scene):
 
 
 @pytest.mark.usefixtures("git")
-@in_fake_time
 async def test_condition_without_a_usable_time_stores_neither_an_old_time_nor_infinity(scene):
     judge = ConditionJudge(scene.make_core(make_fleet(make_row("error", says=LIMIT))))
     assert (await judge.resolve(StartCondition(MERGED, name="r"))).at == NOW
@@ -122,7 +118,6 @@ PREDECESSORS = {
 
 
 @pytest.mark.parametrize(("fleet", "work", "is_met", "obstacle"), PREDECESSORS.values(), ids=PREDECESSORS)
-@in_fake_time
 async def test_predecessor_that_stays_stuck_needs_the_user(scene, git, fleet, work, is_met, obstacle):
     git.work = work
     judge = ConditionJudge(scene.make_core(fleet))
@@ -134,7 +129,6 @@ async def test_predecessor_that_stays_stuck_needs_the_user(scene, git, fleet, wo
 
 
 @pytest.mark.usefixtures("git")
-@in_fake_time
 async def test_obstacle_that_comes_back_gets_a_new_grace_period(scene):
     core = scene.make_core(make_fleet())
     judge = ConditionJudge(core)
@@ -145,7 +139,6 @@ async def test_obstacle_that_comes_back_gets_a_new_grace_period(scene):
 
 
 @pytest.mark.usefixtures("git")
-@in_fake_time
 async def test_closed_judge_leaves_no_read_running(scene):
     judge = ConditionJudge(scene.make_core(make_fleet()))
     judge.judge_time_or_predecessor(AFTER_R)
@@ -156,7 +149,6 @@ async def test_closed_judge_leaves_no_read_running(scene):
 
 
 @pytest.mark.parametrize("is_new_wait", [True, False])
-@in_fake_time
 async def test_merge_from_before_this_wait_or_turn_releases_nothing(scene, git, is_new_wait):
     git.work = LANDED
     core = scene.make_core(make_fleet(make_row()))
@@ -168,7 +160,6 @@ async def test_merge_from_before_this_wait_or_turn_releases_nothing(scene, git, 
     assert not judge.judge_time_or_predecessor(condition._replace(at=NOW + is_new_wait)).is_met
 
 
-@in_fake_time
 async def test_condition_is_not_met_if_it_is_unknown_or_the_limit_continues(scene):
     core = scene.make_core(make_fleet(make_row("error", says=LIMIT)))
     assert await ConditionJudge(core).judge(StartCondition(RESET, NOW - 1), find(core)) == ConditionVerdict()
@@ -176,7 +167,6 @@ async def test_condition_is_not_met_if_it_is_unknown_or_the_limit_continues(scen
     assert (verdict.is_met, verdict.needs_user) == (False, True)
 
 
-@in_fake_time
 async def test_slot_that_was_just_given_out_is_not_given_out_again_at_once(scene):
     core = scene.make_core(make_fleet(make_row(name="a"), make_row(name="b")), max_working=1)
     judge = ConditionJudge(core)
@@ -187,7 +177,6 @@ async def test_slot_that_was_just_given_out_is_not_given_out_again_at_once(scene
     assert core.get(Places).count_free_places() == 1
 
 
-@in_fake_time
 async def test_slot_of_a_task_whose_worktree_is_being_created_is_not_given_to_a_prompt(scene):
     task = PlannedTask("task:t", "Tax", "/shop", "/shop", "/work/t", "t", "claude", note=STARTING_NOTE)
     core = scene.make_core(make_fleet(make_row(), planned={task.id: task}), max_working=1)
@@ -215,7 +204,6 @@ TURN = StartCondition(IN_TURN)
     ],
     ids=["idle", "working", "limited", "paused", "another is due"],
 )
-@in_fake_time
 async def test_prompt_waiting_for_a_slot_is_not_released_if_its_agent_cannot_start(scene, row, prompts, released):
     met = []
 

@@ -9,7 +9,7 @@ from sot_tui.engine.client import CreateRow
 from sot_tui.engine.rows.row import Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.engine.terminals import starting
 from sot_tui.session import start_defaults
-from tests.support.state_scene import in_fake_time, make_fleet, read_log, scene
+from tests.support.state_scene import make_fleet, scene
 
 __all__ = ["scene"]
 
@@ -32,18 +32,16 @@ async def start(scene, result, *, root=None, planned_env=None):
     outcome = await starting.start_terminal(
         core, rows, CreateRow("", root or str(scene.user_home), "none"), planned_env
     )
-    return outcome, len(attempts), read_log(core)
+    return outcome, len(attempts), core.log
 
 
 @pytest.mark.parametrize(("root", "attempts"), [("/missing", 0), (None, 1)])
-@in_fake_time
 async def test_refused_start_fails_and_is_not_retried(scene, root, attempts):
     outcome, made, _ = await start(scene, TerminalRequestRefused("too_many", "no"), root=root)
     assert (outcome.good, made) == (False, attempts)
 
 
 @pytest.mark.parametrize("planned_env", [None, {"A": "1"}])
-@in_fake_time
 async def test_start_succeeds_even_if_its_defaults_cannot_be_saved(scene, monkeypatch, planned_env):
     def fail(*_, **__):
         raise UnreadableError("defaults not saved")

@@ -22,7 +22,8 @@ from sot_tui.fleet import scan
 from sot_tui.fleet.turns import Turn
 from sot_tui.fleet.values import EngineRole
 from sot_tui.wake import dialog
-from tests.support.state_scene import NOW, InlineExecutor, in_fake_time, make_fleet, make_row, running, scene
+from tests.support.simulated_engine import run_inline
+from tests.support.state_scene import NOW, make_fleet, make_row, running, scene
 
 __all__ = ["scene"]
 
@@ -84,7 +85,7 @@ async def track(scene, monkeypatch, row=ROW, **options):
     def publish():
         terminal.shown = next(iter(tracker.get_terminal_states()), None)
 
-    tracker = TerminalStateTracker(scene.home, scene.environ, terminal, InlineExecutor().run, publish)
+    tracker = TerminalStateTracker(scene.home, scene.environ, terminal, run_inline, publish)
     terminal.publish = publish
     await terminal.connect()
     publish()
@@ -92,7 +93,6 @@ async def track(scene, monkeypatch, row=ROW, **options):
 
 
 @pytest.mark.parametrize(("agent", "state"), [("claude", "working"), ("codex", "done"), ("copilot", "blocked")])
-@in_fake_time
 async def test_dialog_seen_only_on_the_screen_is_shown_until_it_closes(scene, monkeypatch, agent, state):
     terminal = await track(scene, monkeypatch, replace(ROW, agent=agent))
     await terminal.tell(state)
@@ -104,14 +104,12 @@ async def test_dialog_seen_only_on_the_screen_is_shown_until_it_closes(scene, mo
 
 
 @pytest.mark.parametrize(("secs", "fields"), [(0.1, {}), (10, {"lag": 5}), (10, {"synchronizing": True})])
-@in_fake_time
 async def test_dialog_that_was_read_only_once_or_is_half_drawn_is_ignored(scene, monkeypatch, secs, fields):
     terminal = await track(scene, monkeypatch)
     await terminal.draw(RUN_IT, secs, **fields)
     assert not terminal.shown.screen.is_blocked
 
 
-@in_fake_time
 async def test_old_dialog_text_is_dropped_when_the_agent_reports_another_dialog(scene, monkeypatch):
     terminal = await track(scene, monkeypatch)
     await terminal.tell("blocked", "first")
@@ -121,14 +119,12 @@ async def test_old_dialog_text_is_dropped_when_the_agent_reports_another_dialog(
     assert terminal.shown.screen.says == ""
 
 
-@in_fake_time
 async def test_report_left_in_the_shell_of_an_old_capsule_is_ignored(scene, monkeypatch):
     terminal = await track(scene, monkeypatch, replace(ROW, agent="none"), sends_signals=False)
     await terminal.draw(None, signs=TerminalStatus(report("blocked")))
     assert terminal.shown.report.state == ""
 
 
-@in_fake_time
 async def test_turn_counts_as_cut_off_if_its_agent_is_killed_or_restarted(scene, monkeypatch):
     terminal = await track(scene, monkeypatch)
     await terminal.tell("working")
@@ -144,7 +140,6 @@ async def test_turn_counts_as_cut_off_if_its_agent_is_killed_or_restarted(scene,
     assert terminal.shown.interrupted
 
 
-@in_fake_time
 async def test_report_from_the_previous_run_does_not_hide_a_cut_off_turn(scene, monkeypatch):
     terminal = await track(scene, monkeypatch)
     await terminal.tell("working")
@@ -156,7 +151,6 @@ async def test_report_from_the_previous_run_does_not_hide_a_cut_off_turn(scene, 
     assert terminal.shown.report.state == ""
 
 
-@in_fake_time
 async def test_unseen_result_is_still_unseen_after_a_restart(scene, monkeypatch):
     terminal = await track(scene, monkeypatch)
     await terminal.tell("working")
@@ -169,14 +163,12 @@ async def test_unseen_result_is_still_unseen_after_a_restart(scene, monkeypatch)
     assert terminal.shown.report.state == "idle", "the next turn has replaced it"
 
 
-@in_fake_time
 async def test_shell_at_its_prompt_counts_as_running_no_program(scene, monkeypatch):
     terminal = await track(scene, monkeypatch, replace(ROW, agent="none"))
     terminal.send_signs(TerminalStatus(program="bash", at_prompt=True))
     assert terminal.shown.running == ""
 
 
-@in_fake_time
 async def test_result_stays_unseen_when_its_agent_is_put_to_rest(scene, monkeypatch):
     terminal = await track(scene, monkeypatch)
     await terminal.tell("done")
@@ -185,7 +177,6 @@ async def test_result_stays_unseen_when_its_agent_is_put_to_rest(scene, monkeypa
     assert terminal.shown.report.state == "done"
 
 
-@in_fake_time
 async def test_old_dialog_text_is_dropped_when_another_subagent_asks(scene, monkeypatch):
     def ask(name):
         terminal.send_signs(TerminalStatus(report("working", parts=(BackgroundTask(name, "blocked", "", NOW),))))
@@ -198,10 +189,9 @@ async def test_old_dialog_text_is_dropped_when_another_subagent_asks(scene, monk
 
 
 def open_turns(scene):
-    return UnfinishedTurnStore(scene.home, scene.environ, InlineExecutor().run)
+    return UnfinishedTurnStore(scene.home, scene.environ, run_inline)
 
 
-@in_fake_time
 async def test_running_turn_is_still_saved_after_a_dismissal_or_a_kill(scene):
     turns = open_turns(scene)
     later = open_turns(scene)
@@ -214,7 +204,6 @@ async def test_running_turn_is_still_saved_after_a_dismissal_or_a_kill(scene):
 
 
 @pytest.mark.parametrize(("since", "is_stopped"), [(-1, True), (1, False)])
-@in_fake_time
 async def test_stopped_turn_stays_stopped_until_a_new_setup_begins(scene, since, is_stopped):
     turns = open_turns(scene)
     turns.mark_stopped("r", "out of time")
@@ -247,7 +236,6 @@ class StartingManager(Terminal):
         pass
 
 
-@in_fake_time
 async def test_taking_over_terminals_invents_repeats_and_forgets_nothing(scene, monkeypatch):
     earlier = open_turns(scene)
     earlier.record_turn_start_or_end(ROW, report("working"))
@@ -274,7 +262,6 @@ async def test_taking_over_terminals_invents_repeats_and_forgets_nothing(scene, 
         terminals.require_rows()
 
 
-@in_fake_time
 async def test_change_that_an_earlier_engine_saw_is_not_reported_again(scene, monkeypatch):
     monkeypatch.setattr(row_manager, "RowManager", lambda *_, **__: StartingManager(monkeypatch))
     core = scene.make_core(make_fleet())
@@ -289,14 +276,12 @@ async def test_change_that_an_earlier_engine_saw_is_not_reported_again(scene, mo
         assert changes.empty()
 
 
-@in_fake_time
 async def test_no_terminal_is_run_if_the_machine_has_no_name(scene):
     with pytest.raises(UnreadableError, match="no host name"):
         await scene.make_core(make_fleet(host="")).get(services.TerminalServices).supervise(lambda: None)
 
 
 @pytest.mark.parametrize(("answer", "role"), [(None, EngineRole.VIEWER), ((), EngineRole.HOST)])
-@in_fake_time
 async def test_terminals_stay_if_the_list_from_the_daemon_is_missing_or_outdated(scene, monkeypatch, answer, role):
     core = scene.make_core(make_fleet(make_row(), stance=EngineRole.VIEWER))
     monkeypatch.setattr(scan, "fetch_terminals_from_daemon", lambda *_: core.update_fleet(stance=role) or answer)
@@ -308,7 +293,6 @@ async def test_terminals_stay_if_the_list_from_the_daemon_is_missing_or_outdated
 @pytest.mark.parametrize(
     ("elsewhere", "names", "stored"), [(True, ["a", "b"], "b"), (True, ["a"], "old"), (False, ["a", "b"], "old")]
 )
-@in_fake_time
 async def test_guessed_conversation_of_a_container_is_not_stored(scene, elsewhere, names, stored):
     core = scene.make_core(make_fleet(make_row()))
     folder = paths.row_folder(scene.environ, "r")

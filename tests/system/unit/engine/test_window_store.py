@@ -17,7 +17,7 @@ from sot_tui.comm.home import CommHome
 from sot_tui.engine import window_state_store
 from sot_tui.engine.client import EditorTempFile, InboxMessage, MessageBody, MessageKind, SavedDraft, SavedDraftList
 from sot_tui.engine.window_state_store import WindowStateStore
-from tests.prompts.simulated_engine import FillingDisk
+from tests.prompts.prompt_scene import FillingDisk
 from tests.protocol.faults.disks import Crash, CrashingDisk, FailingDisk, record_steps
 from tests.support.fake_system import EPOCH, FakeMachine, JumpingClock
 from tests.support.screens.fleets import inbox_message

@@ -18,7 +18,7 @@ from sot_tui.engine.jobs import worker_main, worker_process
 from sot_tui.engine.jobs.runner import JobRunner
 from sot_tui.fleet.values import Fleet
 from tests.support.polling import DEADLINE_SECS, eventually
-from tests.terminals.rows.fake_capsules import inline, settle
+from tests.support.simulated_engine import settle, simulate
 
 pytestmark = pytest.mark.guard
 
@@ -61,6 +61,12 @@ def test_terminated_or_failing_worker_disconnects_or_reports_the_error(pair, mon
     assert engine.recv(1, socket.MSG_DONTWAIT) == b""
 
 
+@pytest.fixture
+async def core():
+    async with simulate() as simulation:
+        yield simulation.make_core(Fleet())
+
+
 class Worker:
     """Stands in for the process: it has said all that it will, and keeps its end of the socket."""
 
@@ -75,8 +81,7 @@ class Worker:
         self.socket.shutdown(socket.SHUT_WR)
         return SimpleNamespace(wait=int)
 
-    async def run(self):
-        core = SimpleNamespace(home=SimpleNamespace(path="/"), pool=SimpleNamespace(run=inline), fleet=Fleet())
+    async def run(self, core):
         try:
             return await worker_process.WorkerLauncher(core, "module").run(int, {}, {})
         finally:
@@ -86,29 +91,29 @@ class Worker:
                     self.replies = [json.loads(line) for line in lines][1:]
 
 
-async def test_worker_gets_an_error_if_the_agents_are_unknown_or_do_not_end(monkeypatch):
+async def test_worker_gets_an_error_if_the_agents_are_unknown_or_do_not_end(core, monkeypatch):
     async def refuse(_command):
         return CommandOutcome.failure("it does not end")
 
     monkeypatch.setattr(worker_process, "CommandContext", lambda _: SimpleNamespace(run_command=refuse))
     worker = Worker(monkeypatch, {"call": "occupants", "value": None}, {"call": "end", "value": "ws-1"}, {"value": 7})
-    assert await worker.run() == 7
+    assert await worker.run(core) == 7
     assert "not known who is working" in worker.replies[0]["error"]
     assert worker.replies[1] == {"error": "it does not end"}
 
 
-async def test_task_is_refused_if_its_worker_fails_dies_or_cannot_start(monkeypatch):
+async def test_task_is_refused_if_its_worker_fails_dies_or_cannot_start(core, monkeypatch):
     def fail(*_, **__):
         raise OSError(12, "No memory")
 
     with pytest.raises(RefusedError, match="conflict"):
-        await Worker(monkeypatch, {"error": "conflict", "value": 1}).run()
+        await Worker(monkeypatch, {"error": "conflict", "value": 1}).run(core)
     with pytest.raises(worker_process.WorkerDiedError):
-        await Worker(monkeypatch).run()
+        await Worker(monkeypatch).run(core)
     worker = Worker(monkeypatch)
     monkeypatch.setattr(subprocess, "Popen", fail)
     with pytest.raises(RefusedError, match="could not be started"):
-        await worker.run()
+        await worker.run(core)
 
 
 async def test_cancelled_start_keeps_the_workers_socket_open_until_the_worker_has_it(monkeypatch):
@@ -120,7 +125,7 @@ async def test_cancelled_start_keeps_the_workers_socket_open_until_the_worker_ha
     descriptors = []
     may_start = threading.Event()
     monkeypatch.setattr(subprocess, "Popen", start_slowly)
-    pool = SingleThreadExecutor("test")
+    pool = SingleThreadExecutor("test")  # the race needs a real thread
     core = SimpleNamespace(home=SimpleNamespace(path="/"), pool=pool)
     job = asyncio.create_task(worker_process.WorkerLauncher(core, "module").run(int, {}, {}))
     try:

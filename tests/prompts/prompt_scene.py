@@ -1,9 +1,7 @@
-"""An engine's real services in simulated time, with stand-ins for terminals, sessions and the route to the agent."""
+"""One agent and its prompt queue on the simulated engine, with stand-ins for terminals, sessions and its route."""
 
 import asyncio
 import errno
-import os
-from contextlib import suppress
 from types import SimpleNamespace
 
 import pytest
@@ -13,8 +11,6 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import SessionUsage
 from sot_tui.base.disk import Disk
 from sot_tui.comm.home import CommHome
-from sot_tui.engine import core as core_module
-from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.prompts import dispatcher
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
 from sot_tui.engine.rows.row import Row, TerminalPhase
@@ -24,50 +20,13 @@ from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.fleet.planned.conditions import AT, StartCondition
 from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import Fleet, RowSnapshot
+from sot_tui.fleet.values import RowSnapshot
 from tests.support.fake_system import EPOCH
 
 API = "row:api"
 ENDED = TerminalPhase.ENDED.value
 LATER = StartCondition(AT, 2**32)
 SESSION = Session("claude", "one", pid=7)
-MAX_WAIT_SECS = 900
-
-
-class SimulatedClock:
-    """The event loop's clock. It jumps to the next timer when every task waits, so tests must start no threads."""
-
-    def __init__(self):
-        self.elapsed = self._waited = 0.0
-
-    def now(self):
-        return EPOCH + self.elapsed
-
-    def monotonic(self):
-        return 1000 + self.elapsed
-
-    def skip_wait(self, secs):
-        self._waited += MAX_WAIT_SECS if secs is None else secs
-        if self._waited >= MAX_WAIT_SECS:
-            self._waited = 0.0
-            pytest.fail("The test waits for ever.")
-        self.elapsed += secs
-        return []
-
-
-@pytest.fixture
-async def clock():
-    loop = asyncio.get_running_loop()
-    clock = SimulatedClock()
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(loop, "time", clock.monotonic)
-        patch.setattr(loop._selector, "select", clock.skip_wait)
-        yield clock
-
-
-async def run_inline(function, *args, **kwargs):
-    await asyncio.sleep(0)
-    return function(*args, **kwargs)
 
 
 class FillingDisk(Disk):
@@ -121,24 +80,23 @@ class Terminals:
         return self.by_id.get(row)
 
 
-class SimulatedEngine:
+class PromptScene:
     """Its one agent, `API`, is an idle Claude Code in a terminal."""
 
-    def __init__(self, home):
-        self.core = core = core_module.EngineCore(home, os.environ, Fleet(host="box"))
-        self.clock = home.clock
-        self.disk = home.disk
+    def __init__(self, core):
+        self.core = core
+        self.clock = core.home.clock
+        self.disk = core.home.disk
         self.route = ScriptedRoute()
         self.terminals = Terminals()
         self.sessions = SimpleNamespace(rescan_and_wait=lambda: asyncio.sleep(0))
-        core._components[create_session_watcher] = self.sessions
+        core.provide(create_session_watcher, self.sessions)
         self.services = core.get(TerminalServices)
         self.services.rows = self.terminals
         self.services.loaded.set()
         self.services.checked.set()
         self.prompts = core.get(dispatcher.PromptDispatcher)
-        self.run_command = CommandContext(core).run_command
-        self.tasks = []
+        self.run_command = core.context.run_command
         self.show()
 
     def show(self, state=IDLE, says="", *, age=60, kind="", parts=(), session=None, **fields):
@@ -157,11 +115,8 @@ class SimulatedEngine:
         self.core.update_fleet(rows={}, sessions={key: session})
         return get_roster(self.core.fleet).find(key)
 
-    def start(self, service):
-        self.tasks.append(asyncio.create_task(service.run(lambda: None)))
-
     async def start_prompts(self):
-        self.start(self.prompts)
+        self.core.start_service(self.prompts)
         self.store = await self.prompts.wait_until_running()
 
     async def enqueue(self, *prompts, key=API, **fields):
@@ -185,33 +140,18 @@ class SimulatedEngine:
     def drafts(self):
         return self.core.get(open_window_store).load_drafts().drafts
 
-    @property
-    def log(self):
-        return "\n".join(line.text for line in self.core.event_buffer.get_lines_after(0))
-
-    async def close(self):
-        """Stop the services, and raise the error of any that has failed."""
-        for task in self.tasks:
-            task.cancel()
-        for task in self.tasks:
-            with suppress(asyncio.CancelledError):
-                await task
-
 
 def make_prompt(name="next", **fields):
     return StoredPrompt(name, name, EPOCH)._replace(**fields)
 
 
 @pytest.fixture
-async def stopped_engine(clock, comm_home, tmp_path, monkeypatch):
+async def stopped_engine(simulation, comm_home, tmp_path, monkeypatch):
     """An engine in which no service runs yet."""
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    for threads in ("SingleThreadExecutor", "GrowingThreadPool"):
-        monkeypatch.setattr(core_module, threads, lambda *_: SimpleNamespace(run=run_inline))
-    engine = SimulatedEngine(CommHome(str(comm_home), FillingDisk(), clock))
+    engine = PromptScene(simulation.make_core(home=CommHome(str(comm_home), FillingDisk())))
     monkeypatch.setattr(dispatcher, "PromptRouter", lambda *_: engine.route)
-    yield engine
-    await engine.close()
+    return engine
 
 
 @pytest.fixture
