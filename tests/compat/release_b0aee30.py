@@ -14,6 +14,7 @@ The check logs each run in `~/checked`. It waits while `~/hold` exists, if the t
 """
 
 import json
+import shlex
 import subprocess
 import sys
 
@@ -31,7 +32,8 @@ _PACKED_AT = 1798507430
 
 
 def install_scripted_claude(machine):
-    program = FAKE_PROGRAM.replace('exec -a "${0##*/}" cat', f"exec {sys.executable} -I {scripted_claude.__file__}")
+    command = shlex.join([sys.executable, "-I", scripted_claude.__file__])
+    program = FAKE_PROGRAM.replace('exec -a "${0##*/}" cat', f"exec {command}")
     machine.write(".local/bin/claude", program).chmod(0o700)
     machine.write("heard", "")
 

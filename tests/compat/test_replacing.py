@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -23,6 +24,8 @@ from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.polling import until
 
 SOTD = str(Path(sys.executable).with_name("sotd"))
+QUOTED_SOTD = shlex.quote(SOTD)
+QUOTED_COMMAND = shlex.quote(COMMAND)
 UPGRADED = "Upgraded the background service"
 
 
@@ -48,7 +51,7 @@ def engine():
     return daemon_lock.find_current_lock_holder(get_current_comm_home(), os.environ)
 
 
-def start(machine, folder, command=f"exec {SOTD} run", **variables):
+def start(machine, folder, command=f"exec {QUOTED_SOTD} run", **variables):
     """Run a daemon from a folder, through a link that `machine.site.unlink()` takes away like an upgrade."""
     machine.config = machine.folder / "site"
     machine.config.symlink_to(folder)
@@ -63,7 +66,7 @@ def run(*words, **variables):
 
 @pytest.mark.parametrize("release", ["59f187a", "6117d3b6", "b35f239", "b0aee30", "049137a", "2d6cb4a"])
 def test_command_replaces_a_released_daemon_that_has_lost_its_files(machine, install, claude, release):
-    start(machine, install(release), f"exec {SOTD} run --while-rows", ONLY_THE_DAEMON_HAS="\udcff")
+    start(machine, install(release), f"exec {QUOTED_SOTD} run --while-rows", ONLY_THE_DAEMON_HAS="\udcff")
     row = machine.start_row("none", "sh", "-c", "echo pid$$.; exec cat")
     agent = until(lambda: re.search(r"pid\d+\.", row.text()))[0]
     hook = claude.ask()
@@ -168,7 +171,7 @@ def test_frozen_old_daemon_is_killed_and_replaced(machine, install):
 
 
 def test_command_only_says_what_to_do_if_an_older_dashboard_is_the_host(machine, install):
-    terminal = machine.start_in_tmux(f"PYTHONPATH={install(1)} {COMMAND}")
+    terminal = machine.start_in_tmux(f"PYTHONPATH={shlex.quote(str(install(1)))} {QUOTED_COMMAND}")
     until(lambda: machine.ask("ping"), terminal.text)
     dashboard = engine()
     assert f"close the dashboard with pid {dashboard.pid}" in run("list").stderr
@@ -177,23 +180,23 @@ def test_command_only_says_what_to_do_if_an_older_dashboard_is_the_host(machine,
 
 def test_dashboard_replaces_an_older_daemon_unless_it_is_read_only(machine, install):
     start(machine, install(1))
-    machine.start_in_tmux(f"{COMMAND} --readonly").wait_for_text("read-only")
+    machine.start_in_tmux(f"{QUOTED_COMMAND} --readonly").wait_for_text("read-only")
     assert engine().pid == str(machine.daemon.pid)
-    machine.start_in_tmux(COMMAND).wait_for_text(UPGRADED)
+    machine.start_in_tmux(QUOTED_COMMAND).wait_for_text(UPGRADED)
     assert (engine().process_kind, engine().version) == ("daemon", about.get_package_version())
 
 
 @pytest.fixture
 def systemctl(machine):
     """Put a `systemctl` on the path that restarts the daemon as systemd would, and return its log."""
-    script = f'#!/bin/sh\necho "$@" >>~/asked; {SOTD} stop; setsid {SOTD} run >/dev/null 2>&1 &\n'
+    script = f'#!/bin/sh\necho "$@" >>~/asked; {QUOTED_SOTD} stop; setsid {QUOTED_SOTD} run >/dev/null 2>&1 &\n'
     machine.write(".local/bin/systemctl", script).chmod(0o700)
     return machine.write("asked", "")
 
 
 @pytest.mark.parametrize("command", [[COMMAND, "list"], [SOTD, "restart"]])
 def test_daemon_run_by_systemd_is_restarted_by_systemd(machine, install, systemctl, command):
-    start(machine, install(1), f"export SYSTEMD_EXEC_PID=$$; exec {SOTD} run")
+    start(machine, install(1), f"export SYSTEMD_EXEC_PID=$$; exec {QUOTED_SOTD} run")
     subprocess.run(command, check=True)
     assert systemctl.read_text() == "--user restart sotd.service\n"
     until(lambda: engine().version == about.get_package_version())
@@ -203,8 +206,8 @@ def test_daemon_run_by_systemd_is_restarted_by_systemd(machine, install, systemc
 def test_service_is_left_alone_if_a_restart_would_not_help_or_would_do_harm(machine, install, systemctl, fault):
     command = shutil.copy(SOTD, machine.home) if fault == "another install" else SOTD
     if fault == "ends the agents":
-        machine.write("../config/systemd/user/sotd.service", f"[Service]\nExecStart={SOTD} run\n")
-    start(machine, install(1), f"export SYSTEMD_EXEC_PID=$$; exec {command} run")
+        machine.write("../config/systemd/user/sotd.service", f"[Service]\nExecStart={QUOTED_SOTD} run\n")
+    start(machine, install(1), f"export SYSTEMD_EXEC_PID=$$; exec {shlex.quote(str(command))} run")
     assert "sot-tui service install" in run("list").stderr
     assert (systemctl.read_text(), engine().pid) == ("", str(machine.daemon.pid))
 

@@ -2,6 +2,7 @@
 
 import json
 import re
+import shlex
 import shutil
 import subprocess
 import time
@@ -76,15 +77,6 @@ def test_old_release_pauses_a_waiting_prompt_and_refuses_a_new_one(machine, old_
         assert (session.queue()["count"], session.has_received_nothing()) == (1, True)
 
 
-def test_hook_server_answers_the_released_plugin_in_its_format(machine):
-    machine.run("join")
-    call = {"hook_event_name": "PreToolUse", "tool_name": "Bash", "agent_id": "a1"}
-    lines = ({"event": "subagent", "env": {"SOT_COMM_HOOKS": ""}}, call | {"tool_input": {"command": "sot-tui poll"}})
-    answer = machine.run("hook", "serve", stdin_text="".join(f"{json.dumps(line)}\n" for line in lines))
-    assert answer.endswith("\n\n")
-    assert json.loads(answer)["hookSpecificOutput"]["permissionDecision"] == "deny"
-
-
 @pytest.mark.parametrize("released_side", ["daemon", "dashboard"])
 def test_agents_on_a_machine_with_the_release_can_be_listed_answered_and_typed_into(
     machine, other_machines, old_commands, released_side
@@ -95,7 +87,7 @@ def test_agents_on_a_machine_with_the_release_can_be_listed_answered_and_typed_i
     machine.run("machine", "add", "atlas")
     row = AgentInRow(atlas, atlas.start_row("sh", "-c", "echo pid$$.; exec sh"))
     shell = until(lambda: re.search(r"pid\d+\.", row.text()))[0]
-    dashboard = machine.start_in_tmux(f"{machine.commands}/sot-tui")
+    dashboard = machine.start_in_tmux(shlex.quote(f"{machine.commands}/sot-tui"))
     dashboard.wait_for_text("atlas")
     dashboard.type("/atlas\r")
     dashboard.wait_for_text(shell)

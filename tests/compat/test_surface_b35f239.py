@@ -1,5 +1,6 @@
 """The exit codes, JSON keys, settings and socket ops of b35f239 still work. See also `test_surface_names.py`."""
 
+import json
 from collections import defaultdict
 
 import pytest
@@ -112,3 +113,12 @@ def test_socket_answers_requests_of_the_first_release_with_all_their_keys(runnin
 def test_started_agent_still_gets_its_variables(shop):
     shop.start()
     assert find_lost_facts("b35f239", "variables", {"claude": observe_agent_variables(shop, "shop-wt-tax")}) == []
+
+
+def test_hook_server_answers_the_released_plugin_in_its_format(machine):
+    machine.run("join")
+    call = {"hook_event_name": "PreToolUse", "tool_name": "Bash", "agent_id": "a1"}
+    lines = ({"event": "subagent", "env": {"SOT_COMM_HOOKS": ""}}, call | {"tool_input": {"command": "sot-tui poll"}})
+    answer = machine.run("hook", "serve", stdin_text="".join(f"{json.dumps(line)}\n" for line in lines))
+    assert answer.endswith("\n\n")
+    assert json.loads(answer)["hookSpecificOutput"]["permissionDecision"] == "deny"
