@@ -12,6 +12,7 @@ from sot_tui.engine.prompts.interrupting import TurnInterrupter
 from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.engine.rows.terminal_values import TerminalSnapshot
 from sot_tui.engine.service_supervisor import cancel_and_wait
+from sot_tui.engine.terminals.places import Places
 from sot_tui.fleet.planned.task_file import RUNNING, STARTING, StoredTask
 from sot_tui.fleet.values import MAIL, InboxSummary, PendingAgentRequest
 from tests.lifecycle.test_waits import ENTRY
@@ -88,6 +89,15 @@ async def test_turn_continues_if_its_task_has_no_limit_or_has_not_started(engine
 async def test_hung_set_up_is_ended_but_the_users_shells_stay(engine, limits):
     engine.show(state=IDLE, report={"kind": SETTING_UP})
     assert await limits.poll(120) == [f"its set-up was {REASON}", "end the agent"]
+
+
+async def test_set_up_keeps_its_place_until_its_limit(engine, limits):
+    places = engine.core.get(Places)
+    free = places.count_free_places()
+    engine.show(state=IDLE, report={"kind": SETTING_UP})
+    assert await limits.poll(60, 59) == []
+    assert places.count_free_places() == free - 1
+    assert "end the agent" in await limits.poll(1)
 
 
 async def test_line_says_if_a_turn_cannot_be_stopped(engine, limits):
