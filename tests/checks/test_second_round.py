@@ -7,8 +7,9 @@ import pytest
 from tests.changes.repos import review_folder
 from tests.support.polling import until
 from tests.unattended.night import Night, git
+from tests.unattended.short_waits import NO_PLUGIN
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, NO_PLUGIN]
 
 RESOLVE = """branch=$(sed -n 's/.*`git merge \\([^`]*\\)`.*/\\1/p' | head -1); name=${PWD##*-wt-}
 if [ -z "$branch" ]; then echo "rates = $name" >rates; echo work >$name; exit; fi

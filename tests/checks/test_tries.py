@@ -7,6 +7,9 @@ import pytest
 from tests.checks.workshop import request_tries, wait_for_check
 from tests.merging.queue_driver import restart_after_kill
 from tests.support.polling import until
+from tests.unattended.short_waits import NO_PLUGIN
+
+pytestmark = NO_PLUGIN
 
 AGENT = r"""
 import json, os, pathlib, subprocess, tty

@@ -7,9 +7,10 @@ from tests.support.e2e.fixtures import open_dashboard
 from tests.support.machine import AgentInRow, machine
 from tests.support.polling import until
 from tests.system.live.conftest import topic
+from tests.unattended.short_waits import NO_PLUGIN
 
 __all__ = ["machine", "open_dashboard", "topic"]
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, NO_PLUGIN]
 
 AGENT = r"""#!/bin/bash
 talk=${CLAUDE_CONFIG_DIR:-~/.claude}/projects/p/$2.jsonl; mkdir -p "${talk%/*}"; echo "$1" >>"$talk"

@@ -1,26 +1,29 @@
 """Mail between planned tasks, in a real service with a script as the agent."""
 
 import json
+import os
 import time
 
 import pytest
 
 from sot_tui.base.clock import format_timestamp
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.lifecycle import exchanges
-from sot_tui.engine.planned import resting, scheduler
-from sot_tui.fleet.lifecycle import waits
+from sot_tui.engine.planned import resting
+from sot_tui.fleet.planned.task_file import read_task_file
 from tests.answers.questions.question_sessions import QuestionSession
 from tests.support.machine import machine, until
 from tests.unattended.night import GATE, Night
+from tests.unattended.short_waits import SHORT_WAITS
 
 __all__ = ["machine"]
 
 pytestmark = [
     pytest.mark.e2e,
     pytest.mark.timeout(400),
-    pytest.mark.shorten(scheduler, WARM_UP_SECS=1),
-    pytest.mark.shorten(resting, GRACE_SECS=1, RETRY_SECS=1),
+    *SHORT_WAITS,
 ]
+RESTS_SOON = pytest.mark.shorten(resting, GRACE_SECS=1, RETRY_SECS=1)
 JOIN = "sot-tui session-start"
 
 
@@ -49,6 +52,7 @@ def read_by_task(night):
     return (night.machine.home / "read").read_text()
 
 
+@RESTS_SOON
 def test_mail_resumes_a_finished_task_once_it_has_a_place_and_its_result_is_kept(night, machine):
     night.plan("tax", f"{JOIN}; touch tax")
     wait_until_resting(night)
@@ -70,7 +74,6 @@ def test_mail_resumes_a_finished_task_once_it_has_a_place_and_its_result_is_kept
 
 
 @pytest.mark.shorten(resting, GRACE_SECS=3600)
-@pytest.mark.shorten(waits, MAIL_SECS=5)
 def test_mail_wakes_a_finished_task_that_still_runs_only_once_it_has_a_place(night, machine):
     night.plan("tax", f"{JOIN}; touch tax")
     night.wait_for(tax="passed")
@@ -78,15 +81,16 @@ def test_mail_wakes_a_finished_task_that_still_runs_only_once_it_has_a_place(nig
     night.plan("last", "cp ~/read ~/read-before-last")
     night.wait_for(slow="working")
     QuestionSession(machine.folder, "docs").run("send", "shop/tax", "I renamed total")
-    time.sleep(7)  # longer than mail is otherwise expected to start a turn
+    until(lambda: "once it has a place" in machine.run("explain", "tax"), night.describe)
+    assert line(night)["run"]["phase"] == "ready"
     assert read_by_task(night) == ""
-    assert "once it has a place" in machine.run("explain", "tax")
     machine.write("go", "")
     copy = machine.home / "read-before-last"
     until(copy.exists, night.describe)
     until(lambda: "I renamed total" in copy.read_text())
 
 
+@RESTS_SOON
 def test_rejected_task_is_not_resumed_and_its_asker_is_told(night, machine):
     night.plan("tax", f"{JOIN}; touch tax")
     wait_until_resting(night)
@@ -97,6 +101,7 @@ def test_rejected_task_is_not_resumed_and_its_asker_is_told(night, machine):
     assert (line(night)["phase"], read_by_task(night)) == ("rejected", "")
 
 
+@RESTS_SOON
 def test_merge_names_unread_mail_and_the_asker_is_told(night, machine):
     night.plan("tax", f"{JOIN}; touch tax")
     wait_until_resting(night)
@@ -108,17 +113,20 @@ def test_merge_names_unread_mail_and_the_asker_is_told(night, machine):
     until(lambda: f"[unanswered {question}] its task has landed" in docs.run("poll").stdout)
 
 
-@pytest.mark.shorten(exchanges, MAX_IDLE_MESSAGES=3)
-def test_exchange_without_work_is_ended(night, machine):
-    machine.write("on-mail", "sot-tui send @shop/tax thanks 2>>~/refused; sot-tui send @shop/vat thanks 2>>~/refused")
-    machine.write("refused", "")
-    night.allow(2)
-    night.plan("tax", f"{JOIN}; touch tax")
-    wait_until_resting(night)
-    night.plan("vat", f"{JOIN}; sot-tui send @shop/tax hello")
-    until(lambda: "your exchange was ended" in (machine.home / "refused").read_text(), night.describe, 120)
-    until(lambda: {line(night, name)["phase"] for name in ("tax", "vat")} == {"to_review"}, night.describe)
-    assert read_by_task(night).count("thanks") < 6
+@pytest.mark.shorten(exchanges, MAX_IDLE_MESSAGES=2)
+def test_task_cannot_send_once_its_exchange_is_ended(night, machine):
+    def is_ended_after_another_message():
+        docs.run("send", "shop/tax", "thanks")
+        (stored,) = read_task_file(get_current_comm_home(), os.environ).tasks
+        return stored.ended_exchanges
+
+    docs = QuestionSession(machine.folder, "docs")
+    refused = machine.write("refused", "")
+    night.plan("tax", f"{JOIN}; {GATE}; sot-tui send @docs hi 2>~/refused")
+    night.wait_for(tax="working")
+    until(is_ended_after_another_message, night.describe)
+    machine.write("go", "")
+    until(lambda: "your exchange was ended" in refused.read_text(), refused.read_text)
 
 
 def test_service_that_never_had_a_dashboard_takes_a_message_for_the_user(machine, comm_home):

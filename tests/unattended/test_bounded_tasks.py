@@ -1,5 +1,6 @@
 """Time limits, slow set-ups and the agents of finished tasks, in a real service with a script as the agent."""
 
+import json
 import os
 import re
 import subprocess
@@ -9,17 +10,19 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import processes
-from sot_tui.engine.planned import missing_programs, resting, scheduler
+from sot_tui.engine.planned import missing_programs, resting
 from sot_tui.engine.rows.environment import planned_environment
+from sot_tui.fleet.planned import task_file
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.support.machine import AgentInRow, until
 from tests.unattended.night import GATE, Night
+from tests.unattended.short_waits import SHORT_WAITS
 
 pytestmark = [
     pytest.mark.e2e,
     pytest.mark.timeout(400),
-    pytest.mark.shorten(scheduler, WARM_UP_SECS=1),
+    *SHORT_WAITS,
     pytest.mark.shorten(resting, GRACE_SECS=1, RETRY_SECS=1),
     pytest.mark.shorten(planned_environment, KEEPER_POLL_SECS=0.5),
 ]
@@ -43,6 +46,18 @@ def accept(night, name):
     version = run("read_diff", folder=str(night.tree(name)))["status"]["work"]
     outcome = run("accept_task", agent=night.lines()[f"shop/{name}"]["handle"], version=version)
     assert outcome["good"], outcome
+
+
+def use_up_time(machine):
+    """Store that the first task has worked for all of its time. A short limit would also stop its next attempt."""
+    file = Path(task_file.task_file_path(os.environ))
+    until(lambda: json.loads(file.read_text())["tasks"][0]["stage"] == task_file.RUNNING)
+    machine.stop()
+    contents = json.loads(file.read_text())
+    first = contents["tasks"][0]
+    first["worked"] = first["task"]["time_limit"]
+    file.write_text(json.dumps(contents))
+    machine.start()
 
 
 def test_task_at_its_time_limit_is_stopped_frees_its_place_and_can_continue(night, machine):
@@ -75,12 +90,13 @@ def test_stopped_task_that_goes_on_by_itself_is_stopped_again_unless_the_user_ty
 def test_set_up_keeps_its_slot_until_the_time_limit_and_is_then_run_again(night, machine):
     setup = f"case $PWD in *slow) {GATE};; esac"
     question.save_answer(str(night.project), ProjectRecipe("", setup, "true"))
-    night.plan("slow", "touch slow", time_limit=20)
+    night.plan("slow", "touch slow", time_limit=600)
     night.plan("other", "touch other")
     until(lambda: night.lines()["shop/slow"]["summary"] == "setting up", night.describe)
     assert (night.states()["other"], night.lines()["shop/slow"]["needs_you"]) == ("in turn, next", None)
+    use_up_time(machine)
     night.wait_for(other="passed")
-    assert night.lines()["shop/slow"]["summary"] == "its set-up was stopped at its time limit of 20s"
+    assert night.lines()["shop/slow"]["summary"] == "its set-up was stopped at its time limit of 10m"
     machine.write("go", "")
     assert machine.run_engine_command("continue_limited")["good"]
     night.wait_for(slow="passed")

@@ -10,16 +10,16 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.engine.conditions import judge
-from sot_tui.engine.planned import scheduler
 from sot_tui.engine.terminals import places
 from sot_tui.work import awaited
 from tests.support.polling import until
 from tests.unattended.night import GATE, git
+from tests.unattended.short_waits import SHORT_WAITS
 
 pytestmark = [
     pytest.mark.e2e,
     pytest.mark.timeout(300),
-    pytest.mark.shorten(scheduler, WARM_UP_SECS=1),
+    *SHORT_WAITS,
     pytest.mark.shorten(judge, SETTLE_SECS=3),
     pytest.mark.shorten(places, RESERVATION_SECS=3),
     pytest.mark.shorten(awaited, FETCH_SECS=1, GONE_SECS=1),
