@@ -5,11 +5,15 @@ import time
 
 from sot_tui.agents.sandboxes.claude import ClaudeSandbox
 from sot_tui.agents.sandboxes.codex import CodexSandbox
-from tests.compat.packed_home import read_tasks, wait_for_fleet_field, wait_for_phases
+from tests.compat.packed_home import read_tasks, wait_for_agent, wait_for_fleet_field, wait_for_phases
 from tests.compat.release import run
 from tests.compat.release_2d6cb4a import PHASES
 from tests.compat.release_b0aee30 import git, read_prompts, wait_for_merges
 from tests.support.polling import until
+
+
+def has_passed(agent):
+    return agent["check"] and agent["check"]["state"] == "passed"
 
 
 def test_tasks_keep_their_ids_phases_and_results(decided):
@@ -49,8 +53,8 @@ def test_next_plan_in_the_project_still_asks_for_the_sandbox(decided):
 def test_check_that_was_cut_off_runs_again_without_a_new_turn(decided):
     (decided.home / "hold").unlink()
     decided.start()
+    wait_for_agent(decided, "shop-wt-cart-fixbox", has_passed)
     wait_for_phases(decided, to_review=["cart"])
-    assert read_tasks(decided)["cart"]["check"]["state"] == "passed"
     assert read_prompts(decided, "shop-wt-cart") == []
 
 
@@ -64,11 +68,11 @@ def test_prompt_that_was_cut_off_is_found_in_the_log_and_not_sent_again(decided)
     assert prompt["text"] not in read_prompts(decided, "shop-wt-ship")
 
 
-def test_task_that_was_cut_off_while_it_read_its_mail_gets_its_result_back(decided):
+def test_task_that_was_cut_off_while_it_read_its_mail_is_to_review_again(decided):
     (decided.home / "hold").unlink()
     decided.start()
+    wait_for_agent(decided, "shop-wt-stock-fixbox", has_passed)
     wait_for_phases(decided, to_review=["stock"])
-    assert read_tasks(decided)["stock"]["check"]["state"] == "passed"
 
 
 def test_tasks_of_the_combined_pull_request_are_cleaned_up_once_it_is_merged(decided):
