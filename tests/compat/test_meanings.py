@@ -1,0 +1,88 @@
+"""A script gets the same values of `--json` and the same exit codes as from the last release. Keys may be added.
+
+To change a value on purpose, list it in `CORRECTIONS` and under "Upgrading" in the changelog. For example:
+
+    Correction("*: list --json > json.agents.idles.check.held", "no changes", None, "it is a result to read")
+
+After a release, change `LAST_RELEASE`. The test then names the corrections that are to be deleted.
+"""
+
+import json
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+from tests.compat.meanings import Correction, find_problems, read_record
+from tests.compat.release import install
+from tests.support.suites import ROOT
+
+LAST_RELEASE = "2d6cb4a"
+CORRECTIONS: list[Correction] = []
+
+
+def record_night(commands, folder):
+    command = [sys.executable, "-m", "tests.compat.small_night", commands, folder]
+    return read_record(subprocess.check_output(command, cwd=ROOT, text=True), folder)
+
+
+def assert_night_went_as_scripted(record):
+    """Two nights that went wrong in the same way would be equal too."""
+    tasks = record["morning: list --json"]["json"]["agents"]
+    assert {name: task["check"]["state"] for name, task in tasks.items()} == {
+        "passes": "passed",
+        "follows": "passed",
+        "fails": "failed",
+        "asks": "no_changes",
+        "idles": "no_changes",
+        "extends": "passed",
+        "rewrites": "passed",
+    }
+
+
+@pytest.mark.e2e
+@pytest.mark.timeout(600)
+def test_small_night_gives_the_values_and_exit_codes_of_the_last_release(private_folder, tmp_path):
+    with ThreadPoolExecutor() as pool:
+        released = pool.submit(record_night, install(LAST_RELEASE, tmp_path), private_folder / "old")
+        today = pool.submit(record_night, Path(sys.executable).parent, private_folder / "new")
+    assert_night_went_as_scripted(released.result())
+    problems = find_problems(released.result(), today.result(), CORRECTIONS)
+    assert not problems, "\n".join(problems)
+
+
+def sample(*, names=("vat", "tax"), code=0, without="", **changes):
+    fields = {"at": "2026-12-31T07:00:00Z", "age_s": 1, "clean": True, "held": None, "changed_tests": []} | changes
+    fields.pop(without, None)
+    agents = [{"listed_as": name, "handle": f"shop-wt-{name}", "task_id": f"task:{name}", **fields} for name in names]
+    return read_record(json.dumps({"morning: list --json": {"exit": code, "json": {"agents": agents}}}), "/night")
+
+
+def test_new_keys_other_times_and_another_order_of_finishing_are_no_differences():
+    today = sample(names=("tax", "vat"), at="2027-01-01T08:00:00Z", age_s=9, added=1)
+    assert find_problems(sample(), today, []) == []
+
+
+@pytest.mark.parametrize(
+    ("changes", "problem"),
+    [
+        ({"code": 1}, "exit was 0 and is 1"),
+        ({"changed_tests": ["test_vat.py"]}, "vat.changed_tests was [] and is ['test_vat.py']"),
+        ({"clean": 1}, "vat.clean was True and is 1"),
+        ({"age_s": None}, "vat.age_s was '<seconds>' and is None"),
+        ({"without": "held"}, "vat.held was None and is '<missing>'"),
+        ({"names": ("vat",)}, "agents.tax was {"),
+        ({"names": ("vat", "tax", "tax")}, "agents.tax again was '<missing>'"),
+    ],
+)
+def test_any_other_change_is_reported_with_its_place(changes, problem):
+    assert problem in find_problems(sample(), sample(**changes), [])[0]
+
+
+def test_correction_allows_only_its_own_change_and_fails_without_it():
+    corrections = [Correction("*.held", None, "asks", "a question holds a task")]
+    assert find_problems(sample(), sample(held="asks"), corrections) == []
+    assert "is 'fails'" in find_problems(sample(), sample(held="fails"), corrections)[0]
+    assert find_problems(sample(), sample(), corrections) == ["*.held does not differ as its correction says"]
