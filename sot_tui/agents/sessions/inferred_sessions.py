@@ -267,7 +267,7 @@ class InferredSessionReader:
         from urllib.parse import quote  # noqa: PLC0415  (as above)
 
         try:
-            with closing(sqlite3.connect(f"file:{quote(path)}?mode=ro", 0.2, uri=True)) as database:
+            with closing(sqlite3.connect(f"file:{quote(path)}?mode=ro", timeout=0.2, uri=True)) as database:
                 cached = [
                     StoredConversation(
                         str(name),

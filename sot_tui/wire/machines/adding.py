@@ -44,7 +44,7 @@ case $(readlink "$program") in
   */pipx/*) pipx install --force "$wheel" || exit;;
   */uv/tools/*) uv tool install -q --force --reinstall "$wheel" || exit;;
   *)
-    for python in python3 python3.14 python3.13 python3.12 python3.11 none; do
+    for python in python3 python3.15 python3.14 python3.13 python3.12 python3.11 none; do
       "$python" -c "import ensurepip, sys; sys.exit(sys.version_info < (3, 11))" 2>/dev/null && break;
     done;
     if [ "$python" != none ]; then
