@@ -1,7 +1,7 @@
 """Setup for all tests: a private home, Hypothesis profiles and deterministic Textual settings.
 
-No test may touch the user's own folders. Before each test, the environment is pointed at temporary folders and cleared
-of the variables of any agent session that started the tests.
+No test may touch the user's own folders. The environment is cleared of personal settings, and before each test it is
+pointed at temporary folders. Only live tests can find the installed agents.
 """
 
 from __future__ import annotations
@@ -18,14 +18,20 @@ from typing import TYPE_CHECKING
 import pytest
 from hypothesis import HealthCheck, settings
 
+from sot_tui.agents import poll_command
+from tests.support.isolation import build_neutral_environ, hide_agents
+from tests.support.programs import describe_missing_programs, require_program
 from tests.support.suites import has_only_slow_tests, is_slow
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-# Textual reads these when it is imported, which is after this file.
-os.environ["TEXTUAL_ANIMATIONS"] = "none"
-os.environ.pop("TEXTUAL_THEME", None)
+# Not a fixture, because Textual and some test modules read their variables when they are imported.
+_neutral_environ = build_neutral_environ(os.environ)
+os.environ.clear()
+os.environ.update(_neutral_environ, TEXTUAL_ANIMATIONS="none")
+os.umask(0o022)
+_FIRST_VARIABLES = {*os.environ, "PYTEST_CURRENT_TEST"}
 
 pytest.register_assert_rewrite("tests.support.screens.pictures")  # shows the details when a snapshot differs
 
@@ -41,8 +47,6 @@ for _number in (signal.SIGINT, signal.SIGQUIT, signal.SIGHUP):
     if signal.getsignal(_number) is signal.SIG_IGN:
         signal.signal(_number, signal.default_int_handler if _number == signal.SIGINT else signal.SIG_DFL)
 signal.pthread_sigmask(signal.SIG_SETMASK, ())  # blocked signals are passed on too, and `perf record` blocks SIGWINCH
-
-_AGENT_SESSION_PREFIXES = ("SOT_", "COMM_", "CLAUDE", "CODEX", "STEWARD_")
 
 
 def _find_memory_folder():
@@ -81,6 +85,22 @@ def pytest_collection_finish():
     gc.freeze()  # scanning the collected tests and their modules would cost seconds in each garbage collection
 
 
+def pytest_runtest_setup(item):
+    if item.get_closest_marker("root") and os.geteuid() != 0:
+        pytest.skip("only root can act as another account")
+    for marker in item.iter_markers("needs"):
+        for program in marker.args:
+            require_program(program)
+
+
+def pytest_unconfigure(config):
+    """End the run's output with the programs that were missing."""
+    reporter = config.pluginmanager.get_plugin("terminalreporter")
+    skipped = reporter.stats.get("skipped", ()) if reporter else ()
+    if sentence := describe_missing_programs(report.longrepr[-1] for report in skipped):
+        reporter.write_line(sentence, yellow=True)
+
+
 def pytest_runtest_logfinish():
     """Collect garbage between tests, where the pause cannot make a test miss its deadline."""
     gc.set_threshold(*_GC_THRESHOLDS)  # a command that the test ran in this process may have set its own
@@ -90,11 +110,13 @@ def pytest_runtest_logfinish():
 
 
 @pytest.fixture(autouse=True)
-def private_folder(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
+def private_folder(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     """Give the test its own home folders, on a path short enough for a socket (107 bytes at most)."""
-    for name in list(os.environ):
-        if name.startswith(_AGENT_SESSION_PREFIXES):
-            monkeypatch.delenv(name)
+    # A command that an earlier test ran in this process may have left variables behind.
+    for name in os.environ.keys() - _FIRST_VARIABLES:
+        monkeypatch.delenv(name)
+    if not request.node.get_closest_marker("live"):
+        monkeypatch.setenv("PATH", hide_agents(os.environ["PATH"]))
     # Put the tested commands first on PATH, as after `make install`, so that messages name them without a path.
     monkeypatch.setenv("PATH", os.path.dirname(sys.executable), prepend=os.pathsep)
     folder = Path(os.path.realpath(tempfile.mkdtemp(prefix="sot-", dir="/tmp")))
@@ -121,6 +143,18 @@ def shortened_waits(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPa
             monkeypatch.setattr(module, name, secs)
             waits.append((module.__name__, name, secs))
     return waits
+
+
+@pytest.fixture
+def trusted_installation(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Trust the tested `sot-tui` even in a clone below the temporary folder, where an agent could replace it."""
+    is_writable = poll_command._is_writable_by_agent
+
+    def is_writable_if_installed_elsewhere(path, writable):
+        workspace, *_temporary_folders = writable
+        return is_writable(path, [workspace] if path.startswith(f"{sys.prefix}/") else writable)
+
+    monkeypatch.setattr(poll_command, "_is_writable_by_agent", is_writable_if_installed_elsewhere)
 
 
 @pytest.fixture

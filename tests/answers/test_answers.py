@@ -171,7 +171,7 @@ def test_fake_engine_that_does_not_hold_the_lock_receives_nothing(machine, claud
             assert hook.result() == SILENT
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another account")
+@pytest.mark.root
 def test_connection_from_another_account_is_dropped_even_if_the_socket_modes_allow_it(machine):
     machine.start()
     door = answer_socket_path(machine)

@@ -2,7 +2,6 @@
 
 import os
 import subprocess
-import sys
 from uuid import uuid4
 
 import pytest
@@ -17,6 +16,7 @@ from tests.answers.scripted_claude import wait_for_file_text
 from tests.protocol.e2e.test_verbs_process import beneath
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.polling import until
+from tests.support.programs import build_shebang
 
 pytestmark = pytest.mark.e2e
 
@@ -37,7 +37,7 @@ elif os.environ["SERVES"]:
 @pytest.mark.parametrize("serves", ["yes", ""])
 def test_private_server_ends_with_its_terminal_and_is_not_used_if_it_fails_to_start(machine, monkeypatch, serves):
     monkeypatch.setenv("SERVES", serves)
-    program = machine.write("codex", f"#!{sys.executable}{CODEX}")
+    program = machine.write("codex", f"{build_shebang()}{CODEX}")
     path = f"{machine.folder}/door.sock"
     program.chmod(0o700)
     command = [*own_server.build_private_server_argv_prefix("codex", path), program, "resume"]

@@ -1,6 +1,5 @@
 """Which files belong to the check, and the base's tests, run with real pytest on work that changes them."""
 
-import sys
 from contextlib import nullcontext
 from types import SimpleNamespace
 
@@ -12,6 +11,7 @@ from sot_tui.work.checks import changed_tests, hunks
 from sot_tui.work.checks.changed_tests import CheckFiles
 from sot_tui.work.checks.output import list_failed_tests
 from tests.checks.workshop import make_plan
+from tests.support.programs import QUOTED_PYTHON
 from tests.unattended.stand_ins import commit, git, make_repository
 
 CART = "def total(prices):\n    return sum(prices)\n"
@@ -23,7 +23,7 @@ HOOK = "def pytest_collection_modifyitems(items):\n    del items[1:]\n"
 @pytest.fixture
 def cart(project, shop):
     project.save(project.work, {"cart.py": CART, "test_cart.py": TESTS})
-    shop.use(check=f"PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 {sys.executable} -m pytest -q")
+    shop.use(check=f"PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 {QUOTED_PYTHON} -m pytest -q")
     return shop
 
 

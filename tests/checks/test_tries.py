@@ -1,12 +1,11 @@
 """Failed checks that go back to an agent, which a script plays in a real terminal."""
 
-import sys
-
 import pytest
 
 from tests.checks.workshop import request_tries, wait_for_check
 from tests.merging.queue_driver import restart_after_kill
 from tests.support.polling import until
+from tests.support.programs import build_shebang
 from tests.unattended.short_waits import NO_PLUGIN
 
 pytestmark = NO_PLUGIN
@@ -36,7 +35,7 @@ while keys := os.read(0, 65536).decode():
 
 @pytest.fixture
 def heard(machine):
-    machine.write(".local/bin/claude", f"#!{sys.executable}{AGENT}").chmod(0o755)
+    machine.write(".local/bin/claude", f"{build_shebang()}{AGENT}").chmod(0o755)
     file = machine.write("heard", "")
     return lambda: file.read_text().splitlines()
 

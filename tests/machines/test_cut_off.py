@@ -2,8 +2,8 @@
 
 import asyncio
 import json
+import shlex
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -14,13 +14,15 @@ from sot_tui.engine.ops import command_receipts
 from sot_tui.engine.ops.command_receipts import CommandRunStatus, RemoteCommandResultCache
 from tests.support.machine import DEADLINE_SECS
 from tests.support.polling import eventually, until
+from tests.support.programs import QUOTED_PYTHON
 from tests.support.second_machine import BIN
 
 LOSSES = pytest.mark.parametrize("lost", ["request", "reply"])
 
 
 def lose_next(atlas, lost, *, stay_down=False):
-    atlas.set_login(f'{sys.executable} -S {Path(__file__).with_name("faulty_link.py")} {atlas.folder} "$1"')
+    script = shlex.quote(str(Path(__file__).with_name("faulty_link.py")))
+    atlas.set_login(f'{QUOTED_PYTHON} -S {script} {atlas.folder} "$1"')
     (atlas.folder / "fault").write_text(lost)
     if stay_down:
         (atlas.folder / "stay-down").touch()

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import shlex
 import time
 from pathlib import Path
 
@@ -39,7 +40,7 @@ def starts(atlas):
     (home / "tools/pi").write_text("#!/bin/sh\n")
     for program in (home / "tools").iterdir():
         program.chmod(0o700)
-    (home / ".profile").write_text(f"PATH={home}/tools:{atlas.env['PATH']}\n")
+    (home / ".profile").write_text(f"PATH={home}/tools:{shlex.quote(atlas.env['PATH'])}\n")
     (home / "starts").touch()
     atlas.set_login(SSH_CONNECTION="10.0.0.1 1 10.0.0.2 22")
     return lambda: (home / "starts").read_text().splitlines()

@@ -17,7 +17,7 @@ from tests.machines.scripted_ssh import ATLAS, TIMEOUTS, home
 __all__ = ["home"]
 
 
-@pytest.mark.skipif(not shutil.which("ssh"), reason="needs ssh")
+@pytest.mark.needs("ssh")
 @pytest.mark.parametrize(
     ("config", "expected"),
     [

@@ -17,6 +17,7 @@ from sot_tui.base.errors import UsageError
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.wire.machines import adding, ssh, stored
 from tests.support.forking import preloaded
+from tests.support.isolation import SYSTEM_PATH
 from tests.support.polling import until
 from tests.support.second_machine import BIN
 
@@ -33,7 +34,7 @@ def wait_for_permission(laptop):
 
 def test_add_finds_sot_tui_through_the_login_shell_and_starts_the_daemon(other_machines, laptop):
     atlas = other_machines.add("atlas", listed=False)
-    atlas.set_login(PATH="/usr/bin:/bin")
+    atlas.set_login(PATH=SYSTEM_PATH)
     (atlas.home / ".profile").write_text(f'echo Welcome; PATH="{BIN}:$PATH"\n')
     assert "Added atlas" in laptop("machine", "add", "atlas").stdout
     assert listed_machines() == (stored.RemoteMachine("atlas", "atlas", f"{BIN}/sot-tui"),)
@@ -207,5 +208,5 @@ def test_unknown_sotd_comm_verb_is_passed_to_another_sotd_and_doctor_says_so(tmp
     assert (passed_on.returncode, passed_on.stdout) == (7, "other comm new-verb --flag a b\n")
     assert "other" not in run("sotd", "comm", "list").stdout
     assert str(other) in run("sot-tui", "doctor").stdout
-    other.write_text(f'#!/bin/sh\nexec {BIN}/sotd "$@"\n')
+    other.write_text(f'#!/bin/sh\nexec "{BIN}/sotd" "$@"\n')
     assert "comm has no command" in run("sotd", "comm", "new-verb").stderr

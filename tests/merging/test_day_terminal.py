@@ -5,6 +5,7 @@ import pytest
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.machine import AgentInRow
 from tests.support.polling import until
+from tests.support.programs import QUOTED_COMMAND
 from tests.support.screens.mail_fixtures import read_inbox
 
 pytestmark = pytest.mark.e2e
@@ -79,7 +80,7 @@ def test_every_commit_is_still_reachable_after_three_agents_are_reviewed_and_mer
     terminal.press("Escape")
     terminal.wait_for_text("To review")
     select("cart")
-    turn("cart", f"{COMMAND} poll; echo 'assert RATE' >test.py")
+    turn("cart", f"{QUOTED_COMMAND} poll; echo 'assert RATE' >test.py")
     terminal.wait_for_text("3 to review")
     terminal.press("f")
     terminal.wait_for_text("assert RATE")

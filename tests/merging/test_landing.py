@@ -16,6 +16,7 @@ from sot_tui.work.merge.context import MergeFailureReason
 from sot_tui.work.merge.plan import MergeOptions, plan_merge
 from tests.merging import queue_driver
 from tests.merging.project import land_in_process, plan_task
+from tests.support.programs import skip_for_missing
 
 LOG = "# Changelog\n\n## Unreleased\n\n{}- Old\n\n## 1.0\n\n- First\n"
 METHODS = ["--merge", "--squash", "--rebase"]
@@ -204,7 +205,7 @@ def test_git_merges_the_changelog_if_gitattributes_names_a_driver(project, attri
     assert (project.work / "CHANGELOG.md").read_text() == LOG.format("- a\n" if code else "- a\n- b\n")
 
 
-@pytest.mark.skipif(not shutil.which("npm"), reason="needs npm")
+@pytest.mark.needs("npm")
 def test_npm_regenerates_a_lone_conflicting_lock_file_once_there_is_a_setup(project):
     def add_package(folder, name):
         project.write(folder, {f"packages/{name}/package.json": json.dumps({"name": name, "version": "1.0.0"})})
@@ -256,6 +257,7 @@ def test_squash_under_a_commit_msg_hook_is_named_after_the_main_change(project, 
     assert [message.count(subject) for subject in subjects] == [1, 1, 1]
 
 
+@pytest.mark.guard
 def test_hooks_from_gits_config_refuse_before_a_landing_and_announce_only_after_it(project, runs, tmp_path):
     announced = tmp_path / "announced"
     for name, event, command in [
@@ -265,7 +267,7 @@ def test_hooks_from_gits_config_refuse_before_a_landing_and_announce_only_after_
         project.git("config", f"hook.{name}.command", command)
         project.git("config", f"hook.{name}.event", event)
     if subprocess.run(["git", "hook", "list", "post-commit"], cwd=project.work, check=False).returncode:
-        pytest.skip("needs git 2.54 or newer")
+        skip_for_missing("git 2.54 or newer")
     project.git("config", "hook.no secrets.enabled", "false")
     for name in ("a", "bad", "secret"):
         project.agent(name)
@@ -326,7 +328,7 @@ def test_work_that_lands_in_the_main_checkout_is_not_shown_as_work_of_its_agent(
     assert [file.path for file in changes.read_git_snapshot(str(project.work)).files] == ["own"]
 
 
-@pytest.mark.skipif(not shutil.which("git-lfs"), reason="needs git-lfs")
+@pytest.mark.needs("git-lfs")
 def test_merge_downloads_no_skipped_lfs_file(project, tmp_path):
     project.git("lfs", "install", "--local")
     project.git("lfs", "track", "*.bin")

@@ -3,7 +3,6 @@
 import json
 import os
 import pty
-import shutil
 import subprocess
 
 import pytest
@@ -160,7 +159,7 @@ def test_files_of_a_git_killed_halfway_are_rolled_back_but_edits_are_kept(projec
     assert (project.git("status", "-s"), (project.work / "one").read_text()) == (" M one\n", "change")
 
 
-@pytest.mark.skipif(not shutil.which("flock"), reason="needs flock")
+@pytest.mark.needs("flock")
 def test_files_are_left_alone_if_the_user_reset_a_merge_that_outlived_the_command(project):
     project.agent("a")
     assert project.run_and_kill("merge", "@a", KILL_ON="--ff-only")

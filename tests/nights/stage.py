@@ -2,9 +2,9 @@
 
 import os
 import shutil
-import sys
 from pathlib import Path
 
+from tests.support.programs import build_shebang
 from tests.support.suites import ROOT
 from tests.unattended.night import git
 
@@ -50,7 +50,7 @@ def wrap_installation(commands, folder):
 
 def install_agent(machine):
     source = f"import sys\nsys.path.append({str(ROOT)!r})\nfrom tests.nights.agent import Agent\nAgent().run()\n"
-    machine.write(".local/bin/claude", f"#!{sys.executable} -IS\n{source}").chmod(0o755)
+    machine.write(".local/bin/claude", f"{build_shebang('-IS')}\n{source}").chmod(0o755)
 
 
 def create_project(machine):

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import json
-import sys
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.notify.composer import SummaryCommandConfig
 from sot_tui.notify.event import NotifyEvent
+from tests.support.programs import build_shebang
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -56,6 +56,6 @@ def line(value: object) -> bytes:
 def write_summary_program(folder: Path, code: str) -> SummaryCommandConfig:
     """Write a Python script that runs `code`, and return settings that use it as the summary command."""
     path = folder / "composer"
-    path.write_text(f"#!{sys.executable} -IS\nimport os, sys\n{code}\n")
+    path.write_text(f"{build_shebang('-IS')}\nimport os, sys\n{code}\n")
     path.chmod(0o755)
     return SummaryCommandConfig(str(path), "p", "m", "low")

@@ -10,6 +10,7 @@ from tests.checks.test_tries import AGENT
 from tests.limits.test_hand_over import DYING_DAEMON
 from tests.support.machine import DEADLINE_SECS
 from tests.support.polling import until
+from tests.support.programs import build_shebang
 
 pytestmark = [
     pytest.mark.e2e,
@@ -31,7 +32,7 @@ TEXT = "The check failed:\n> FAILED one"
 def kill_while_typing(machine, point, *, logs=True):
     """The agent has had the same text before, which must not be taken for this prompt."""
     script = AGENT.replace('\n    text = ""\n', LOGGING) if logs else AGENT
-    machine.write(".local/bin/claude", f"#!{sys.executable}{script}").chmod(0o755)
+    machine.write(".local/bin/claude", f"{build_shebang()}{script}").chmod(0o755)
     row = machine.start_row("claude")
     machine.run_engine_command("send_prompt", to=f"row:{row.id}", text=TEXT)
     row.wait_for_state("done", queue={"count": 0, "paused": None})

@@ -4,7 +4,6 @@ import base64
 import json
 import os
 import pwd
-import shutil
 import socket
 import subprocess
 import tempfile
@@ -16,6 +15,7 @@ import pytest
 
 from tests.pulls.local_github import NAME, USER, git
 from tests.support.polling import until
+from tests.support.programs import require_program
 
 _PASSWORD = "made-up-password"
 _SETTINGS = """\
@@ -79,9 +79,7 @@ class LocalGitea:
 @pytest.fixture
 def gitea(monkeypatch):
     """Serve an empty Gitea with one user. Skips the test if it is not installed."""
-    program = shutil.which("gitea")
-    if not program:
-        pytest.skip("needs gitea on the PATH")
+    program = require_program("gitea")
     monkeypatch.setenv("no_proxy", "127.0.0.1")
     user = pwd.getpwnam("nobody") if os.geteuid() == 0 else pwd.getpwuid(os.geteuid())  # Gitea does not run as root
     with socket.create_server(("127.0.0.1", 0)) as probe:

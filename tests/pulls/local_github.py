@@ -8,7 +8,6 @@ against GitHub's published schema.
 import json
 import os
 import re
-import shutil
 import socketserver
 import subprocess
 import tempfile
@@ -22,6 +21,7 @@ import pytest
 
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.github.cache import PullRequestCache
+from tests.support.programs import require_program
 
 HOST = "github.localhost"
 PROJECT = "acme"
@@ -334,8 +334,7 @@ def let_a_minute_pass():
 @pytest.fixture
 def github(comm_home, monkeypatch):
     """Serve a local GitHub, and point gh and git at it. Skips the test if gh is not installed."""
-    if not shutil.which("gh"):
-        pytest.skip("needs GitHub's gh on the PATH")
+    require_program("gh")
     folder = comm_home.parent / "github"
     (folder / "gh").mkdir(parents=True)
     (folder / "ssh").write_text(f'#!/bin/sh\ncd "{folder}" && exec sh -c "$2"\n')

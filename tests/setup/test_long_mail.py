@@ -8,7 +8,8 @@ import pytest
 from hypothesis import given, strategies as st
 
 from sot_tui.comm import frames, poll_pages
-from tests.support.e2e.cli_sandbox import COMMAND, CliSandbox
+from tests.support.e2e.cli_sandbox import CliSandbox
+from tests.support.programs import QUOTED_COMMAND
 
 FOOTER = re.compile(rb"\[sot-comm\] [^\n]* Run sot-tui poll again before you act\.\n\Z")
 CONTINUES = b"[sot-comm] The long message continues: "
@@ -60,7 +61,7 @@ def test_poll_under_a_custom_agent_prints_a_page(box):
     table = Path(box.env["XDG_CONFIG_HOME"], "sot/agents/helper.toml")
     table.parent.mkdir(parents=True)
     table.write_text('program = "helper"\n')
-    agent.write_text(f"{COMMAND} poll; exit\n")
+    agent.write_text(f"{QUOTED_COMMAND} poll; exit\n")
     out = subprocess.run(["sh", agent], cwd=box.work, env=box.env, capture_output=True, check=True).stdout
     assert (b"1 more message remains" in out, read(box)) == (True, 1)
 

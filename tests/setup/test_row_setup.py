@@ -15,6 +15,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import row_setup
 from sot_tui.setup.checks import hook_checks
 from tests.support.e2e.cli_sandbox import COMMAND, CliSandbox
+from tests.support.programs import QUOTED_COMMAND
 
 EVERY_HOOK = sorted(entry.words for entry in catalog.DEFAULT.hooks)
 
@@ -83,7 +84,7 @@ def test_claude_gets_the_current_plugin_if_another_version_is_installed(box):
     ("command", "does_it"),
     [
         ("sot-tui hook stop", True),
-        (f"{COMMAND} hook stop-gently --notify", True),
+        (f"{QUOTED_COMMAND} hook stop-gently --notify", True),
         ("/gone/sot-tui hook stop-gently", False),
         ("echo sot-tui hook stop", False),
     ],
@@ -139,6 +140,7 @@ def test_copilot_gets_no_plugin_for_installed_hooks_or_denied_tools(box):
     assert plugins(arguments(box, "copilot", "--deny-tool=shell")) == []
 
 
+@pytest.mark.usefixtures("trusted_installation")
 def test_gemini_keeps_the_users_policy_and_ours_matches_only_the_poll(box):
     *ours, own = (word.removeprefix("--policy=") for word in arguments(box, "gemini"))
     patterns = [tomllib.loads(Path(path).read_text())["rule"][0]["commandRegex"] for path in ours]
@@ -172,10 +174,10 @@ def before_command(box, command, *, row=True, **more):
     return json.loads(out)["hookSpecificOutput"] if out else None
 
 
-@pytest.mark.parametrize("command", ["comm-poll.sh", "sot-tui poll", " sot-tui poll\n", f"{COMMAND} poll"])
+@pytest.mark.parametrize("command", ["comm-poll.sh", "sot-tui poll", " sot-tui poll\n", f"{QUOTED_COMMAND} poll"])
 def test_poll_alone_on_its_line_is_allowed_and_runs_this_program(box, command):
     answer = before_command(box, command)
-    assert (answer["permissionDecision"], answer["updatedInput"]) == ("allow", {"command": f"{COMMAND} poll"})
+    assert (answer["permissionDecision"], answer["updatedInput"]) == ("allow", {"command": f"{QUOTED_COMMAND} poll"})
     assert before_command(box, command, agent_id="a1")["permissionDecision"] == "deny"
 
 
@@ -194,9 +196,10 @@ def test_poll_outside_a_row_is_allowed_only_after_setup(box):
 
 
 @pytest.mark.parametrize("first", ["", ".", "node_modules/.bin", "/work/space/.venv/bin", "/tmp/x"])
+@pytest.mark.usefixtures("trusted_installation")
 def test_only_the_full_path_is_safe_if_the_agent_could_shadow_the_name(first):
     environ = {**os.environ, "PATH": f"{first}:{os.environ['PATH']}"}
-    assert poll_command.list_auto_approvable_poll_commands(environ, "/work/space") == [f"{COMMAND} poll"]
+    assert poll_command.list_auto_approvable_poll_commands(environ, "/work/space") == [f"{QUOTED_COMMAND} poll"]
     assert poll_command.list_auto_approvable_poll_commands(os.environ, str(Path(COMMAND).parents[1])) == []
 
 
@@ -212,6 +215,7 @@ def test_only_the_full_path_is_safe_if_the_agent_could_shadow_the_name(first):
         (("/bin/bash", "-lc", "sot-tui poll"), {"kind": "writeStdin"}, False),
     ],
 )
+@pytest.mark.usefixtures("trusted_installation")
 def test_only_the_bare_poll_is_approved_for_codex(words, more, is_approved):
     params = {"command": shlex.join(words), "proposedExecpolicyAmendment": ["sot-tui", "poll"], **more}
     assert should_approve_request(params, os.environ, "/work/space") is is_approved

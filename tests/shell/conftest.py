@@ -1,5 +1,4 @@
 import os
-import shutil
 import subprocess
 from pathlib import Path
 
@@ -11,6 +10,8 @@ from sot_tui.engine.rows.environment import agent_environment, agent_shell
 from sot_tui.engine.rows.row import Row
 from sot_tui.work.shell import running, variables
 from tests.changes.repos import repository
+from tests.support.isolation import SYSTEM_PATH
+from tests.support.programs import require_program
 
 
 class User:
@@ -22,8 +23,8 @@ class User:
         self.project = repository(folder / "shop")
         names = ("HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_RUNTIME_DIR")
         self.environ = {name: os.environ[name] for name in names} | {"PWD": str(self.home)}
-        self.environ |= {"SHELL": shutil.which(shell) or pytest.skip(f"no {shell}")}
-        self.environ |= {"PATH": f"{self.home}/bin:/usr/bin:/bin:{os.path.dirname(self.environ['SHELL'])}"}
+        self.environ |= {"SHELL": require_program(shell)}
+        self.environ |= {"PATH": f"{self.home}/bin:{SYSTEM_PATH}:{os.path.dirname(self.environ['SHELL'])}"}
         self.write_program("bin/claude", 'echo "args: $*"; env')
         self.set_start_up("")
         # Or fish would begin to read every man page.
@@ -42,7 +43,7 @@ class User:
         (self.home / name).write_text(f"{fish if self.shell == 'fish' and fish else text}\n")
 
     def use_direnv(self, text, *, allowed=True):
-        program = shutil.which("direnv") or pytest.skip("no direnv")
+        program = require_program("direnv")
         self.environ["PATH"] += f":{os.path.dirname(program)}"
         self.set_start_up(f'eval "$(direnv hook {self.shell})"', "direnv hook fish | source")
         (self.project / ".envrc").write_text(text)
@@ -74,7 +75,7 @@ def user(request, tmp_path, monkeypatch):
 
 @pytest.fixture
 def engine_environ():
-    return {name: os.environ[name] for name in variables.LOCATION_VARIABLES} | {"PATH": os.defpath, "WHO": "engine"}
+    return {name: os.environ[name] for name in variables.LOCATION_VARIABLES} | {"PATH": SYSTEM_PATH, "WHO": "engine"}
 
 
 @pytest.fixture
@@ -82,7 +83,7 @@ def environ():
     """Return the variables of a user whose shell is bash."""
     own = {name: os.environ[name] for name in variables.LOCATION_VARIABLES}
     return own | {
-        "PATH": os.defpath,
+        "PATH": SYSTEM_PATH,
         "PWD": own["HOME"],
-        running.SHELL_VARIABLE: shutil.which("bash") or pytest.skip("no bash"),
+        running.SHELL_VARIABLE: require_program("bash"),
     }

@@ -11,6 +11,7 @@ from sot_tui.engine.rows.environment import environment_origin
 from sot_tui.work.project_environment import strip_other_project_variables
 from sot_tui.work.shell import running
 from tests.shell.environments import direnv_diff, dump
+from tests.support.isolation import SYSTEM_PATH
 
 pytestmark = pytest.mark.guard
 
@@ -47,7 +48,7 @@ def test_caller_in_a_row_does_not_pass_on_its_account_or_our_locations(resolve, 
 def test_working_profile_completes_the_variables_of_a_caller_without_a_login(resolve, monkeypatch, mark):
     monkeypatch.setattr(running, "read_parts", lambda *_: [dump({"PATH": "/mine", "WHO": "profile"})])
     environ = resolve({mark: "x"})
-    assert (environ["WHO"], environ["PATH"]) == ("profile", f"/mine:{os.defpath}")
+    assert (environ["WHO"], environ["PATH"]) == ("profile", f"/mine:{SYSTEM_PATH}")
     monkeypatch.setattr(running, "read_parts", lambda *_: os.stat("/no/such/shell"))
     assert resolve({mark: "x"})["WHO"] == "engine"
 

@@ -1,12 +1,12 @@
 """Names, values and folders reach the user's shell as data, and a shell that misbehaves is stopped."""
 
-import os
 import signal
 import subprocess
 
 import pytest
 
 from sot_tui.work.shell import commands, running, variables
+from tests.support.isolation import SYSTEM_PATH
 
 pytestmark = [pytest.mark.guard, pytest.mark.shorten(running, TIME_LIMIT_SECS=120)]
 
@@ -30,7 +30,7 @@ def test_odd_text_arrives_unchanged_in_a_command_that_needs_the_shell(environ, t
 
 def test_sh_runs_a_command_that_names_a_program_or_that_fish_rejects():
     for shell, defined in (("/bin/bash", "sh"), ("/no/such/fish", "show")):
-        environ = {"SHELL": shell, "PATH": os.defpath, running.COMMANDS_VARIABLE: defined}
+        environ = {"SHELL": shell, "PATH": SYSTEM_PATH, running.COMMANDS_VARIABLE: defined}
         assert commands.prepare_command(defined, environ, "/")[0] == ("/bin/sh", "-c", defined)
 
 

@@ -22,6 +22,7 @@ from sot_tui.fleet import as_json, scan
 from sot_tui.wire import client, endpoints
 from tests.support.forking import preloaded
 from tests.support.polling import until
+from tests.support.programs import require_program
 
 DEADLINE_SECS = 60.0
 
@@ -195,6 +196,7 @@ class AgentInRow(RunningAgent):
 
 class AgentInTmux(RunningAgent):
     def __init__(self, machine, command):
+        require_program("tmux")
         self.machine = machine
         self._socket = machine.folder / f"plain{len(list(machine.folder.glob('plain*')))}"
         self.tmux(

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self
 from sot_tui.wake.cells import BLANK, COLORS, NAMED_COLORS, Cell
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.support.polling import until
+from tests.support.programs import require_program
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -83,7 +84,19 @@ class Tmux:
         keep = "stty raw -echo; exec sleep 86400"
         size = ["-x", str(columns), "-y", str(lines)]
         self._client = subprocess.Popen(
-            ["tmux", "-S", socket, "-f", "/dev/null", "-C", "new-session", "-f", "no-output", *size, keep],
+            [
+                require_program("tmux"),
+                "-S",
+                socket,
+                "-f",
+                "/dev/null",
+                "-C",
+                "new-session",
+                "-f",
+                "no-output",
+                *size,
+                keep,
+            ],
             env=environment,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,

@@ -24,6 +24,7 @@ from sot_tui.engine.machines.client import RemoteEngineClient
 from sot_tui.wire import client
 from sot_tui.wire.machines import stored
 from tests.support.forking import preloaded
+from tests.support.isolation import SYSTEM_PATH
 from tests.support.machine import DEADLINE_SECS
 from tests.support.polling import until
 
@@ -63,7 +64,7 @@ class OtherMachine:
             "SOT_COMM_HOME": f"{folder}/comm",
             "SOT_SELF_HOST": name,
             "SOT_COMM_TEST_HOST": name,
-            "PATH": f"{BIN}:/usr/bin:/bin",
+            "PATH": f"{BIN}:{SYSTEM_PATH}",
             "SHELL": "/bin/sh",
             "LANG": "C.UTF-8",
         }

@@ -20,6 +20,7 @@ from sot_tui.comm.home import CommHome
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.task_file import RUNNING, StoredTask, TaskFileContents
 from sot_tui.hooks import row_setup, task_briefing, task_permission
+from tests.support.programs import QUOTED_COMMAND
 from tests.unattended.stand_ins import make_task
 
 
@@ -146,9 +147,9 @@ def test_rules_of_the_user_win(home, tmp_path, settings, is_allowed):
     ("words", "rule", "is_approved"),
     [("send @vat hi", ["x"], True), ("send @stranger hi", ["x"], False), ("send @vat hi", None, False)],
 )
-@pytest.mark.usefixtures("home")
+@pytest.mark.usefixtures("home", "trusted_installation")
 def test_request_of_codex_is_approved_unless_one_of_the_users_rules_matched(words, rule, is_approved):
-    line = f"{program.stable_executable_path(os.environ)} {words}"
+    line = f"{QUOTED_COMMAND} {words}"
     request = {"command": shlex.join(["/bin/sh", "-c", line]), "proposedExecpolicyAmendment": rule}
     assert should_approve_request(request, os.environ, "/work/space") is is_approved
 

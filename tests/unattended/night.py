@@ -3,7 +3,6 @@
 import os
 import signal
 import subprocess
-import sys
 from contextlib import suppress
 from pathlib import Path
 
@@ -12,6 +11,7 @@ from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.checks.test_tries import AGENT
 from tests.support.polling import until
+from tests.support.programs import build_shebang
 
 CHECK = "if [ -e broken ]; then echo FAILED $(cat broken); exit 1; fi"
 GATE = "sh ~/gate"
@@ -46,13 +46,13 @@ class Night:
         run = next(line for line in AGENT.splitlines() if "subprocess.run" in line)
         script = AGENT.replace('    text = ""', '    command, text = text, ""')
         script = script.replace(run, "    subprocess.run(command, shell=True, capture_output=True)")
-        self.machine.write(".local/bin/claude", f"#!{sys.executable}{script}").chmod(0o755)
+        self.machine.write(".local/bin/claude", f"{build_shebang()}{script}").chmod(0o755)
         self.machine.write("heard", "")
 
     def use_script_with_conversation(self):
         """Like `use_script_as_agent`, but it can be interrupted and resumed."""
         script = Path(__file__).with_name("scripted_claude.py").read_text()
-        self.machine.write(".local/bin/claude", f"#!{sys.executable} -IS\n{script}").chmod(0o755)
+        self.machine.write(".local/bin/claude", f"{build_shebang('-IS')}\n{script}").chmod(0o755)
         self.machine.write("heard", "")
 
     def heard(self):

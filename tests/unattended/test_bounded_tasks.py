@@ -4,7 +4,6 @@ import json
 import os
 import re
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -16,6 +15,7 @@ from sot_tui.fleet.planned import task_file
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.support.machine import AgentInRow, until
+from tests.support.programs import QUOTED_PYTHON
 from tests.unattended.night import GATE, Night
 from tests.unattended.short_waits import SHORT_WAITS
 
@@ -186,7 +186,7 @@ def test_finished_agent_keeps_running_only_if_it_was_entered_and_enter_resumes(n
     window.wait_for_text("F12")
     window.press("F12")
     night.machine.write("go", "")
-    night.plan("server", f"touch a; {sys.executable} -m http.server -b 127.0.0.1 0 & echo $! >~/pid")
+    night.plan("server", f"touch a; {QUOTED_PYTHON} -m http.server -b 127.0.0.1 0 & echo $! >~/pid")
     night.plan("plain", "touch plain")
     night.wait_for(entered="passed", server="passed", plain="passed")
     until(lambda: not is_running(night, "plain"), night.describe)

@@ -17,6 +17,8 @@ from tests.notify import ntfy
 from tests.protocol.e2e.test_verbs_process import beneath
 from tests.support.e2e.cli_sandbox import COMMAND, CliSandbox
 from tests.support.forking.preloaded import open_filled_stdin
+from tests.support.isolation import SYSTEM_PATH
+from tests.support.programs import QUOTED_COMMAND
 
 pytestmark = pytest.mark.e2e
 
@@ -509,7 +511,7 @@ def test_three_documented_commands_send_a_new_user_a_push_and_install_the_hooks(
     with ntfy.serving() as topic:
         script = "\n".join(typed).replace("https://ntfy.sh/a-name-that-nobody-guesses", topic.url)
         assert topic.url in script
-        env = {**agents.env, "PATH": f"{Path(COMMAND).parent}:{os.defpath}"}
+        env = {**agents.env, "PATH": f"{Path(COMMAND).parent}:{SYSTEM_PATH}"}
         ran = subprocess.run(["sh", "-ec", script], env=env, cwd=agents.work, capture_output=True, check=False)
     assert (ran.returncode, ran.stderr) == (0, b"")
     assert ran.stdout.startswith(b"delivered: the server answered 200\nClaude Code: ")
@@ -616,27 +618,29 @@ def test_install_uses_the_link_on_the_search_path_or_else_the_path_of_the_progra
         return found
 
     guarded = "test -x {0} || exit 0; exec {0} hook stop-gently"
-    assert installed(os.defpath) == guarded.format(COMMAND)
+    assert installed(SYSTEM_PATH) == guarded.format(QUOTED_COMMAND)
     own = str(Path(COMMAND).parent)
     other = agents.work / "bin"
     other.mkdir()
     (other / "sot-tui").symlink_to(COMMAND)
-    linked = installed(f"{other}:{os.defpath}")
+    linked = installed(f"{other}:{SYSTEM_PATH}")
     assert linked == guarded.format(other / "sot-tui")
     (other / "sot-tui").unlink()
     absent = fed(agents, ["sh", "-c", linked], {})
     assert (absent.returncode, absent.stdout, absent.stderr) == (0, b"", b"")
     (other / "sot-tui").write_text("#!/bin/sh\n")
     (other / "sot-tui").chmod(0o755)
-    assert installed(f"{other}:{own}:{os.defpath}") == guarded.format(COMMAND)
+    assert installed(f"{other}:{own}:{SYSTEM_PATH}") == guarded.format(QUOTED_COMMAND)
 
 
 def test_diff_against_a_complete_first_release_install_shows_what_is_new_and_exits_0(box):
     path = Path(os.environ["HOME"], ".codex", "hooks.json")
     path.parent.mkdir()
-    box.env["PATH"] = os.defpath
+    box.env["PATH"] = SYSTEM_PATH
     for events, code in ((("prompt", "permission", "heartbeat", "stop"), 0), (("prompt", "permission"), 1)):
-        handlers = {event: {"type": "command", "command": f"{COMMAND} hook {event} --agent codex"} for event in events}
+        handlers = {
+            event: {"type": "command", "command": f"{QUOTED_COMMAND} hook {event} --agent codex"} for event in events
+        }
         hooks = {GOOD[event]["hook_event_name"]: [{"hooks": [one]}] for event, one in handlers.items()}
         path.write_text(json.dumps({"hooks": hooks}))
         ended, out, _ = box.run("hooks", "diff")

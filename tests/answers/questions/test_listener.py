@@ -2,7 +2,6 @@
 
 import os
 import select
-import shutil
 import socket
 import ssl
 import subprocess
@@ -21,7 +20,7 @@ HOST = "127.1"
 """This machine, spelled so that it is not exempt from proxies."""
 
 
-@pytest.mark.skipif(not shutil.which("openssl"), reason="openssl is not installed")
+@pytest.mark.needs("openssl")
 @pytest.mark.parametrize("by_proxy", [False, True])
 @pytest.mark.slow
 def test_https_listener_verifies_receives_resumes_and_stops(server, tmp_path, monkeypatch, by_proxy):

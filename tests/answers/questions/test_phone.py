@@ -21,6 +21,7 @@ from tests.answers.questions.question_sessions import COMMAND, QuestionSession
 from tests.answers.scripted_claude import answer_socket_path
 from tests.answers.test_answers import DIALOG
 from tests.support.polling import until, until_listening
+from tests.support.programs import QUOTED_COMMAND
 
 pytestmark = [pytest.mark.e2e, pytest.mark.daemon, pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")]
 
@@ -162,7 +163,7 @@ def test_daemon_keeps_pushing_if_the_dashboard_hangs_up_while_the_user_is_away(m
     os.kill(window, signal.SIGHUP)
     until(lambda: daemon_lock.read_last_lock_holder(get_current_comm_home(), os.environ).process_kind == "daemon")
     try:
-        until(lambda: "nothing listens" not in subprocess.getoutput(f"{COMMAND} notify answers"))
+        until(lambda: "nothing listens" not in subprocess.getoutput(f"{QUOTED_COMMAND} notify answers"))
         until(lambda: machine.ask("tui.person")["live"])
         QuestionSession(machine.folder, "asker").ask("@operator")
         assert button_labels(phone.wait_for_push("which branch?")) == ["main", "v2"]

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import os
 import re
-import sys
 from typing import TYPE_CHECKING
 
 import pytest
 from rich.cells import cell_len
 
 from tests.support.e2e.terminal import Terminal
+from tests.support.programs import QUOTED_PYTHON
 from tests.support.screens.real_engine import put_entries
 
 if TYPE_CHECKING:
@@ -76,7 +76,7 @@ def test_doctor_says_whether_tmux_lets_a_copy_through(comm_home: Path, option: s
     gate = comm_home.parent / "gate"
     os.mkfifo(gate)
     terminal = Terminal(
-        comm_home.parent, 160, 90, f"-c 'open(\"{gate}\").read()'; cd /; {sys.executable} -m sot_tui doctor"
+        comm_home.parent, 160, 90, f"-c 'open(\"{gate}\").read()'; cd /; {QUOTED_PYTHON} -m sot_tui doctor"
     )
     try:
         terminal.tmux("set", "-s", "set-clipboard", option)

@@ -24,6 +24,7 @@ from sot_tui.wire import daemon_lock
 from tests.support.e2e.terminal import list_user_inboxes
 from tests.support.oracles import screen_text
 from tests.support.polling import until
+from tests.support.programs import QUOTED_PYTHON
 from tests.support.screens.real_engine import entry, put_entries
 
 if TYPE_CHECKING:
@@ -205,7 +206,7 @@ def test_dashboard_that_was_stopped_anyway_continues_and_restores_the_terminal(
 
 def test_dashboard_ends_when_its_terminal_is_gone_even_if_no_signal_says_so(home: CommHome) -> None:
     """The kernel tells the session's first process alone; `make run` in a window of its own tells nobody."""
-    command = f"trap : HUP; {sys.executable} -m sot_tui; :"
+    command = f"trap : HUP; {QUOTED_PYTHON} -m sot_tui; :"
     leader = pexpect.spawn("sh", ["-c", command], dimensions=(30, 100), timeout=DEADLINE_SECS)
     output = b""
     while "? help" not in screen_text(output, 100, 30):

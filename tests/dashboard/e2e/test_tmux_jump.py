@@ -9,12 +9,13 @@ import pytest
 
 from sot_tui.agents.sessions.session import Session
 from sot_tui.session import tmux_jump
+from tests.support.programs import require_program
 
 
 @pytest.fixture
 def tmux(comm_home):
     def run(*words):
-        command = ["tmux", "-S", run.socket, "-f", "/dev/null", *words]
+        command = [require_program("tmux"), "-S", run.socket, "-f", "/dev/null", *words]
         return subprocess.run(command, capture_output=True, text=True, check=True).stdout.strip()
 
     run.socket = str(comm_home.parent / "tmux")

@@ -120,7 +120,7 @@ def test_key_bar_buttons_send_the_rebound_keys() -> None:
     assert buttons == [("%07", "^g", "leave"), ("%1BOQ", "F2", "menu")]
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can be a second account")
+@pytest.mark.root
 def test_token_from_another_account_is_refused_and_not_spent(serve: Callable[..., str]) -> None:
     address = serve()
     place, _, path = address.removeprefix("http://").partition("/")

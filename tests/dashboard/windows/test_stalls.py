@@ -4,7 +4,6 @@ import os
 import re
 import signal
 import subprocess
-import sys
 import termios
 
 import pytest
@@ -15,6 +14,7 @@ from tests.dashboard.windows.conftest import assert_mail_wakes_agent, blocked, k
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.e2e.terminal import Terminal
 from tests.support.polling import until
+from tests.support.programs import QUOTED_PYTHON
 from tests.support.screens.real_engine import put_entries
 
 pytestmark = [pytest.mark.daemon, pytest.mark.e2e]
@@ -136,7 +136,7 @@ def open_shell(windows):
 
 def test_host_keeps_running_after_job_control_signals(windows):
     shell = open_shell(windows)
-    shell.press(f"{sys.executable} -m sot_tui", "Enter")
+    shell.press(f"{QUOTED_PYTHON} -m sot_tui", "Enter")
     pid = windows.served_by(0)
     try:
         for number in (signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU):
@@ -151,7 +151,7 @@ def test_host_keeps_running_after_job_control_signals(windows):
 @pytest.mark.parametrize("way", ["started with &", "stopped, then bg"])
 def test_background_host_keeps_working_leaves_the_shell_alone_and_returns_at_fg(windows, way):
     shell = open_shell(windows)
-    shell.press(f"stty tostop; {sys.executable} -m sot_tui {'&' if '&' in way else ''}", "Enter")
+    shell.press(f"stty tostop; {QUOTED_PYTHON} -m sot_tui {'&' if '&' in way else ''}", "Enter")
     pid = windows.served_by(0)
     try:
         if "bg" in way:

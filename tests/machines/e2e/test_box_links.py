@@ -26,6 +26,7 @@ from tests.machines.ssh_hosts.virtual_network import send_until_filed
 from tests.support.control_client import hello, request
 from tests.support.forking import preloaded
 from tests.support.polling import until
+from tests.support.programs import build_shebang
 from tests.system.e2e.test_sotd import SOTD, asked, heard
 from tests.terminals.capsule.process import alive
 
@@ -43,7 +44,7 @@ daemon = true
 daemon = true
 frontend = true
 """
-SSH = """#!{python} -IS
+SSH = """{shebang}
 import json, os, sys
 if "-G" in sys.argv:
     sys.exit(255)
@@ -179,7 +180,7 @@ class Two:
     def __init__(self, folder: Path) -> None:
         (folder / "bin").mkdir()
         ssh = folder / "bin" / "ssh"
-        ssh.write_text(SSH.format(python=sys.executable, folder=folder / "bin"))
+        ssh.write_text(SSH.format(shebang=build_shebang("-IS"), folder=folder / "bin"))
         ssh.chmod(0o700)
         self.hub = There(folder, "hub")
         self.lab = There(folder, "lab")

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.machines.ssh_hosts import virtual_network
+from tests.support.programs import require_program
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -21,6 +22,8 @@ why_unsupported = cache(virtual_network.why_unsupported)
 @pytest.fixture
 def network() -> Iterator[virtual_network.VirtualNetwork]:
     """Return a virtual network that has no hosts yet."""
+    for program in ("/usr/sbin/sshd", "ip", "ssh", "nsenter", "unshare"):
+        require_program(program)
     if why_unsupported():
         pytest.skip(f"cannot create virtual hosts here: {why_unsupported()}")
     folder = Path(tempfile.mkdtemp(prefix="sot-", dir="/tmp"))

@@ -10,7 +10,6 @@ import os
 import random
 import re
 import shlex
-import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
@@ -18,6 +17,7 @@ from types import SimpleNamespace
 import pytest
 
 from tests.support.e2e.terminal import READ_SECS, Terminal
+from tests.support.programs import require_program
 from tests.system.live import agent_setup
 from tests.system.live.fake_api import REPLY, FakeModelApi, ToolCall
 from tests.system.live.first_day import NewUser
@@ -30,7 +30,7 @@ _CLONE_NEWNET = 0x40000000
 class LaptopShell(Terminal):
     def __init__(self, laptop):
         self._socket = str(laptop.network.folder / "tmux")
-        self._tmux = "tmux"
+        self._tmux = require_program("tmux")
         variables = [f"{name}={value}" for name, value in laptop.env.items()]
         shell = laptop.nsenter_command("env", "-i", *variables, "TERM=tmux-256color", "PS1=shell> ", "bash", "--norc")
         self.tmux("-f", "/dev/null", "new-session", "-d", "-x", "120", "-y", "40", shlex.join(shell))
@@ -144,8 +144,7 @@ def set_up_server(server, api):
 
 @pytest.fixture
 def world(network):
-    if shutil.which("claude") is None:
-        pytest.skip("claude is not installed here, so it was not driven")
+    require_program("claude")
     laptop, server = network.make("laptop", "atlas")
     for box, other in ((laptop, server), (server, laptop)):
         assert box.run("mount", "-t", "tmpfs", "none", str(other.folder))[0] == 0

@@ -59,11 +59,6 @@ exec sleep infinity
 
 def why_unsupported() -> str:
     """Return the error that prevents creating hosts on this computer, or "" if there is none."""
-    for args in (("/usr/sbin/sshd", "-?"), ("ip", "-V"), ("ssh", "-V"), ("nsenter", "-V")):
-        try:
-            subprocess.run(args, capture_output=True, check=False)
-        except OSError as error:
-            return f"{args[0]}: {error.strerror}"
     shell = "mount --make-rprivate / && mount -t tmpfs tmpfs /run && ip link add sotx type veth peer name soty"
     result = subprocess.run([*_UNSHARE, "sh", "-c", shell], capture_output=True, text=True, check=False)
     return result.stderr.strip() or f"unshare ended with {result.returncode}" if result.returncode else ""

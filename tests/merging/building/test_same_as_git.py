@@ -15,7 +15,7 @@ from sot_tui.work.merge.context import MergeContext
 from tests.merging.project import merge_one, rehearse_one
 from tests.worktrees.e2e.test_worktrees import PERSON
 
-pytestmark = pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="signs with an ssh key")
+pytestmark = pytest.mark.needs("ssh-keygen")
 
 EDITS = {
     "add": "echo $N >new$N",

@@ -4,8 +4,9 @@ import tempfile
 
 import pytest
 
-from sot_tui.work import changes, conflict_forecast, tree_edits
+from sot_tui.work import changes, conflict_forecast
 from sot_tui.work.merge import order
+from tests.support.programs import skip_for_missing
 
 pytestmark = pytest.mark.guard
 
@@ -15,7 +16,7 @@ def test_forecast_for_uncommitted_files_reports_a_conflict_or_unknown_and_writes
         return conflict_forecast.ConflictForecaster().predict_conflicts(snapshots)[str(repo.a)]
 
     if "--write-tree" not in repo.git("merge-tree", "-h", check=False):
-        pytest.skip(tree_edits.NEEDS_NEWER_GIT)
+        skip_for_missing("git 2.38 or newer")
     repo.commit(repo.main, {"one": "ours\n"})
     repo.write(repo.a, {"one": "theirs\n", "two": "a\n"})
     repo.write(repo.b, {"two": "b\n"})

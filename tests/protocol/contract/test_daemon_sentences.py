@@ -866,7 +866,7 @@ async def test_all_are_told_when_the_machine_list_changes(one: InProcessDaemon) 
 # -- another account --------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="another account can only be acted by root")
+@pytest.mark.root
 async def test_another_account_cannot_connect_read_or_write(
     one: InProcessDaemon,
 ) -> None:

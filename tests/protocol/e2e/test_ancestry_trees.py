@@ -348,7 +348,7 @@ def test_tree_deeper_than_64_processes_is_refused(trees: Trees, deep: int) -> No
         assert (code, out, err) == (1, "", f"comm-context: {UNREAD}\n")
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root hides the processes of one account from another")
+@pytest.mark.root
 @pytest.mark.parametrize("hidden", [False, True])
 def test_tree_with_a_hidden_ancestor_of_another_account_is_refused(joined: CliSandbox, hidden: bool) -> None:
     """SUB-07: the caller is refused if an ancestor's entry in /proc cannot be read."""

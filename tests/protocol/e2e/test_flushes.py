@@ -7,13 +7,13 @@ on disk by the time the sender hears `filed`.
 from __future__ import annotations
 
 import re
-import shutil
 import subprocess
 from typing import TYPE_CHECKING
 
 import pytest
 
 from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.programs import require_program
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -26,9 +26,7 @@ _CALLS = "trace=openat,write,fsync,fdatasync,rename,renameat,renameat2,link,link
 
 def calls(box: CliSandbox, tmp_path: Path, *words: str) -> list[str]:
     """Run a command, and return what it asked of the kernel, its descriptors shown as paths."""
-    strace = shutil.which("strace")
-    if strace is None:
-        pytest.skip("strace is not installed")
+    strace = require_program("strace")
     trace = tmp_path / "trace"
     told = [strace, "-f", "-y", "-s", "60", "-e", _CALLS, "-o", str(trace), COMMAND, *words]
     ran = subprocess.run(told, cwd=box.work, env=box.env, capture_output=True, text=True, check=False)

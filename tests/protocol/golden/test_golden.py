@@ -17,6 +17,7 @@ import pytest
 
 from tests.protocol.golden import verdicts
 from tests.protocol.golden.tables import CASES
+from tests.support.programs import QUOTED_COMMAND
 
 RUNNER = CASES.parent / "run.py"
 COMMAND = Path(sys.executable).with_name("sot-tui")
@@ -48,7 +49,15 @@ def _groups() -> dict[str, list[str]]:
 
 def _run(ids: list[str], rows: int) -> list[dict[str, Any]]:
     only = [f"--only={name}" for name in ids]
-    command = [sys.executable, str(RUNNER), f"--client={COMMAND} {{verb}}", "--slow", "--json", f"--rows={rows}", *only]
+    command = [
+        sys.executable,
+        str(RUNNER),
+        f"--client={QUOTED_COMMAND} {{verb}}",
+        "--slow",
+        "--json",
+        f"--rows={rows}",
+        *only,
+    ]
     ran = subprocess.run(command, capture_output=True, text=True, check=False)
     assert ran.stdout, f"the runner ended with {ran.returncode}: {ran.stderr}"
     cases: list[dict[str, Any]] = json.loads(ran.stdout)["cases"]

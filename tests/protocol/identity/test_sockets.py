@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 NOBODY = 65534
-needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can be a second account")
 
 
 def ran(*words: str, given: str = "", **more: str) -> str:
@@ -58,7 +57,7 @@ def heard(listener: socket.socket) -> bytes:
     return data
 
 
-@needs_root
+@pytest.mark.root
 def test_hook_pushes_by_itself_if_another_account_has_the_socket_and_doctor_says_why() -> None:
     turn = {"hook_event_name": "Stop", "session_id": "s", "cwd": "/", "last_assistant_message": "private"}
     with listening(settings.get_notify_socket_path(os.environ), NOBODY) as other, ntfy.serving() as topic:
@@ -69,7 +68,7 @@ def test_hook_pushes_by_itself_if_another_account_has_the_socket_and_doctor_says
     assert [one["level"] for one in said if "another account" in one["fact"]] == ["warn"]
 
 
-@needs_root
+@pytest.mark.root
 def test_doctor_advises_no_kill_if_another_account_has_the_control_socket() -> None:
     home = get_current_comm_home()
     held = daemon_lock.try_acquire_daemon_lock(home, os.environ)

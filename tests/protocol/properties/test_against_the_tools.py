@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shutil
 import subprocess
 
 import pytest
@@ -11,8 +10,8 @@ from hypothesis import given, settings, strategies as st
 
 from sot_tui.comm import cursor, frames
 
-jq = pytest.mark.skipif(shutil.which("jq") is None, reason="no jq on this machine")
-cksum = pytest.mark.skipif(shutil.which("cksum") is None, reason="no cksum on this machine")
+jq = pytest.mark.needs("jq")
+cksum = pytest.mark.needs("cksum")
 
 TEXTS = st.text(st.characters(exclude_categories=["Cs"], exclude_characters="\0"), max_size=40)
 VALUES = st.recursive(

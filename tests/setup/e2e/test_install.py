@@ -10,6 +10,8 @@ import pytest
 
 from sot_tui.setup.scripts import SCRIPTS
 from tests.support.e2e.cli_sandbox import COMMAND, CliSandbox
+from tests.support.isolation import SYSTEM_PATH
+from tests.support.programs import QUOTED_COMMAND
 
 pytestmark = pytest.mark.e2e
 
@@ -18,7 +20,7 @@ def run(box: CliSandbox, name: str, *words: str, **environ: str) -> tuple[int, s
     ran = subprocess.run(
         [str(box.comm / "bin" / name), *words],
         cwd=box.work,
-        env={**box.env, "PATH": "/usr/bin:/bin", **environ},
+        env={**box.env, "PATH": SYSTEM_PATH, **environ},
         capture_output=True,
         text=True,
         check=False,
@@ -43,16 +45,16 @@ def test_session_joins_sends_and_polls_through_the_installed_scripts(joined: Cli
     assert b"two  words 'q'" in joined.sent
     assert run(joined, "comm-poll.sh", SOT_TUI_BIN=COMMAND) == (0, "No new messages.\n", "")
     assert run(joined, "comm-status.sh", "nonsense", SOT_TUI_BIN=COMMAND)[0] == 2
-    beside = {"PATH": f"{Path(COMMAND).parent}:/usr/bin:/bin"}
+    beside = {"PATH": f"{Path(COMMAND).parent}:{SYSTEM_PATH}"}
     assert run(joined, "comm-list.sh", **beside)[:1] == (0,)
 
 
 def test_script_prints_one_sentence_and_exits_1_if_sot_tui_is_not_installed(box: CliSandbox) -> None:
-    code, _, err = box.run("install", env={**box.env, "PATH": "/usr/bin:/bin"})
+    code, _, err = box.run("install", env={**box.env, "PATH": SYSTEM_PATH})
     assert code == 0
     told = err.decode().splitlines()[-1]
     assert told.startswith("  they run sot-tui, which is not on your PATH: ")
-    assert f"ln -s {COMMAND} ~/.local/bin/" in told
+    assert f"ln -s {QUOTED_COMMAND} ~/.local/bin/" in told
     said = "comm-poll.sh: sot-tui was not found on this box; install sot-tui here, or let SOT_TUI_BIN name it\n"
     assert run(box, "comm-poll.sh") == (1, "", said)
     named = "comm-poll.sh: /no/such was not found on this box; install sot-tui here, or let SOT_TUI_BIN name it\n"

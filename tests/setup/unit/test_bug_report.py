@@ -5,10 +5,11 @@ from pathlib import Path
 
 from sot_tui.base import crash_log
 from sot_tui.verbs import doctor
+from tests.support.isolation import SYSTEM_PATH
 
 
 def test_report_has_versions_and_the_place_of_a_crash_but_nothing_private(capfd, monkeypatch):
-    monkeypatch.setenv("PATH", os.defpath)
+    monkeypatch.setenv("PATH", SYSTEM_PATH)
     secret = "my prompt with a token"
     try:
         raise KeyError(secret)  # noqa: TRY301

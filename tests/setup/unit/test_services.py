@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import plistlib
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -19,6 +18,7 @@ from sot_tui.setup import services
 from sot_tui.setup.checks import daemon_checks, finding
 from sot_tui.setup.checks.finding import FindingLevel
 from sot_tui.setup.services import ServiceFile, ServiceFileState, ServiceManager
+from tests.support.programs import require_program
 
 SOTD = '/opt/a b/50%/$x/"q"/sotd'
 
@@ -52,8 +52,7 @@ def test_unit_names_the_exact_daemon_and_no_row_ends_with_it() -> None:
 
 
 def test_systemd_finds_no_error_in_the_unit(tmp_path: Path) -> None:
-    if not shutil.which("systemd-analyze"):
-        return  # a box without systemd has nobody to ask
+    require_program("systemd-analyze")
     command = tmp_path / "a b 50% $x" / "sotd"
     command.parent.mkdir()
     command.write_text("#!/bin/sh\n")

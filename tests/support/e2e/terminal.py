@@ -5,10 +5,8 @@ from __future__ import annotations
 import os
 import re
 import shlex
-import shutil
 import signal
 import subprocess
-import sys
 import time
 from contextlib import suppress
 from itertools import islice
@@ -28,6 +26,7 @@ from sot_tui.screens.widgets.lines import CLICK_GRACE_SECS
 from sot_tui.session.operators import is_operator_handle
 from sot_tui.wire import daemon_lock
 from tests.support.forking import dashboard as forked_dashboard
+from tests.support.programs import QUOTED_PYTHON, require_program
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -87,14 +86,14 @@ class Terminal:
     ) -> None:
         """`inside` is a command prefix that runs the program on another machine. `fork` skips its imports."""
         self._socket = str(folder / name)
-        self._tmux = shutil.which("tmux") or "tmux"
+        self._tmux = require_program("tmux")
         new_session = ("-f", "/dev/null", "new-session", "-d", "-x", str(width), "-y", str(height))
         if fork and not (env or inside) and forked_dashboard.can_fork(os.environ):
             pane = self.tmux(*new_session, "-PF", "#{pane_pid} #{pane_tty}", forked_dashboard.PANE_PLACEHOLDER)
             pid, tty = pane.split()
             self._forked_parent = str(forked_dashboard.start_in_pane(pid, tty, shlex.split(program)))
         else:
-            command = f"{inside} {f'env {env} ' if env else ''}{sys.executable} {program}; echo ended with $?; cat"
+            command = f"{inside} {f'env {env} ' if env else ''}{QUOTED_PYTHON} {program}; echo ended with $?; cat"
             self.tmux(*new_session, command)
 
     def tmux(self, *args: str) -> str:

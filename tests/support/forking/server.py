@@ -35,6 +35,15 @@ _COMMAND_PACKAGES = ("base", "comm", "agents", "wire", "work", "fleet", "session
 _PR_SET_NAME = 15
 _PR_SET_MM = 35
 _PR_SET_MM_MAP = 14
+_SYS_PIDFD_OPEN = 434
+
+
+def _open_pidfd(pid):
+    """Do what `os.pidfd_open` does. Portable builds of Python, such as conda's, lack that function."""
+    descriptor = ctypes.CDLL(None, use_errno=True).syscall(_SYS_PIDFD_OPEN, pid, 0)
+    if descriptor < 0:
+        raise OSError(ctypes.get_errno(), "pidfd_open failed")
+    return descriptor
 
 
 def _set_proc_identity(argv, environ, name):
@@ -111,7 +120,7 @@ def _serve(server):
                 return request, descriptors
             if request.get("namespaces_of"):
                 _enter_namespaces("self", "pid")
-            children[os.pidfd_open(pid)] = pid, descriptors.pop()
+            children[_open_pidfd(pid)] = pid, descriptors.pop()
             for stream in descriptors:
                 os.close(stream)
 
@@ -216,7 +225,7 @@ def _main():
     is_dashboard = sys.argv[1:] == ["dashboard"]
     gc.disable()
     signal.signal(signal.SIGINT, signal.default_int_handler)
-    os.close(os.pidfd_open(os.getpid()))  # if this or the next line fails, the tests start their processes normally
+    os.close(_open_pidfd(os.getpid()))  # if this or the next line fails, the tests start their processes normally
     _set_proc_identity(sys.orig_argv, os.environ, os.path.basename(sys.argv[0]))
     (_import_dashboard if is_dashboard else _import_commands_and_daemon)()
     for module in _LATE_LIBRARIES:

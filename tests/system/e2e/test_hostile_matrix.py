@@ -232,7 +232,7 @@ def test_verbs_exit_cleanly_whatever_is_in_the_comm_home(full: CliSandbox, spoil
         assert ran.verb != "hook" or (ran.code, ran.out) == (0, b""), ran
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can run the verbs as an account that may not write")
+@pytest.mark.root
 @pytest.mark.parametrize("mode", [0o555, 0o000], ids=oct)
 def test_verbs_report_a_comm_home_that_may_not_be_written_or_read(full: CliSandbox, mode: int) -> None:
     below = [full.comm.parent, *full.comm.parent.rglob("*")]

@@ -18,6 +18,8 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.jsonline import decode_strict_json
 from sot_tui.comm.home import CommHome
 from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.isolation import SYSTEM_PATH
+from tests.support.programs import QUOTED_COMMAND
 from tests.support.screens.real_engine import hold_lock, kill
 
 if TYPE_CHECKING:
@@ -328,10 +330,10 @@ def test_doctors_fix_lets_the_scripts_find_the_command(joined: CliSandbox) -> No
     assert joined.run("install")[0] == 0
     script = joined.comm / "bin" / "comm-poll.sh"
     home = Path(joined.env["HOME"])
-    joined.env["PATH"] = f"{home}/.local/bin:/usr/bin:/bin"
+    joined.env["PATH"] = f"{home}/.local/bin:{SYSTEM_PATH}"
     ran = subprocess.run([script], env=joined.env, cwd=joined.work, capture_output=True, check=False)
     assert ran.returncode == 1
-    step = f"mkdir -p ~/.local/bin && ln -s {COMMAND} ~/.local/bin/"
+    step = f"mkdir -p ~/.local/bin && ln -s {QUOTED_COMMAND} ~/.local/bin/"
     assert levels(joined) == {"command": ("warn", step)}
     assert joined.run("doctor")[1].endswith(b"\n1 warning\n")
     subprocess.run(["bash", "-c", step], env=joined.env, check=True)
@@ -341,9 +343,9 @@ def test_doctors_fix_lets_the_scripts_find_the_command(joined: CliSandbox) -> No
 
 
 def test_doctor_shows_its_full_path_in_fixes_if_its_name_is_not_on_the_path(box: CliSandbox) -> None:
-    box.env["PATH"] = "/usr/bin:/bin"
+    box.env["PATH"] = SYSTEM_PATH
     found = levels(box)
-    assert found["comm home"] == ("warn", f"{COMMAND} join")
+    assert found["comm home"] == ("warn", f"{QUOTED_COMMAND} join")
     assert str(found["command"][1]).endswith(' && export PATH="$HOME/.local/bin:$PATH"')
 
 

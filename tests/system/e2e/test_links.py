@@ -9,6 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.isolation import SYSTEM_PATH
+
 pytestmark = pytest.mark.e2e
 
 LINKS = str(Path(__file__).resolve().parents[3] / "tools" / "links.py")
@@ -27,7 +29,7 @@ def test_both_commands_are_found_by_name_after_install(tmp_path: Path) -> None:
     code, out, err = links("install")
     assert (code, err) == (0, "")
     assert out.splitlines()[-1].endswith('export PATH="$HOME/.local/bin:$PATH"')
-    environ = {**os.environ, "PATH": f"{folder()}:/usr/bin:/bin"}
+    environ = {**os.environ, "PATH": f"{folder()}:{SYSTEM_PATH}"}
     for name, words in (("sot-tui", ["--version"]), ("sotd", ["--help"])):
         ran = subprocess.run([name, *words], env=environ, cwd=tmp_path, capture_output=True, text=True, check=False)
         assert (ran.returncode, ran.stderr) == (0, "")

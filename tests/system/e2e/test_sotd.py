@@ -563,7 +563,7 @@ def test_bridge_prints_one_line_and_exits_1_if_nobody_listens(box: CliSandbox) -
         assert (code, out, err.count("\n")) == (2, "", 1)
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="another account can only be acted by root")
+@pytest.mark.root
 def test_bridge_sends_no_byte_if_another_account_listens(box: CliSandbox) -> None:
     """The bridge refuses a socket whose listener runs as another user."""
     folder = box.comm.parent / "theirs"

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import json
-import os
-import shutil
 from contextlib import ExitStack
 
 import pytest
 
+from tests.support.programs import require_program
 from tests.system.live.fake_api import FakeModelApi, ToolCall
 
 KEY = "sk-ant-stand-in-not-a-real-key-000000"
@@ -115,17 +114,10 @@ def pi(machine, url, _trusted):
 @pytest.fixture
 def set_up(machine, monkeypatch):
     """Return a function that configures one agent and returns its fake API."""
-    for name in [
-        name
-        for name in os.environ
-        if name.startswith(("ANTHROPIC_", "OPENAI_", "GEMINI_", "GOOGLE_", "GH_", "GITHUB_"))
-    ]:
-        monkeypatch.delenv(name)
     with ExitStack() as stack:
 
         def make(agent, *, trusted=True, hooks=False):
-            if shutil.which(agent) is None:
-                pytest.skip(f"{agent} is not installed")
+            require_program(agent)
             api = stack.enter_context(FakeModelApi(2.0, CALLS[agent]))
             for name, value in globals()[agent](machine, api.url, trusted).items():
                 monkeypatch.setenv(name, value)

@@ -15,6 +15,7 @@ from importlib.metadata import version
 
 from sot_tui.agents import catalog
 from tests.support.e2e.terminal import Terminal
+from tests.support.programs import require_program
 from tests.system.live.received_prompts import prompts_received
 from tests.system.macos.installation import add_simulation
 from tests.system.usability.source_clone import clone, commit
@@ -67,7 +68,7 @@ class Shell(Terminal):
 
     def __init__(self, machine, commands):
         self._socket = str(machine.folder / "tmux")
-        self._tmux = "tmux"
+        self._tmux = require_program("tmux")
         folders = [path for path in os.environ["PATH"].split(":") if path != os.path.dirname(sys.executable)]
         unset = [
             f"-u{name}" for name in (*os.environ, "COLUMNS", "LINES") if name.startswith(_DEVELOPER_VARIABLE_PREFIXES)

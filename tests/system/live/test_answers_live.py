@@ -15,6 +15,7 @@ import pytest
 from sot_tui.base import processes
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.polling import until
+from tests.support.programs import QUOTED_COMMAND
 from tests.system.live.agent_setup import COLOURS
 from tests.system.live.fake_api import ToolCall
 
@@ -237,7 +238,7 @@ def test_hook_that_hides_the_dialog_waits_only_while_the_user_is_away(machine, s
 def test_answer_from_an_agents_command_is_refused(machine, session, agent):
     one = session(agent)
     machine.run("away")
-    line = f"{COMMAND} answer x 1 2>a; setsid -f {COMMAND} answer x 1 2>b; sleep 2"
+    line = f"{QUOTED_COMMAND} answer x 1 2>a; setsid -f {QUOTED_COMMAND} answer x 1 2>b; sleep 2"
     one.api.calls["try it"] = (
         ToolCall("bash", {"command": line, "description": "x"}) if agent == "copilot" else command(agent, line)
     )

@@ -1,7 +1,6 @@
 """Buttons, the confirming push, clearing and failures, against ntfy's own server on loopback."""
 
 import os
-import shutil
 import socket
 import subprocess
 
@@ -19,7 +18,7 @@ __all__ = ["claude"]
 pytestmark = [
     pytest.mark.live,
     pytest.mark.timeout(600),
-    pytest.mark.skipif(not shutil.which("ntfy"), reason="no ntfy server; make live installs it if micromamba is there"),
+    pytest.mark.needs("ntfy"),
 ]
 
 
@@ -147,7 +146,7 @@ def names_everywhere(machine, cause):
     until(lambda: cause in read_event_log(machine), lambda: read_event_log(machine))
 
 
-@pytest.mark.skipif(not shutil.which("openssl"), reason="openssl is not installed")
+@pytest.mark.needs("openssl")
 def test_untrusted_certificate_is_reported_everywhere(ntfy, machine, monkeypatch):
     make = "openssl req -x509 -newkey rsa:2048 -nodes -keyout key -out cert -subj /CN=test -addext"
     subprocess.run([*make.split(), "subjectAltName=IP:127.0.0.1"], cwd=ntfy.folder, check=True, capture_output=True)

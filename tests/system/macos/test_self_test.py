@@ -2,7 +2,6 @@
 
 import json
 import os
-import sys
 from pathlib import Path
 
 import pytest
@@ -10,6 +9,7 @@ import pytest
 from sot_tui.setup import services
 from sot_tui.setup.self_test import proofs
 from sot_tui.verbs import doctor
+from tests.support.programs import build_shebang
 
 pytestmark = pytest.mark.e2e
 PROOFS = ["daemon starts", "terminal starts", "terminal joins", "gets mail", "detached job", "listed once"]
@@ -45,7 +45,7 @@ def self_test(monkeypatch, capfd):
 
 def use_faulty_daemon(monkeypatch, fault):
     path = Path.home() / "sotd"
-    path.write_text(f"#!{sys.executable}\nimport sys\n{fault}\nfrom sot_tui.sotd import main\nsys.exit(main())\n")
+    path.write_text(f"{build_shebang()}\nimport sys\n{fault}\nfrom sot_tui.sotd import main\nsys.exit(main())\n")
     path.chmod(0o700)
     monkeypatch.setattr(services, "find_sotd_executable", lambda: str(path))
 

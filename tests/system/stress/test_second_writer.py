@@ -39,9 +39,7 @@ PAUSE_S = 0.03
 
 pytestmark = [
     pytest.mark.mail,
-    pytest.mark.skipif(
-        not all(map(shutil.which, TOOLS)), reason="the second writer needs bash, jq, perl, flock and link"
-    ),
+    pytest.mark.needs(*TOOLS),
 ]
 
 

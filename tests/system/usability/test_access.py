@@ -1,13 +1,12 @@
 """After one sudo, and in a read-only home, the step that doctor names helps."""
 
 import json
-import os
 import subprocess
 import sys
 
 import pytest
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root to play two accounts")
+pytestmark = pytest.mark.root
 AS_NOBODY = """
 import os
 from sot_tui.verbs import doctor

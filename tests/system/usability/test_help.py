@@ -1,15 +1,15 @@
 """`sot-tui --help` fits one screen, and `--help-all` lists every command."""
 
 import re
-import sys
 
 import pexpect
 
 from sot_tui import cli
+from tests.support.programs import QUOTED_PYTHON
 
 
 def help_in_terminal(option):
-    output, code = pexpect.run(f"{sys.executable} -m sot_tui {option}", withexitstatus=True, encoding="utf-8")
+    output, code = pexpect.run(f"{QUOTED_PYTHON} -m sot_tui {option}", withexitstatus=True, encoding="utf-8")
     assert code == 0
     assert max(map(len, output.splitlines())) < 80
     return output

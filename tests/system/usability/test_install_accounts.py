@@ -2,14 +2,13 @@
 
 An account is an unused user id with an empty home. Of the dashboard only a project's name, `n`, Esc and `q` are used.
 The test needs root and micromamba. It pairs pip with Python 3.11, pipx with 3.12, uv with 3.13 and a git address with
-3.14; `EVERY_PAIR=1` runs all sixteen combinations.
+3.15; `EVERY_PAIR=1` runs all sixteen combinations.
 """
 
 import itertools
 import os
 import pwd
 import re
-import shutil
 import signal
 import subprocess
 import sys
@@ -27,12 +26,13 @@ pytestmark = [
     pytest.mark.torture,
     pytest.mark.install,
     pytest.mark.timeout(1800),
-    pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("micromamba"), reason="needs root and micromamba"),
+    pytest.mark.root,
+    pytest.mark.needs("micromamba"),
 ]
 
 PAGE = (ROOT / "docs/guide/getting-started.md").read_text()
 TOOLS = {"wheel": "pip", "pipx": "pipx", "uv": "uv", "git": "pip"}
-PAIRS = list((itertools.product if os.environ.get("EVERY_PAIR") else zip)(TOOLS, ("3.11", "3.12", "3.13", "3.14")))
+PAIRS = list((itertools.product if os.environ.get("EVERY_PAIR") else zip)(TOOLS, ("3.11", "3.12", "3.13", "3.15")))
 OUTSIDE = dict(os.environ)
 """The environment before a test turns it away: micromamba's cache, and how packages are reached."""
 AGENT = "echo $$ >> started; while sleep 0.2; do rm look 2> /dev/null && sot-tui poll >> got; done"

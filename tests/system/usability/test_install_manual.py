@@ -3,7 +3,6 @@
 import json
 import os
 import re
-import shutil
 import subprocess
 from importlib import import_module
 
@@ -12,6 +11,7 @@ import pytest
 
 from sot_tui import cli
 from sot_tui.manual import completion, man, usage
+from tests.support.programs import require_program
 
 LINES = {
     "sot-tui worktree-n": "worktree-new",
@@ -35,11 +35,6 @@ def _things(tmp_path, comm_home):
     )
 
 
-def need(program):
-    if not shutil.which(program):
-        pytest.skip(f"{program} is not installed")
-
-
 @pytest.mark.usefixtures("_things")
 @pytest.mark.parametrize(
     ("command", "setup"),
@@ -50,7 +45,7 @@ def need(program):
     ids=["bash", "zsh"],
 )
 def test_tab_completes_the_line_in_a_shell(tmp_path, command, setup):
-    need(command.split()[0])
+    require_program(command.split()[0])
     with pexpect.spawn(
         command, cwd=tmp_path, env={**os.environ, "TERM": "vt100"}, encoding="utf-8", timeout=240
     ) as shell:
@@ -66,7 +61,7 @@ def test_tab_completes_the_line_in_a_shell(tmp_path, command, setup):
 
 @pytest.mark.usefixtures("_things")
 def test_fish_offers_the_same_completions(tmp_path):
-    need("fish")
+    require_program("fish")
     script = "sot-tui completion fish | source; for line in $argv; complete -C $line; end"
     said = subprocess.check_output(["fish", "-c", script, *LINES], cwd=tmp_path, text=True)
     assert [line.split("\t")[0].rstrip("/") for line in said.splitlines()] == [
@@ -107,7 +102,7 @@ def test_completion_offers_only_what_may_follow_the_earlier_words(line, wanted):
 
 
 def test_man_page_has_every_help_text_and_formats_without_a_warning():
-    need("groff")
+    require_program("groff")
     command = ["groff", "-man", "-Tutf8", "-ww", "-P-cbou"]
     ran = subprocess.run(command, input=man.render_man_page(), capture_output=True, encoding="utf-8", check=True)
     assert ran.stderr == ""

@@ -19,6 +19,7 @@ from sot_tui.engine.rows.environment.agent_shell import AgentShell
 from sot_tui.engine.rows.row import Row
 from sot_tui.setup import services
 from tests.support.e2e.cli_sandbox import CliSandbox
+from tests.support.isolation import SYSTEM_PATH
 
 
 def write(name, text=""):
@@ -73,7 +74,7 @@ def test_hooks_installed_from_an_activated_environment_work_under_any_path(run, 
     monkeypatch.setenv("PATH", str(own.parent))
     code, said = run("hooks install --agent claude")
     assert (code, str(link) in said, said.count("\n") < 8) == (0, True, True)
-    for path in (link.parent, os.defpath):
+    for path in (link.parent, SYSTEM_PATH):
         monkeypatch.setenv("PATH", str(path))
         assert run("hooks status")[0] == 0
 

@@ -13,6 +13,8 @@ from sot_tui.wire import client as wire
 from sot_tui.wire.endpoints import SshEndpoint
 from sot_tui.work import worktrees
 from tests.support.e2e.cli_sandbox import CliSandbox
+from tests.support.isolation import SYSTEM_PATH
+from tests.support.programs import require_program
 
 OLD_GIT = f"""#!/bin/sh
 case "$*" in
@@ -69,6 +71,6 @@ def test_bridge_command_finds_sotd_in_any_login_shell(shell):
     sotd.write_text('#!/bin/sh\necho "$@"; cat\n')
     sotd.chmod(0o755)
     command = wire.build_ssh_bridge_command(SshEndpoint("hub", "desk"), shared=())[-1]
-    words = [shutil.which(shell) or pytest.skip(f"no {shell}"), "-c", command]
-    out = subprocess.check_output(words, env={"HOME": str(home), "PATH": os.defpath}, input=b"hello")
+    words = [require_program(shell), "-c", command]
+    out = subprocess.check_output(words, env={"HOME": str(home), "PATH": SYSTEM_PATH}, input=b"hello")
     assert out == b"stdio-bridge --host desk\nhello"

@@ -4,12 +4,12 @@ import os
 
 import pexpect
 
-from tests.support.e2e.cli_sandbox import COMMAND
+from tests.support.programs import QUOTED_COMMAND
 
 
 def typed(folder, *words, **more):
     folder.mkdir(exist_ok=True)
-    return pexpect.run(" ".join((COMMAND, *words)), cwd=folder, env=os.environ | more, timeout=120).decode()
+    return pexpect.run(" ".join((QUOTED_COMMAND, *words)), cwd=folder, env=os.environ | more, timeout=120).decode()
 
 
 def test_second_join_leaves_the_first_its_address_and_a_failure_names_a_step(comm_home):

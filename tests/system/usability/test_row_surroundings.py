@@ -3,7 +3,6 @@
 import base64
 import json
 import os
-import shutil
 import signal
 import subprocess
 import sys
@@ -20,7 +19,9 @@ from sot_tui.engine.rows.row import NewTerminalSpec, TerminalPhase
 from sot_tui.work import project_environment
 from sot_tui.work.shell import running
 from tests.support.e2e.cli_sandbox import CliSandbox
+from tests.support.isolation import SYSTEM_PATH
 from tests.support.polling import eventually
+from tests.support.programs import require_program
 from tests.system.e2e.test_sotd import Daemons, asked
 from tests.terminals.rows.real_rows import DEADLINE_S, find_capsules_under, start_row_manager
 from tests.terminals.rows.test_row_commands import project
@@ -117,7 +118,7 @@ def test_login_shell_completes_the_environment_of_a_daemon_run_as_a_service(
     file.parent.mkdir(exist_ok=True)
     file.write_text(f"printf 'Welcome=you'\n{line}\n")
     own = {name: os.environ[name] for name in ("HOME", "XDG_CONFIG_HOME")}
-    own |= {"SHELL": shutil.which(shell) or pytest.skip(f"no {shell}"), "PATH": "/unit:/usr/bin", "INVOCATION_ID": "1"}
+    own |= {"SHELL": require_program(shell), "PATH": "/unit:/usr/bin", "INVOCATION_ID": "1"}
     found = environment_origin.resolve_agent_environment(get_current_comm_home(), own, 0)
     assert (found["KEY"], found.get("Welcome")) == ("a b", None)
     assert "/unit" in found["PATH"].split(":")
@@ -175,7 +176,7 @@ def test_tools_activated_for_one_project_go_only_to_that_project(tools, direnv, 
 async def test_row_requests_a_systemd_scope_by_pid_and_a_refusal_stops_nothing(start_row_manager, tmp_path):
     (Path(os.environ["XDG_RUNTIME_DIR"]) / "bus").touch()
     program(tmp_path / "busctl", f'echo "$@" >>{tmp_path}/calls; exit 1')
-    async with start_row_manager(environ={"PATH": f"{tmp_path}:/usr/bin:/bin"}) as rows:
+    async with start_row_manager(environ={"PATH": f"{tmp_path}:{SYSTEM_PATH}"}) as rows:
         row = await rows.create_terminal(NewTerminalSpec("a", str(tmp_path), command=("cat",)))
         pid = agent()[0]
     new, old = (tmp_path / "calls").read_text().splitlines()

@@ -149,7 +149,7 @@ def spoken(path: str) -> bytes:
         return b"said: "
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as another account")
+@pytest.mark.root
 def test_another_account_cannot_connect_read_or_write_anything(row: CapsuleRow) -> None:
     shell(row)
     assert as_nobody(lambda: spoken(row.socket_path)) == b"13"
@@ -160,7 +160,7 @@ def test_another_account_cannot_connect_read_or_write_anything(row: CapsuleRow) 
         assert as_nobody(path.read_bytes) == b"13", name
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as another account")
+@pytest.mark.root
 def test_another_account_is_dropped_unread_even_if_the_socket_is_open_to_all(row: CapsuleRow, comm_home: Path) -> None:
     """Even if the socket's mode is wrong, the kernel still identifies the peer."""
     wire = shell(row)

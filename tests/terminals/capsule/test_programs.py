@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -15,6 +14,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.engine.rows import capsule_protocol, run_folder
 from tests.support.oracles import RESET_SEQUENCE, Tmux, capture_screen
 from tests.support.polling import until
+from tests.support.programs import require_program
 
 if TYPE_CHECKING:
     from tests.terminals.capsule.process import CapsuleConnection, CapsuleRow
@@ -135,8 +135,7 @@ def still(row: CapsuleRow, wire: CapsuleConnection) -> bytes:
 def test_screen_of_a_program_in_a_row_matches_tmux(row: CapsuleRow, comm_home: Path, name: str) -> None:
     """Given the same bytes from bash, vim, less, htop, tmux or a Textual app, every cell matches."""
     program = PROGRAMS[name]
-    if shutil.which(program.argv[0]) is None:
-        pytest.skip(f"{program.argv[0]} is not here")
+    require_program(program.argv[0])
     (row.root / "text.txt").write_text("".join(f"line {number}\n" for number in range(1, 301)))
     (row.root / "app.py").write_text(TEXTUAL)
     wire = row.start_and_connect(*program.argv, size=(100, 30))

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import os
+import shlex
 import signal
 import stat
 import subprocess
@@ -18,6 +19,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from tests.support.polling import until
+from tests.support.programs import QUOTED_COMMAND, QUOTED_PYTHON
 from tests.system.e2e.test_sotd import Daemons, asked
 
 if TYPE_CHECKING:
@@ -31,7 +33,7 @@ COMMAND = str(Path(sys.executable).with_name("sot-tui"))
 AGENT = f"""\
 #!/bin/sh
 # Stands for Claude Code: it starts as a session does, does what it is told through a file, and ends with its input.
-{COMMAND} session-start >>"$HOME/said-$SOT_WORKSPACE" 2>&1
+{QUOTED_COMMAND} session-start >>"$HOME/said-$SOT_WORKSPACE" 2>&1
 echo ready
 while read -r line; do
   sh -c "$line" >>"$HOME/said-$SOT_WORKSPACE" 2>&1
@@ -108,7 +110,7 @@ def test_session_of_a_spawned_row_alone_holds_its_handle_until_despawned(daemons
     )
     assert box.run("leave", "--name", "docs-box")[0] == 1
     # From inside it reads and sends.
-    types(daemons, row, f"{COMMAND} poll; {COMMAND} send @alpha-box 'from inside'")
+    types(daemons, row, f"{QUOTED_COMMAND} poll; {QUOTED_COMMAND} send @alpha-box 'from inside'")
     until(lambda: "filed -> @alpha-box" in said(daemons, "docs"), "the session sends")
     assert "] hi" in said(daemons, "docs")
     assert b"from inside" in (box.comm / "inbox" / "alpha-box.jsonl").read_bytes()
@@ -135,7 +137,7 @@ def test_row_keeps_its_handle_after_a_daemon_kill_and_a_newer_declaration_moves_
     held = asked(daemons.socket, "agent.join", {"workspace_id": "", "handle": "docs-box"})
     assert (held["code"], held["held_by_row"]) == ("held_by_row", docs)
     # The other row's session takes the handle over.
-    types(daemons, web, f"{COMMAND} join --name docs-box")
+    types(daemons, web, f"{QUOTED_COMMAND} join --name docs-box")
     until(
         lambda: {row["workspace_id"]: row["agent_handle"] for row in rows(daemons)} == {docs: "", web: "docs-box"},
         "the handle is the other row's",
@@ -155,7 +157,7 @@ def test_done_is_cleared_when_the_user_views_the_row_but_not_by_a_mere_read(daem
     daemons.serve()
     box = daemons.box
     row = spawned(daemons, "docs")
-    types(daemons, row, f"{COMMAND} status done 'all built'")
+    types(daemons, row, f"{QUOTED_COMMAND} status done 'all built'")
     until(lambda: box.read_registry()["agents"]["docs-box"].get("done"), "it is done")
     (listed,) = rows(daemons)
     assert (listed["agent_state"], listed["agent_summary"]) == ("done", "all built")
@@ -182,13 +184,13 @@ def test_user_only_command_from_a_rows_session_is_refused(daemons: Daemons) -> N
         "print(data.decode())\n"
     )
     root = Path(__file__).parents[3]
-    types(daemons, row, f"PYTHONPATH={root} {sys.executable} {program}")
+    types(daemons, row, f"PYTHONPATH={shlex.quote(str(root))} {QUOTED_PYTHON} {program}")
     until(lambda: "tui.do" in said(daemons, "docs"), "it is answered")
     assert '"code":"not_a_person"' in said(daemons, "docs")
     assert "it runs in a terminal that sot-tui started" in said(daemons, "docs")
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="another account can only be acted by root")
+@pytest.mark.root
 def test_files_of_a_daemon_and_its_rows_have_their_modes_and_exclude_other_accounts(
     daemons: Daemons,
 ) -> None:

@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING
 import pexpect
 import pytest
 
+from tests.support.programs import QUOTED_PYTHON
+
 if TYPE_CHECKING:
     from pathlib import Path
 
@@ -55,7 +57,7 @@ def test_dashboard_survives_input_that_is_not_a_key(comm_home: Path) -> None:
 def test_dashboard_is_drawn_on_the_terminal_even_if_stderr_is_redirected(tmp_path: Path) -> None:
     """`sot-tui 2>log` drew every frame into the log, and the person saw nothing."""
     log = tmp_path / "log"
-    command = f"exec {sys.executable} -m sot_tui 2>{log}"
+    command = f"exec {QUOTED_PYTHON} -m sot_tui 2>{log}"
     child = pexpect.spawn("sh", ["-c", command], dimensions=(30, 100), timeout=60, echo=False)
     try:
         child.expect(b"No agents yet")

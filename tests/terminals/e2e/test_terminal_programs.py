@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import select
-import shutil
 import subprocess
 import sys
 import time
@@ -16,6 +15,7 @@ from ptyprocess import PtyProcess
 
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.support.oracles import RESET_SEQUENCE, ScreenCapture, Tmux, capture_screen, text
+from tests.support.programs import require_program
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 pytestmark = [
     pytest.mark.e2e,
-    pytest.mark.skipif(not shutil.which("tmux"), reason="tmux is what ours is held against"),
+    pytest.mark.needs("tmux"),
 ]
 
 _COLUMNS = 80
@@ -201,8 +201,7 @@ def _no_server_left(socket: Path) -> Iterator[None]:
 @pytest.mark.parametrize("name", _CASES)
 def test_screen_of_a_program_in_our_terminal_matches_tmux(name: str, tmp_path: Path) -> None:
     case = _CASES[name]
-    if not shutil.which(case.argv[0]):
-        pytest.skip(f"{name} is not installed")
+    require_program(case.argv[0])
     file = tmp_path / "file.txt"
     lines = [f"line {number} " + "words é 日本 ─ and more " * (number % 7) for number in range(1, 61)]
     file.write_text("\n".join(lines) + "\n", encoding="utf-8")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import importlib.util
 import json
-import shutil
 import sys
 from collections import Counter
 from random import Random
@@ -24,7 +23,7 @@ if TYPE_CHECKING:
 
 pytestmark = [
     pytest.mark.bytes,
-    pytest.mark.skipif(not shutil.which("tmux"), reason="tmux is what ours is held against"),
+    pytest.mark.needs("tmux"),
 ]
 
 _PANES = 4

@@ -17,6 +17,7 @@ from sot_tui.engine.rows.row import NewTerminalSpec, Row
 from sot_tui.engine.rows.row_manager import RowManager
 from sot_tui.engine.rows.row_monitor import RowMonitor
 from tests.support.fake_system import JumpingClock
+from tests.support.isolation import SYSTEM_PATH
 from tests.support.simulated_engine import run_inline
 
 
@@ -110,7 +111,7 @@ class RowBench:
         self.clock = JumpingClock()
         self.home = CommHome(str(folder / "comm"), self.disk, self.clock)
         ensure_comm_home(self.home)
-        self.environ = {"HOME": str(folder / "home"), "PATH": f"{folder}/bin:{os.defpath}", "SHELL": "/bin/sh"}
+        self.environ = {"HOME": str(folder / "home"), "PATH": f"{folder}/bin:{SYSTEM_PATH}", "SHELL": "/bin/sh"}
         self.environ |= {"XDG_RUNTIME_DIR": os.environ["XDG_RUNTIME_DIR"], "SOT_SELF_HOST": "box"}
         self.environ["SOT_COMM_TEST_HOST"] = "box"
         for name in ("home", "bin", "shop", "docs"):

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import os
+import shlex
 import signal
-import sys
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
@@ -15,6 +15,7 @@ from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.rows.environment import agent_environment
 from sot_tui.engine.rows.row_manager import RowManager
+from tests.support.programs import QUOTED_PYTHON
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Iterator
@@ -111,7 +112,7 @@ def install_scripted_agents(folder: Path) -> Path:
             'export AGENT_LOG="$PWD/agent.log" AGENT_ORDERS="$PWD/orders"\n'
             'export AGENT_INBOX="$SOT_COMM_HOME/inbox/$SOT_COMM_NAME.jsonl"\n'
             'export AGENT_CURSOR="$SOT_COMM_HOME/read/$SOT_COMM_NAME.cursor"\n'
-            f"exec {sys.executable} -I -S {AGENT}\n"
+            f"exec {QUOTED_PYTHON} -I -S {shlex.quote(str(AGENT))}\n"
         )
         program.chmod(0o755)
     return folder

@@ -14,6 +14,7 @@ from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.work import checkout, git, worktree_journal
 from sot_tui.work.worktrees import Worktree
 from tests.merging.prepared import raising, repo
+from tests.support.isolation import SYSTEM_PATH
 
 __all__ = ["repo"]
 
@@ -26,7 +27,7 @@ def stand_in(folder: Path, monkeypatch: pytest.MonkeyPatch, text: str) -> None:
     path = folder / "git"
     path.write_text(f"#!/bin/sh\n{text}\n")
     path.chmod(0o755)
-    monkeypatch.setenv("PATH", f"{folder}:/usr/bin:/bin")
+    monkeypatch.setenv("PATH", f"{folder}:{SYSTEM_PATH}")
 
 
 def test_hung_git_is_terminated_and_may_clean_up_its_locks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -6,7 +6,6 @@ import asyncio
 import base64
 import json
 import re
-import shutil
 import time
 from contextlib import asynccontextmanager, closing, suppress
 from typing import TYPE_CHECKING, Any
@@ -17,6 +16,7 @@ import pyte
 
 from tests.support.e2e.terminal import CLICK_GAP_SECS
 from tests.support.polling import eventually
+from tests.support.programs import require_program
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -159,8 +159,7 @@ class Browser:
 @asynccontextmanager
 async def browser(address: str, folder: Path, *, phone: bool = False) -> AsyncIterator[Browser]:
     """Start Chromium and open `address` in a new page."""
-    chromium = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
-    assert chromium, "this test needs Chromium"
+    chromium = require_program("chromium", "chromium-browser", "google-chrome")
     flags = ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--remote-debugging-port=0"]
     process = await asyncio.create_subprocess_exec(
         chromium,

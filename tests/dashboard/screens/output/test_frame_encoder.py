@@ -2,7 +2,6 @@
 
 import importlib.util
 import random
-import shutil
 
 import pytest
 from hypothesis import given, settings, strategies as st
@@ -164,7 +163,7 @@ def test_frames_match_a_full_repaint_when_ghostty_scrolls_between_side_margins(s
             assert read(terminal) == read(reference)
 
 
-@pytest.mark.skipif(not shutil.which("tmux"), reason="needs tmux")
+@pytest.mark.needs("tmux")
 def test_frames_match_a_full_repaint_in_tmux(tmp_path):
     """Also with characters whose width tmux and Rich disagree about."""
 

@@ -6,7 +6,6 @@ import json
 import os
 import socket
 import stat
-import sys
 import threading
 from typing import TYPE_CHECKING
 
@@ -21,6 +20,7 @@ from sot_tui.wire.client import NOT_LISTENING, ClientIdentity, DaemonResponse, N
 from sot_tui.wire.endpoints import SshEndpoint
 from tests.protocol.unit.wire.stand_ins import home
 from tests.support.fake_system import JumpingClock
+from tests.support.programs import build_shebang
 from tests.support.scripted_daemon import EVENT, MISMATCH, TWO_ACCOUNTS, ScriptedDaemon, line
 
 if TYPE_CHECKING:
@@ -269,7 +269,7 @@ def test_bridge_command_matches_the_wire_specification() -> None:
     )
 
 
-BRIDGE = f"""#!{sys.executable} -I
+BRIDGE = f"""{build_shebang("-I")}
 import os, select, socket, sys
 if "-G" in sys.argv:
     sys.exit(0)

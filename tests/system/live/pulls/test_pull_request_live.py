@@ -14,6 +14,7 @@ from sot_tui.work.pulls import query
 from tests.pulls.local_github import HOST, NAME, PROJECT, USER, git, github, job_log, let_a_minute_pass
 from tests.support.machine import AgentInRow
 from tests.support.polling import until
+from tests.support.programs import require_program
 from tests.system.live.fake_api import REPLY, ToolCall
 from tests.system.live.received_prompts import prompts_received
 from tests.worktrees.e2e.test_worktrees import PERSON
@@ -130,8 +131,7 @@ def test_pull_request_from_a_fork_to_the_clean_up(shop, github, machine, set_up,
 
 
 def test_requests_and_replies_match_the_published_schema(shop, github, tmp_path):
-    if not shutil.which("npm"):
-        pytest.skip("needs npm, which has GitHub's schema")
+    require_program("npm")
     git(shop, "commit", "--allow-empty", "-qm", "Work")
     git(shop, "push", "-q", "origin", "HEAD:work")
     repository = GitHubRepository(HOST, PROJECT, NAME)

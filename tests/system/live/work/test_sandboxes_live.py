@@ -6,7 +6,6 @@ Set `SANDBOXED_PROJECT` to a folder with pytest tests to use a copy of it as the
 import json
 import os
 import shutil
-import sys
 import time
 
 import pytest
@@ -14,12 +13,13 @@ import pytest
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.support.polling import until
+from tests.support.programs import QUOTED_PYTHON
 from tests.system.live.fake_api import ToolCall
 from tests.unattended.night import Night, git
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(900)]
 
-TESTS = f"{sys.executable} -m pytest -q -p no:cacheprovider"
+TESTS = f"{QUOTED_PYTHON} -m pytest -q -p no:cacheprovider"
 JOB = """name=${{PWD##*-wt-}}
 echo "NAME = '$name'" >$name.py
 {{

@@ -23,6 +23,7 @@ from sot_tui.fleet.values import EngineRole, Fleet
 from tests.support.polling import eventually
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="pidfd and inotify")
+with_pidfd = pytest.mark.skipif(not hasattr(os, "pidfd_open"), reason="this Python was built without pidfd_open")
 
 
 @pytest.fixture
@@ -54,6 +55,7 @@ async def watching(comm_home, tick_s):
         await core.close()
 
 
+@with_pidfd
 async def test_killed_session_disappears_without_a_poll(comm_home, start_session, monkeypatch):
     monkeypatch.setattr(session_watch, "FOLLOW_UP_SECS", 900)
     process = start_session()
@@ -66,6 +68,7 @@ async def test_killed_session_disappears_without_a_poll(comm_home, start_session
         await eventually(lambda: not core.fleet.sessions, "its exit")
 
 
+@with_pidfd
 async def test_most_scans_only_look_for_new_sessions_while_many_are_idle(comm_home, start_session, monkeypatch):
     monkeypatch.setattr(session_watch, "IDLE_SESSIONS_PER_PAUSE", 1)
     calls = []
@@ -86,6 +89,7 @@ def test_scanner_expects_new_sessions_once_a_sessions_folder_appears(comm_home, 
     assert scanner.may_have_new_sessions()
 
 
+@with_pidfd
 async def test_exit_of_an_unreaped_process_is_reported_once_and_must_be_polled(start_session):
     process = start_session()
     exits = []

@@ -9,7 +9,6 @@ import asyncio
 import gc
 import json
 import os
-import sys
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self
@@ -27,6 +26,7 @@ from tests.support.fake_system import STALE_MOUNT, MountedDisk
 from tests.support.in_process_daemon import daemon
 from tests.support.mailbox import MachineWithId
 from tests.support.polling import eventually
+from tests.support.programs import build_shebang
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -42,7 +42,7 @@ daemon = true
 daemon = true
 frontend = true
 """
-SSH = f"""#!{sys.executable} -I
+SSH = f"""{build_shebang("-I")}
 import os, select, socket, subprocess, sys
 with open(os.environ["SAID"], "a") as file:
     file.write(" ".join(sys.argv[1:]) + "\\n")
