@@ -127,8 +127,8 @@ def ensure_comm_home(home: CommHome) -> None:
     try:
         mode = stat.S_IMODE(disk.stat_following_links(home.path).st_mode)
     except FileNotFoundError:
-        paths.make_folder(Disk(), os.path.dirname(home.path) or "/")
-        _make_private_folder(home, home.path)
+        _make_missing_parents(home.path)
+        _make_private_folder(disk, home.path)
         mode = FOLDER_MODE
     if mode != FOLDER_MODE:
         if has_unrelated_files_in_comm_home(home):
@@ -137,7 +137,7 @@ def ensure_comm_home(home: CommHome) -> None:
         _make_folder_contents_private(home)
         disk.chmod(home.path, FOLDER_MODE)
     for name in _FOLDERS:
-        _make_private_folder(home, f"{home.path}/{name}")
+        _make_private_folder(disk, f"{home.path}/{name}")
     _create_empty_registry(home)
 
 
@@ -150,14 +150,21 @@ def has_unrelated_files_in_comm_home(home: CommHome) -> bool:
     return not names <= _INSTALLER_NAMES and _IDENTIFYING_NAMES.isdisjoint(names)
 
 
-def _make_private_folder(home: CommHome, path: str) -> None:
+def _make_missing_parents(path: str) -> None:
+    parent = os.path.dirname(path)
+    if parent and not os.path.lexists(parent):
+        _make_missing_parents(parent)
+        _make_private_folder(Disk(), parent)
+
+
+def _make_private_folder(disk: Disk, path: str) -> None:
     """Create a folder with mode 0700 regardless of the umask. An existing folder is left unchanged."""
     try:
-        home.disk.mkdir(path)
+        disk.mkdir(path)
     except FileExistsError:
         return
-    if stat.S_IMODE(home.disk.stat(path).st_mode) != FOLDER_MODE:
-        home.disk.chmod(path, FOLDER_MODE)
+    if stat.S_IMODE(disk.stat(path).st_mode) != FOLDER_MODE:
+        disk.chmod(path, FOLDER_MODE)
 
 
 def _make_folder_contents_private(home: CommHome) -> None:

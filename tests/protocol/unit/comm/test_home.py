@@ -146,5 +146,5 @@ def test_home_folders_are_usable_even_if_the_umask_removes_the_owners_rights(tmp
         ensure_comm_home(CommHome(str(tmp_path / "above" / "comm")))
     finally:
         os.umask(before)
-    for folder in ("", "inbox", "read", "self"):
+    for folder in ("..", "", "inbox", "read", "self"):
         assert mode_of(tmp_path / "above" / "comm" / folder) == 0o700
