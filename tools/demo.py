@@ -124,6 +124,7 @@ class Demo:
             path.mkdir(mode=0o700)
             os.environ[name] = str(path)
         os.environ["STEWARD_NTFY_DISABLED"] = "true"
+        os.environ["GIT_CONFIG_NOSYSTEM"] = "1"  # the machine's settings may demand signatures or run hooks
         (self.folder / "home/.claude").mkdir()
         (self.folder / "home/.gitconfig").write_text("[user]\nname = Demo\nemail = demo@example.com\n", "utf-8")
         script = Path(__file__).resolve().with_name("demo_session.py")

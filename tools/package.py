@@ -16,8 +16,12 @@ from hatchling.metadata.plugin.interface import MetadataHookInterface
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from sot_tui.base import about
-from sot_tui.manual import completion, man
+# An installer runs these hooks before it reads `requires-python`. On an old Python they must get far enough for it
+# to say which version is needed, instead of failing with a traceback from our source.
+IS_SUPPORTED_PYTHON = sys.version_info >= (3, 11)
+if IS_SUPPORTED_PYTHON:
+    from sot_tui.base import about
+    from sot_tui.manual import completion, man
 
 
 def describe_build_commit(root: str) -> str:
@@ -52,9 +56,11 @@ class DynamicMetadataHook(MetadataHookInterface):
         """Set the version and the package description."""
         page = build_package_description(Path(self.root, "README.md").read_text(encoding="utf-8"))
         metadata.update(
-            version=choose_version(self.root),
+            version=choose_version(self.root) if IS_SUPPORTED_PYTHON else "0",
             readme={"content-type": "text/markdown", "text": page},
         )
+        if not IS_SUPPORTED_PYTHON:
+            metadata["dependencies"] = []  # or an old pip would blame the first one that has no release for this Python
 
 
 class GeneratedFilesHook(BuildHookInterface):
@@ -63,7 +69,7 @@ class GeneratedFilesHook(BuildHookInterface):
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         """Add the files to a wheel or a source distribution. An editable install uses its clone instead."""
         self._folder = tempfile.TemporaryDirectory()
-        if version == "editable":
+        if version == "editable" or not IS_SUPPORTED_PYTHON:
             return
         name = describe_build_commit(self.root)
         # Uncommitted changes are newer than their commit. A source distribution already has its time.

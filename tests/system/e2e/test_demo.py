@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import signal
 import subprocess
 import sys
@@ -159,7 +160,7 @@ def test_demo_without_a_terminal_names_the_alternatives() -> None:
 
 def test_demo_opens_the_dashboard_in_a_terminal_and_closing_it_ends_everything(comm_home: Path) -> None:
     theirs = f"COPILOT_HOME={Path.home()} CLAUDE_CONFIG_DIR={Path.home()}"
-    terminal = Terminal(comm_home.parent, 140, 70, f"{DEMO} --lock-after {NEVER}", env=theirs)
+    terminal = Terminal(comm_home.parent, 140, 70, f"{shlex.quote(DEMO)} --lock-after {NEVER}", env=theirs)
 
     def see(*texts):
         terminal.until(lambda: all(map(terminal.has_text, texts)), str(texts), DEADLINE_SECS)
@@ -206,7 +207,7 @@ def test_demo_opens_the_dashboard_in_a_terminal_and_closing_it_ends_everything(c
 
 
 def test_the_night_of_the_demo_can_be_read_and_landed(comm_home: Path) -> None:
-    terminal = Terminal(comm_home.parent, 160, 50, f"{DEMO} --lock-after {NEVER}")
+    terminal = Terminal(comm_home.parent, 160, 50, f"{shlex.quote(DEMO)} --lock-after {NEVER}")
 
     def see(*texts):
         terminal.until(lambda: all(map(terminal.has_text, texts)), str(texts), DEADLINE_SECS)

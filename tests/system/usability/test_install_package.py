@@ -58,3 +58,15 @@ def test_commit_matches_git_for_any_form_of_the_source(tmp_path):
     for _ in ("loose", "packed"):
         assert {name: about.read_build_commit(f"{tmp_path}/{name}") for name in wanted} == wanted
         git(main, "pack-refs", "--all")
+
+
+def test_old_python_gets_the_required_version_without_importing_our_source(tmp_path):
+    """The installer then refuses the package in its own words."""
+    source = clone(tmp_path / "clone")
+    (source / "sot_tui/__init__.py").write_text("syntax that this Python does not know\n")
+    hooks = source / "tools/package.py"
+    hooks.write_text(hooks.read_text().replace("sys.version_info", "(3, 9)"))
+    with zipfile.ZipFile(built(source, "wheel")) as wheel:
+        metadata = wheel.read("sot_tui-0.dist-info/METADATA")
+    assert b"Requires-Python: >=3.11" in metadata
+    assert b"Requires-Dist: watchfiles" not in metadata
