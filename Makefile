@@ -1,14 +1,11 @@
 # Run `make` to list the targets. A fresh machine needs git, make and Python 3.11 or newer.
+# To choose the Python, add PYTHON=/path/to/python.
 
-# Prefer the system's Python: it is built with optimisations, and starts a hook in two thirds of the time that
-# a version manager's build needs.
-PYTHONS := /usr/bin/python3 python3.11 python3.12 python3.13 python3
-VERSION_CHECK := import ensurepip, sys; sys.exit(sys.version_info < (3, 11))
-PYTHON ?= $(shell for python in $(PYTHONS); do $$python -c '$(VERSION_CHECK)' 2>/dev/null && echo $$python && break; done)
 VENV := .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.made-from-pyproject
 CONSTRAINTS := tools/constraints.txt
+PIP_OPTIONS := --constraint $(CONSTRAINTS)
 
 # Tests spend nearly half their time waiting for processes and terminals. Three workers per core keep the cores busy;
 # more only slow each test down. The quick tests wait less, and use a few workers fewer.
@@ -26,18 +23,22 @@ SKIPS_TEST := $(filter test,$(SKIP))
 
 .DEFAULT_GOAL := help
 .PHONY: help env run install uninstall dist demo test test-all fast check bench mutants torture live snapshots pictures docs
+.PHONY: hunt hunt-tests hunt-live hunt-nights
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 env: $(STAMP) ## create the virtual environment in .venv (repeated when the dependencies change)
 
+# The stamp says where the environment was made, and with which Python. If that has changed, it is checked again.
+DESCRIBE_ENV = pwd -P; "$(or $(PYTHON),$(BIN)/python)" -VV
+ifneq ($(shell cat $(STAMP) 2>/dev/null),$(shell $(DESCRIBE_ENV) 2>/dev/null || true))
+.PHONY: $(STAMP)
+endif
+
 $(STAMP): pyproject.toml $(CONSTRAINTS)
-	$(if $(PYTHON),,$(error no Python 3.11 or newer was found; name one: make PYTHON=...))
-	$(BIN)/python -c pass 2>/dev/null || $(PYTHON) -m venv $(VENV)
-	$(BIN)/python -m pip install --quiet --disable-pip-version-check --upgrade 'pip>=25.1'
-	$(BIN)/python -m pip install --quiet --editable . --group dev --constraint $(CONSTRAINTS)
-	@touch $@
+	@PYTHON="$(PYTHON)" sh tools/make_env.sh $(VENV) $(PIP_OPTIONS)
+	@{ $(DESCRIBE_ENV); } > $@
 
 run: $(STAMP) ## open the dashboard
 	@$(BIN)/sot-tui
@@ -59,9 +60,21 @@ test: $(STAMP) ## run the quick tests, with one journey for each everyday task (
 	@$(PRECOMPILE)
 	$(BIN)/python -m pytest -n $$(( $(WORKERS) * 5 / 6 )) --dist worksteal $(QUICK)
 
-test-all: $(STAMP) ## run all tests except the torture and live ones (SKIP=test: only those that `make test` leaves out)
+test-all: $(STAMP) ## run the quick and the slow tests (SKIP=test: only those that `make test` leaves out)
 	@$(PRECOMPILE)
-	$(PYTEST) $(if $(SKIPS_TEST),-m "slow and not torture and not live")
+	$(PYTEST) --durations 20 -m "$(if $(SKIPS_TEST),slow and )not hunt and not torture and not live"
+
+hunt: ## look for rare faults, with the newest agents and dependencies (hours), or one PART=tests|live|nights
+	$(MAKE) --always-make --keep-going VENV=$(VENV)/newest PIP_OPTIONS="--upgrade --upgrade-strategy eager" \
+	  $(addprefix hunt-,$(or $(PART),tests live nights))
+
+hunt-tests: $(STAMP)
+	$(PYTEST) $(ARGS)
+
+hunt-live: live
+
+hunt-nights: $(STAMP)
+	$(BIN)/python -m pytest -rP -m "nights and torture" tests/nights
 
 fast: $(STAMP) ## run the unit and protocol tests (under a minute)
 	$(BIN)/python -m pytest -n $$(( $(WORKERS) / 2 )) --dist worksteal -q tests/*/unit tests/protocol/contract
@@ -91,7 +104,7 @@ torture: $(STAMP) ## run the long stress tests (hours), or one PART=mail|lock|di
 	$(if $(PART),,$(BIN)/python -m pytest -m "hypothesis and not torture and not live" --hypothesis-profile=thorough)
 	$(BIN)/python -m pytest -rP -m "$(or $(PART),torture)"
 
-live: $(STAMP) ## install the newest agents and test them against a fake API (ARGS=--pinned: the versions CI uses)
+live: $(STAMP) ## install the newest agents and test them against a fake API (ARGS=--pinned: the versions and tests of CI)
 	$(BIN)/python tools/live.py $(ARGS)
 
 snapshots: $(STAMP) ## regenerate the screen snapshots; review each before you commit it

@@ -21,7 +21,7 @@ from hypothesis import HealthCheck, settings
 from sot_tui.agents import poll_command
 from tests.support.isolation import build_neutral_environ, hide_agents
 from tests.support.programs import describe_missing_programs, require_program
-from tests.support.suites import has_only_slow_tests, is_slow
+from tests.support.suites import choose_suite, has_only_slow_tests
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -72,8 +72,11 @@ def pytest_ignore_collect(collection_path, config):
 
 
 def pytest_itemcollected(item):
-    if is_slow(item.nodeid, {marker.name for marker in item.iter_markers()}):
+    suite = choose_suite(item.nodeid, {marker.name for marker in item.iter_markers()})
+    if suite != "quick":
         item.add_marker("slow")
+    if suite == "hunt":
+        item.add_marker("hunt")
 
 
 def pytest_collection_finish():
@@ -87,7 +90,7 @@ def pytest_collection_finish():
 
 def pytest_runtest_setup(item):
     if item.get_closest_marker("root") and os.geteuid() != 0:
-        pytest.skip("only root can act as another account")
+        pytest.skip("needs root")
     for marker in item.iter_markers("needs"):
         for program in marker.args:
             require_program(program)

@@ -74,6 +74,7 @@ def main(arguments: list[str]) -> int:
         "-m",
         "quick" if pinned else "live",
         "tests/system/live",
+        "tests/machines/ssh_hosts",
         *pytest_arguments,
     ]
     return subprocess.run(command, check=False).returncode

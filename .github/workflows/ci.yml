@@ -17,21 +17,15 @@ concurrency:
 jobs:
   ubuntu:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # the compatibility tests run earlier releases
           persist-credentials: false
-      - name: Allow the user namespaces that the agents' sandboxes need
-        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - name: Install Python's venv module
-        run: sudo apt-get update -qq && sudo apt-get install -qq --yes python3-venv
+      - uses: ./.github/actions/prepare
       - name: Check and test
-        # As root, because the script installs packages and the tests of several machines need namespaces.
-        run: |
-          sudo chown -R root: .
-          sudo env "PATH=$PATH" .ci/run
+        run: sudo env "PATH=$PATH" "PYTHON=$PYTHON" .ci/run
       - name: Self-test
         run: sudo .venv/bin/sot-tui doctor --self-test
 

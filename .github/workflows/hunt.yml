@@ -1,39 +1,45 @@
-name: Random nights
+name: Hunt
 
 on:
   schedule:
     - cron: "17 3 * * *"
+  workflow_call:
   workflow_dispatch:
     inputs:
       seeds:
-        description: Seeds to repeat, in place of new ones
+        description: Seeds of nights to repeat, in place of new ones
         default: ""
 
 permissions:
   contents: read
 
 jobs:
-  nights:
+  hunt:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 240
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [tests, live, nights]
     steps:
       - uses: actions/checkout@v4
         with:
+          fetch-depth: 0 # the compatibility tests run earlier releases
           persist-credentials: false
-      - name: Install Python's venv module and tmux
-        run: sudo apt-get update -qq && sudo apt-get install -qq --yes python3-venv tmux
-      - name: Play a hundred new nights
-        # As root, because a night whose disk fills up mounts a small file system.
+      - uses: ./.github/actions/prepare
+      - name: Install the programs that the tests need
+        run: sudo env "PATH=$PATH" .ci/install /opt/programs
+      - name: Hunt
         env:
           NIGHT_SEEDS: ${{ inputs.seeds }}
-        run: |
-          sudo chown -R root: .
-          sudo env "PATH=$PATH" "NIGHT_SEEDS=$NIGHT_SEEDS" NIGHTS=100 make torture PART=nights
+        run: >
+          sudo env "PATH=$PATH:/opt/programs/extra/bin" "PYTHON=$PYTHON" CI=true "NIGHT_SEEDS=$NIGHT_SEEDS" NIGHTS=100
+          make hunt PART=${{ matrix.part }}
       - name: Pack the folders of the nights that failed
-        if: failure()
+        if: failure() && matrix.part == 'nights'
         run: sudo tar --create --gzip --file "$RUNNER_TEMP/failed-nights.tar.gz" /tmp/night-*
       - uses: actions/upload-artifact@v4
-        if: failure()
+        if: failure() && matrix.part == 'nights'
         with:
           name: failed-nights
           path: ${{ runner.temp }}/failed-nights.tar.gz

@@ -11,6 +11,9 @@ jobs:
   test:
     uses: ./.github/workflows/ci.yml
 
+  hunt:
+    uses: ./.github/workflows/hunt.yml
+
   build:
     runs-on: ubuntu-24.04
     steps:
@@ -34,7 +37,7 @@ jobs:
           path: dist/
 
   publish:
-    needs: [test, build]
+    needs: [test, hunt, build]
     runs-on: ubuntu-24.04
     environment: pypi
     permissions:

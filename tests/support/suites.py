@@ -1,26 +1,38 @@
-"""Divides the tests into quick and slow ones, as `suites.toml` says."""
+"""Divides the tests into the suites `quick`, `slow` and `hunt`, as `suites.toml` says."""
 
 import tomllib
 from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
 _TABLE = tomllib.loads((ROOT / "tests/suites.toml").read_text(encoding="utf-8"))
-ENTRIES = dict.fromkeys(_TABLE["slow"], True) | dict.fromkeys([*_TABLE["quick"], *_TABLE["journeys"].values()], False)
-"""Whether each listed folder, file or test is slow."""
+ENTRIES = {entry: suite for suite in ("quick", "slow", "hunt") for entry in _TABLE[suite]}
+"""The suite of each listed folder, file or test."""
+ENTRIES.update(dict.fromkeys(_TABLE["journeys"].values(), "quick"))
 
 
-def is_slow(test_id, markers, entries=ENTRIES):
+def choose_suite(test_id, markers, entries=ENTRIES):
     if "guard" in markers:
-        return False
+        suite = "quick"
+    elif "stress" in markers:
+        suite = "hunt"
+    else:
+        suite = _find_listed_suite(test_id, entries) or ("slow" if "e2e" in markers else "quick")
+    if suite == "quick" and "root" in markers:
+        return "slow"  # CI runs the quick tests as an ordinary user, who would skip this one
+    return suite
+
+
+def _find_listed_suite(test_id, entries):
+    """Return the suite of the most specific entry that covers a test, or None."""
     name = test_id.partition("[")[0]
     while name and name not in entries:
         name = name.rpartition("::" if "::" in name else "/")[0]
-    return entries[name] if name else bool(markers & {"e2e", "stress"})
+    return entries.get(name)
 
 
 def has_only_slow_tests(path):
     """Return whether a file is known to have no quick test, without importing it."""
     name = path.relative_to(ROOT).as_posix()
-    if not is_slow(name, set()) or any(entry.startswith(f"{name}::") and not slow for entry, slow in ENTRIES.items()):
-        return False
-    return "mark.guard" not in path.read_text(encoding="utf-8")
+    suites = {suite for entry, suite in ENTRIES.items() if entry.startswith(f"{name}::")}
+    suites.add(choose_suite(name, set()))
+    return "quick" not in suites and "mark.guard" not in path.read_text(encoding="utf-8")

@@ -1,8 +1,8 @@
-"""The table that chooses the tests of `make test`."""
+"""The table that chooses the suite of each test."""
 
 import pytest
 
-from tests.support.suites import ENTRIES, ROOT, has_only_slow_tests, is_slow
+from tests.support.suites import ENTRIES, ROOT, choose_suite, has_only_slow_tests
 
 
 def test_every_entry_of_the_table_exists():
@@ -16,16 +16,21 @@ def test_every_entry_of_the_table_exists():
 @pytest.mark.parametrize(
     ("test_id", "markers", "expected"),
     [
-        ("big/deep/a.py::one", set(), True),
-        ("big/small.py::one", {"e2e"}, False),
-        ("big/small.py::long[a/b::c]", set(), True),
-        ("bigger/a.py::one", set(), False),
-        ("bigger/a.py::one", {"e2e"}, True),
-        ("bigger/a.py::one", {"stress"}, True),
+        ("big/deep/a.py::one", set(), "slow"),
+        ("big/small.py::one", {"e2e"}, "quick"),
+        ("big/small.py::long[a/b::c]", set(), "slow"),
+        ("bigger/a.py::one", set(), "quick"),
+        ("bigger/a.py::one", {"e2e"}, "slow"),
+        ("bigger/a.py::one", {"stress"}, "hunt"),
+        ("big/rare.py::one", set(), "hunt"),
+        ("big/rare.py::one", {"guard"}, "quick"),
+        ("big/rare.py::one", {"root"}, "hunt"),
+        ("big/small.py::one", {"guard", "root"}, "slow"),
     ],
 )
 def test_most_specific_of_overlapping_entries_decides(test_id, markers, expected):
-    assert is_slow(test_id, markers, {"big": True, "big/small.py": False, "big/small.py::long": True}) is expected
+    entries = {"big": "slow", "big/small.py": "quick", "big/small.py::long": "slow", "big/rare.py": "hunt"}
+    assert choose_suite(test_id, markers, entries) == expected
 
 
 def test_file_with_a_journey_or_a_guard_is_collected():

@@ -20,7 +20,6 @@ from tests.system.live.agent_setup import COLOURS
 from tests.system.live.fake_api import ToolCall
 
 pytestmark = pytest.mark.live
-quick = pytest.mark.quick
 both = pytest.mark.parametrize("agent", ["claude", "codex"])
 everywhere = pytest.mark.parametrize("place", ["terminal", "row"])
 SIZE = {"question": "Which size?", "header": "Size", "options": [{"label": one, "description": one} for one in "SML"]}
@@ -48,7 +47,6 @@ def is_quiet(one):
     return not re.search(r"hook.{0,20}(failed|error|problem)", one.text(), re.IGNORECASE)
 
 
-@quick
 @both
 @everywhere
 def test_agent_follows_each_kind_of_answer_to_a_permission_request(machine, session, agent, place):
@@ -111,7 +109,6 @@ def test_agent_gets_each_answer_to_questions_and_edits(machine, session, agent, 
         assert outside.exists() == (label == "Yes")
 
 
-@quick
 def test_answering_the_hidden_one_of_two_requests_closes_only_that_one(machine, session):
     one = session("claude")
     first, second = (machine.write(name, f"secret of {name}") for name in ("first", "second"))
@@ -191,7 +188,6 @@ def test_no_hook_complains_or_lingers_if_the_engine_is_killed_or_absent(machine,
     until(lambda: not (waiting_hooks(machine) or running(machine, "app-server") or machine.answerable_requests()))
 
 
-@quick
 def test_ending_a_codex_row_during_a_command_ends_its_server_and_its_work(machine, session):
     row = session("codex", "row")
     row.api.calls["go on"] = command("codex", "sot-tui context > who; sleep 987")

@@ -272,7 +272,6 @@ def test_no_digit_that_is_no_in_an_unseen_dialog_is_yes_here(start_claude):
     assert claude.answer(need, "4").returncode == 1
 
 
-@pytest.mark.quick
 def test_overwrite_is_not_approved_after_its_file_has_changed(start_claude, machine):
     claude = start_claude("tmux")
     call, has_run = overwrite(claude, 0)

@@ -255,7 +255,6 @@ def test_plan_is_a_need_until_it_is_settled(codex, place):
             until(lambda: "Plan mode (" not in codex.terminal.text(), codex.terminal.text)
 
 
-@pytest.mark.quick
 @pytest.mark.parametrize("place", ["terminal"])
 def test_conversation_in_two_terminals_has_one_need_and_a_late_answer_is_too_late(machine, codex):
     codex.prompt("first", command("touch first"))

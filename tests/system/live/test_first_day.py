@@ -12,7 +12,7 @@ import pytest
 from tests.system.live.fake_api import REPLY
 from tests.system.live.first_day import AttachedShell, NewUser, Shell, install_wheel
 
-pytestmark = [pytest.mark.live, pytest.mark.quick, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.live, pytest.mark.timeout(900)]
 TRUST = {"claude": "2", "codex": "1"}
 TASK = "please make one"
 

@@ -11,7 +11,6 @@ from tests.support.polling import until
 from tests.system.live.fake_api import REPLY, SLOW_PROMPT, ToolCall
 
 pytestmark = pytest.mark.live
-quick = pytest.mark.quick
 ESC = "\x1b"
 AT_THE_END = "New sot-comm mail for"
 QUIET_SECS = 4.0
@@ -29,8 +28,8 @@ def at_rest(one):
 @pytest.mark.parametrize(
     "words",
     [
-        pytest.param("claude terminal", marks=quick),
-        pytest.param("codex row", marks=quick),
+        "claude terminal",
+        "codex row",
         "codex terminal",
         "codex terminal --no-daemon",
         "copilot terminal --experimental",

@@ -68,7 +68,6 @@ def output(*words):
     return done.returncode, done.stdout + done.stderr
 
 
-@pytest.mark.quick
 def test_each_permission_push_is_cleared_once_tapped_confirmed_or_answered_locally(phone, machine, claude):
     hook = run_request(claude, "npm test")
     push = phone.wait_for_push("npm test")

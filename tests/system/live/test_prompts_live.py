@@ -24,7 +24,6 @@ both = pytest.mark.parametrize("agent", ["claude", "codex"])
 everywhere = pytest.mark.parametrize("place", ["row", "terminal"])
 
 
-@pytest.mark.quick
 @both
 @everywhere
 def test_prompts_arrive_in_order_and_wait_for_a_dialog_an_esc_and_an_error(machine, set_up, agent, place):
@@ -67,7 +66,6 @@ def test_prompts_arrive_in_order_and_wait_for_a_dialog_an_esc_and_an_error(machi
     assert one.texts()[4:] == ["after the esc"]
 
 
-@pytest.mark.quick
 @both
 def test_queued_clear_starts_a_new_conversation_for_the_next_prompt(machine, set_up, agent):
     one = PromptedAgent(machine, set_up, agent, "row")
@@ -129,7 +127,6 @@ def test_prompt_for_codex_keeps_its_plan_mode(machine, set_up):
     assert one.api.count_in_last_turn("Plan Mode")
 
 
-@pytest.mark.quick
 @both
 def test_turn_cut_off_by_a_kill_needs_the_user_and_continues_in_its_conversation(machine, set_up, agent):
     one = PromptedAgent(machine, set_up, agent, "row")
@@ -155,7 +152,6 @@ def test_turn_cut_off_by_a_kill_needs_the_user_and_continues_in_its_conversation
     assert one.api.count_in_last_turn("remember the pelican")
 
 
-@pytest.mark.quick
 @pytest.mark.parametrize("place", ["row", "terminal"])
 def test_agent_cannot_prompt_itself_by_the_command_or_the_plugins_channel(machine, set_up, place):
     one = PromptedAgent(machine, set_up, "claude", place)

@@ -19,7 +19,6 @@ from tests.system.live.fake_api import FAILING_PROMPT, REFUSAL, REPLY, SLOW_PROM
 from tests.system.live.received_prompts import prompts_received
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(240)]
-quick = pytest.mark.quick
 ESC = "\x1b"
 
 
@@ -45,7 +44,6 @@ def ready(machine, set_up):
     return start
 
 
-@quick
 @pytest.mark.parametrize(
     ("agent", "words", "key"), [("claude", "trust this folder", "2"), ("codex", "Folder access", "1")]
 )
@@ -121,7 +119,6 @@ def test_first_task_reaches_codex_in_a_folder_that_is_named_through_a_link(machi
     until(lambda: prompts_received(api) == ["the task"])
 
 
-@quick
 def test_permission_request_of_a_named_session_is_blocked_and_answered(machine, ready):
     row = ready("claude")
     row.submit_prompt("/rename parser work")
@@ -137,7 +134,6 @@ def test_permission_request_of_a_named_session_is_blocked_and_answered(machine, 
     row.wait_for_state("idle", evidence="report")
 
 
-@quick
 def test_failed_auto_mode_check_and_the_unnumbered_permission_are_answered(machine, ready):
     row = ready("claude", auto=True)
     row.submit_prompt("please run the tests")
@@ -150,7 +146,6 @@ def test_failed_auto_mode_check_and_the_unnumbered_permission_are_answered(machi
     assert (machine.project / "tested").exists()
 
 
-@quick
 @both
 def test_interrupted_refused_or_declined_turn_is_idle(machine, ready, agent):
     row = ready(agent)
@@ -182,7 +177,6 @@ def test_agent_gets_the_answer_that_was_given_from_the_list(ready, agent):
     row.wait_for_text("→ Blue" if agent == "claude" else "answer: Blue")
 
 
-@quick
 @both
 def test_turn_refused_by_the_api_is_an_error_with_its_message_and_one_push(topic, ready, agent):
     row = ready(agent)
@@ -191,9 +185,7 @@ def test_turn_refused_by_the_api_is_an_error_with_its_message_and_one_push(topic
     until(lambda: sum(REFUSAL in body for body in topic.bodies) == 1, lambda: topic.bodies)
 
 
-@pytest.mark.parametrize(
-    ("prompt", "words"), [("build it", "Build the site"), pytest.param("get a helper", "", marks=quick)]
-)
+@pytest.mark.parametrize(("prompt", "words"), [("build it", "Build the site"), ("get a helper", "")])
 def test_turn_with_background_work_shows_working_is_woken_and_pushes_once_at_the_end(
     machine, topic, ready, prompt, words
 ):
@@ -214,7 +206,6 @@ def test_turn_with_background_work_shows_working_is_woken_and_pushes_once_at_the
     until(lambda: len(topic.bodies) == 1, lambda: topic.bodies)
 
 
-@quick
 def test_mail_during_a_turn_is_announced_in_a_tool_result_without_typing_or_an_error(machine, ready):
     row = ready("claude")
     row.submit_prompt("please wait for go")
@@ -246,7 +237,6 @@ def test_codex_finds_the_script_by_its_name(machine, ready):
     until(lambda: "numbers please" in json.dumps(row.api.requests), row.text)
 
 
-@quick
 @both
 def test_agent_killed_in_its_turn_shows_as_crashed_and_resumes_its_last_conversation(machine, topic, ready, agent):
     row = ready(agent)

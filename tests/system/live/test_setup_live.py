@@ -29,7 +29,6 @@ def escalated(command):
     )
 
 
-@pytest.mark.quick
 def test_claude_reads_its_mail_without_an_install_and_a_namesake_does_not_run(machine, set_up, monkeypatch):
     api = set_up("claude")
     machine.write("../config/sot/agents/claude.toml", 'start = ["--permission-mode", "default"]')
@@ -46,7 +45,6 @@ def test_claude_reads_its_mail_without_an_install_and_a_namesake_does_not_run(ma
     assert not (machine.home / ".claude/skills").exists()
 
 
-@pytest.mark.quick
 def test_codex_reads_its_mail_without_an_install_and_asks_for_anything_more(machine, set_up):
     api = set_up("codex")
     api.calls |= {"You have new mail": escalated("sot-tui poll"), "and more": escalated("sot-tui poll && touch x")}

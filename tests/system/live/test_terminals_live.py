@@ -12,7 +12,6 @@ from tests.support.polling import until
 from tests.system.live.fake_api import FAILING_PROMPT, REFUSAL, REPLY, SLOW_PROMPT
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(240)]
-quick = pytest.mark.quick
 ESC = "\x1b"
 
 
@@ -24,7 +23,6 @@ def escape(session):
     session.type(ESC)
 
 
-@quick
 @pytest.mark.parametrize("command", [CLAUDE, "codex", "codex --no-daemon"])
 def test_list_is_accurate_for_a_session_that_never_joined(machine, set_up, command):
     api = set_up(command.split()[0])
@@ -80,7 +78,6 @@ def test_named_claude_session_needs_the_user_if_auto_mode_cannot_check(machine, 
     session.wait_for_state("blocked", name="parser", needs_you="blocked")
 
 
-@quick
 def test_joined_claude_is_one_line_and_others_learn_of_its_dialog_and_its_error(machine, set_up):
     set_up("claude", hooks=True)
     machine.start()

@@ -24,7 +24,7 @@ __all__ = ["start_row_manager"]
 pytestmark = [pytest.mark.live, pytest.mark.timeout(900)]
 WAIT_SECS = 180
 ALWAYS_TYPED = ["gemini", "copilot", "opencode", "pi"]
-SOMETIMES_TYPED = [pytest.param(agent, marks=pytest.mark.quick) for agent in ("claude", "codex")]
+SOMETIMES_TYPED = ["claude", "codex"]
 NEW_CONVERSATION = {"opencode": "/new", "pi": "/new"}
 TEXTS = [
     "two lines,\nthe second with 日本語, é and 👩‍👩‍👧",

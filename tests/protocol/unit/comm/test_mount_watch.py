@@ -50,6 +50,7 @@ def test_mount_table_matches_the_kernels_bytes_and_is_not_read_twice() -> None:
     assert disk.reads == 1
 
 
+@pytest.mark.root
 def test_every_disk_and_a_forked_child_see_a_new_mount(tmp_path: object) -> None:
     ran = subprocess.run(
         [sys.executable, "-c", IN_A_NAMESPACE, str(tmp_path)], capture_output=True, text=True, check=True

@@ -166,7 +166,6 @@ def test_twelve_prompts_arrive_as_if_typed_or_the_user_is_told(machine, set_up, 
     assert results == read_documented_results(agent, place)
 
 
-@pytest.mark.quick
 @pytest.mark.parametrize("agent", ["claude", "codex"])
 def test_task_with_a_leading_path_a_mention_and_an_image_arrives_whole(machine, set_up, agent):
     api = set_up(agent)

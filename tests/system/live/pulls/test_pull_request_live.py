@@ -46,7 +46,6 @@ def commits(text, subject):
     return ToolCall("Bash", {"command": f"sh ../edit '{text}' '{subject}'"})
 
 
-@pytest.mark.quick
 def test_pull_request_from_a_fork_to_the_clean_up(shop, github, machine, set_up, open_dashboard):
     def wait_for_commit(subject):
         until(lambda: git(tree, "log", "-1", "--format=%s") == subject, agent.text)

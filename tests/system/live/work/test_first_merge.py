@@ -9,7 +9,7 @@ import pytest
 from tests.system.live.fake_api import ToolCall
 from tests.system.live.first_day import NewUser, Shell, install_wheel
 
-pytestmark = [pytest.mark.live, pytest.mark.quick, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.live, pytest.mark.timeout(900)]
 INSTALL_SECS = 300
 PYTHON = {
     ".gitignore": ".env\n.venv/\n__pycache__/\n",

@@ -47,7 +47,6 @@ def read_verdicts(night):
     return {name: (line.get("check") or {}).get("held") or states.get(name) for name, line in lines.items()}
 
 
-@pytest.mark.quick
 def test_only_a_finished_task_passes_and_starts_its_follower(night, open_dashboard):
     night.plan_list("- deletes\n  - never\n- works", "--nested", "followers")  # no daemon runs yet
     night.plan_list("- ponders\n- idles", "--agent", "codex", project=night.projects["codex"])

@@ -57,7 +57,7 @@ def prepare(night, subscribe, lists):
     return projects, apis
 
 
-@pytest.mark.parametrize("lists", [pytest.param(SHORT, marks=pytest.mark.quick), FULL], ids=["short", "twenty"])
+@pytest.mark.parametrize("lists", [SHORT, FULL], ids=["short", "twenty"])
 def test_every_task_runs_once_through_a_night_of_trouble(machine, subscribe, open_dashboard, lists):
     night = Night(machine)
     working = []

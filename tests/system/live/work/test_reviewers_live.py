@@ -43,7 +43,6 @@ def allow_everything(machine, marks):
         )
 
 
-@pytest.mark.quick
 def test_reviewer_changes_no_file_even_if_told_to_and_the_settings_allow_it(machine, set_up, agent):
     api = set_up(agent)
     project = machine.project

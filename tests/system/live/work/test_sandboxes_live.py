@@ -6,6 +6,8 @@ Set `SANDBOXED_PROJECT` to a folder with pytest tests to use a copy of it as the
 import json
 import os
 import shutil
+import sys
+import tempfile
 import time
 
 import pytest
@@ -13,7 +15,7 @@ import pytest
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.support.polling import until
-from tests.support.programs import QUOTED_PYTHON
+from tests.support.programs import QUOTED_COMMAND, QUOTED_PYTHON, require_program
 from tests.system.live.fake_api import ToolCall
 from tests.unattended.night import Night, git
 
@@ -47,6 +49,10 @@ def run_in(agent, command, *, outside=False):
 
 
 def prepare(machine, subscribe):
+    require_program("curl")  # without it, the job could not go online even outside a sandbox
+    if sys.platform == "linux":
+        require_program("bwrap")
+        require_program("socat")
     night = Night(machine)
     project = night.project
     apis = {"claude": subscribe("claude", permissions={"disableAutoMode": "disable"}), "codex": subscribe("codex")}
@@ -66,7 +72,7 @@ def prepare(machine, subscribe):
     own = settings.read_text().replace("workspace-write", "danger-full-access")
     settings.write_text(f'{own}[projects."{project}"]\ntrust_level = "trusted"\n')
     # Codex's briefing names the full path too, because this home's PATH has a folder in /tmp.
-    program = machine.commands / "sot-tui"
+    program = QUOTED_COMMAND
     for agent, api in apis.items():
         api.calls = dict.fromkeys([*NAMES, "continue"], run_in(agent, "sh job")) | {
             "repair it": run_in(agent, "sh repair"),
@@ -105,6 +111,7 @@ def test_two_agents_share_ten_tasks_in_their_sandboxes(machine, subscribe):
     print(agents, night.states())  # noqa: T201  (for a run with -s)
 
 
+@pytest.mark.quick
 @pytest.mark.parametrize("agent", ["claude", "codex"])
 def test_resumed_task_repairs_a_conflict_and_only_its_messages_leave_the_sandbox(machine, subscribe, agent):
     night, apis = prepare(machine, subscribe)
@@ -143,5 +150,11 @@ def test_resumed_task_repairs_a_conflict_and_only_its_messages_leave_the_sandbox
     run("leave it")
     assert not (machine.home / "escaped").exists()
     assert {"claude": "denied", "codex": "rejected"}[agent] in run("send a file")
-    assert "read-only" not in run("say so").lower()
-    assert f"said by {agent}" in (machine.folder / "comm/registry.json").read_text()
+    result = run("say so")
+    registry = (machine.folder / "comm/registry.json").read_text()
+    if any(machine.commands.is_relative_to(folder) for folder in ("/tmp", tempfile.gettempdir())):
+        # The agent could replace a program there, so not even ours may run outside the sandbox.
+        assert f"said by {agent}" not in registry
+    else:
+        assert "read-only" not in result.lower()
+        assert f"said by {agent}" in registry

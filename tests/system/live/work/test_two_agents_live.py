@@ -93,7 +93,7 @@ def test_fix_is_merged_after_the_work_is_reviewed_pruned_and_fixed(machine, star
     until(lambda: git(machine.project, "show", "HEAD:tax.py", check=False) == "rate = 19", terminal.text)
 
 
-@pytest.mark.parametrize(("kind", "place"), [pytest.param(*CASES[0], marks=pytest.mark.quick), *CASES[1:]])
+@pytest.mark.parametrize(("kind", "place"), CASES)
 def test_successor_gets_the_notes_and_the_queue_after_a_hand_over_at_a_limit(start, open_dashboard, kind, place):
     agent, apis = start(kind, place)
     first = apis[kind]
