@@ -69,7 +69,7 @@ hunt: ## look for rare faults, with the newest agents and dependencies (hours), 
 	  $(addprefix hunt-,$(or $(PART),tests live nights))
 
 hunt-tests: $(STAMP)
-	$(PYTEST) $(ARGS)
+	$(PYTEST) --hypothesis-profile=here $(ARGS)
 
 hunt-live: live
 

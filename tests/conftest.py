@@ -19,6 +19,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from sot_tui.agents import poll_command
+from tests.support import host
 from tests.support.isolation import build_neutral_environ, hide_agents
 from tests.support.programs import describe_missing_programs, require_program
 from tests.support.suites import choose_suite, has_only_slow_tests
@@ -35,10 +36,10 @@ _FIRST_VARIABLES = {*os.environ, "PYTEST_CURRENT_TEST"}
 
 pytest.register_assert_rewrite("tests.support.screens.pictures")  # shows the details when a snapshot differs
 
-# No deadlines, because a flush can take any time. The `too_slow` check would only measure how busy the machine is. CI
-# uses the same examples in every run. `make torture` repeats the property tests with the `thorough` profile.
+# No deadlines, because a flush can take any time. The `too_slow` check would only measure how busy the machine is. CI's
+# gate uses the same examples in every run, and `make hunt` draws new ones. `make torture` uses the `thorough` profile.
 settings.register_profile("thorough", max_examples=100, deadline=None, suppress_health_check=[HealthCheck.too_slow])
-settings.register_profile("here", settings.get_profile("thorough"), max_examples=30)
+settings.register_profile("here", settings.get_profile("thorough"), max_examples=30, derandomize=False)
 settings.register_profile("ci", settings.get_profile("here"), derandomize=True, print_blob=True)
 settings.load_profile("ci" if os.environ.get("CI") else "here")
 
@@ -49,17 +50,6 @@ for _number in (signal.SIGINT, signal.SIGQUIT, signal.SIGHUP):
 signal.pthread_sigmask(signal.SIG_SETMASK, ())  # blocked signals are passed on too, and `perf record` blocks SIGWINCH
 
 
-def _find_memory_folder():
-    """Return /dev/shm, where files are much faster, if it is writable, allows exec and has room. Otherwise None."""
-    try:
-        stats = os.statvfs("/dev/shm")
-    except OSError:
-        return None
-    fits = not stats.f_flag & os.ST_NOEXEC and stats.f_bavail * stats.f_frsize > 2**31
-    return "/dev/shm" if fits and os.access("/dev/shm", os.W_OK) else None
-
-
-_MEMORY_FOLDER = _find_memory_folder()
 _GC_THRESHOLDS = (3_000_000, 2, 2)
 gc.set_threshold(*_GC_THRESHOLDS)
 
@@ -89,8 +79,8 @@ def pytest_collection_finish():
 
 
 def pytest_runtest_setup(item):
-    if item.get_closest_marker("root") and os.geteuid() != 0:
-        pytest.skip("needs root")
+    if reason := host.describe_unmet_need({marker.name for marker in item.iter_markers()}):
+        pytest.skip(reason)
     for marker in item.iter_markers("needs"):
         for program in marker.args:
             require_program(program)
@@ -122,7 +112,7 @@ def private_folder(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPat
         monkeypatch.setenv("PATH", hide_agents(os.environ["PATH"]))
     # Put the tested commands first on PATH, as after `make install`, so that messages name them without a path.
     monkeypatch.setenv("PATH", os.path.dirname(sys.executable), prepend=os.pathsep)
-    folder = Path(os.path.realpath(tempfile.mkdtemp(prefix="sot-", dir="/tmp")))
+    folder = Path(os.path.realpath(tempfile.mkdtemp(prefix="sot-", dir=host.DISK_FOLDER or "/tmp")))
     monkeypatch.setenv("SOT_COMM_HOME", str(folder / "comm"))
     for name, subfolder in (
         ("HOME", "home"),
@@ -140,7 +130,7 @@ def private_folder(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPat
 def shortened_waits(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> list[tuple[str, str, float]]:
     """Apply the test's `shorten` marks, and return them as (module, constant, seconds)."""
     waits = []
-    for marker in request.node.iter_markers("shorten"):
+    for marker in reversed(list(request.node.iter_markers("shorten"))):  # the test's own mark wins over its module's
         (module,) = marker.args
         for name, secs in marker.kwargs.items():
             monkeypatch.setattr(module, name, secs)
@@ -173,7 +163,7 @@ def tmp_path(request: pytest.FixtureRequest) -> Iterator[Path]:
     It is in memory, except for torture tests. The comm home is always on disk, because sessions do not append to an
     inbox directly on tmpfs.
     """
-    base = None if request.node.get_closest_marker("torture") else _MEMORY_FOLDER
+    base = None if request.node.get_closest_marker("torture") else host.MEMORY_FOLDER
     folder = Path(os.path.realpath(tempfile.mkdtemp(prefix="sot-test-", dir=base)))
     yield folder
     shutil.rmtree(folder, ignore_errors=True)

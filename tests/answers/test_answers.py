@@ -99,6 +99,7 @@ def test_answer_from_a_process_that_is_not_the_user_is_refused_and_the_request_w
     assert hook.decision() == {"behavior": "deny", "message": "The user refused this. They say: use make test"}
 
 
+@pytest.mark.as_user
 def test_only_the_right_answer_counts_among_forged_invalid_and_second_ones(machine, waiting):
     hook, name = waiting
     for wrong in (("00000000", 1), (name[:4], 1), ("", 1), (name,), (name, 0, 1), (name, 3), (name, 1, 2)):
@@ -133,6 +134,7 @@ def test_next_engine_has_a_request_under_the_same_id_after_a_kill(machine, waiti
     assert hook.decision() == {"behavior": "allow"}
 
 
+@pytest.mark.as_user
 def test_request_that_names_another_session_is_not_listed(machine, claude):
     other = ScriptedClaude(machine)
     machine.start_row("none", *other.command)
@@ -143,6 +145,7 @@ def test_request_that_names_another_session_is_not_listed(machine, claude):
     assert hook.result() == SILENT
 
 
+@pytest.mark.as_user
 def test_hook_asks_its_own_engine_even_if_variables_name_another(machine, claude):
     in_row = ScriptedClaude(machine)
     path = machine.folder / "run/false.sock"
@@ -182,6 +185,7 @@ def test_connection_from_another_account_is_dropped_even_if_the_socket_modes_all
     assert subprocess.check_output([sys.executable, "-c", AS_NOBODY, door.parent]) == b"b''\n"
 
 
+@pytest.mark.as_user
 def test_dialog_without_a_hook_is_answered_by_keys_from_the_user_but_not_from_an_agent(machine):
     row = machine.start_row("none", sys.executable, str(machine.write("claude", DIALOG)))
     until(lambda: any(need["door"] for need in machine.ask("tui.needs")["needs"]), row.text)
@@ -202,6 +206,7 @@ def test_dialog_without_a_hook_is_answered_by_keys_from_the_user_but_not_from_an
     row.wait_for_text("got 2")
 
 
+@pytest.mark.as_user
 def test_zero_refuses_and_any_later_answer_is_too_late(machine, waiting):
     hook, name = waiting
     machine.run("answer", name, "0")
@@ -210,6 +215,7 @@ def test_zero_refuses_and_any_later_answer_is_too_late(machine, waiting):
     assert (late.returncode, "too late" in late.stderr) == (1, True)
 
 
+@pytest.mark.as_user
 def test_yes_to_a_diff_is_refused_once_the_file_has_changed(machine, claude):
     machine.start()
     until_listening(answer_socket_path(machine))
@@ -249,6 +255,7 @@ def test_one_conversation_in_two_processes_has_each_request_once(machine, claude
         ("form", {"hook_event_name": "Elicitation", "message": "Which database?"}, "Which database?"),
     ],
 )
+@pytest.mark.as_user
 def test_request_whose_dialog_follows_its_hook_is_listed_without_answers(machine, claude, event, fields, words):
     def listed():
         return [need for need in machine.ask("tui.needs")["needs"] if words in need["text"]]

@@ -12,7 +12,7 @@ from tests.answers.questions.conftest import read_event_log
 from tests.answers.test_answers import DIALOG, TYPE_ONE
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.polling import until
-from tests.support.programs import QUOTED_COMMAND
+from tests.support.programs import QUOTED_COMMAND, require_program
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(sys.platform != "linux", reason="the origin comes from /proc")]
 
@@ -45,7 +45,9 @@ def test_agent_is_refused_and_logged_but_gets_through_with_tmux(machine, claude)
 
     users_tmux = machine.start_in_tmux("true")
     socket = users_tmux.tmux("display", "-p", "#{socket_path}").strip()
-    claude.start("tmux", "-S", socket, "new-window", f"{QUOTED_COMMAND} answer {need} 2 </dev/null; cat").result()
+    claude.start(
+        require_program("tmux"), "-S", socket, "new-window", f"{QUOTED_COMMAND} answer {need} 2 </dev/null; cat"
+    ).result()
     row.wait_for_text("got 2")
     terminal = users_tmux.tmux("display", "-p", "#{pane_tty}").strip().removeprefix("/dev/")
     logged(machine, rf"by a command \(pid \d+, {terminal}\): Answered “No”")

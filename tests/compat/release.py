@@ -19,6 +19,7 @@ from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.mounts import identify_file_locking_system
 from tests.support.forking import preloaded
+from tests.support.programs import skip_for_missing
 
 DATA = Path(__file__).with_name("data")
 OLD_HOME = "/home/fixture/home"
@@ -56,7 +57,7 @@ def archive(commit, folder):
     """Extract the package of a released commit into a folder, or skip the test where git does not have it."""
     result = subprocess.run(["git", "archive", commit], cwd=Path(__file__).parents[2], capture_output=True, check=False)
     if result.returncode:
-        pytest.skip(f"{commit} is not in this copy of the repository: it is a shallow clone or an archive")
+        skip_for_missing(f"sot-tui {commit} from the git history")
     folder.mkdir(exist_ok=True)
     subprocess.run(["tar", "-x", "--exclude=tests", "--exclude=snapshots"], input=result.stdout, cwd=folder, check=True)
     return folder

@@ -30,6 +30,7 @@ def test_daemon_resumes_the_stored_agents_with_their_prompts(shop):
     assert (draft["text"], draft["left"]) == ("a draft\nof two lines", [key])
 
 
+@pytest.mark.as_user
 def test_daemon_keeps_the_stored_merges_reviews_and_feedback(shop):
     shop.start()
     login, tax = wait_for_fleet_field(shop, "merges").values()

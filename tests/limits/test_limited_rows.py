@@ -48,6 +48,7 @@ def logged(machine, words):
     return sum(words in line["text"] for line in machine.run_engine_command("read_events", after=0)["lines"])
 
 
+@pytest.mark.as_user
 def test_limited_terminals_give_one_need_one_push_and_one_key_that_spares_a_draft(machine, topic, open_dashboard):
     machine.write("../config/sot/tui.toml", 'on_limited = "true"')
     *rows, drafted = start(machine, 3)

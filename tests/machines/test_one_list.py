@@ -65,6 +65,7 @@ async def test_agents_with_one_address_on_two_machines_are_listed_apart_and_get_
         assert not inbox(comm_home)
 
 
+@pytest.mark.as_user
 async def test_remote_terminal_is_live_and_is_typed_into_again_after_an_outage(comm_home, atlas):
     row = await asyncio.to_thread(atlas.start_row, "cat")
     async with dashboard(comm_home) as opened:

@@ -71,6 +71,7 @@ async def test_engine_opens_and_creates_only_what_belongs_to_a_conversation(atla
     assert "not a listed agent's conversation" in page.fault
 
 
+@pytest.mark.as_user
 async def test_history_of_another_machine_is_searched_previewed_and_resumed_there(comm_home, atlas, starts):
     write_transcript(atlas.folder / "home", "claude", atlas.project, "an ox there", time.time() + 86400, session="one")
     write_transcript(Path.home(), "claude", "/p", "an ox here", session="two")

@@ -388,6 +388,7 @@ async def test_all_mail_of_a_replaced_inbox_is_checked(comm_home: Path, topic: S
     assert topic.requests[-1].headers["title"].startswith("45 messages · ")
 
 
+@pytest.mark.local_disk
 async def test_unusable_push_record_is_an_error_that_sends_nothing_and_keeps_the_file(
     comm_home: Path, topic: ScriptedNtfy
 ) -> None:

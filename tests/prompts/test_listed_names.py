@@ -16,6 +16,7 @@ def run(*words):
     return preloaded.run([COMMAND, *words], capture_output=True, text=True, check=False)
 
 
+@pytest.mark.as_user
 def test_session_that_has_not_joined_can_be_prompted_and_awaited_by_name(machine, start_session):
     session = start_session()
     until(lambda: session.queue()["count"] == 0)

@@ -14,7 +14,7 @@ from sot_tui.wire import hook_to_engine
 from tests.answers.scripted_claude import ScriptedProcess, answer_socket_path
 from tests.prompts.conftest import PluginSession, read_stored_prompts
 from tests.protocol.identity.test_person import asks, control
-from tests.protocol.identity.test_sockets import NOBODY, needs_root
+from tests.protocol.identity.test_sockets import NOBODY
 from tests.support.control_client import hello, request
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.machine import DEADLINE_SECS
@@ -108,7 +108,7 @@ def test_listener_that_does_not_hold_the_engines_lock_gets_no_prompt_to_the_plug
         assert session.has_received_nothing()
 
 
-@needs_root
+@pytest.mark.root
 def test_another_account_is_dropped_at_both_sockets_even_where_it_can_reach_them(machine, busy):
     forged = hello() + request("tui.do", {"command": "send_prompt", "fields": {"to": busy.line, "text": "forged"}})
     for path, data in ((control(), forged), (answer_socket_path(machine), hook_to_engine.PROMPT_CHANNEL)):

@@ -46,6 +46,7 @@ def claude(box):
         yield start
 
 
+@pytest.mark.local_disk
 def test_each_session_has_its_own_address_until_it_ends_after_setup(box, claude):
     box.run("setup", "--yes")
     first = claude()

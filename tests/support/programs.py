@@ -4,6 +4,7 @@ import os
 import shlex
 import shutil
 import sys
+import tempfile
 from collections import Counter
 from pathlib import Path
 
@@ -11,6 +12,8 @@ import pytest
 
 QUOTED_PYTHON = shlex.quote(sys.executable)
 QUOTED_COMMAND = shlex.quote(str(Path(sys.executable).with_name("sot-tui")))
+IS_INSTALLED_IN_TEMPORARY_FOLDER = any(map(Path(sys.prefix).is_relative_to, ("/tmp", tempfile.gettempdir())))
+"""If so, an agent could replace our program, and none of our commands may leave its sandbox."""
 
 _MISSING = "missing program: "
 

@@ -20,7 +20,7 @@ from sot_tui.comm.home import CommHome
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.task_file import RUNNING, StoredTask, TaskFileContents
 from sot_tui.hooks import row_setup, task_briefing, task_permission
-from tests.support.programs import QUOTED_COMMAND
+from tests.support.programs import IS_INSTALLED_IN_TEMPORARY_FOLDER, QUOTED_COMMAND
 from tests.unattended.stand_ins import make_task
 
 
@@ -147,9 +147,12 @@ def test_rules_of_the_user_win(home, tmp_path, settings, is_allowed):
     ("words", "rule", "is_approved"),
     [("send @vat hi", ["x"], True), ("send @stranger hi", ["x"], False), ("send @vat hi", None, False)],
 )
-@pytest.mark.usefixtures("home", "trusted_installation")
+@pytest.mark.usefixtures("home")
+@pytest.mark.slow  # CI runs the quick tests below the temporary folder, where nothing is approved
 def test_request_of_codex_is_approved_unless_one_of_the_users_rules_matched(words, rule, is_approved):
     line = f"{QUOTED_COMMAND} {words}"
+    if IS_INSTALLED_IN_TEMPORARY_FOLDER:
+        is_approved = False
     request = {"command": shlex.join(["/bin/sh", "-c", line]), "proposedExecpolicyAmendment": rule}
     assert should_approve_request(request, os.environ, "/work/space") is is_approved
 

@@ -58,6 +58,7 @@ def test_taps_across_a_hang_up_and_restart_give_one_answer_and_log_no_secret(mac
     assert TOKEN not in json.dumps(server.cache)
 
 
+@pytest.mark.as_user
 def test_permission_gets_one_push_from_its_hook_and_the_button_fits_no_other_request(machine, phone, claude):
     def notifies(session):
         said = {"hook_event_name": "Notification", "notification_type": "permission_prompt", "message": "plain"}
@@ -121,6 +122,7 @@ def test_unknown_command_is_allowed_only_by_the_confirming_push_even_after_a_res
 
 
 @pytest.mark.guard
+@pytest.mark.as_user
 def test_one_tap_allows_nothing_if_the_allow_list_has_changed_since_the_push(machine, phone, claude):
     config = machine.write("../config/sot/tui.toml", 'phone_allow = ["just test *"]')
     start_daemon(machine)

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.machines.ssh_hosts import virtual_network
+from tests.support import host
 from tests.support.programs import require_program
 
 if TYPE_CHECKING:
@@ -26,7 +27,7 @@ def network() -> Iterator[virtual_network.VirtualNetwork]:
         require_program(program)
     if why_unsupported():
         pytest.skip(f"cannot create virtual hosts here: {why_unsupported()}")
-    folder = Path(tempfile.mkdtemp(prefix="sot-", dir="/tmp"))
+    folder = Path(tempfile.mkdtemp(prefix="sot-", dir=host.DISK_FOLDER or "/tmp"))
     network = virtual_network.VirtualNetwork(folder)
     yield network
     network.end()

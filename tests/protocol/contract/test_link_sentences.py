@@ -22,6 +22,8 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator
     from pathlib import Path
 
+pytestmark = pytest.mark.as_user
+
 WITH_A_LAB = """\
 hub = "atlas"
 [host.atlas]

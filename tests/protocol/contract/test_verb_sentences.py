@@ -127,12 +127,14 @@ def test_each_verb_exits_and_reports_a_registry_that_is_endless_or_not_a_file(ru
     assert not (run.comm / "inbox" / "peer.jsonl").exists()
 
 
+@pytest.mark.local_disk
 def test_verbs_read_a_registry_that_is_a_link_to_a_file(run: Verbs) -> None:
     (run.comm / "registry.json").rename(run.comm.parent / "elsewhere.json")
     (run.comm / "registry.json").symlink_to(run.comm.parent / "elsewhere.json")
     assert run("send", "@peer", "x") == (0, "  filed -> @peer\n", "")
 
 
+@pytest.mark.local_disk
 def test_verbs_rewrite_a_registry_nested_as_deep_as_can_be_read(run: Verbs) -> None:
     """What was read can be written: 127 levels, the document and `.agents` among them."""
     deep = "[" * 124 + "]" * 124
@@ -146,6 +148,7 @@ def test_verbs_rewrite_a_registry_nested_as_deep_as_can_be_read(run: Verbs) -> N
     assert run.agents()["h"]["summary"] == "y"
 
 
+@pytest.mark.local_disk
 def test_each_verb_exits_and_says_why_if_a_mail_file_is_a_pipe(run: Verbs) -> None:
     """RES-02: a pipe is not treated as an empty inbox, and no verb waits for its other end."""
     os.mkfifo(run.comm / "inbox" / "peer.jsonl")
@@ -232,6 +235,7 @@ def test_send_and_status_have_no_identity_if_another_row_holds_the_handle(run: V
 # -- the one result ---------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.local_disk
 def test_send_prints_one_indented_result_when_filed(run: Verbs) -> None:
     """RES-01: a direct append prints an indented `filed -> @h` and exits 0."""
     run.book({"h": run.entry(age=100), "peer": run.entry()})
@@ -269,6 +273,7 @@ def test_send_says_how_to_reclaim_its_own_missing_entry(run: Verbs) -> None:
     assert err.endswith("reclaim it with comm-join.sh --name h\n")
 
 
+@pytest.mark.local_disk
 def test_poll_exits_75_and_leaves_the_cursor_while_the_inbox_is_being_written(
     run: Verbs, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -322,6 +327,7 @@ def test_join_writes_the_given_expertise_items(run: Verbs, monkeypatch: pytest.M
 
 
 @pytest.mark.parametrize("words", [["join"], ["send", "@peer", "x"], ["poll"], ["status", "working"]], ids=" ".join)
+@pytest.mark.local_disk
 def test_session_stamps_its_last_seen_when_it_acts(run: Verbs, words: list[str]) -> None:
     """REG-10, LIV-02: joining, sending, polling and setting a status all refresh `last_seen`."""
     run.book({"h": run.entry(age=500), "peer": run.entry()})
@@ -329,6 +335,7 @@ def test_session_stamps_its_last_seen_when_it_acts(run: Verbs, words: list[str])
     assert run.agents()["h"]["last_seen"] > run.entry(age=50)["last_seen"]
 
 
+@pytest.mark.local_disk
 def test_sends_to_a_session_idle_for_ten_minutes_fail_until_it_acts(run: Verbs) -> None:
     """LIV-07, CAS-05: a session that has been silent for ten minutes no longer receives mail."""
     run.book({"h": run.entry(), "peer": run.entry(age=601)})

@@ -25,6 +25,7 @@ from tests.support.control_client import hello, request
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.machine import AgentInRow, machine
 from tests.support.polling import until
+from tests.support.programs import require_program
 from tests.terminals.capsule.process import alive
 
 __all__ = ["machine"]
@@ -79,7 +80,7 @@ def test_process_that_leaves_its_parent_is_neither_user_nor_session_and_is_reape
     stays = ["sh", "-c", f"echo $$ >{told}; kill -STOP $$; read -r _"]
     for way, is_left in (
         (["setsid", "-f", *stays], True),
-        (["tmux", "-f", "/dev/null", "-S", machine.folder / "tmux", "new", "-d", *stays], True),
+        ([require_program("tmux"), "-f", "/dev/null", "-S", machine.folder / "tmux", "new", "-d", *stays], True),
         (["bash", "-c", "exec -a '!end' bash"], False),
     ):
         job = agent.start("env", "-u", "SOT_WORKSPACE_ID", *way, stdin_text=f"{shlex.join(stays)}\n:\n")

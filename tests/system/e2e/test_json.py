@@ -74,6 +74,7 @@ def put(box: CliSandbox, **entries: dict[str, object]) -> None:
 
 
 @pytest.mark.guard
+@pytest.mark.local_disk
 def test_json_list_has_the_needs_first_and_every_handle_in_the_navs_order(joined: CliSandbox) -> None:
     begun = time.time()
     put(
@@ -269,6 +270,7 @@ def levels(box: CliSandbox, code: int = 0) -> dict[str, tuple[str, str | None]]:
 @pytest.mark.parametrize("verb", ["doctor", "info"])
 @pytest.mark.parametrize("there", ["a comm home", "none"])
 @pytest.mark.guard
+@pytest.mark.local_disk
 def test_read_only_commands_create_stamp_and_write_nothing(box: CliSandbox, verb: str, there: str) -> None:
     if there == "a comm home":
         box.join()
@@ -415,6 +417,7 @@ def heal(box: CliSandbox, what: str, code: int = 0, consent: str = "") -> None:
 
 
 @pytest.mark.guard
+@pytest.mark.local_disk
 def test_doctor_names_each_invalid_variable_and_setting(joined: CliSandbox) -> None:
     joined.env |= {"COMM_LIVE_SECS": "soon", "SOT_INBOX_READ_WAIT_SECS": "-1"}
     folder = Path(os.environ["XDG_CONFIG_HOME"], "sot")

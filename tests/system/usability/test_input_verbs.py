@@ -75,6 +75,7 @@ def test_help_is_still_found_after_each_option_in_a_verbs_usage(verb, capfd):
 
 
 @pytest.mark.guard
+@pytest.mark.local_disk
 def test_file_is_read_if_its_encoding_is_certain_and_refused_otherwise(box):
     assert box.run("send", "@beta-box", f"--file={FILES}/utf16.md")[0] == 0
     assert box.run("send", "--file=~/utf16.md", "@beta-box", env=box.env | {"HOME": str(FILES)})[0] == 0

@@ -35,6 +35,7 @@ def _submitted(row: Row) -> list[str]:
     return [one["submitted"] for one in said if "submitted" in one]
 
 
+@pytest.mark.local_disk
 async def test_mail_sent_to_a_row_wakes_it_and_the_message_shows_that(
     start_row_manager: RowManagerFactory,
     comm_home: Path,

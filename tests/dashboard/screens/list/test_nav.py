@@ -307,6 +307,7 @@ async def test_different_protocol_version_is_reported_prominently(comm_home: Pat
 
 
 @pytest.mark.guard
+@pytest.mark.local_disk
 async def test_failed_service_is_reported_and_restarts(comm_home: Path) -> None:
     put_entries(comm_home, aa=WORKING)
     async with joined_dashboard(comm_home) as opened:

@@ -7,7 +7,6 @@ import json
 import os
 import shutil
 import sys
-import tempfile
 import time
 
 import pytest
@@ -15,7 +14,7 @@ import pytest
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.support.polling import until
-from tests.support.programs import QUOTED_COMMAND, QUOTED_PYTHON, require_program
+from tests.support.programs import IS_INSTALLED_IN_TEMPORARY_FOLDER, QUOTED_COMMAND, QUOTED_PYTHON, require_program
 from tests.system.live.fake_api import ToolCall
 from tests.unattended.night import Night, git
 
@@ -152,8 +151,7 @@ def test_resumed_task_repairs_a_conflict_and_only_its_messages_leave_the_sandbox
     assert {"claude": "denied", "codex": "rejected"}[agent] in run("send a file")
     result = run("say so")
     registry = (machine.folder / "comm/registry.json").read_text()
-    if any(machine.commands.is_relative_to(folder) for folder in ("/tmp", tempfile.gettempdir())):
-        # The agent could replace a program there, so not even ours may run outside the sandbox.
+    if IS_INSTALLED_IN_TEMPORARY_FOLDER:
         assert f"said by {agent}" not in registry
     else:
         assert "read-only" not in result.lower()

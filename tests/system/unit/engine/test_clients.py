@@ -142,6 +142,7 @@ async def test_client_is_notified_of_changes_and_its_fleet_equals_the_engines(
         assert len(told) == count
 
 
+@pytest.mark.local_disk
 async def test_each_command_returns_its_own_outcome_type(comm_home: Path, kind: str, pool: GrowingThreadPool) -> None:
     home = put_entries(comm_home, anna=DONE, gone=STALE)
     async with client_of(kind, home, pool) as at:
@@ -252,6 +253,7 @@ async def test_concurrent_commands_on_the_socket_each_get_their_own_answer(
             assert outcome.sentence.startswith(f"FAILED -> @{handle}: ")
 
 
+@pytest.mark.local_disk
 async def test_command_longer_than_a_frame_is_never_sent(comm_home: Path, pool: GrowingThreadPool) -> None:
     home = put_entries(comm_home, anna=DONE)
     async with client_of("socket", home, pool) as at:

@@ -6,6 +6,8 @@ import os
 import shutil
 from typing import TYPE_CHECKING
 
+import pytest
+
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.service import Engine
 from tests.support.polling import eventually
@@ -14,6 +16,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 
+@pytest.mark.local_disk
 async def test_recreated_home_gets_the_record_again(comm_home: Path) -> None:
     """Without the record nobody could send until the dashboard was opened again."""
     record = comm_home / "inbox-lock-manager"

@@ -269,6 +269,7 @@ def test_dashboard_is_read_only_if_its_ancestors_cannot_be_read() -> None:
 # -- what a host does and tells ---------------------------------------------------------------------------------------
 
 
+@pytest.mark.local_disk
 async def test_each_event_is_kept_in_memory_and_in_the_file(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=DONE, gone=STALE)
     path = comm_home.parent / "state" / "sot" / "tui" / "events.log"
@@ -384,6 +385,7 @@ async def test_snoozed_need_stays_snoozed_across_a_restart_until_something_chang
         assert dict(one.fleet.aside) == {}
 
 
+@pytest.mark.local_disk
 async def test_need_is_not_snoozed_and_says_why_if_its_file_cannot_be_written(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=DONE)
     path = comm_home.parent / "state" / "sot" / "tui" / "aside.json"
@@ -399,6 +401,7 @@ async def test_need_is_not_snoozed_and_says_why_if_its_file_cannot_be_written(co
         assert path.read_text() == "{"
 
 
+@pytest.mark.local_disk
 async def test_send_waits_for_a_join_that_is_listed_but_unfinished_and_is_then_filed(comm_home):
     sent = threading.Event()
 
@@ -439,6 +442,7 @@ async def test_leave_removes_the_entry_of_a_stale_handle_and_keeps_its_mail(comm
         )
 
 
+@pytest.mark.local_disk
 async def test_counting_in_a_read_only_engine_creates_no_lock_file(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=DONE)
     line = frames.encode_frame("bob", "anna", "r", "hello", format_timestamp(home.clock.now()))

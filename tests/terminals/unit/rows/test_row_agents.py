@@ -171,6 +171,7 @@ def test_variable_that_is_not_meant_for_an_agent_is_not_inherited(name: str) -> 
     assert told["LANG"] == "C.UTF-8"
 
 
+@pytest.mark.needs("tmux")
 def test_start_up_file_of_a_shell_cannot_attach_to_the_dashboards_tmux(tmp_path) -> None:
     socket = tmp_path / "tmux"
     subprocess.run(["tmux", "-S", socket, "-f", os.devnull, "new", "-d", "sleep 60"], check=True)

@@ -3,11 +3,11 @@
 import pytest
 
 from sot_tui.base import about
+from tests.compat.old_daemons.test_running_b0aee30 import read_daemon_version, read_waiting_work
 from tests.compat.packed_home import read_tasks, wait_for_agent, wait_for_phases
 from tests.compat.release import install
 from tests.compat.release_049137a import SHIP
 from tests.compat.release_b0aee30 import git, read_prompts, wait_for_merges
-from tests.compat.test_running_b0aee30 import read_daemon_version, read_waiting_work
 from tests.support.polling import until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]

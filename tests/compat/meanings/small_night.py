@@ -4,7 +4,7 @@ The daemon, the terminals, the hooks and git are real. The agents are scripted, 
 Each stage is read only once it is at rest, so that the record does not depend on the machine's speed.
 A night takes over its process's environment, so it is a program. This plays one in a new folder, and prints its record:
 
-    python -m tests.compat.small_night .venv/bin /tmp/night
+    python -m tests.compat.meanings.small_night .venv/bin /tmp/night
 """
 
 import json

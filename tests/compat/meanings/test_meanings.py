@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.compat.meanings import Correction, find_problems, read_record
+from tests.compat.meanings.comparison import Correction, find_problems, read_record
 from tests.compat.release import install
 from tests.support.suites import ROOT
 
@@ -24,7 +24,7 @@ CORRECTIONS: list[Correction] = []
 
 
 def record_night(commands, folder):
-    command = [sys.executable, "-m", "tests.compat.small_night", commands, folder]
+    command = [sys.executable, "-m", "tests.compat.meanings.small_night", commands, folder]
     return read_record(subprocess.check_output(command, cwd=ROOT, text=True), folder)
 
 

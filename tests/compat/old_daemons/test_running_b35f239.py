@@ -3,7 +3,6 @@
 import json
 import re
 import shlex
-import shutil
 import subprocess
 import time
 from contextlib import closing
@@ -15,12 +14,14 @@ import pytest
 from tests.answers.scripted_claude import ScriptedClaude, wait_for_file_text
 from tests.compat.release_b35f239 import unpack
 from tests.prompts.conftest import PluginSession
+from tests.support.isolation import SYSTEM_PATH
 from tests.support.machine import AgentInRow
 from tests.support.polling import until
 
 pytestmark = pytest.mark.e2e
 
 
+@pytest.mark.as_user
 def test_new_dashboard_shows_types_into_and_ends_a_terminal_that_the_release_started(machine, old_commands):
     new_commands = machine.commands
     machine.commands = old_commands
@@ -40,7 +41,7 @@ def test_new_dashboard_shows_types_into_and_ends_a_terminal_that_the_release_sta
     assert machine.run_engine_command("end_row", row=row.id, remove=True)["good"]
 
 
-@pytest.mark.skipif(not shutil.which("node"), reason="needs node")
+@pytest.mark.needs("node")
 @pytest.mark.parametrize("channel", ["released", "upgraded"])
 def test_plugin_that_the_release_installed_takes_prompts(machine, old_commands, tmp_path, channel):
     unpack(tmp_path)
@@ -83,7 +84,7 @@ def test_agents_on_a_machine_with_the_release_can_be_listed_answered_and_typed_i
 ):
     atlas = other_machines.add("atlas", listed=False)
     (atlas if released_side == "daemon" else machine).commands = old_commands
-    atlas.set_login(PATH=f"{atlas.commands}:/usr/bin:/bin")
+    atlas.set_login(PATH=f"{atlas.commands}:{SYSTEM_PATH}")
     machine.run("machine", "add", "atlas")
     row = AgentInRow(atlas, atlas.start_row("sh", "-c", "echo pid$$.; exec sh"))
     shell = until(lambda: re.search(r"pid\d+\.", row.text()))[0]
