@@ -128,8 +128,8 @@ class HubLink:
     async def _run_ssh_connection(self, mark_healthy: Callable[[], None]) -> str:
         """Start ssh and serve the link until it is lost. Return the reason."""
         assert self._hub is not None  # noqa: S101  (for the type checker: only called when there is a hub)
-        try:
-            process = await asyncio.create_subprocess_exec(
+        starting = asyncio.create_task(
+            asyncio.create_subprocess_exec(
                 *wire.build_ssh_bridge_command(self._hub, shared=wire.NO_CONNECTION_SHARING),
                 stdin=asyncio.subprocess.PIPE,
                 stdout=asyncio.subprocess.PIPE,
@@ -139,6 +139,16 @@ class HubLink:
                 cwd="/",
                 start_new_session=True,  # no terminal for ssh to prompt on, and a process group to kill
             )
+        )
+        try:
+            process = await asyncio.shield(starting)
+        except asyncio.CancelledError:
+            # A cancelled start would kill ssh alone, and leave its children running and its pipes open.
+            with suppress(OSError):
+                process = await starting
+                runner.signal_process_group(process.pid, signal.SIGKILL)
+                await _close_ssh(process)
+            raise
         except OSError as error:
             return f"ssh could not be started: {error.strerror or error}"
         stderr_tail = _StderrTail(process.stderr)
@@ -147,17 +157,7 @@ class HubLink:
             return reason or await stderr_tail.last_line() or "it ended without a word"
         finally:
             stderr_tail.stop()
-            try:
-                await _stop_ssh(process)
-            finally:
-                if process.returncode is None:  # the engine is shutting down while we wait for ssh to exit
-                    runner.signal_process_group(process.pid, signal.SIGKILL)
-                # The pipes stay open while they hold unread data or a child of ssh lives. No public API closes them,
-                # and a transport that outlives the event loop prints a traceback.
-                process._transport.close()  # type: ignore[attr-defined]  # noqa: SLF001
-                with suppress(TimeoutError):  # reap the process while the event loop still runs
-                    async with asyncio.timeout(EXIT_WAIT_SECS):
-                        await process.wait()
+            await _close_ssh(process)
 
     async def _exchange_frames_with_hub(self, process: Process, mark_healthy: Callable[[], None]) -> str:
         """Exchange frames with the hub until either side closes. Return the reason, or "" if ssh simply exited."""
@@ -315,6 +315,21 @@ class _StderrTail:
 
     def stop(self) -> None:
         self._reading.cancel()
+
+
+async def _close_ssh(process: Process) -> None:
+    """Stop ssh and close its pipes, even if this is cancelled."""
+    try:
+        await _stop_ssh(process)
+    finally:
+        if process.returncode is None:  # the engine is shutting down while we wait for ssh to exit
+            runner.signal_process_group(process.pid, signal.SIGKILL)
+        # The pipes stay open while they hold unread data or a child of ssh lives. No public API closes them,
+        # and a transport that outlives the event loop prints a traceback.
+        process._transport.close()  # type: ignore[attr-defined]  # noqa: SLF001
+        with suppress(TimeoutError):  # reap the process while the event loop still runs
+            async with asyncio.timeout(EXIT_WAIT_SECS):
+                await process.wait()
 
 
 async def _stop_ssh(process: Process) -> None:

@@ -426,6 +426,25 @@ async def test_link_closes_its_pipes_even_with_unread_data(comm_home: Path, hub:
         gc.enable()
 
 
+async def test_nothing_is_left_if_the_service_ends_while_ssh_is_being_started(comm_home, hub, monkeypatch):
+    ssh_is(hub, 'sleep 600 & echo $! >"$SAID"; wait')  # like a ProxyCommand, the child holds the pipes too
+    said = Path(os.environ["SAID"])
+    loop = asyncio.get_running_loop()
+    connect_pipe = loop.connect_read_pipe
+    cancelled = asyncio.Event()
+
+    async def connect_pipe_late(*args):
+        await cancelled.wait()
+        return await connect_pipe(*args)
+
+    monkeypatch.setattr(loop, "connect_read_pipe", connect_pipe_late)
+    before = pipes()
+    async with kept(home_at(comm_home)):
+        await eventually(lambda: said.exists() and said.read_text().strip())
+        loop.call_soon(cancelled.set)
+    await eventually(lambda: is_gone(int(said.read_text())) and pipes() <= before)
+
+
 async def test_nothing_is_left_if_the_service_ends_while_waiting_for_a_lost_ssh(
     comm_home: Path, hub: Hub, monkeypatch: pytest.MonkeyPatch
 ) -> None:
