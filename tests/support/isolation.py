@@ -43,7 +43,9 @@ def build_neutral_environ(environ):
 
 def hide_agents(path):
     """Return a PATH that finds the same programs, except for the coding agents."""
-    return os.pathsep.join(map(_hide_agents_in_folder, path.split(os.pathsep)))
+    # With another account's folder on PATH, as after `su`, a missing program would give "Permission denied".
+    folders = [folder for folder in path.split(os.pathsep) if os.access(folder, os.X_OK)]
+    return os.pathsep.join(map(_hide_agents_in_folder, folders))
 
 
 @functools.cache

@@ -148,11 +148,15 @@ def test_resumed_task_repairs_a_conflict_and_only_its_messages_leave_the_sandbox
     assert "Theirs" in git(night.tree("job0"), "log", "--format=%s")
     run("leave it")
     assert not (machine.home / "escaped").exists()
-    assert {"claude": "denied", "codex": "rejected"}[agent] in run("send a file")
-    result = run("say so")
+    file_result = run("send a file")
+    status_result = run("say so")
     registry = (machine.folder / "comm/registry.json").read_text()
-    if IS_INSTALLED_IN_TEMPORARY_FOLDER:
+    # Claude Code lets no command out whose path needs quotes.
+    has_quoted_path = agent == "claude" and QUOTED_COMMAND.startswith("'")
+    if IS_INSTALLED_IN_TEMPORARY_FOLDER or has_quoted_path:
+        assert {"claude": "cannot work inside the sandbox", "codex": "rejected"}[agent] in file_result
         assert f"said by {agent}" not in registry
     else:
-        assert "read-only" not in result.lower()
+        assert {"claude": "denied", "codex": "rejected"}[agent] in file_result
+        assert "read-only" not in status_result.lower()
         assert f"said by {agent}" in registry
