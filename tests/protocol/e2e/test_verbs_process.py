@@ -339,8 +339,13 @@ def test_verb_names_an_invalid_variable(box: CliSandbox) -> None:
 
 def test_verb_reports_a_missing_working_folder_in_one_sentence(box: CliSandbox) -> None:
     script = 'mkdir gone && cd gone && rmdir ../gone && exec "$@"'
+    # If its path has a space, the command starts through a shell, which would complain first.
     ran = subprocess.run(
-        ["sh", "-c", script, "sh", COMMAND, "join"], cwd=box.work, env=box.env, capture_output=True, check=False
+        ["sh", "-c", script, "sh", sys.executable, COMMAND, "join"],
+        cwd=box.work,
+        env=box.env,
+        capture_output=True,
+        check=False,
     )
     assert ran.returncode == 1
     assert ran.stderr.startswith(b"sot-tui: the working folder is gone")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import sys
 from pathlib import Path
 
 import pytest
@@ -14,6 +13,7 @@ from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.fleet.values import State
 from sot_tui.screens.messages.mail import InboxScreen
 from tests.support.isolation import SYSTEM_PATH
+from tests.support.programs import QUOTED_COMMAND
 from tests.support.screens.real_engine import dashboard, entry, joined_dashboard, put_entries, put_row
 
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}
@@ -223,8 +223,7 @@ async def test_empty_list_shows_commands_with_their_path_if_the_program_name_is_
     """Each command can be typed as it is shown."""
     monkeypatch.setenv("PATH", SYSTEM_PATH)
     async with joined_dashboard(comm_home, size=(160, 40)) as opened:
-        own = Path(sys.executable).with_name("sot-tui")
-        assert f"{own} join" in opened.widget_text("#known")
+        assert f"{QUOTED_COMMAND} join" in opened.widget_text("#known")
 
 
 @pytest.mark.parametrize(

@@ -102,6 +102,7 @@ async def test_dead_lock_stays_while_a_window_is_open_until_something_clears_it(
         assert engine.fleet.lock_cleared.by.startswith(by)
 
 
+@pytest.mark.local_disk
 async def test_stamp_clears_a_dead_lock_if_the_setting_is_auto(comm_home):
     Path(paths.config_folder(os.environ)).mkdir()
     Path(paths.settings_file(os.environ)).write_text('clear_dead_locks = "auto"\n')
