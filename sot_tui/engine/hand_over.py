@@ -12,7 +12,7 @@ import asyncio
 import sys
 from typing import TYPE_CHECKING
 
-from sot_tui.base import paths
+from sot_tui.base import paths, program
 from sot_tui.base.git.check import CheckState
 from sot_tui.engine.rows.row import TerminalPhase
 from sot_tui.engine.upgrade import restart
@@ -192,7 +192,10 @@ class DaemonHandover:
         if fleet.planned:
             parts.append(_TASKS_STAY)
         if parts and holder.process_kind == "daemon":
-            self.exit_message = f"{'. '.join(parts)}. Run sot-tui to come back"
+            self.exit_message = f"{'. '.join(parts)}. {self._describe_way_back()}"
+
+    def _describe_way_back(self) -> str:
+        return f"Run {program.get_own_command_name_or_path(self._environ)} to come back"
 
     def _start_daemon(self, arguments: tuple[str, ...]) -> None:
         command = services.find_sotd_executable()
@@ -222,7 +225,7 @@ class DaemonHandover:
                 break
             await asyncio.sleep(POLL_SECS)
         if is_ready:
-            self.exit_message = f"{self._status_text}. Run sot-tui to come back"
+            self.exit_message = f"{self._status_text}. {self._describe_way_back()}"
         elif daemon.returncode is not None:
             self.exit_message = (
                 f"{self._status_text}, but without the background service: sotd "

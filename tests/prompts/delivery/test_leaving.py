@@ -16,6 +16,7 @@ from sot_tui.fleet.values import Fleet, PromptQueue, QueuedPrompt, RowSnapshot
 from sot_tui.wire.daemon_lock import DaemonLockHolder
 from tests.prompts.prompt_scene import ENDED, SESSION
 from tests.support.fake_system import EPOCH
+from tests.support.programs import QUOTED_COMMAND
 from tests.support.simulated_engine import run_inline
 
 pytestmark = [pytest.mark.guard, pytest.mark.shorten(hand_over, POLL_SECS=1.0)]
@@ -107,3 +108,9 @@ async def test_stopping_engine_finishes_the_delivery_under_way_and_begins_no_oth
     await asyncio.sleep(30)
     assert engine.route.sent == ["first"]
     assert not engine.queue.prompts[0].attempt
+
+
+async def test_way_back_has_the_full_path_if_the_command_is_not_on_the_path(leave, monkeypatch):
+    monkeypatch.setenv("PATH", "/absent")
+    _, message = await leave(Fleet(), is_complete=False)
+    assert message.endswith(f"Run {QUOTED_COMMAND} to come back")
