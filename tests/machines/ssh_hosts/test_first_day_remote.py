@@ -143,9 +143,10 @@ def set_up_server(server, api):
 
 
 @pytest.fixture
-def world(network):
+def world(network, monkeypatch):
     require_program("claude")
     laptop, server = network.make("laptop", "atlas")
+    monkeypatch.setenv("SOT_COMM_HOME", str(laptop.comm))  # the terminal looks for the user's address there
     for box, other in ((laptop, server), (server, laptop)):
         assert box.run("mount", "-t", "tmpfs", "none", str(other.folder))[0] == 0
     calls = {
@@ -178,7 +179,7 @@ def test_first_day_with_the_agent_on_a_server_behind_a_flaky_link(world):
             screen.press("@")
             screen.wait_for_text("connected")
             screen.press("Enter")
-        screen.wait_for_text("● atlas")
+        screen.wait_for_text("@atlas")
 
     def fill_in_start_form():
         open_start_form()
