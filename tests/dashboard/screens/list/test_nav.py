@@ -232,6 +232,7 @@ async def test_empty_list_shows_commands_with_their_path_if_the_program_name_is_
     ids=["empty", "truncated", "no-object", "two-documents", "garbage", "missing"],
 )
 @pytest.mark.guard
+@pytest.mark.local_disk  # without a machine id the home service keeps restarting, and makes a missing registry anew
 async def test_unreadable_registry_is_reported_and_the_last_good_list_stays(
     comm_home: Path, damage: bytes | None
 ) -> None:
