@@ -6,6 +6,7 @@ import difflib
 from typing import TYPE_CHECKING
 
 from sot_tui.base.git.check import TurnEnd
+from sot_tui.base.git.decisions import Decision
 from sot_tui.base.git.landing import LandingForecast
 from sot_tui.base.git.status import ChangedFile, sum_changed_files_and_lines
 from sot_tui.engine.client import (
@@ -21,7 +22,6 @@ from sot_tui.engine.client import (
     SavedCodeReview,
     UserConfirmedMergePlan,
 )
-from sot_tui.fleet.lifecycle.records import Decision
 from sot_tui.fleet.roster import get_roster
 from sot_tui.work.review.values import FileDiff, ReviewDiff, ReviewedVersion
 from tests.support.screens.fleets import NOW

@@ -35,7 +35,7 @@ from sot_tui.engine.hosting import TAKE_OVER_RETRY_SECS, EngineWriteLock
 from sot_tui.engine.lifecycle import commands as lifecycle_commands, task_mail
 from sot_tui.engine.limits import continuing as limit_commands
 from sot_tui.engine.mail.mail_service import create_mail_service
-from sot_tui.engine.merges import commands as merge_commands, send_back
+from sot_tui.engine.merges import commands as merge_commands, send_back, unblocking
 from sot_tui.engine.planned import commands as planned_commands, stay_awake
 from sot_tui.engine.prompts import attaching, commands as prompt_commands, completions as prompt_completions
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
@@ -72,6 +72,7 @@ FEATURES = (
     home_commands,
     identical,
     lifecycle_commands,
+    unblocking,
     limit_commands,
     machine_setup,
     mail_commands,

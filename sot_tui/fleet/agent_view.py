@@ -22,8 +22,9 @@ from sot_tui.fleet.values import (
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.handle_links import HandleSessionLink
     from sot_tui.base.git.check import WorkCheck
+    from sot_tui.base.git.decisions import Decision
     from sot_tui.fleet.evidence import DerivedAgentState
-    from sot_tui.fleet.lifecycle.records import Decision, StartedTask
+    from sot_tui.fleet.lifecycle.records import StartedTask
     from sot_tui.fleet.planned.values import PlannedTask
     from sot_tui.fleet.values import (
         Agent,
@@ -79,6 +80,8 @@ class _AgentParts(NamedTuple):
     """The planned task that the agent was started for."""
     decision: Decision | None = None
     """The user's acceptance or rejection. It may be about an earlier version, so use `get_task_status`."""
+    rejection_below: Decision | None = None
+    """The rejection of a task whose work this one still builds on."""
 
 
 class AgentView(_AgentParts):

@@ -12,11 +12,11 @@ from enum import IntEnum
 from operator import attrgetter
 
 from sot_tui.base.git.check import CheckState, WorkCheck
+from sot_tui.base.git.decisions import Decision
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, TaskStatus
-from sot_tui.fleet.lifecycle.records import Decision
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
 from sot_tui.fleet.roster import get_roster
@@ -152,6 +152,11 @@ class AgentListEntry(NamedTuple):
         """Whether it is a task whose move is the user's, and which they have neither accepted nor put aside."""
         is_users_move = self.task is not None and self.task.phase in {Phase.NEEDS_YOU, Phase.TO_REVIEW}
         return is_users_move and self.sort_key.section <= AgentListSection.REVIEW
+
+    @property
+    def is_blocked(self) -> bool:
+        """Whether it is a task that cannot land as it is."""
+        return self.task is not None and self.task.is_blocked
 
     @property
     def has_page(self) -> bool:

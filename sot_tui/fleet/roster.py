@@ -95,6 +95,7 @@ class Roster:
         # Both are built in reverse, so that the first of several with the same key wins.
         self._rows_by_address = {row.handle: row for row in reversed([*fleet.rows.values()]) if row.handle}
         self._stuck = {queue.stuck_line: queue for queue in reversed([*fleet.queues.values()]) if queue.stuck_line}
+        self._rejections_below = {task_id: item for item in fleet.decisions.values() for task_id in item.followers}
         self._questions: dict[str, tuple[PendingAgentRequest, ...]] = {}
         for question in fleet.get_mail(fleet.operator).questions:
             asker = question.session if question.session in fleet.agents else fleet.operator
@@ -267,6 +268,8 @@ class Roster:
             agent = agent._replace(started=started)
         if fleet.decisions and is_local and not agent.is_user and agent.task_id in fleet.decisions:
             agent = agent._replace(decision=fleet.decisions[agent.task_id])
+        if self._rejections_below and is_local and not agent.is_user:
+            agent = agent._replace(rejection_below=self._rejections_below.get(agent.task_id))
         if fleet.pull_requests and is_local and not agent.is_user:
             return agent._replace(pull_request=fleet.pull_requests.get(agent.work_folder, NO_PULL_REQUEST))
         return agent

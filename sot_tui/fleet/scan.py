@@ -242,8 +242,8 @@ def _with_task_files(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -
 
     Also returns an error message for each service, which is empty if its files could be read.
     """
+    from sot_tui.base.git.decision_file import read_decisions  # noqa: PLC0415  (as above)
     from sot_tui.fleet.checks.check_file import read_checks  # noqa: PLC0415  (not needed for the first frame)
-    from sot_tui.fleet.lifecycle.decision_file import read_decisions  # noqa: PLC0415  (as above)
     from sot_tui.fleet.lifecycle.merge_file import read_merges  # noqa: PLC0415  (as above)
     from sot_tui.fleet.planned import task_file  # noqa: PLC0415  (as above)
 
@@ -251,7 +251,7 @@ def _with_task_files(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -
     with _noting_unreadable_file(errors, "planned tasks"):
         tasks = task_file.read_task_file(home, environ)
         fleet = fleet._replace(planned=tasks.planned, started_tasks=tasks.started)
-        fleet = fleet._replace(decisions=read_decisions(home, environ))
+        fleet = fleet._replace(decisions=read_decisions(home.disk, environ))
     with _noting_unreadable_file(errors, "checks"):
         checks = read_checks(home, environ)
         if checks and endpoints.find_running_engine(home, environ):  # only an engine notices that a result has lapsed

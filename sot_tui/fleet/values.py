@@ -10,10 +10,11 @@ from sot_tui.agents.sessions.handle_links import HandleSessionLink  # noqa: TC00
 from sot_tui.agents.sessions.session import Session  # noqa: TC001  (decoding a fleet uses its annotations)
 from sot_tui.base.clock import is_last_seen_recent
 from sot_tui.base.git.check import WorkCheck  # noqa: TC001  (as above)
+from sot_tui.base.git.decisions import Decision  # noqa: TC001  (as above)
 from sot_tui.base.git.status import GitStatus  # noqa: TC001  (as above)
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
-from sot_tui.fleet.lifecycle.records import Decision, StartedTask  # noqa: TC001  (as above)
+from sot_tui.fleet.lifecycle.records import StartedTask  # noqa: TC001  (as above)
 from sot_tui.fleet.merges import MergedTask, MergeQueueEntry  # noqa: TC001  (as above)
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.fleet.planned.values import PlannedTask  # noqa: TC001  (as above)

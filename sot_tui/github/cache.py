@@ -21,10 +21,11 @@ from sot_tui.github.values import (
     GitHubRepository,
     PullRequest,
     PullRequestStatus,
+    ReturnedTask,
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Collection, Iterator, Mapping, Sequence
     from typing import Any
 
     from sot_tui.comm.home import CommHome
@@ -46,6 +47,7 @@ class CachedRepositoryPullRequests(NamedTuple):
     allowance_left: float = 1.0
     """The share of the user's hourly points that was left at the last answer."""
     combined: tuple[CombinedRequest, ...] = ()
+    returned: tuple[ReturnedTask, ...] = ()
 
 
 class FolderPullRequestLink(NamedTuple):
@@ -72,7 +74,11 @@ class PullRequestCacheContents(NamedTuple):
 
         The pull requests' commit lists are left out, because they are long.
         """
-        statuses = {}
+        statuses = {
+            task.agent_folder: PullRequestStatus(returned=task)
+            for cached in self.repositories.values()
+            for task in cached.returned
+        }
         for folder, link in self.links.items():
             cached = self.repositories.get(link.git_dir, CachedRepositoryPullRequests())
             pull = next((pull._replace(commits=()) for pull in cached.pulls if pull.number == link.number), None)
@@ -196,13 +202,24 @@ class PullRequestCache:
                 combined = (item._replace(error=error) if item.branch == branch else item for item in cached.combined)
                 contents.repositories[git_dir] = cached._replace(combined=tuple(combined))
 
-    def forget_combined_request(self, git_dir: str, branch: str) -> None:
-        """Remove a combined request, so that it is no longer followed. Raises OSError."""
+    def forget_combined_request(self, git_dir: str, branch: str, returned: Sequence[ReturnedTask] = ()) -> None:
+        """Stop following a combined request, and record which of its tasks return to the user. Raises OSError."""
         with self.edit_under_lock() as contents:
             cached = contents.repositories.get(git_dir)
             if cached:
                 combined = (request for request in cached.combined if request.branch != branch)
-                contents.repositories[git_dir] = cached._replace(combined=tuple(combined))
+                earlier = (task for task in cached.returned if os.path.isdir(task.folder))
+                cached = cached._replace(combined=tuple(combined), returned=(*earlier, *returned))
+                contents.repositories[git_dir] = cached
+
+    def forget_returned_tasks(self, git_dir: str, folders: Collection[str]) -> None:
+        """Record that these tasks have been landed or sent again. Raises OSError."""
+        if not self.read().repositories.get(git_dir, CachedRepositoryPullRequests()).returned:
+            return
+        with self.edit_under_lock() as contents:
+            cached = contents.repositories.get(git_dir, CachedRepositoryPullRequests())
+            others = tuple(task for task in cached.returned if task.folder not in folders)
+            contents.repositories[git_dir] = cached._replace(returned=others)
 
     def _write_without_expired(self, contents: PullRequestCacheContents) -> None:
         now = self._clock.now()
@@ -210,7 +227,7 @@ class PullRequestCache:
             git_dir: encode_value(cached) | {"address": [*cached.address]}
             for git_dir, cached in contents.repositories.items()
             # A repository that was never queried has no time yet, and is kept.
-            if cached.combined or now - (max(cached.polled_at, cached.fetched_at) or now) < EXPIRY_S
+            if cached.combined or cached.returned or now - (max(cached.polled_at, cached.fetched_at) or now) < EXPIRY_S
         }
         links = {folder: encode_value(link) for folder, link in contents.links.items() if os.path.isdir(folder)}
         self._file.write({"repositories": repositories, "links": links}, _parse_pull_request_cache)

@@ -75,6 +75,8 @@ class PullRequest(NamedTuple):
     """How many checks were cancelled. They have neither passed nor failed."""
     queued: bool = False
     """The pull request is in GitHub's merge queue."""
+    former_commits: tuple[str, ...] = ()
+    """Some commits that it had before its branch was rewritten, as by GitHub's "Update with rebase"."""
 
     @property
     def is_open(self) -> bool:
@@ -113,6 +115,7 @@ class CombinedTask(NamedTuple):
     ignored: tuple[str, ...] = ()
     teardown: str = ""
     merge_id: str = ""
+    was_accepted: bool = False
 
 
 class CombinedRequest(NamedTuple):
@@ -152,6 +155,17 @@ class RequestEnd(NamedTuple):
     summary: str
     messages: dict[str, str]
     """What became of each task, by its folder."""
+    returned: tuple[str, ...] = ()
+    """The folders of the tasks whose work was not found in the upstream."""
+
+
+class ReturnedTask(NamedTuple):
+    """A task whose combined request is over, although its work was not found in the upstream."""
+
+    folder: str
+    agent_folder: str
+    reason: str
+    at: float
 
 
 class CombinedRequestPart(NamedTuple):
@@ -175,6 +189,7 @@ class PullRequestStatus(NamedTuple):
     error: str = ""
     part: CombinedRequestPart | None = None
     """Set if the folder's work is in a combined request. `pull` is then None on any forge but GitHub."""
+    returned: ReturnedTask | None = None
 
     @property
     def is_for_checked_out_commit(self) -> bool:

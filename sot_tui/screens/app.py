@@ -467,6 +467,11 @@ class SotApp(PatchedApp):
     def action_next_waiting(self) -> None:
         self.nav.terminal.go_to_next_waiting_agent()
 
+    def action_review_task(self, identity: str) -> None:
+        """Close every screen above the list, and open a task's page."""
+        self.nav.go_to(identity)
+        self.call_later(self.nav.opening.action_changes)
+
     def action_show(self, what: str) -> None:
         """Open what a clicked count in the top bar stands for: the messages, the drafts or the agents."""
         self.nav.open_view_for_clicked_counter(what)

@@ -90,6 +90,12 @@ class GitSnapshot(NamedTuple):
         """A hash that changes whenever any diff of this checkout does."""
         return short_hash(repr((self.tree, self.fork, self.work_tree.head, self.omitted)))
 
+    def require_version(self) -> str:
+        """Return the version that a decision about these files has. Raises UnreadableError if they were not read."""
+        if not self.tree:
+            raise UnreadableError(self.notes[-1])
+        return self.to_git_status_summary().work_version
+
     def to_git_status_summary(self) -> GitStatus:
         """Return a summary of this snapshot for the agent list and headers, without the full list of files."""
         work_tree = self.work_tree

@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 
 from sot_tui.base.errors import RefusedError, UnreadableError
-from sot_tui.base.git.status import NO_BASE
+from sot_tui.base.git.status import NO_BASE, UNDER_WAY
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.work import worktree_hooks, worktree_journal, worktrees
 from sot_tui.work.branches import base_branch, refs
@@ -45,6 +45,10 @@ class Checkout(NamedTuple):
     """The refs on which the base, and the comparison with it, depend."""
     dropped: tuple[str, ...] = ()
     """As in `BaseBranch`. They are not its work."""
+
+    def read_operation(self) -> str:
+        """Return the git operation that is under way, such as "a rebase", or "". Raises OSError."""
+        return worktrees.detect_git_operation_in_progress(os.listdir(self.git_folder))
 
 
 def find_checkout(folder: str, reader: GitReader | None = None) -> Checkout:
@@ -106,7 +110,7 @@ def add_base_branch_and_status_notes(located: Checkout, reader: GitReader) -> Ch
     is_submodule = is_main and bool(reader.read_output_text("rev-parse", "--show-superproject-working-tree"))
     lacks_hooks = not is_main and worktree_hooks.is_worktree_missing_hooks(os.path.dirname(common), top)
     notes = {
-        f"{operation.removeprefix('a ')} under way": operation,
+        f"{operation.removeprefix('a ')}{UNDER_WAY}": operation,
         f"{unfinished} not finished": unfinished,
         "detached": not branch and not operation,
         "no commits": not head,

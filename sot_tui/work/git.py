@@ -145,6 +145,11 @@ def read_nul_separated_output(folder: str, *args: str, extra_env: Mapping[str, s
     return [entry for entry in read_output(folder, *args, extra_env=extra_env).split("\0") if entry]
 
 
+def list_changed_files(folder: str, old: str, new: str) -> list[str]:
+    """Return the paths that differ between two commits or trees. Raises RefusedError if git fails."""
+    return read_nul_separated_output(folder, "diff-tree", "-r", "-z", "--name-only", old, new, "--")
+
+
 def join_with_nul(entries: Iterable[str]) -> bytes:
     """Encode entries as NUL-terminated input for git's `-z` option."""
     return b"".join(os.fsencode(entry) + b"\0" for entry in entries)

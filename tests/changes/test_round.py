@@ -7,6 +7,7 @@ import pytest
 from textual._xterm_parser import XTermParser
 
 from sot_tui.base.git.check import CheckState, CheckStep, TurnEnd
+from sot_tui.base.git.decisions import Decision
 from sot_tui.base.git.status import PredictedConflict
 from sot_tui.base.task_text import CONTEXT_START
 from sot_tui.engine.client import (
@@ -31,7 +32,7 @@ from sot_tui.engine.client import (
     SendPrompt,
     SendPromptResult,
 )
-from sot_tui.fleet.lifecycle.records import Decision, StartedTask
+from sot_tui.fleet.lifecycle.records import StartedTask
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import PromptQueue, QueuedPrompt

@@ -72,7 +72,7 @@ def search(tmp_path, context, monkeypatch):
                 raise result
             return SimpleNamespace(failure=result)
 
-        monkeypatch.setattr(untested.plans, "plan_merge", lambda *_, **__: make_plan(tmp_path, check))
+        monkeypatch.setattr(untested.planning, "plan_merge", lambda *_, **__: make_plan(tmp_path, check))
         monkeypatch.setattr(untested, "Workbench", lambda _: nullcontext(SimpleNamespace(run_tests=run_tests)))
         details = CheckDetails(CheckInputs(common=str(tmp_path))).with_search(UntestedSearch(changes=found), pending)
         return untested.advance_search(context, details)

@@ -9,6 +9,7 @@ import pytest
 from sot_tui.agents.report import BLOCKED, DONE, WORKING
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.git.decision_file import read_decisions
 from sot_tui.base.text import short_hash
 from sot_tui.engine.client import AcceptTask, RejectTask, ReopenTask, StopAgentTerminal
 from sot_tui.engine.home.home_scan import MessageFolderScanner
@@ -18,7 +19,6 @@ from sot_tui.engine.lifecycle.versions import VersionTracker, read_version
 from sot_tui.engine.planned.earlier import EarlierTasks
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.service_supervisor import cancel_and_wait
-from sot_tui.fleet.lifecycle.decision_file import read_decisions
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.lifecycle.status import get_task_status, list_passed_tasks
 from sot_tui.fleet.merges import MergeQueueEntry
@@ -116,11 +116,11 @@ async def task(engine, tmp_path, monkeypatch):
 async def test_acceptance_lasts_through_a_turn_that_changes_nothing_and_ends_with_one_that_does(task):
     await task.start_service()
     await task.accept()
-    assert list(read_decisions(task.core.home, os.environ)) == ["task:tax"]
+    assert list(read_decisions(task.core.home.disk, os.environ)) == ["task:tax"]
     await task.take_turn()
     assert task.phase is Phase.ACCEPTED
     await task.take_turn("rate = 20\n")
-    assert (task.phase, read_decisions(task.core.home, os.environ)) == (Phase.TO_REVIEW, {})
+    assert (task.phase, read_decisions(task.core.home.disk, os.environ)) == (Phase.TO_REVIEW, {})
 
 
 async def test_acceptance_lasts_when_its_files_are_committed_as_a_landing_does(task):

@@ -11,9 +11,10 @@ from sot_tui.agents.report import BLOCKED, DONE, ERROR, IDLE, REPORT, WORKING, S
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.git.check import CheckState, TurnEnd, WorkCheck, WorkDoubts
+from sot_tui.base.git.decisions import Decision
 from sot_tui.fleet.lifecycle.decide import Finding, Recovery, TaskFacts, decide_phase
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, Step
-from sot_tui.fleet.lifecycle.records import Decision, StartedTask
+from sot_tui.fleet.lifecycle.records import StartedTask
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.roster import get_roster

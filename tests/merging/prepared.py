@@ -15,7 +15,7 @@ import pytest
 
 from sot_tui.comm.home import ensure_comm_home, get_current_comm_home
 from sot_tui.work import project, worktrees
-from sot_tui.work.merge import hooks, landing, plan as plans
+from sot_tui.work.merge import hooks, landing, plan as plans, planning
 from sot_tui.work.merge.context import MergeContext, MergeStoppedError
 from tests.support.fake_system import JumpingClock
 
@@ -121,10 +121,12 @@ class PreparedRepository:
     def replan(self, name="a", **work_tree):
         """Plan the merge of a worktree's commits only."""
         work_tree = {"head": work_tree.get("head") or self.tip(f"wt/{name}"), **work_tree}
-        return plans.plan_merge_of_committed_work(self._planned[name].work_tree._replace(**work_tree), self.occupants)
+        return planning.plan_merge_of_committed_work(
+            self._planned[name].work_tree._replace(**work_tree), self.occupants
+        )
 
     def plan(self, folder, *, clean=False, **options):
-        return plans.plan_merge(self.home, str(folder), self.occupants, clean=clean, **options)
+        return planning.plan_merge(self.home, str(folder), self.occupants, clean=clean, **options)
 
     def land(self, *tasks, builds=1):
         return landing.land_tasks(self.context, tasks, builds)

@@ -8,7 +8,8 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work import new_worktree
 from sot_tui.work.merge import landing
 from sot_tui.work.merge.context import MergeContext
-from sot_tui.work.merge.plan import MergeOptions, plan_merge
+from sot_tui.work.merge.plan import MergeOptions
+from sot_tui.work.merge.planning import plan_merge
 from tests.support.screens.real_engine import put_entries
 from tests.worktrees.e2e.test_worktrees import Repository
 

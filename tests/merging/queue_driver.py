@@ -7,9 +7,13 @@ import shutil
 from tests.support.polling import until
 
 
+def wait_until_listed(machine, *names):
+    until(lambda: set(names) <= set(_read_fleet_field(machine, "agents")))
+
+
 def build_requests(machine, *names, into="", **choices):
     """Plan the merges of these agents, and return what confirming the plan would send."""
-    until(lambda: set(names) <= set(_read_fleet_field(machine, "agents")))
+    wait_until_listed(machine, *names)
     planned = machine.run_engine_command("plan_merges", agents=names, into=into)
     assert not planned["fault"], planned
     choices = {"method": "merge", "removal_shown": True, **choices}

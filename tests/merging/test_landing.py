@@ -11,9 +11,10 @@ from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work import changes, new_worktree
 from sot_tui.work.conflict_forecast import ConflictForecaster
-from sot_tui.work.merge import landing, passed_trees, plan as plans
+from sot_tui.work.merge import landing, passed_trees, planning
 from sot_tui.work.merge.context import MergeFailureReason
-from sot_tui.work.merge.plan import MergeOptions, plan_merge
+from sot_tui.work.merge.plan import MergeOptions
+from sot_tui.work.merge.planning import plan_merge
 from tests.merging import queue_driver
 from tests.merging.project import land_in_process, plan_task
 from tests.support.programs import skip_for_missing
@@ -116,7 +117,7 @@ def test_no_task_is_blamed_when_main_has_broken_since_the_first_task_passed(proj
     project.git("config", "sot-tui.check", f"test ! -e {tmp_path}/outage")
     first = project.agent("a")
     project.agent("b")
-    plan = plans.plan_merge(get_current_comm_home(), str(first), ())
+    plan = planning.plan_merge(get_current_comm_home(), str(first), ())
     passed_trees.record_pass(plan, plan.result.tree)
     (tmp_path / "outage").touch()
     assert land(project, "ab", code=1).count("also fails on main alone") == 2
@@ -128,7 +129,8 @@ def test_no_agent_is_blamed_if_the_base_fails_too(project, runs):
     project.commit("bad")
     before = project.snapshot()
     assert land(project, "abc", code=1).count("also fails on main alone") == 3
-    assert (project.snapshot(), len(runs())) == (before, 5)  # all twice, the first one twice, and the base
+    # All twice, the first one twice, the base, and each of the others once, in case it is the repair.
+    assert (project.snapshot(), len(runs())) == (before, 7)
 
 
 @pytest.mark.guard

@@ -82,7 +82,7 @@ def test_all_tasks_land_and_the_user_is_told_if_the_check_fails_only_once(repo, 
 
 @pytest.mark.parametrize("reason", [CANCELLED, PROJECT])
 def test_no_task_lands_if_the_check_is_cancelled_or_the_base_fails(repo, bench, reason):
-    bench.judge = lambda files, base: "a" in files and (reason if base or reason is CANCELLED else CHECK)
+    bench.judge = lambda _files, base: reason if base or reason is CANCELLED else CHECK
     assert (list_failures(land_both(repo)), repo.tip()) == ([reason] * 2, repo.base)
 
 

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.agents.occupant import AgentOrShellInFolder
-from sot_tui.work.merge import fast_forward, plan as plans, steps, uncommitted
+from sot_tui.work.merge import fast_forward, plan as plans, planning, steps, uncommitted
 from sot_tui.work.merge.context import MergeFailureReason
 from tests.merging.prepared import catch_stop
 
@@ -19,7 +19,7 @@ CHANGED = MergeFailureReason.BRANCH_CHANGED
 def fresh(repo, monkeypatch):
     """What a new plan would be."""
     fresh = SimpleNamespace(plan=repo.planned()._replace(shortstat="fresh"))
-    monkeypatch.setattr(plans, "plan_merge_of_committed_work", lambda *_, **__: fresh.plan)
+    monkeypatch.setattr(planning, "plan_merge_of_committed_work", lambda *_, **__: fresh.plan)
     return fresh
 
 

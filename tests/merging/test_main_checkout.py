@@ -8,7 +8,8 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work import earlier_changes
 from sot_tui.work.merge import landing, moving, records
 from sot_tui.work.merge.context import MergeFailureReason
-from sot_tui.work.merge.plan import MergeOptions, plan_merge
+from sot_tui.work.merge.plan import MergeOptions
+from sot_tui.work.merge.planning import plan_merge
 from tests.merging.prepared import MARKERS, build_task, catch_stop
 from tests.merging.project import land_in_process
 from tests.support.screens.real_engine import joined_dashboard

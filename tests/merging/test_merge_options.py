@@ -11,8 +11,8 @@ from sot_tui.base.git.landing import LandingForecast
 from sot_tui.comm import registry
 from sot_tui.fleet.values import ServiceFailure
 from sot_tui.session.spawning import TerminalCommandFailure
-from sot_tui.verbs.worktree import merge
-from sot_tui.work.merge import landing, plan as plans, records, undo
+from sot_tui.verbs.worktree import merge, merge_undo
+from sot_tui.work.merge import landing, planning, records, undo
 from sot_tui.work.merge.context import MergeResult
 from tests.merging.prepared import raising
 from tests.support.screens.fleets import agents, entry, fleet
@@ -48,7 +48,7 @@ class MergeCommand:
             (merge.scan, "read_agent_states", lambda *_: self.fleet),
             (merge.pull_request, "run_pull_request_flow_if_needed", lambda *_: None),
             (merge.order, "forecast_landing", lambda *_, **__: {}),
-            (plans, "plan_merge", self._plan),
+            (planning, "plan_merge", self._plan),
             (landing, "land_tasks", lambda *args: self._act("land", *args)),
             (landing, "rehearse_tasks", lambda *args, run_commands: self._act(f"rehearse {run_commands}", *args)),
             (undo, "plan_undo", lambda *_: self.undo),
@@ -153,7 +153,7 @@ def test_undo_plan_says_that_the_engine_will_resume_agents_and_the_undo_does_so(
         send_request=(lambda *_, **__: {"outcome": {"facts": facts}}) if facts else raising(RefusedError("Too old")),
         run_command=lambda name, **_: command.acts.append(name) or {"sentence": "Undid it"},
     )
-    monkeypatch.setattr(merge, "find_engine_for_user", lambda *_: engine)
+    monkeypatch.setattr(merge_undo, "find_engine_for_user", lambda *_: engine)
     assert (command.run("--undo", b"n\n"), command.run("--undo --dry-run")) == ((1,), (0,))
     assert (command.run("--undo"), "Resumes" in command.text) == ((0, act), act == "undo_merge")
 

@@ -14,7 +14,8 @@ from sot_tui.work.merge import fast_forward, locking, moving, records, target, u
 from sot_tui.work.merge.build import BuiltMergeCommit
 from sot_tui.work.merge.context import MergeFailureReason
 from sot_tui.work.merge.inspection import ABSENT_MODE, ChangedPath
-from sot_tui.work.merge.plan import MergeOptions, plan_merge
+from sot_tui.work.merge.plan import MergeOptions
+from sot_tui.work.merge.planning import plan_merge
 from tests.merging.prepared import catch_stop
 
 pytestmark = pytest.mark.guard

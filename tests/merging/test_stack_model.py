@@ -13,7 +13,7 @@ import pytest
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work import checkout, new_worktree
 from sot_tui.work.branches import stacked
-from sot_tui.work.merge import landing, order, plan as plans, uncommitted
+from sot_tui.work.merge import landing, order, plan as plans, planning, uncommitted
 from sot_tui.work.merge.context import MergeContext, MergeFailureReason
 
 STEPS = {"commit": 6, "leave": 2, "amend": 2, "revert": 3, "drop": 2, "stack": 3, "catch_up": 3, "land": 6}
@@ -176,7 +176,7 @@ class World:
     def try_landing(self, batch, method):
         home = self.context.home
         trees = [str(self.project.tree(task.name)) for task in batch]
-        ordered = order.order_plans([plans.plan_merge(home, tree, [], clean=False) for tree in trees])
+        ordered = order.order_plans([planning.plan_merge(home, tree, [], clean=False) for tree in trees])
         options = plans.MergeOptions(method, clean=False, commit_message=f"Rest {self.count}")
         # A parent without work is still its follower's base.
         merges = [landing.MergeTask(plan._replace(target="main"), options, 99) for plan in ordered.values()]

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from sot_tui.github.values import CombinedTask
-from sot_tui.work.pulls.combined import sending, text
+from sot_tui.work.pulls.combined import links, text
 from tests.merging.queue_driver import read_merges, restart_after_kill, wait_for_batch
 from tests.pulls.local_gitea import gitea
 from tests.pulls.local_github import git, let_a_minute_pass
@@ -252,5 +252,5 @@ def test_address_for_the_request_is_preferred_to_others_that_the_forge_prints():
         "remote: To create a merge request for x, visit:",
         "remote:   https://example.org/merge_requests/new?source=x",
     ]
-    assert sending.find_request_address(output) == "https://example.org/merge_requests/new?source=x"
-    assert sending.find_request_address(output[:1]) == ""
+    assert links.find_request_address(output) == "https://example.org/merge_requests/new?source=x"
+    assert links.find_request_address(output[:1]) == ""

@@ -61,6 +61,8 @@ async def test_marked_tasks_go_out_as_one_request_that_is_corrected_and_withdraw
         await opened.until(lambda: list_phases(opened)[0] is Phase.LANDING)
 
         two_tasks.save(two_tasks.tree("b"), {"b": "fixed\n"})
+        await opened.until(lambda: list_phases(opened)[1] is Phase.TO_REVIEW)
+        await screen.press("plus")
         await screen.press("M")
         await screen.wait_for_text("New work Write b CHANGELOG.md")
         await screen.wait_for_text("Yes, push")

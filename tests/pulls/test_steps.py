@@ -172,7 +172,7 @@ def test_worker_pushes_nothing_unless_the_plan_is_the_confirmed_one(world, hub):
 def run_command(world, plan, *words, agrees=False):
     """Run `sot-tui merge` in the terminal `own`, and return its exit code or its refusal."""
     world.plan = plan
-    agent = pull_request.AgentBeingMerged("/none/a", None, world.done.append, lambda _: agrees, "own")
+    agent = pull_request.AgentBeingMerged("/none/a", None, world.done.append, lambda _: agrees, "own", lambda: None)
     try:
         return pull_request.run_pull_request_flow_if_needed(
             world.context, agent, command_line.parse_args(words, merge.USAGE)

@@ -116,6 +116,10 @@ class WorkDoubts(NamedTuple):
     lost_tests: tuple[str, ...] = ()
     """The first few files whose tests were deleted or switched off."""
     main_checkout_changes: tuple[str, ...] = ()
+    stray_work: tuple[str, ...] = ()
+    """What the agent has left where no landing takes it, such as `2 commits on try-redis`."""
+    unfinished_merge: str | None = None
+    """Names the git operation that is under way in a worktree, or the conflict markers that one has left."""
 
 
 class WorkCheck(NamedTuple):

@@ -6,6 +6,8 @@ from sot_tui.base.light_typing import NamedTuple
 
 NO_BASE = "no base"
 """The note for a checkout that has neither a base branch nor an upstream."""
+UNDER_WAY = " under way"
+"""Ends the note about an unfinished git operation, such as `rebase under way`."""
 
 
 class ChangedFile(NamedTuple):
@@ -81,6 +83,18 @@ class GitStatus(NamedTuple):
     def work_version(self) -> str:
         """What an acceptance is about. Older engines send only `work`, or only `version`."""
         return self.contents or self.work or self.version
+
+    @property
+    def unfinished_operation(self) -> str | None:
+        """The note about a merge or a rebase that is under way in a linked worktree."""
+        if self.common == f"{self.top}/.git":  # there it is the user's own
+            return None
+        return next((note for note in self.notes if note.endswith(UNDER_WAY)), None)
+
+    @property
+    def base_conflicts(self) -> tuple[str, ...]:
+        """The first few files in which the work is known to conflict with its base."""
+        return next((conflict.paths for conflict in self.conflicts if conflict.is_base), ())
 
     def has_work_version(self, version: str) -> bool:
         """Return whether these are the files that this release, or an earlier one, calls `version`."""

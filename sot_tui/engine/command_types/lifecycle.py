@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from sot_tui.engine.command_types.command import Command, CommandOutcome
+from sot_tui.engine.command_types.command import USER_ONLY, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
+from sot_tui.engine.command_types.merges import TaskToSendBack  # noqa: TC001  (the decoder reads annotations)
+from sot_tui.engine.command_types.rows import UsesCallerEnvironment
 
 
 @frozen
@@ -25,5 +27,21 @@ class RejectTask(Command[CommandOutcome], name="reject_task"):
 @frozen
 class ReopenTask(Command[CommandOutcome], name="reopen_task"):
     """Take back the acceptance or the rejection of a task."""
+
+    agent: str
+
+
+@frozen
+class UnblockResult(ResultWithErrorField):
+    """What was done for a task that could not land, or else the prompt that the caller is to send."""
+
+    sentence: str = ""
+    send_back: TaskToSendBack | None = None
+    fault: str = ""
+
+
+@frozen
+class UnblockTask(UsesCallerEnvironment, Command[UnblockResult], name="unblock_task", access=USER_ONLY, if_refused=""):
+    """Move a task off the rejected work that it builds on, or work out what its agent must do before it can land."""
 
     agent: str

@@ -153,6 +153,15 @@ class MergePreview:
     """Whether the branch can get a pull request of its own. Otherwise only a combined one is possible."""
     request_facts: tuple[tuple[str, str], ...] = ()
     request_blocker: str = ""
+    is_accepted: bool = False
+    """Its files, with the uncommitted ones, are the version that the user has accepted."""
+    needs_review: bool = False
+    """It has changed since it was accepted, or it has rejected work."""
+    follows: str | None = None
+    """The branch of the task that it builds on."""
+    blocker_if_carried: str | None = None
+    """Why it may not go along unasked when another task of its pull request is updated."""
+    stray_work: tuple[str, ...] = ()
 
 
 @frozen

@@ -5,22 +5,24 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.git.decisions import Decision
 from sot_tui.engine.client import AcceptTask, CommandOutcome, EventTopic, RejectTask, ReopenTask, StopAgentTerminal
 from sot_tui.engine.commands import CommandContext, command_handler
-from sot_tui.engine.lifecycle.store import DecisionStore
-from sot_tui.engine.lifecycle.versions import VersionTracker, read_status, read_version
+from sot_tui.engine.git.status import GitStatusService
+from sot_tui.engine.lifecycle.followers import FollowerTracker
+from sot_tui.engine.lifecycle.versions import VersionTracker, describe_work, take_snapshot
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import has_local_work, identify_last_turn
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
-from sot_tui.fleet.lifecycle.records import Decision
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.roster import get_roster
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.work.changes import GitSnapshot
 
 
-def _find_agent(context: CommandContext, key: str) -> AgentView:
+def find_task_agent(context: CommandContext, key: str) -> AgentView:
     agent = get_roster(context.core.fleet).find(key)
     if agent is None:
         raise RefusedError("That task is no longer listed")
@@ -31,17 +33,15 @@ def _find_agent(context: CommandContext, key: str) -> AgentView:
     return agent
 
 
-async def _require_version(context: CommandContext, agent: AgentView) -> str:
-    version = await read_version(context.core, agent.work_folder)
-    if not version:
+async def _require_snapshot(context: CommandContext, agent: AgentView) -> GitSnapshot:
+    snapshot = await take_snapshot(context.core, agent.work_folder)
+    if not snapshot.tree:
         raise RefusedError(f"Git cannot read the files in {agent.work_folder}")
-    return version
+    return snapshot
 
 
 async def _save(context: CommandContext, agent: AgentView, decision: Decision | None, verb: str) -> CommandOutcome:
-    store = context.get(DecisionStore)
-    async with store:
-        await store.save({agent.task_id: decision})
+    await context.get(FollowerTracker).save({agent.task_id: decision})
     context.get(VersionTracker).read_again(agent.task_id)
     return CommandOutcome.about_agent(f"{verb} ", labels.display_name(context.core.fleet, agent), "", good=True)
 
@@ -54,14 +54,19 @@ def _stamp(context: CommandContext, agent: AgentView, decision: Decision) -> Dec
 
 @command_handler(AcceptTask, log=EventTopic.MERGE, rescan=False)
 async def _accept_task(context: CommandContext, command: AcceptTask) -> CommandOutcome:
-    agent = _find_agent(context, command.agent)
-    git = context.core.fleet.git.get(agent.work_folder)
-    # The status that dashboards show saves a run of git. The files are read again as soon as this is stored.
-    if git is None or not git.has_work_version(command.version):
-        git = await read_status(context.core, agent.work_folder)
-    if not git.has_work_version(command.version):
+    agent = find_task_agent(context, command.agent)
+    shown = context.core.fleet.git.get(agent.work_folder)
+    snapshot = await _require_snapshot(context, agent)
+    git = snapshot.to_git_status_summary()
+    work = await describe_work(context.core, snapshot, is_rejected=False)
+    if git.has_work_version(command.version):
+        decision = Decision(accepted=git.work_version, version=git.work_version, work=work)
+    elif shown and shown.has_work_version(command.version):
+        # The dashboard counts it as accepted already, and may be about to merge it. This record stops that.
+        decision = Decision(accepted=shown.work_version, version=git.work_version, work=work._replace(tree=None))
+        context.get(GitStatusService).request_refresh(agent.work_folder)
+    else:
         raise RefusedError("Its files have changed since you saw them")
-    decision = Decision(accepted=git.work_version, version=git.work_version)
     return await _save(context, agent, _stamp(context, agent, decision), "Accepted")
 
 
@@ -69,27 +74,29 @@ async def _accept_task(context: CommandContext, command: AcceptTask) -> CommandO
 async def _reject_task(context: CommandContext, command: RejectTask) -> CommandOutcome:
     """Reject the current version of a task's work, first stopping its agent if that could still change it."""
     core = context.core
-    agent = _find_agent(context, command.agent)
+    agent = find_task_agent(context, command.agent)
     now = context.home.clock.now()
     status = decide_agent_phase(core.fleet, agent, now)
     if status.cause is Cause.MERGE:
         raise RefusedError("Its merge is queued or running; cancel that first")
     if status.cause is Cause.MERGED:
         raise RefusedError("It has been merged; undo the merge first")
-    version = await _require_version(context, agent)
+    snapshot = await _require_snapshot(context, agent)
     has_tries = agent.check and agent.check.tries
     is_at_rest = not has_tries if status.is_being_checked else status.is_finished
     if agent.row and not (is_at_rest or agent.ended):
         ended = await context.run_command(StopAgentTerminal(agent.row.id, remove=False))
         if not ended.good:
             return ended
-        version = await _require_version(context, agent)
+        snapshot = await _require_snapshot(context, agent)
     elif not agent.row and (status.phase is Phase.WORKING or agent.status(now).is_mid_turn):
         raise RefusedError("It has not finished; stop it in its own terminal first")
+    version = snapshot.require_version()
+    decision = Decision(rejected=version, version=version, work=await describe_work(core, snapshot, is_rejected=True))
     agent = get_roster(core.fleet).refresh(agent)
-    return await _save(context, agent, _stamp(context, agent, Decision(rejected=version, version=version)), "Rejected")
+    return await _save(context, agent, _stamp(context, agent, decision), "Rejected")
 
 
 @command_handler(ReopenTask, log=EventTopic.MERGE, rescan=False)
 async def _reopen_task(context: CommandContext, command: ReopenTask) -> CommandOutcome:
-    return await _save(context, _find_agent(context, command.agent), None, "Reopened")
+    return await _save(context, find_task_agent(context, command.agent), None, "Reopened")

@@ -8,8 +8,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from sot_tui.base.git.decisions import Resolution
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.lifecycle.records import Resolution
 
 BEGIN_SECS = 30.0
 """How soon after its prompt was delivered a turn must begin to be that prompt's."""

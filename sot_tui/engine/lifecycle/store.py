@@ -7,13 +7,13 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, UnreadableError
-from sot_tui.fleet.lifecycle import decision_file
+from sot_tui.base.git import decision_file
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from sot_tui.base.git.decisions import Decision
     from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.lifecycle.records import Decision
 
 MAX_DECISIONS = 1000
 """A decision outlasts its task, for an undo and for the next plan. The oldest are dropped."""
@@ -45,7 +45,7 @@ class DecisionStore:
     async def _load(self) -> None:
         core = self._core
         try:
-            decisions = await core.run_in_thread("storage", decision_file.read_decisions, core.home, core.environ)
+            decisions = await core.run_in_thread("storage", decision_file.read_decisions, core.home.disk, core.environ)
         except UnreadableError as error:
             raise RefusedError(error.message) from error
         self._is_loaded = True
@@ -60,7 +60,7 @@ class DecisionStore:
         if decisions == core.fleet.decisions:
             return
         self._is_loaded = False  # after a failure or a cancellation, only the file knows
-        write = partial(decision_file.write_decisions, core.home, core.environ, decisions)
+        write = partial(decision_file.write_decisions, core.home.disk, core.environ, decisions)
         try:
             await core.run_in_thread("storage", write)
         except UnreadableError as error:

@@ -7,22 +7,26 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.base.errors import SotError
+from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.git.decisions import DecidedWork, Decision, Resolution
 from sot_tui.base.git.status import GitStatus
 from sot_tui.engine.features import add_service
+from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.home.home_scan import MessageFolderScanner
+from sot_tui.engine.lifecycle.followers import FollowerTracker
 from sot_tui.engine.lifecycle.resolutions import follow_resolution
 from sot_tui.engine.lifecycle.store import DecisionStore
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import has_finished_turn, has_local_work, identify_last_turn
-from sot_tui.fleet.lifecycle.records import Decision, Resolution
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.work import changes
+from sot_tui.work.decisions import recording
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -41,6 +45,18 @@ async def read_status(core: EngineCore, folder: str) -> GitStatus:
 
 async def read_version(core: EngineCore, folder: str) -> str:
     return (await read_status(core, folder)).work_version
+
+
+async def take_snapshot(core: EngineCore, folder: str) -> changes.GitSnapshot:
+    return await core.pool.run(recording.take_snapshot, core.environ, folder)
+
+
+async def describe_work(core: EngineCore, snapshot: changes.GitSnapshot, *, is_rejected: bool) -> DecidedWork:
+    """Return what a landing needs to know about a decision. Raises RefusedError."""
+    try:
+        return await core.pool.run(partial(recording.describe_work, snapshot, is_rejected=is_rejected))
+    except (SotError, OSError) as error:
+        raise RefusedError(describe_error(error)) from error
 
 
 class VersionTracker:
@@ -72,6 +88,21 @@ class VersionTracker:
             if decision and is_current and decision.accepted and decision.accepted == decision.version:
                 await self._store.save({agent.task_id: decision._replace(resolution=Resolution(prompt_id, now))})
 
+    async def keep_through_move(self, agent: AgentView, old_version: str, new_version: str) -> None:
+        """If a task was accepted before it was moved off rejected work, let it stay so. Its own change is the same."""
+        async with self._store:
+            decision = self._core.fleet.decisions.get(agent.task_id)
+            if decision and decision.accepted == old_version:
+                await self._store.save({agent.task_id: decision._replace(accepted=new_version, version=new_version)})
+        self.read_again(agent.task_id)
+
+    def note_possible_edits(self, agent_id: str) -> None:
+        """Have a task's files read again, so that it returns to review if they are not the accepted ones."""
+        agent = get_roster(self._core.fleet).find(agent_id)
+        if agent and agent.decision:
+            self.read_again(agent.task_id)
+            self._core.get(GitStatusService).request_refresh(agent.work_folder)
+
     def read_again(self, task_id: str) -> None:
         self._checked_commits.pop(task_id, None)
         self._changed.set()
@@ -89,6 +120,7 @@ class VersionTracker:
                 self._changed.clear()
                 for agent in self._list_decided_agents():
                     await self._update(agent)
+                await core.get(FollowerTracker).save({})
                 mark_healthy()
                 await self._changed.wait()
                 await asyncio.sleep(PAUSE_SECS)
@@ -143,19 +175,29 @@ class VersionTracker:
             return
         began = self._clock.now()
         turn = identify_last_turn(agent, began)
-        version = await self._find_version(agent, before, turn)
+        snapshot = await self._read_if_changed(agent, before, turn)
         # A turn that has begun meanwhile may have changed the files while they were read.
         agent = get_roster(core.fleet).refresh(agent)
         now = self._clock.now()
         after: Decision | None = before._replace(resolution=self._follow_resolution(agent))
-        if after and version is not None and identify_last_turn(agent, now) == turn:
+        if after and snapshot and identify_last_turn(agent, now) == turn:
+            version = snapshot.require_version() if snapshot.tree else ""
             after = _with_version(after, version, max(began, turn), turn, has_finished_turn(agent, now))
+            # An undo makes a new worktree, a resolution new files, and earlier releases stored no description.
+            if after and version and version in {after.accepted, after.rejected}:
+                with suppress(RefusedError):  # the stored one stays
+                    after = after._replace(work=await self._describe_again(after, snapshot))
         async with self._store:
             if after != before and core.fleet.decisions.get(agent.task_id) == before:
                 await self._store.save({agent.task_id: after})
 
-    async def _find_version(self, agent: AgentView, decision: Decision, turn: float) -> str | None:
-        """Return the version of a task's files, or None if nothing suggests that they have changed."""
+    async def _describe_again(self, decision: Decision, snapshot: changes.GitSnapshot) -> DecidedWork:
+        work = await describe_work(self._core, snapshot, is_rejected=bool(decision.rejected))
+        earlier = decision.work.commits if decision.work else ()  # the reflog that named them may have expired
+        return work._replace(commits=tuple(dict.fromkeys((*earlier, *work.commits))))
+
+    async def _read_if_changed(self, agent: AgentView, decision: Decision, turn: float) -> changes.GitSnapshot | None:
+        """Return a task's files, or None if nothing suggests that they have changed."""
         if agent.status(self._clock.now()).is_mid_turn:
             return None
         commit = agent.check.commit if agent.check else ""
@@ -165,7 +207,7 @@ class VersionTracker:
         if is_unchanged and not has_git_changed:
             return None
         self._checked_commits[agent.task_id] = commit
-        return await read_version(self._core, agent.work_folder)
+        return await take_snapshot(self._core, agent.work_folder)
 
 
 def _with_version(decision: Decision, version: str, read_at: float, turn: float, has_finished: bool) -> Decision | None:

@@ -76,7 +76,7 @@ class CombinedRequestFollower:
 async def publish_request_end(core: EngineCore, end: RequestEnd) -> None:
     for folder in end.messages:
         core.get(GitStatusService).request_refresh(folder)
-    await core.get(MergeQueue).record_request_end(end.branch, end.messages, has_landed=end.has_landed)
+    await core.get(MergeQueue).record_request_end(end)
     await core.get(PullRequestPoller).publish_cached_statuses()
 
 

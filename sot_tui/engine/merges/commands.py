@@ -30,6 +30,7 @@ from sot_tui.engine.client import (
     UndoMerge,
 )
 from sot_tui.engine.commands import CommandContext, command_handler
+from sot_tui.engine.lifecycle.versions import VersionTracker
 from sot_tui.engine.merges import undone_tasks
 from sot_tui.engine.merges.combined_requests import publish_request_end
 from sot_tui.engine.merges.queue import MergeQueue
@@ -83,6 +84,9 @@ async def _plan_merges(context: CommandContext, command: PreviewMerges) -> Merge
     )
     if command.for_request:
         previews = await context.in_thread(_add_answers, context.core.fleet, previews)
+    for preview in previews:
+        if preview.needs_review:
+            context.get(VersionTracker).note_possible_edits(preview.agent)
     annotated = [
         replace(
             preview,

@@ -15,7 +15,7 @@ from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.git.landing import NO_COMMITS
 from sot_tui.github.cache import PullRequestCache
 from sot_tui.work import git
-from sot_tui.work.merge import landing, locking, messages, plan as plans, records, steps, uncommitted, undo
+from sot_tui.work.merge import landing, locking, messages, plan as plans, planning, records, steps, uncommitted, undo
 from sot_tui.work.merge.context import MergeContext, MergeResult, MergeStoppedError
 from sot_tui.work.merge.upstream import UpstreamFetcher
 from sot_tui.work.pulls.combined import sending
@@ -95,7 +95,7 @@ class _MergeAttempt:
         context = self._context
         shown = self._shown
         removes = self._choices.clean and self._choices.removal_shown
-        plan = plans.plan_merge(
+        plan = planning.plan_merge(
             context.home,
             shown.folder,
             context.list_occupants(),
@@ -157,7 +157,7 @@ class _MergeAttempt:
         head, *tree_and_parents = git.read_output(folder, "rev-parse", "HEAD", "HEAD^{tree}", "HEAD^@").split()
         if tree_and_parents != [self._job.leftovers_tree, self._shown.head]:
             return ""
-        names = git.read_nul_separated_output(folder, "diff-tree", "-r", "-z", "--name-only", self._shown.head, head)
+        names = git.list_changed_files(folder, self._shown.head, head)
         if uncommitted.write_tree(folder, names) == self._job.leftovers_tree:
             uncommitted.reset_index(folder, head, names)  # that attempt may have been killed before it did
         return head

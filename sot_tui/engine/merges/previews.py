@@ -22,12 +22,12 @@ from sot_tui.engine.command_types.merges import (
 )
 from sot_tui.fleet.queries.branch_titles import replace_branches
 from sot_tui.github.cache import PullRequestCache
-from sot_tui.work import gh, git
+from sot_tui.work import gh, git, worktrees
 from sot_tui.work.checks.inputs import find_unapproved_command
-from sot_tui.work.merge import cleanup, messages, order, passed_trees, plan as plans, undo, wording
+from sot_tui.work.merge import cleanup, messages, order, passed_trees, plan as plans, planning, undo, wording
 from sot_tui.work.merge.upstream import UpstreamFetcher
 from sot_tui.work.pulls.combined import following
-from sot_tui.work.pulls.combined.plan import group_by_target, plan_combined_request, uses_gh
+from sot_tui.work.pulls.combined.plan import explain_unseen_work, group_by_target, plan_combined_request, uses_gh
 from sot_tui.work.remove_worktree import RemovalConsent
 from sot_tui.work.review.store import ReviewStore
 
@@ -70,7 +70,7 @@ def preview_merges(
         try:
             if agent.folder:
                 ignored = cleanup.list_ignored_files_to_lose(agent.folder) if request.delete_ignored else ()
-                return plans.plan_merge(
+                return planning.plan_merge(
                     home,
                     agent.folder,
                     occupants,
@@ -86,7 +86,7 @@ def preview_merges(
 
     planned: dict[AgentToMerge, MergePlan] = {}
     unplanned: list[MergePreview] = []
-    with ThreadPoolExecutor(plans.PLANNING_THREADS) as pool:
+    with ThreadPoolExecutor(planning.PLANNING_THREADS) as pool:
         for agent, plan in zip(agents, pool.map(get_plan_or_error, agents), strict=True):
             if isinstance(plan, str):
                 unplanned.append(_build_error_preview(agent, plan))
@@ -116,7 +116,7 @@ def preview_merges(
 
 def _explain_missing_base(plan: MergePlan, ordered: list[MergePlan], task_titles: Mapping[str, str] | None) -> str:
     """Say that a task would only be merged into the task that it follows, or return ""."""
-    if not order.is_left_behind(plan, ordered, task_titles):
+    if plan.clearance.rejection or not order.is_left_behind(plan, ordered, task_titles):
         return ""
     titles = (title for folder, title in (task_titles or {}).items() if order.is_target_in(plan, folder))
     return replace_branches(order.describe_missing_base(plan, task_titles), {plan.target: next(titles, "")})
@@ -125,7 +125,9 @@ def _explain_missing_base(plan: MergePlan, ordered: list[MergePlan], task_titles
 def _leave_out(preview: MergePreview, reason: str) -> MergePreview:
     if not reason:
         return preview
-    return MergePreview(preview.agent, preview.name, preview.folder, error=reason, branches=preview.branches)
+    return MergePreview(
+        preview.agent, preview.name, preview.folder, error=reason, branches=preview.branches, follows=preview.follows
+    )
 
 
 def _block_local_merge(preview: MergePreview, reason: str) -> MergePreview:
@@ -216,7 +218,7 @@ def _build_merge_preview(agent: AgentToMerge, plan: MergePlan) -> MergePreview:
             descriptions=tuple(_build_merge_description(plan, options) for options in all_options),
             default_method=plan.default_method,
             commit_message=commit_message,
-            branches=tuple(plans.list_target_branches(plan)),
+            branches=tuple(planning.list_target_branches(plan)),
             can_open_pull_request=has_remote and gh.is_gh_installed(),
             can_combine=has_remote,
             unsent_comments=ReviewStore(os.environ, agent.folder).count_unsent_comments(),
@@ -226,6 +228,11 @@ def _build_merge_preview(agent: AgentToMerge, plan: MergePlan) -> MergePreview:
             files=_list_files_to_choose_from(plan),
             check_secs=passed_trees.read_duration(plan),
             are_commands_approved=not find_unapproved_command(plan.common, plan.settings),
+            is_accepted=plan.clearance.is_accepted,
+            needs_review=bool(plan.clearance.rejection or plan.clearance.late_change),
+            follows=plan.own_base if plan.own_base.startswith(worktrees.BRANCH_PREFIX) else None,
+            blocker_if_carried=explain_unseen_work(plan) if plan.for_request else None,
+            stray_work=plan.stray_work,
         )
     except SotError as error:
         return MergePreview(agent.key, agent.name, agent.folder, error=error.message)

@@ -22,6 +22,7 @@ from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.features import add_service
 from sot_tui.engine.jobs.runner import JobRunner
 from sot_tui.engine.jobs.worker_process import WorkerDiedError, WorkerLauncher
+from sot_tui.engine.lifecycle.versions import VersionTracker
 from sot_tui.engine.merges.store import MergeJob, MergeJobFile
 from sot_tui.engine.pulls.polling import PullRequestPoller
 from sot_tui.engine.service_supervisor import cancel_and_wait
@@ -36,6 +37,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
     from sot_tui.engine.core import EngineCore
+    from sot_tui.github.values import RequestEnd
 
 MAX_FINISHED_MERGES = 50
 """How many finished merges stay listed. Failures that the user has not dealt with are kept in addition."""
@@ -183,16 +185,14 @@ class MergeQueue:
                 self._mark_later_failures_retryable(job.progress)
                 await self._save_jobs()
 
-    async def record_request_end(self, branch: str, messages: Mapping[str, str], *, has_landed: bool) -> None:
-        """Record what became of the tasks of the combined pull request from `branch`.
-
-        `messages` has the text to show for each task, by work folder. A job without a message is removed.
-        """
+    async def record_request_end(self, end: RequestEnd) -> None:
+        """Record what became of the tasks of a combined pull request. A job without a message is removed."""
         await self._load_jobs_once()
-        state = MergeState.MERGED if has_landed else MergeState.CANCELLED
         now = self._core.home.clock.now()
-        for job in [job for job in self._jobs.values() if job.progress.request_branch == branch]:
-            text = messages.get(job.request.shown.folder)
+        for job in [job for job in self._jobs.values() if job.progress.request_branch == end.branch]:
+            folder = job.request.shown.folder
+            state = MergeState.MERGED if end.has_landed and folder not in end.returned else MergeState.CANCELLED
+            text = end.messages.get(folder)
             if text:
                 text = self.name_tasks_in(text, job.progress.repository)
                 self._update_job(
@@ -298,6 +298,8 @@ class MergeQueue:
             for job in jobs:
                 if results[job.id].ok:
                     await self._mark_turn_seen(job)
+                else:  # it may have changed since it was accepted
+                    self._core.get(VersionTracker).note_possible_edits(job.progress.agent)
         pending = {job.progress.batch for job in self._jobs.values() if job.progress.is_pending}
         self._environments = {batch: environ for batch, environ in self._environments.items() if batch in pending}
 

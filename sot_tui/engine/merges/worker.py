@@ -20,6 +20,7 @@ from sot_tui.engine.merges import execution, previews
 from sot_tui.engine.merges.store import MergeJob
 from sot_tui.github.values import CombinedRequest
 from sot_tui.work import discard_worktree
+from sot_tui.work.decisions import obstacles
 from sot_tui.work.merge.context import MergeContext, MergeResult
 from sot_tui.work.pulls.combined import following
 from sot_tui.work.remove_worktree import RemovalConsent
@@ -55,6 +56,8 @@ def _run_merge_task(engine: WorkerConnection, task: dict[str, Any]) -> object:
             return discard_worktree.discard_worktree_of_removed_agent(
                 home, task["folder"], RemovalConsent(tuple(task.get("ignored", ())))
             )
+        case "unblock":
+            return obstacles.remove_obstacle(context, task["folder"])
         case "follow":
             end = following.follow_request(context, task["common"], decode_stored(CombinedRequest, task["request"]))
             return [end] if end else []

@@ -11,5 +11,5 @@ Read it in this order:
     status.py    what the rest of the product calls
     records.py   what the engine stores: where a task came from, and the user's decision about it
 
-`decision_file.py` and `merge_file.py` read stored facts for commands that run without an engine.
+`merge_file.py` reads stored facts for commands that run without an engine.
 """

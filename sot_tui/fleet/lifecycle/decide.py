@@ -4,6 +4,7 @@
 2. Every wait has an end. Once what it waits for cannot come, the task needs the user.
 3. Looking changes no phase. That is why no fact says what the user has seen.
 4. An acceptance or a rejection belongs to one version of the work.
+5. Accepted work can land. If it cannot, it needs the user.
 """
 
 from __future__ import annotations
@@ -71,6 +72,8 @@ class TaskFacts(NamedTuple):
 
     landing: Finding | None = None
     """A merge or a pull request is under way, has come back to the user, or is done."""
+    obstacle: Finding | None = None
+    """What is known to keep the work from landing."""
 
 
 _STEPS = {
@@ -80,6 +83,11 @@ _STEPS = {
     Cause.CHECK_FAILED: Step.SEND_BACK,
     Cause.DID_NOT_LAND: Step.SEND_BACK,
     Cause.FEEDBACK: Step.SEND_BACK,
+    Cause.UNFINISHED_MERGE: Step.SEND_BACK,
+    Cause.CONFLICT: Step.SEND_BACK,
+    Cause.NO_BRANCH: Step.SEND_BACK,
+    Cause.FOLLOWS_REJECTED: Step.MOVE,
+    Cause.RETURNED: Step.REVIEW,
     Cause.BASE_FAILS: Step.REVIEW,
     Cause.LOST_TESTS: Step.REVIEW,
     Cause.HANGING_COMMAND: Step.REVIEW,
@@ -161,6 +169,8 @@ def _decide_finished(facts: TaskFacts) -> TaskStatus:
     status = _decide_result(facts)
     if landing and landing.cause is Cause.MERGED:
         status = _enter(Phase.LANDED, landing)
+    elif facts.obstacle and facts.obstacle.cause is Cause.FOLLOWS_REJECTED:
+        status = _need_user(facts.obstacle)  # its check and any failed merge were about work that will not land
     elif landing and _has_come_back(facts, landing):
         status = _need_user(landing)
     elif landing and landing.cause is Cause.PULL_REQUEST and status.phase is not Phase.NEEDS_YOU:
@@ -174,7 +184,7 @@ def _has_come_back(facts: TaskFacts, landing: Finding) -> bool:
     """Return whether a landing needs the user again, because it failed or its pull request has feedback."""
     if landing.cause is Cause.DID_NOT_LAND:  # the user may have resolved it by hand, and accepted that
         return not _was_accepted_after(facts, landing.since)
-    return landing.cause is Cause.FEEDBACK
+    return landing.cause in {Cause.FEEDBACK, Cause.RETURNED}
 
 
 def _decide_result(facts: TaskFacts) -> TaskStatus:
@@ -182,8 +192,10 @@ def _decide_result(facts: TaskFacts) -> TaskStatus:
     is_checking = _is_being_checked(facts)
     if not (is_checking or _has_result(facts)):
         return TaskStatus(Phase.LANDED, Cause.NO_WORK)
-    problem = _find_problem(facts)
-    if problem is None and _is_accepted(facts):  # it stays so while it is checked again on a newer base
+    problem = _find_problem(facts) or _find_obstacle(facts)
+    # It stays accepted while it is checked on a newer base. After a turn, the check must first show that it can land.
+    is_in_doubt = is_checking and facts.turn_at > facts.decided_at
+    if problem is None and _is_accepted(facts) and not is_in_doubt:
         return TaskStatus(Phase.ACCEPTED, Cause.ACCEPTED, Step.LAND, since=facts.decided_at)
     # A question need not wait for the check, which can take minutes. Only that tells whether a mere talk left work.
     asks = problem is not None and problem.cause is Cause.QUESTION and (facts.is_planned or facts.has_unmerged_work)
@@ -236,6 +248,19 @@ def _find_problem(facts: TaskFacts) -> Finding | None:
         problems.append(Finding(Cause.PAUSED_PROMPTS, since=facts.turn_at))
     # The problems are in order of importance.
     return next((problem for problem in problems if not _was_accepted_after(facts, problem.since)), None)
+
+
+def _find_obstacle(facts: TaskFacts) -> Finding | None:
+    """Return what keeps the work from landing, if that needs the user now.
+
+    Work that only conflicts can be reviewed first, so that no agent is sent to repair what the user then rejects.
+    """
+    obstacle = facts.obstacle
+    if obstacle is None or obstacle.cause is Cause.UNFINISHED_MERGE:
+        return obstacle
+    is_sent = facts.landing is not None and facts.landing.cause is Cause.PULL_REQUEST
+    # The conflict of work that is on a forge may have been resolved there.
+    return obstacle if _is_accepted(facts) and not is_sent else None
 
 
 def _describe_result(facts: TaskFacts) -> Finding:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.sessions.session import INTERRUPTED
 from sot_tui.base.git.check import CheckState, TurnEnd
+from sot_tui.base.git.decisions import Decision
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.checks.current import get_check_to_show, has_finished_turn, identify_last_turn
 from sot_tui.fleet.checks.turn_end import read_turn_end
@@ -12,7 +13,6 @@ from sot_tui.fleet.evidence import SETTLE_SECS
 from sot_tui.fleet.lifecycle import waits
 from sot_tui.fleet.lifecycle.decide import Finding, Recovery, TaskFacts
 from sot_tui.fleet.lifecycle.phases import Cause
-from sot_tui.fleet.lifecycle.records import Decision
 from sot_tui.fleet.merges import MergeState
 from sot_tui.fleet.status.unmerged import find_unmerged_work
 from sot_tui.fleet.terminals import ENDED_BY_USER
@@ -64,6 +64,7 @@ def collect_facts(fleet: Fleet, agent: AgentView, now: float) -> TaskFacts:
         rejected=decision.rejected,
         decided_at=decision.at,
         landing=_find_landing(fleet, agent, check, turn_at),
+        obstacle=_find_obstacle(fleet, agent, check, turn_at),
     )
 
 
@@ -198,6 +199,30 @@ def has_readable_conversation(agent: AgentView) -> bool:
     return get_adapter(agent.kind).load_transcript_format() is not None
 
 
+def _find_obstacle(fleet: Fleet, agent: AgentView, check: WorkCheck | None, turn_at: float) -> Finding | None:
+    """Return what keeps the work from landing, as its check has found or, if it is not checked, its git status."""
+    rejection = agent.rejection_below
+    has_no_work = check is not None and check.state is CheckState.NO_CHANGES
+    if rejection and rejection.work and not has_no_work:
+        return Finding(Cause.FOLLOWS_REJECTED, rejection.work.branch, max(rejection.at, turn_at))
+    git = fleet.git.get(agent.work_folder)
+    if check:
+        unfinished = check.doubts.unfinished_merge
+        conflicts = check.conflicts
+        is_detached = check.state is CheckState.NOT_RUN and bool(check.commit) and not check.branch
+    elif git:
+        unfinished = git.unfinished_operation
+        conflicts = git.base_conflicts
+        is_detached = bool(git.head) and not git.branch
+    else:
+        return None
+    if unfinished:
+        return Finding(Cause.UNFINISHED_MERGE, unfinished, turn_at)
+    if conflicts:
+        return Finding(Cause.CONFLICT, ", ".join(conflicts), turn_at)
+    return Finding(Cause.NO_BRANCH, since=turn_at) if is_detached else None
+
+
 def _find_landing(fleet: Fleet, agent: AgentView, check: WorkCheck | None, turn_at: float) -> Finding | None:
     """Return how far the task's work is on its way into its base, or None if it is not on its way.
 
@@ -206,12 +231,20 @@ def _find_landing(fleet: Fleet, agent: AgentView, check: WorkCheck | None, turn_
     merge = next((merge for merge in reversed([*fleet.merges.values()]) if merge.agent == agent.id), None)
     if merge and merge.is_pending:
         return Finding(Cause.MERGE, merge.text, merge.since)
+    # This goes before git's verdict, which a commit's message can mislead. It lasts until the user decides.
+    returned = agent.pull_request.returned
+    if returned and returned.at >= max(turn_at, (agent.decision or _NO_DECISION).at):
+        return Finding(Cause.RETURNED, returned.reason, returned.at)
     git = fleet.git.get(agent.work_folder)
     if (git and git.is_merged) or (check and check.is_merged):
         return Finding(Cause.MERGED)
     # A landing that failed for another reason, such as a change in the main checkout, is simply tried again.
     if merge and merge.state is MergeState.FAILED and merge.has_fix_prompt and merge.since >= turn_at:
         return Finding(Cause.DID_NOT_LAND, merge.text, merge.since)
+    return _find_pull_request(agent, git, turn_at)
+
+
+def _find_pull_request(agent: AgentView, git: GitStatus | None, turn_at: float) -> Finding | None:
     pull = agent.pull_request.pull
     if pull and pull.new_feedback:
         return Finding(Cause.FEEDBACK, since=pull.feedback_at)

@@ -67,6 +67,13 @@ class Cause(Enum):
     HANGING_COMMAND = "left a command running"
     DID_NOT_LAND = "could not be merged"
     FEEDBACK = "has feedback on its pull request"
+    RETURNED = "has come back from its pull request"
+
+    # needs you, since it cannot land
+    FOLLOWS_REJECTED = "builds on rejected work"
+    UNFINISHED_MERGE = "has not finished a merge"
+    CONFLICT = "conflicts with its base"
+    NO_BRANCH = "is on no branch"
 
     # to review
     PASSED = "passed its check"
@@ -102,6 +109,7 @@ class Step(Enum):
     ANSWER = auto()
     CONTINUE = auto()
     SEND_BACK = auto()
+    MOVE = auto()
     REVIEW = auto()
     LAND = auto()
 
@@ -111,6 +119,7 @@ _ADVICE = {
     Step.ANSWER: "answer it",
     Step.CONTINUE: "prompt it to go on, or reject it",
     Step.SEND_BACK: "send it back to its agent, or reject it",
+    Step.MOVE: "move it off that work, or reject it",
     Step.REVIEW: "read it, then accept or reject it",
     Step.LAND: "merge it",
 }
@@ -118,6 +127,9 @@ RESULT_PROBLEMS = frozenset(
     {Cause.QUESTION, Cause.CHECK_FAILED, Cause.BASE_FAILS, Cause.LOST_TESTS, Cause.HANGING_COMMAND}
 )
 """The causes that are found in what a finished turn has left: its answer, its processes and its check."""
+_OBSTACLES = frozenset({Cause.FOLLOWS_REJECTED, Cause.UNFINISHED_MERGE, Cause.CONFLICT, Cause.NO_BRANCH})
+_CAME_BACK = frozenset({Cause.DID_NOT_LAND, Cause.FEEDBACK, Cause.RETURNED})
+_UNSOUND = RESULT_PROBLEMS | {Cause.REJECTED, Cause.FOLLOWS_REJECTED, Cause.UNFINISHED_MERGE, Cause.RETURNED}
 
 
 class TaskStatus(NamedTuple):
@@ -153,8 +165,13 @@ class TaskStatus(NamedTuple):
     def is_finished(self) -> bool:
         """Whether the task's agent has nothing more to do until the user decides about the result."""
         if self.phase is Phase.NEEDS_YOU:
-            return self.cause in RESULT_PROBLEMS or self.cause in {Cause.DID_NOT_LAND, Cause.FEEDBACK}
+            return self.cause in RESULT_PROBLEMS or self.cause in _CAME_BACK or self.is_blocked
         return not self.is_under_way
+
+    @property
+    def is_blocked(self) -> bool:
+        """Whether the work cannot land as it is. Accepting it does not change that."""
+        return self.cause in _OBSTACLES
 
     @property
     def is_unfinished_result(self) -> bool:
@@ -164,4 +181,4 @@ class TaskStatus(NamedTuple):
     @property
     def is_sound(self) -> bool:
         """Whether other work may build on the task: it has finished without a problem, and was not rejected."""
-        return self.is_finished and self.cause not in RESULT_PROBLEMS and self.phase is not Phase.REJECTED
+        return self.is_finished and self.cause not in _UNSOUND

@@ -27,25 +27,3 @@ class StartedTask(NamedTuple):
     planned_at: float = 0.0
     ended_exchanges: tuple[str, ...] = ()
     """The addresses to which the agent may not write until its next prompt."""
-
-
-class Resolution(NamedTuple):
-    """The one turn in which an agent resolves a conflict of accepted work, at the user's request."""
-
-    prompt_id: str
-    asked_at: float = 0.0
-    sent_at: float = 0.0
-    """When the prompt was last seen on its way to the agent; 0 while it waits."""
-    turn_started: float = 0.0
-
-
-class Decision(NamedTuple):
-    """The user's acceptance or rejection of one version of a task's work, which is a `GitStatus.work_version`."""
-
-    accepted: str = ""
-    rejected: str = ""
-    at: float = 0.0
-    version: str = ""
-    """The version that the engine last found, at the time `read_at`."""
-    read_at: float = 0.0
-    resolution: Resolution | None = None

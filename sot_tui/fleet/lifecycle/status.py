@@ -29,7 +29,9 @@ _FINAL_STOPS = frozenset({Cause.STOPPED_BY_USER, Cause.TIME_LIMIT})
 
 def get_task_status(fleet: Fleet, agent: AgentView, now: float) -> TaskStatus | None:
     """Return the phase of an agent's task, or None if it has no work that could land."""
-    is_known = agent.planned or agent.started or agent.check or agent.decision or agent.pull_request.part
+    is_decided = agent.decision or agent.rejection_below
+    was_sent = agent.pull_request.part or agent.pull_request.returned
+    is_known = agent.planned or agent.started or agent.check or is_decided or was_sent
     if not (is_known or (fleet.git and agent.is_local and agent.work_folder in find_unmerged_work(fleet))):
         return None
     if agent.is_user or (agent.row and agent.row.beside):

@@ -39,6 +39,28 @@ def get_title(agent: AgentView) -> str:
     return labels.build_agent_label_from_unique_name(agent, "", "").title
 
 
+def find_agent_on_branch(fleet: Fleet, neighbour: AgentView, branch: str) -> AgentView | None:
+    """Return the agent that works on a branch of the repository in which `neighbour` works."""
+    place = _get_repository_and_branch(fleet, neighbour)
+    if place is None:
+        return None
+    wanted = (place[0], branch)
+    return next((agent for agent in get_roster(fleet) if _get_repository_and_branch(fleet, agent) == wanted), None)
+
+
+def _get_repository_and_branch(fleet: Fleet, agent: AgentView) -> tuple[str, str] | None:
+    if agent.check and agent.check.branch:
+        return agent.check.repository, agent.check.branch
+    git = fleet.git.get(agent.work_folder) if agent.is_local else None
+    return (git.common, git.branch) if git else None
+
+
+def name_branch(fleet: Fleet, neighbour: AgentView, branch: str) -> str:
+    """Return the quoted title of the task on a branch, or else the branch's name."""
+    owner = find_agent_on_branch(fleet, neighbour, branch)
+    return replace_branches(branch, {branch: get_title(owner)}) if owner else branch
+
+
 def collect_task_titles_by_folder(fleet: Fleet) -> dict[str, str]:
     """Return this machine's tasks that were planned, or that the user has accepted or rejected. A title may be ""."""
     tasks = (agent for agent in get_roster(fleet) if agent.is_local and (agent.started or agent.decision))

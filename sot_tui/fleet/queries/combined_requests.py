@@ -20,10 +20,16 @@ def list_tasks_of_update(fleet: Fleet, chosen: Sequence[AgentView], now: float) 
     Those that were sent keep their order, and new ones follow. A task that has been rejected since is left out.
     """
     branches = {agent.pull_request.part.branch for agent in chosen if agent.pull_request.part}
-    by_folder = {agent.work_folder: agent for agent in chosen}
+
+    def leaves(agent: AgentView) -> bool:
+        return agent.pull_request.part is not None and decide_agent_phase(fleet, agent, now).phase is Phase.REJECTED
+
+    by_folder = {agent.work_folder: agent for agent in chosen if not leaves(agent)}
     for agent in get_roster(fleet) if branches else ():
         part = agent.pull_request.part
-        if part and part.branch in branches and decide_agent_phase(fleet, agent, now).phase is not Phase.REJECTED:
+        if part and part.branch in branches and not leaves(agent):
             by_folder.setdefault(agent.work_folder, agent)
+    if not by_folder:
+        return list(chosen)  # their plans say why nothing can be sent
     sent = {agent.id: agent.pull_request.part.position for agent in by_folder.values() if agent.pull_request.part}
     return sorted(by_folder.values(), key=lambda agent: (agent.id not in sent, sent.get(agent.id, 0)))

@@ -15,7 +15,10 @@ if TYPE_CHECKING:
 def get_git_facts_of_task(fleet: Fleet, folder: str) -> tuple[object, ...]:
     """Return the parts of a folder's git status that the phase of its task depends on."""
     git = fleet.git.get(folder)
-    return (find_unmerged_work(fleet).get(folder), git.is_merged, git.clean, git.head) if git else ()
+    if git is None:
+        return ()
+    obstacles = (git.unfinished_operation, git.base_conflicts, git.branch)
+    return (find_unmerged_work(fleet).get(folder), git.is_merged, git.clean, git.head, obstacles)
 
 
 def find_unmerged_work(fleet: Fleet) -> Mapping[str, str]:

@@ -18,7 +18,7 @@ from sot_tui.screens.checks.line_text import prefers_pull_request
 from sot_tui.screens.checks.sending import send_failure
 from sot_tui.screens.dialogs.full_screen_question import FullScreenQuestionScreen
 from sot_tui.screens.list import accepted, answering
-from sot_tui.screens.merging import follow_up
+from sot_tui.screens.merging import follow_up, obstacle_text, unblocking
 from sot_tui.screens.planned import task_actions
 from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary
 from sot_tui.screens.prompts.recipients import can_write_to, get_prompt_draft
@@ -37,6 +37,7 @@ if TYPE_CHECKING:
 _ON_PLANNED = {"accept_task": "run_again", "reply": "open", "end": "end"}
 """The list's action that each decision stands for, on a task that could not start."""
 _PLANNED_LABELS = {"accept_task": "start now", "reply": "edit", "end": "remove"}
+_FEEDBACK_STEPS = frozenset({Step.SEND_BACK, Step.MOVE})
 _DECISIONS = frozenset({"accept_task", "reply", "feedback", "end"})
 
 
@@ -97,7 +98,10 @@ class TaskDecisions(ActionGroup):
             self.window_state.marked.discard(line.identity)
             self.window_state.last_outcome = None  # the status line is about an earlier task
             accepted.accept(self.window_state, line, work)
-            self.go_on(line, Verdict.ACCEPTED)
+            if line.is_blocked:
+                self.window_state.show_error(f"Accepted, but it cannot land. {obstacle_text.describe_way_on(line)}")
+            else:
+                self.go_on(line, Verdict.ACCEPTED)
 
     def skip(self) -> None:
         line = self._line
@@ -118,7 +122,7 @@ class TaskDecisions(ActionGroup):
         if not await accepted.reject(state, line):
             return
         undo = key_label_for("undo", KeyContext.CHANGES)
-        state.show_success(f"Rejected {line.caption}. Nothing is deleted, and {undo} takes that back")
+        state.show_success(accepted.describe_rejection(state, line, f"Nothing is deleted, and {undo} takes that back"))
         self.go_on(line, Verdict.REJECTED)
 
     def _find_task_to_undo(self) -> AgentListEntry | None:
@@ -214,6 +218,9 @@ class TaskDecisions(ActionGroup):
         line = self._line
         if line is None:
             return
+        if line.is_blocked:
+            await self._unblock(line)
+            return
         merge = find_unresolved_merge(state.fleet.merges, line.agent.id)
         if merge and line.task and line.task.cause is Cause.DID_NOT_LAND:
             outcome = await follow_up.send_back(self._screen, state, merge)
@@ -228,6 +235,19 @@ class TaskDecisions(ActionGroup):
             was_sent = await self._screen.push_screen_and_await_result(dialog)
         if was_sent:
             self.go_on(line, Verdict.SENT_BACK)
+
+    async def _unblock(self, line: AgentListEntry) -> None:
+        step, outcome = await unblocking.unblock(self.window_state, line)
+        self.window_state.show_command_result(outcome)
+        current = self._line
+        if not outcome.good or current is None:
+            return
+        if step is Step.SEND_BACK:
+            self.go_on(line, Verdict.SENT_BACK)
+        elif accepted.is_accepted(current):
+            self.go_on(line, Verdict.ACCEPTED)
+        else:
+            self._go_to(current)  # it is read again, so that an acceptance is about the files as they are now
 
     def _has_failure_to_send(self, line: AgentListEntry) -> bool:
         """Return whether the task waits because of a failed check. Its page then shows the output."""
@@ -301,13 +321,13 @@ class TaskDecisions(ActionGroup):
         usual = ("accept_task", "next_waiting", "send", "untested", "comment", "reply", "end")
         if line.task.step in {Step.ANSWER, Step.CONTINUE}:
             return ("reply", *usual)
-        return ("feedback", *usual) if line.task.step is Step.SEND_BACK else usual
+        return ("feedback", *usual) if line.task.step in _FEEDBACK_STEPS else usual
 
     def has_feedback(self) -> bool:
         line = self._line
         if line is None or line.task is None:
             return False
-        return line.task.step is Step.SEND_BACK or (line.check is not None and needs_a_look(line.check))
+        return line.task.step in _FEEDBACK_STEPS or (line.check is not None and needs_a_look(line.check))
 
     def find_label(self, name: str) -> str:
         """Return the key line's words for an action, or "" for its usual ones."""
@@ -320,6 +340,8 @@ class TaskDecisions(ActionGroup):
             return "answer"
         if name != "feedback":
             return ""
+        if line.is_blocked:
+            return obstacle_text.label_key(line)
         if line.task.cause is Cause.DID_NOT_LAND or self._has_failure_to_send(line):
             return "send back"
         return "feedback" if prefers_pull_request(line, self.window_state.now()) else ""

@@ -18,6 +18,7 @@ from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.machine_keys import split_machine_and_key
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection
 from sot_tui.screens.changes.status_text import find_git_status
+from sot_tui.screens.merging import obstacle_text
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine
@@ -86,6 +87,14 @@ async def reject(state: WindowState, line: AgentListEntry) -> bool:
         return False
     await state.poll_briefly_until_true(lambda: is_rejected(state.find_agent_list_entry(line.identity)))
     return True
+
+
+def describe_rejection(state: WindowState, line: AgentListEntry, usual: str) -> str:
+    """Report that a task has just been rejected. What that leaves to do takes the place of the `usual` advice."""
+    machine = state.machine_state_for_entry(line)
+    current = state.find_agent_list_entry(line.identity) or line
+    advice = obstacle_text.describe_rejected_work_in_request(machine.fleet, current, machine.now())
+    return f"Rejected {line.caption}. {advice or usual}"
 
 
 async def reopen(state: WindowState, line: AgentListEntry) -> CommandOutcome:

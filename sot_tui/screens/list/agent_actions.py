@@ -140,9 +140,8 @@ class AgentActions(ActionGroup):
         self.selection.lines.allow_immediate_reordering()
         if await accepted.reject(self.window_state, line):
             undo, end = map(key_label_for, ("undo", "end"))
-            self.window_state.show_success(
-                f"Rejected {line.caption}. Press {undo} to take that back, or {end} to end or remove its agent"
-            )
+            advice = f"Press {undo} to take that back, or {end} to end or remove its agent"
+            self.window_state.show_success(accepted.describe_rejection(self.window_state, line, advice))
 
     @in_worker("leave")
     async def _end_agents(self) -> None:

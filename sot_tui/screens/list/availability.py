@@ -18,6 +18,7 @@ from sot_tui.screens.changes import status_text
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.list import accepted, pane_actions, replying, wording
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
+from sot_tui.screens.merging import obstacle_text
 from sot_tui.screens.planned import wording as planned
 from sot_tui.screens.prompts.recipients import can_write_to
 
@@ -319,7 +320,7 @@ class ActionAvailability:
             case "feedback":
                 check = get_current_check(line.agent, window_state.now()) if line else None
                 return bool(line and check and needs_a_look(check, line.task)) or (
-                    line is not None and line.why is AttentionReason.FEEDBACK
+                    line is not None and (line.is_blocked or line.why is AttentionReason.FEEDBACK)
                 )
             case "changes" | "merge":
                 fleet = window_state.machine_state_for_entry(line).fleet
@@ -378,7 +379,8 @@ class ActionAvailability:
         if action.name in {"open", "type"} and self._selection.selected_external_session:
             return "go to pane"
         if action.name == "feedback" and line:
-            return action.label if line.why is AttentionReason.FEEDBACK else "check"
+            usual = action.label if line.why is AttentionReason.FEEDBACK else "check"
+            return obstacle_text.label_key(line) if line.is_blocked else usual
         if action.name == "switch_view" and (self._pane.shows_conversation or self._pane.shows_result):
             return "result" if line and line.has_result and self._pane.shows_conversation else "terminal"
         free_text_label = self._answerer.free_text_key_hint_label

@@ -14,7 +14,7 @@ from sot_tui.screens import show
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.checks.line_text import format_check_badge, format_check_summary, is_told_by_check
 from sot_tui.screens.list import wording
-from sot_tui.screens.merging import progress_text
+from sot_tui.screens.merging import obstacle_text, progress_text
 from sot_tui.screens.prompts.bar import format_queued_prompt_count
 from sot_tui.screens.widgets.lines import StyledTextSpan
 
@@ -78,12 +78,18 @@ def collect_entry_text(machine: WindowState, line: AgentListEntry) -> EntryText:
     now = machine.now()
     answered = machine.get_time_user_answered_agent(line.agent) is not None
     merge = progress_text.format_merge_summary_for_agent_list(fleet, line, now)
-    summary = merge
+    obstacle = obstacle_text.describe_obstacle(fleet, line)
+    summary = obstacle or merge
     if not summary and not is_told_by_check(line, now):
         summary = format_check_summary(line, now) or wording.format_agent_summary(fleet, line, now, answered=answered)
     summary = show.sanitize(summary)
     git = status_text.find_git_status(fleet, line)
-    if git and git.is_merged and not merge and line.state in {State.DONE, State.IDLE, State.ENDED, State.STALE}:
+    if (
+        git
+        and git.is_merged
+        and not (merge or obstacle)
+        and line.state in {State.DONE, State.IDLE, State.ENDED, State.STALE}
+    ):
         summary = f"Merged · {summary}" if line.why else f"Merged into {show.sanitize(git.base)}"
     diff_stat = [] if line.state is State.BLOCKED else status_text.format_pr_number_and_line_counts(fleet, line)
     if machine.outage:
@@ -126,7 +132,7 @@ def format_states(fleet: Fleet, line: AgentListEntry, now: float, *, narrow: boo
     mail = line.agent.mail
     context = usage.format_context_usage_if_high(line.agent.session, short=narrow)
     tail = [StyledTextSpan(context, "strong")] if context else []
-    badge = progress_text.format_merge_badge_for_agent_list(fleet, line)
+    badge = obstacle_text.format_badge(line) or progress_text.format_merge_badge_for_agent_list(fleet, line)
     tail += [StyledTextSpan(*badge)] if badge else status_text.format_conflict_warning(fleet, line)
     check = [] if badge else format_check_badge(line, now, narrow=narrow)
     if narrow and tail and check == [StyledTextSpan(" passed", "done")]:

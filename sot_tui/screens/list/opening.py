@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.screens.base_screen import ActionGroup, BaseScreen
+from sot_tui.screens.base_screen import OPENING, ActionGroup, BaseScreen, in_worker
 from sot_tui.screens.checks.line_text import prefers_pull_request
 
 if TYPE_CHECKING:
@@ -92,8 +92,18 @@ class OpeningActions(ActionGroup):
 
         machine = self._machine
         line = self._selection.get_selected_entry_or_raise()
+        if line.is_blocked:
+            self._unblock(machine, line)
+            return
         dialog = PullRequestFeedbackDialog if prefers_pull_request(line, machine.now()) else CheckDialog
         self._open(dialog(machine, self._selection.identity))
+
+    @in_worker(OPENING)
+    async def _unblock(self, machine: WindowState, line: AgentListEntry) -> None:
+        from sot_tui.screens.merging.unblocking import unblock
+
+        _, outcome = await unblock(machine, line)
+        machine.show_command_result(outcome)
 
     def action_merge_queue(self) -> None:
         from sot_tui.screens.merging.queue_dialog import MergeQueueDialog

@@ -27,17 +27,18 @@ from sot_tui.engine.client import (
 from sot_tui.fleet.lifecycle.status import list_passed_tasks
 from sot_tui.fleet.merges import MergeState, find_unresolved_merge
 from sot_tui.fleet.queries.combined_requests import list_tasks_of_update
-from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.screens.actions import KeyContext, UserAction, key_label_for
 from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.dialogs import project
 from sot_tui.screens.dialogs.yes_no import YesNoDialog
 from sot_tui.screens.list import accepted
-from sot_tui.screens.merging import follow_up, plan_text
+from sot_tui.screens.merging import follow_up, plan_text, unblocking
 from sot_tui.screens.merging.form import MergeForm
 from sot_tui.screens.merging.other_marked import OtherMarkedAgents
 from sot_tui.screens.merging.plan_frame import MergePlanFrame
 from sot_tui.screens.merging.proposal import GO_ON, ONE_EACH, MergeProposal
 from sot_tui.screens.merging.target_picker import TargetBranchPicker
+from sot_tui.screens.merging.way_on import WayOn, find_way_on
 from sot_tui.screens.pulls.dialog import PullRequestDialog
 from sot_tui.work.merge.plan import MERGE, PULL_REQUEST
 
@@ -162,7 +163,9 @@ class MergeDialog(YesNoDialog[bool]):
         A combined pull request is planned differently from a merge, so the plans are fetched again if they turn out to
         be of the wrong kind for the chosen method.
         """
-        await self._wait_until_engine_has_decisions()
+        if not await self._wait_until_engine_has_decisions():
+            self.dismiss(result=False)  # the status line says which task it was
+            return
         for_request = self._proposal.needs_request_plans
         unchanged = () if for_request else self._list_unchanged_tasks()
         agents = self._list_tasks_of_request() if for_request else (*self._agents, *unchanged)
@@ -229,17 +232,14 @@ class MergeDialog(YesNoDialog[bool]):
         is_only_dialog = self.is_active and not self._other_marked.later_dialogs
         return is_only_dialog and self._proposal.hands_over and self._proposal.is_for_single_agent
 
-    async def _wait_until_engine_has_decisions(self) -> None:
-        """Wait until the engine has received the user's latest decisions on the selected followers.
-
-        A follower is a task that builds on another. Its plan depends on whether it is accepted, and the user may have
-        accepted it only a moment ago.
-        """
+    async def _wait_until_engine_has_decisions(self) -> bool:
+        """Wait until the engine has what the user decided a moment ago. Return False if it refused an acceptance."""
         being_sent = self.window_state.decisions_being_sent
-        followers = [entry for entry in self._list_selected_entries() if entry.follows]
-        pending = [being_sent[entry.identity] for entry in followers if entry.identity in being_sent]
+        pending = [entry for entry in self._list_selected_entries() if entry.identity in being_sent]
         if pending:
-            await asyncio.wait(pending)
+            await asyncio.wait([being_sent[entry.identity] for entry in pending])
+        just_accepted = self._find_entries(entry.agent.id for entry in pending if entry.mark.accepted)
+        return all(entry.agent.decision for entry in just_accepted)
 
     def _find_entries(self, agents: Iterable[str]) -> list[AgentListEntry]:
         """Return these agents' entries in the agent list, without those that are no longer listed."""
@@ -355,6 +355,14 @@ class MergeDialog(YesNoDialog[bool]):
         return merges[0].description.fix_prompt if merges else ""
 
     @property
+    def _way_on(self) -> WayOn | None:
+        """What the reply key does if nothing can land, in place of sending `_fix_prompt`."""
+        if self._proposal.can_any_land:
+            return None
+        way_on = find_way_on(self.window_state, self._proposal)
+        return way_on if way_on and (way_on.unblocks or not self._fix_prompt) else None
+
+    @property
     def _text_width(self) -> int:
         return self.usable_width(_MAX_WIDTH) - 1
 
@@ -380,6 +388,8 @@ class MergeDialog(YesNoDialog[bool]):
             has_effect = proposal.hands_over or bool(proposal.build_merge_requests())
             return "" if has_effect else "There is nothing to merge"
         if name == "reply":
+            if self._way_on:
+                return ""
             return follow_up.explain_why_fix_cannot_be_requested(
                 self.window_state, self._agents[0], has_prompt=bool(self._fix_prompt)
             )
@@ -394,6 +404,10 @@ class MergeDialog(YesNoDialog[bool]):
         if name == "undo" and not self._has_merge_to_undo:
             return False
         return super().should_show_key_hint(name)
+
+    def get_key_hint_label(self, action: UserAction) -> str:
+        way_on = self._way_on if action.name == "reply" else None
+        return way_on.label.lower() if way_on else super().get_key_hint_label(action)
 
     def _explain_why_merge_cannot_start(self) -> str:
         """Return why the merge cannot start, or "" if it can.
@@ -465,13 +479,17 @@ class MergeDialog(YesNoDialog[bool]):
             confirm_label = "Clean up"
         elif has_failed and confirm_label != GO_ON:
             confirm_label = "Retry"  # "Merge" would suggest that the failed check can be skipped
+        way_on = self._way_on
         labels = {
             "confirm": confirm_label,
-            "reply": f"Ask it to {request}",
+            "reply": way_on.label if way_on else f"Ask it to {request}",
             "background": "Run in background",
         }
+        possible = {name for name in labels if not self.explain_why_action_unavailable(name)}
         for name, label in labels.items():
-            self._frame.show_button(name, label, is_possible=not self.explain_why_action_unavailable(name))
+            self._frame.show_button(name, label, is_possible=name in possible)
+        # Any other obstacle is outside the dashboard, such as an edit in the main checkout. The status names it.
+        self._frame.show_button("reload", "Look again", is_possible=not (possible or self._busy_text))
         self.update_key_hint_line()
 
     # -- merging -------------------------------------------------------------------------------------------------------
@@ -617,9 +635,20 @@ class MergeDialog(YesNoDialog[bool]):
     @work(group=OPENING, exit_on_error=False)
     async def action_reply(self) -> None:
         """Send the agent a prompt that asks it to fix the failed check, commit its work, or resolve the conflicts."""
+        way_on = self._way_on
+        if way_on:
+            await self._take_way_on(way_on)
+            return
         outcome = await follow_up.send_fix_prompt(
             self.window_state, self._agents[0], self._fix_prompt, self._prompt_source
         )
+        self._close_or_show_error(outcome)
+
+    async def _take_way_on(self, way_on: WayOn) -> None:
+        if not way_on.unblocks:
+            await self.app.run_action(f"review_task({way_on.line.identity!r})")
+            return
+        _, outcome = await unblocking.unblock(self.window_state, way_on.line)
         self._close_or_show_error(outcome)
 
     @work(group="undo", exclusive=True, exit_on_error=False)

@@ -52,6 +52,7 @@ class MergePlanFrame(Vertical):
             ConfirmationButton("Cancel", "back", id="merge-back"),
             ConfirmationButton("Merge", "confirm", id="merge-confirm", variant="primary"),
             ActionButton("Ask agent", "reply", id="merge-reply"),
+            ActionButton("Look again", "reload", id="merge-reload"),
             ActionButton("Run in background", "background", id="merge-background"),
         )
         self._buttons = {button.action_name: button for button in buttons}

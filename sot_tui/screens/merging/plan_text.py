@@ -191,6 +191,7 @@ def _list_notes(proposal: MergeProposal, landing: list[PlannedMerge]) -> list[st
     """Return notes on the tasks that will land: doubts about them, left-out files and removed worktrees."""
     names = _quote_names(proposal)
     notes = [f"{names[merge.preview.agent]}: {merge.preview.doubts}" for merge in landing if merge.preview.doubts]
+    notes += [f"{names[preview.agent]} leaves out {work}" for preview, _, _ in landing for work in preview.stray_work]
     with_leftovers = [merge for merge in landing if proposal.can_commit(merge.preview)]
     if with_leftovers and not proposal.commits_leftovers:
         tasks = pluralize(len(with_leftovers), "task")

@@ -288,7 +288,10 @@ class MergeProposal:
             return f"This project lands by pull request, but has no remote to push to. {key} chooses another method"
         blocker = next((preview.request_blocker for preview in self.previews if preview.request_blocker), "")
         if blocker:
-            return blocker
+            return self._name_tasks_in(blocker)
+        unseen = next(filter(None, map(self.explain_unseen_work, self.previews)), None)
+        if unseen:
+            return self._name_tasks_in(unseen)
         if self.is_for_single_agent:
             blocker = "".join(merge.description.blocker for merge in self.planned_merges)
             if blocker:
@@ -298,6 +301,15 @@ class MergeProposal:
                 if not self.commit_messages[preview.agent].strip():
                     return f"Write a commit message for {self.get_name(preview)}"
         return ""
+
+    def explain_unseen_work(self, preview: MergePreview) -> str | None:
+        return preview.blocker_if_carried if preview.agent in self.carried else None
+
+    @property
+    def can_any_land(self) -> bool:
+        if self.reason_no_merge_can_start:
+            return False
+        return self.is_for_single_agent or not all(forecast.stays for forecast in self.forecasts.values())
 
     @property
     def confirm_label(self) -> str:
@@ -370,9 +382,11 @@ class MergeProposal:
 def _needs_leftovers(merge: PlannedMerge) -> bool:
     """Return whether there is a reason to commit an agent's uncommitted files by default.
 
-    There is if they are all its work, if they may fix the check that its last commit failed, or if the work passed its
-    check with them.
+    There is if they are all its work, if they may fix the check that its last commit failed, or if the work was
+    accepted or passed its check with them.
     """
+    if merge.preview.is_accepted and merge.shown.uncommitted:
+        return True
     has_nothing_else = bool(merge.shown.uncommitted) and not merge.description.has_commits
     return has_nothing_else or merge.preview.has_edits_since_failed_check or merge.preview.passed_with_uncommitted_files
 

@@ -26,6 +26,7 @@ _MAX_PAGES = 40
 _BRANCH_UPKEEP_PROMPT = re.compile(
     r"Your branch \S+ (?:conflicts with|builds on work that|adds conflict markers|points at submodule commits) "
     r"|Your branch is to land after "
+    r"|Your work (?:is on a detached head,|cannot be merged while) "
     r"|Earlier commits of your branch \S+ were merged into "
     r"|Please commit your work on \S+, so that "
 )

@@ -19,6 +19,7 @@ from sot_tui.screens.changes import status_text
 from sot_tui.screens.changes.threads import run_in_daemon_thread
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.list.wording import quote_task_in_folder
+from sot_tui.screens.merging import obstacle_text
 from sot_tui.screens.merging.progress_text import format_merge_summary_for_agent_list
 from sot_tui.screens.results.exchanges import Exchange, describe_failure_in_prompt, read_first_and_last_exchange
 from sot_tui.screens.results.messages import describe_messages, read_task_messages
@@ -100,11 +101,13 @@ class TaskPage:
         fleet = machine.fleet
         now = machine.now()
         return [
+            _describe_obstacle(fleet, line, now),
             *_list_exchanges(line, self._exchanges if is_read else []),
             PagePart("Messages", describe_messages(fleet, line.agent, self._messages if is_read else [])),
             PagePart("After mail", _get_answer_after_mail(line, self._exchanges if is_read else []), is_markdown=True),
             _describe_need(line),
             _describe_check(line),
+            PagePart("Left out", "; ".join(line.check.doubts.stray_work) if line.check else "", "blocked"),
             PagePart("Builds on", _name_predecessor(fleet, line)),
             _describe_conflicts(fleet, line),
             PagePart("Merge", format_merge_summary_for_agent_list(fleet, line, now)),
@@ -138,6 +141,17 @@ def _get_answer_after_mail(line: AgentListEntry, exchanges: Sequence[Exchange]) 
     """Return what the agent said after a message, unless it changed no file. Its first answer then stands alone."""
     is_kept = line.check is not None and line.check.is_kept
     return exchanges[-1].after_mail if exchanges and not is_kept else ""
+
+
+def _describe_obstacle(fleet: Fleet, line: AgentListEntry, now: float) -> PagePart:
+    """Say what stands against the user's decision. It heads the page, where a long answer cannot hide it."""
+    obstacle = obstacle_text.describe_obstacle(fleet, line)
+    if obstacle:
+        return PagePart("Needs you", f"{obstacle}.\n{obstacle_text.describe_way_on(line)}.", "blocked")
+    decision = line.agent.decision
+    if decision and decision.is_acceptance_outdated and line.awaits_decision:
+        return PagePart("Changed", "Its files are no longer those that you accepted.", "blocked")
+    return PagePart("Rejected", obstacle_text.describe_rejected_work_in_request(fleet, line, now), "blocked")
 
 
 def _describe_need(line: AgentListEntry) -> PagePart:

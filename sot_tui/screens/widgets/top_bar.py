@@ -44,11 +44,14 @@ _CAUSE_WORDS = {
     Cause.CHECK_FAILED: "failed",
     Cause.BASE_FAILS: "on a failing base",
     Cause.DID_NOT_LAND: "not merged",
+    Cause.RETURNED: "not merged",
 }
 """The words for finished tasks whose cause says more than "finished" does."""
 
 
 def _name_need(entry: overview.AgentListEntry) -> str:
+    if entry.is_blocked:
+        return "cannot land"
     word = _NEED_WORDS.get(entry.why, "stopped") if entry.why else ""
     return _CAUSE_WORDS.get(entry.task.cause, word) if entry.task and entry.why is AttentionReason.DONE else word
 

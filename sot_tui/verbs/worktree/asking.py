@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.git.decision_file import read_decisions, write_decisions
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.session import user_check
@@ -45,6 +46,19 @@ def send_task_to_agent(home: CommHome, caller: SessionIdentity, agent: AgentView
         _send_task_as_message(home, caller, agent.address, task)
     else:
         raise RefusedError(f"The task was not sent: {agent.mention} has no address")
+
+
+def return_to_review(home: CommHome, agent: AgentView) -> None:
+    """Take back an acceptance, once the user has been told what has changed since. An agent's command leaves it."""
+    if user_check.explain_why_caller_is_not_user(home, os.environ, home.procs.pid()):
+        return
+    engine = find_engine_for_user(home)
+    if engine:
+        engine.run_command("reopen_task", agent=agent.id)
+        return
+    decisions = read_decisions(home.disk, os.environ)
+    if decisions.pop(agent.task_id, None):
+        write_decisions(home.disk, os.environ, decisions)
 
 
 def find_engine_for_user(home: CommHome, timeout: float = 35.0) -> LocalEngineClient | None:

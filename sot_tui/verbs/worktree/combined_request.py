@@ -14,7 +14,7 @@ from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.github.cache import PullRequestCache
 from sot_tui.verbs.shared.console import print_result, print_stderr
 from sot_tui.work import git, project
-from sot_tui.work.merge import order, plan as plans
+from sot_tui.work.merge import order, plan as plans, planning
 from sot_tui.work.merge.upstream import UpstreamFetcher
 from sot_tui.work.pulls.combined import following
 from sot_tui.work.pulls.combined.plan import CombinedRequestPlan, group_by_target, plan_combined_request, uses_gh
@@ -65,7 +65,7 @@ def is_pushed_without_gh(home: CommHome, folder: str, args: ParsedArgs) -> bool:
     if args.has_option("--pr"):
         return True
     try:  # a task with nothing to send is only cleaned up
-        plan = plans.plan_merge(home, folder, (), args.values_by_option_name.get("--into", ""), clean=False)
+        plan = planning.plan_merge(home, folder, (), args.values_by_option_name.get("--into", ""), clean=False)
     except SotError:
         return False
     return plan.default_method == plans.PULL_REQUEST
@@ -79,22 +79,22 @@ def plan_requests(merges: Sequence[PlannedMerge]) -> list[CombinedRequestPlan]:
     ]
 
 
-def follow_requests_of(context: MergeContext, folders: Collection[str], own_row: str) -> set[str]:
-    """Clean up those of these tasks' requests that have landed, and return the folders of all tasks in them.
+def follow_requests_of(context: MergeContext, folders: Collection[str], own_row: str) -> dict[str, bool]:
+    """Settle those of these tasks' requests that are over. Return whether each of their tasks has landed, by folder.
 
     Raises RefusedError if one was closed, since the user may have meant to update it and not to land its tasks anew.
     """
-    ended = set()
+    ended: dict[str, bool] = {}
     for common, request in PullRequestCache(context.home, os.environ).read().list_combined_requests():
         if not any(task.agent_folder in folders for task in request.tasks):
             continue
         end = following.follow_request(context, common, request, own_row)
         if end is None:
             continue
-        if not end.has_landed:
+        if not (end.has_landed or end.returned):
             raise RefusedError(end.summary)
         print_result(sanitize_line(end.summary))
-        ended |= {task.agent_folder for task in request.tasks}
+        ended |= {task.agent_folder: task.folder not in end.returned for task in request.tasks}
         for task in request.tasks:
             print_result(sanitize_line(f"{task.branch}: {end.messages[task.folder]}"))
     return ended
@@ -106,7 +106,9 @@ def warn_of_conflicts_between(home: CommHome, folders: Sequence[str], into: str)
     planned = {}
     for folder in folders:
         with suppress(SotError):  # its own pull request's plan says why
-            planned[folder] = plans.plan_merge(home, folder, (), into, clean=False, fetcher=fetcher, for_request=True)
+            planned[folder] = planning.plan_merge(
+                home, folder, (), into, clean=False, fetcher=fetcher, for_request=True
+            )
     names = {folder: plan.source.branch for folder, plan in planned.items()}
     warnings = list_conflicts_between_requests(order.forecast_landing(planned, commits_first=False), names)
     for warning in warnings:

@@ -10,7 +10,6 @@ from functools import partial
 
 from sot_tui.base import config, options, user_input
 from sot_tui.base.errors import ExitCode, RefusedError, SotError
-from sot_tui.base.git.landing import RESUMES_LABEL
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.task_text import make_commit_subject
 from sot_tui.base.text import sanitize_line
@@ -27,7 +26,6 @@ from sot_tui.fleet.queries.combined_requests import list_tasks_of_update
 from sot_tui.fleet.roster import get_roster
 from sot_tui.github.cache import PullRequestCache
 from sot_tui.history.agent_task import read_task
-from sot_tui.history.merge_status import locate_removed_worktree
 from sot_tui.session import identity, spawning, user_check
 from sot_tui.session.terminal_control import despawning
 from sot_tui.verbs.shared import agent_lookup
@@ -35,16 +33,18 @@ from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.command_output import CommandOutputForwarder, print_missing_settings
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error, write_stdout
 from sot_tui.verbs.worktree import combined_request, pull_request
-from sot_tui.verbs.worktree.asking import find_engine_for_user, send_back_in_order, send_task_to_agent
-from sot_tui.verbs.worktree.merge_plan_text import PlannedMerge, collect_titles_by_branch, print_merge_plans, print_plan
+from sot_tui.verbs.worktree.asking import return_to_review, send_back_in_order, send_task_to_agent
+from sot_tui.verbs.worktree.merge_plan_text import PlannedMerge, collect_titles_by_branch, print_merge_plans
+from sot_tui.verbs.worktree.merge_undo import UndoCommand
 from sot_tui.verbs.worktree.merge_usage import NO_AGENT_HINT, find_usage_error
 from sot_tui.wire.machines.ssh import TERMINAL_VARIABLE
 from sot_tui.work import git
-from sot_tui.work.merge import landing, messages, order, plan as plans, undo, wording
+from sot_tui.work.merge import landing, messages, order, plan as plans, planning, wording
 from sot_tui.work.merge.context import MergeContext, MergeFailureReason, MergeResult, MergeStage
 from sot_tui.work.merge.upstream import UpstreamFetcher
 from sot_tui.work.pulls import description
-from sot_tui.work.pulls.combined import following, sending
+from sot_tui.work.pulls.combined import sending
+from sot_tui.work.pulls.combined.plan import explain_unseen_work
 from sot_tui.work.remove_worktree import RemovalConsent
 from sot_tui.work.worktrees import join_names_with_limit
 
@@ -52,8 +52,6 @@ if TYPE_CHECKING:
     from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values import Fleet
-    from sot_tui.github.values import CombinedRequest
-    from sot_tui.wire.local_engine import LocalEngineClient
 
 USAGE = """\
 Examples:
@@ -93,6 +91,7 @@ Usage: sot-tui merge @AGENT... [--passed] [--merge | --squash | --rebase | --pr]
 The target is fetched first, and if it is only behind its upstream, the landing starts from that. Nothing is pushed.
 The result is built with git's hooks and settings in a scratch worktree, and is checked there before the target moves.
 If several fail the check together, halving finds those at fault, and the others land.
+An accepted task lands with exactly the files that you accepted, or returns to review. Rejected work never lands.
 In the main checkout, --commit checks and commits the files that changed since the agent started.
 A branch whose pull request has been merged is only cleaned up. One that was sent --together updates that request.
 Without GitHub or gh, the branch is pushed and the forge's address for opening the request is shown.
@@ -102,8 +101,6 @@ Only worktrees that sot-tui created are cleaned up; remove others with git workt
 Run by an agent, it always sends a message from that agent.
 """
 _PREFIX = "sot-tui merge:"
-_UNDO_SECS = 600.0
-"""How long to wait for the engine to undo a merge."""
 _MAX_TITLES_IN_QUESTION = 3
 _MAX_ANSWER_BYTES = 1024
 _STDIN = 0
@@ -152,6 +149,8 @@ class _MergeCommand:
         self._fetcher = UpstreamFetcher()
         self._committing: set[str] = set()
         """The agents whose uncommitted files are committed first."""
+        self._carried: set[str] = set()
+        """The agents that were not named, but whose pull request is being updated."""
         self._titles: dict[str, str] = {}
         """The titles of the tasks that were planned last, by branch."""
         self._output_forwarder = CommandOutputForwarder()
@@ -169,15 +168,14 @@ class _MergeCommand:
     def merge_agents(self) -> int:
         """Land each branch in the way that the options or its project say. One that fails does not stop the others."""
         args = self._args
-        agents = self._select_agents()
+        agents, code_so_far = self._select_agents()
         together = [agent for agent in agents.values() if combined_request.goes_together(agent, args)]
         others = {folder: agent for folder, agent in agents.items() if agent not in together}
-        codes = [0]
+        codes = [code_so_far]
         if together:
             # An update of a combined request can include tasks that were not named. Their files are not committed.
             tasks = list_tasks_of_update(self._fleet, together, self._home.clock.now())
-            unnamed = {agent.id for agent in tasks} - {agent.id for agent in together}
-            self._committing -= unnamed
+            self._carried = {agent.id for agent in tasks} - {agent.id for agent in together}
             codes.append(self._land(tasks, for_request=True))
         self._warn_of_conflicts_between_requests(list(others))
         to_merge_locally = []
@@ -203,10 +201,10 @@ class _MergeCommand:
             into = self._args.values_by_option_name.get("--into", "")
             combined_request.warn_of_conflicts_between(self._home, with_own_request, into)
 
-    def _select_agents(self) -> dict[str, AgentView]:
-        """Return the agents to merge, by their folders, and set `_committing`.
+    def _select_agents(self) -> tuple[dict[str, AgentView], int]:
+        """Return the agents to merge, by their folders, with the exit code so far, and set `_committing`.
 
-        Agents whose combined pull request has landed are left out. So are those that only `--passed` selects and whose
+        Agents whose combined pull request is over are left out. So are those that only `--passed` selects and whose
         work is in a pull request already.
         """
         named = [agent_lookup.resolve_agent(self._home, self._fleet, name) for name in self._args.positionals]
@@ -217,6 +215,7 @@ class _MergeCommand:
         else:
             # Work that passed its check with uncommitted files is merged as it passed.
             self._committing = {agent.id for agent in passed}
+        ended = {}
         if not self._args.has_option("--dry-run"):
             ended = combined_request.follow_requests_of(self._context, agents, self._caller.row)
             agents = {folder: agent for folder, agent in agents.items() if folder not in ended}
@@ -225,15 +224,18 @@ class _MergeCommand:
         sent = [agent for agent in unnamed if combined_request.is_sent_already(self._fleet, agent, now)]
         if sent:
             print_stderr(f"{_PREFIX} left out the work that is in a pull request already")
-        return {folder: agent for folder, agent in agents.items() if agent not in sent}
+        code = 0 if all(ended.values()) else 1
+        return {folder: agent for folder, agent in agents.items() if agent not in sent}, code
 
     def _land(self, agents: list[AgentView], *, for_request: bool = False, name_branches: bool = False) -> int:
         """Show the plan, ask once, and land the branches together, or send them in a combined pull request."""
         merges, planning_code = self._plan_merges(agents, for_request=for_request)
         requests = combined_request.plan_requests(merges) if for_request else []
         self._print_plans(merges, [fact for request in requests for fact in request.facts])
-        blocker = next((request.blocker for request in requests if request.blocker), "")
+        unseen = (explain_unseen_work(merge.plan) for merge in merges if merge.agent.id in self._carried)
+        blocker = next(filter(None, (*(request.blocker for request in requests), *unseen)), None)
         if blocker:
+            self._return_changed_tasks(merges, {blocker})
             return report_failure(f"{_PREFIX} {blocker}")
         self._confirm_merges(merges)
         with self._output_forwarder:
@@ -248,9 +250,18 @@ class _MergeCommand:
         for merge, result in outcomes:
             if not result.request_branch:
                 codes.append(self._report_result(merge, result, name_branch=name_branch))
+        self._return_changed_tasks(merges, {result.message for result in results})
         if self._args.has_option("--ask-agent") and not self._args.has_option("--dry-run"):
             self._send_back([(merge, result) for merge, result in outcomes if result.fix_prompt or result.follows])
         return max(codes)
+
+    def _return_changed_tasks(self, merges: list[PlannedMerge], refusals: set[str]) -> None:
+        """Return to review each task whose late changes one of these messages names."""
+        if self._args.has_option("--dry-run"):
+            return
+        for merge in merges:
+            if merge.plan.clearance.late_change in refusals:
+                return_to_review(self._home, merge.agent)
 
     def _confirm_merges(self, merges: list[PlannedMerge]) -> None:
         """Ask whether to go ahead, unless no merge can start. Raises RefusedError if the user declines."""
@@ -287,7 +298,7 @@ class _MergeCommand:
         """
         from concurrent.futures import ThreadPoolExecutor  # noqa: PLC0415  (slow to import)
 
-        with ThreadPoolExecutor(plans.PLANNING_THREADS) as pool:
+        with ThreadPoolExecutor(planning.PLANNING_THREADS) as pool:
             futures = [pool.submit(self._plan_merge, agent, for_request=for_request) for agent in agents]
         code = 0
         merges = []
@@ -322,7 +333,12 @@ class _MergeCommand:
         """Handle the agent's own pull request and return the exit code, or None if it is to be merged locally."""
         send_task = partial(send_task_to_agent, self._home, self._caller, agent)
         owner = pull_request.AgentBeingMerged(
-            folder, agent.session, send_task, self._ask_user_to_confirm, self._caller.row
+            folder,
+            agent.session,
+            send_task,
+            self._ask_user_to_confirm,
+            self._caller.row,
+            partial(return_to_review, self._home, agent),
         )
         try:
             with self._output_forwarder:
@@ -355,7 +371,7 @@ class _MergeCommand:
         teardown = git.read_output_or_empty(folder, "config", "sot-tui.teardown").strip()
         consent = RemovalConsent(teardown=teardown)
         into = args.values_by_option_name.get("--into", "")
-        plan = plans.plan_merge(
+        plan = planning.plan_merge(
             self._home,
             folder,
             present,
@@ -383,7 +399,8 @@ class _MergeCommand:
         subject = make_commit_subject(*labels.list_topics(agent))
         task = read_task(self._home, os.environ, agent)
         commit_message = ""
-        if plan.uncommitted_files and agent.id in self._committing:
+        is_committed = agent.id in self._committing or plan.clearance.is_accepted
+        if plan.uncommitted_files and is_committed and agent.id not in self._carried:
             suggested = messages.add_task(messages.suggest_commit_subject(plan, subject), task)
             commit_message = args.values_by_option_name.get("--commit-message", suggested).strip()
         method = next((name for name in plans.METHODS if args.has_option(f"--{name}")), plan.default_method)
@@ -426,7 +443,8 @@ class _MergeCommand:
         branch = merge.plan.source.branch
         subject = f"{branch}: " if name_branch and not result.message.startswith(branch) else ""
         hints = []
-        if merge.plan.uncommitted_files and not wording.has_work_to_merge(merge.plan, merge.options):
+        is_only_uncommitted = merge.plan.uncommitted_files and not wording.has_work_to_merge(merge.plan, merge.options)
+        if is_only_uncommitted and not merge.plan.explain_refusal(merge.options):
             hints.append("--commit commits it")
         if result.ran_without_files and not merge.options.commit_message:
             hints.append("--commit includes uncommitted files")
@@ -451,65 +469,8 @@ class _MergeCommand:
             except RefusedError as error:
                 report_failure(f"{_PREFIX} {error.message}")
 
-    # -- undoing -------------------------------------------------------------------------------------------------------
-
     def undo_last_merge(self) -> int:
-        """Take back the repository's last landing, or withdraw the combined pull request of the named agent.
-
-        A named agent must have been part of that landing.
-        """
-        folder = identity.get_working_folder()
-        agent_folder = ""
-        if self._args.positionals:
-            agent = agent_lookup.resolve_agent(self._home, self._fleet, self._args.positionals[0])
-            combined = PullRequestCache(self._home, os.environ).read().find_combined_request(agent.work_folder)
-            if combined:
-                return self._withdraw(combined)
-            agent_folder = os.path.realpath(agent_lookup.require_local_agent_folder(agent))
-            if os.path.isdir(agent_folder):
-                folder = agent_folder
-            else:  # the merge has removed its worktree
-                _, repository = locate_removed_worktree(agent_folder)
-                folder = repository or folder
-        plan = undo.plan_undo(self._home, folder, self._list_running_agents_and_shells())
-        # The trailing slashes let the agent's folder match a landed worktree or any folder inside it.
-        landed_folders = tuple(f"{os.path.realpath(record.folder)}/" for record in plan.landing)
-        if agent_folder and not f"{agent_folder}/".startswith(landed_folders):
-            raise RefusedError(f"The last merge was that of {plan.subject}, and only the last can be undone")
-        return self._confirm_and_undo(plan)
-
-    def _confirm_and_undo(self, plan: undo.UndoPlan) -> int:
-        """Show the plan, ask, and undo the merge. The engine does the undo only if it has an agent to resume."""
-        engine = find_engine_for_user(self._home, _UNDO_SECS)
-        engine_facts = _fetch_undo_facts(engine, plan.repo.main.path) if engine else []
-        resumes_agent = RESUMES_LABEL in dict(engine_facts)
-        title = undo.format_undo_title(plan)
-        print_plan(title, engine_facts if resumes_agent else undo.describe_undo(plan))
-        if plan.blocker:
-            raise RefusedError(plan.blocker)
-        if self._args.has_option("--dry-run"):
-            return ExitCode.OK
-        if not self._ask_user_to_confirm(title):
-            raise RefusedError("Cancelled. Nothing was undone")
-        if engine and resumes_agent:
-            text = engine.run_command("undo_merge", repository=plan.repo.main.path, commit=plan.record.new)["sentence"]
-        else:
-            result = undo.execute_undo(self._context, plan)
-            if not result.ok:
-                raise RefusedError(result.message)
-            text = result.message
-        print_result(sanitize_line(text))
-        return ExitCode.OK
-
-    def _withdraw(self, request: CombinedRequest) -> int:
-        title, facts = following.describe_withdrawal(request)
-        print_plan(title, facts)
-        if self._args.has_option("--dry-run"):
-            return ExitCode.OK
-        if not self._ask_user_to_confirm(title):
-            raise RefusedError("Cancelled. Nothing was withdrawn")
-        print_result(sanitize_line(following.withdraw_request(self._context, request).summary))
-        return ExitCode.OK
+        return UndoCommand(self._context, self._fleet, self._args, self._ask_user_to_confirm).run()
 
     # -- the user and the agents ---------------------------------------------------------------------------------------
 
@@ -541,16 +502,6 @@ class _MergeCommand:
         ended = despawning.despawn_agent(self._home, os.environ, self._caller, row)
         if isinstance(ended, spawning.TerminalCommandFailure):
             raise RefusedError(ended.message)
-
-
-def _fetch_undo_facts(engine: LocalEngineClient, repository: str) -> list[tuple[str, str]]:
-    """Return the engine's plan for the undo as (label, text) lines. Empty if it refuses: the undo needs no engine."""
-    try:
-        reply = engine.send_request("tui.do", command="plan_merge_undo", fields={"folder": repository})
-    except RefusedError:
-        return []
-    facts: list[tuple[str, str]] = reply["outcome"].get("facts", [])
-    return facts
 
 
 def _describe_successful_dry_run(plan: plans.MergePlan, choices: plans.MergeOptions, *, ran_commands: bool) -> str:

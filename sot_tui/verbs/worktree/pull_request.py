@@ -39,6 +39,7 @@ class AgentBeingMerged(NamedTuple):
     """Asks the user about the plan with this title, unless there is no terminal or `--yes` was given."""
     caller_row: str
     """The terminal in which this command runs, which a clean-up must not end."""
+    return_to_review: Callable[[], None]
 
 
 def run_pull_request_flow_if_needed(context: MergeContext, agent: AgentBeingMerged, args: ParsedArgs) -> int | None:
@@ -63,11 +64,22 @@ def run_pull_request_flow_if_needed(context: MergeContext, agent: AgentBeingMerg
         return _report_nothing_to_push(plan, agent, args)
     if plan.step in PUSHING_STEPS and args.has_option("--on-github"):
         raise RefusedError(f"{plan.checkout.branch} has commits that no pull request has. Push them with --pr first")
-    options = _build_pull_request_options(plan, args, method)
+    return _confirm_and_take_step(context, plan, _build_pull_request_options(plan, args, method), agent, args)
+
+
+def _confirm_and_take_step(
+    context: MergeContext,
+    plan: plans.PullRequestPlan,
+    options: steps.PullRequestOptions,
+    agent: AgentBeingMerged,
+    args: ParsedArgs,
+) -> int:
     _print_plan(plan, options)
     obstacle = plan.blocker
     if args.has_option("--dry-run"):
         return report_failure(f"{_PREFIX} {obstacle}") if obstacle else ExitCode.OK
+    if plan.clearance.late_change:
+        agent.return_to_review()
     # A confirmation agrees to a forced push too, since the plan has shown it.
     asks = not (obstacle or args.has_option("--yes")) and os.isatty(0)
     if asks and not agent.confirm(wording.format_plan_title(plan)):

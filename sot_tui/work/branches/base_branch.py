@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import os
 import re
+from contextlib import suppress
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -41,6 +42,18 @@ class BaseBranch(NamedTuple):
     """The earlier base that this one replaces because it no longer exists."""
     dropped: tuple[str, ...] = ()
     """The commits that the worktree has from the tasks below it, and that those have dropped since."""
+
+
+def is_long_lived(branch: str) -> bool:
+    return _LONG_LIVED.fullmatch(branch) is not None
+
+
+def find_branch_under_operation(git_folder: str) -> str:
+    """Return the branch that a worktree was on before its current rebase or bisect, or "" if neither is running."""
+    for name in ("rebase-merge/head-name", "rebase-apply/head-name", "BISECT_START"):
+        with suppress(FileNotFoundError), open(f"{git_folder}/{name}", "rb") as file:
+            return os.fsdecode(file.read()).strip().removeprefix("refs/heads/")
+    return ""
 
 
 def read_worktree_origin(git_folder: str) -> WorktreeOrigin | None:
@@ -116,7 +129,7 @@ class BaseBranchFinder:
         chain = [name]
         while True:
             branch = self._read_branch_refs_cached(chain[-1])
-            if not branch.commit or _LONG_LIVED.fullmatch(chain[-1]):
+            if not branch.commit or is_long_lived(chain[-1]):
                 break
             base = self.find_base(branch.name, branch.commit, self._read_branch_worktree_origin(branch)).name
             if not base or base in chain:
@@ -208,7 +221,7 @@ class BaseBranchFinder:
 
     def _is_short_lived_branch(self, branch: refs.BranchRefs) -> bool:
         """Return whether a branch looks like a task's: it has our prefix or a worktree, or a copy was deleted."""
-        if _LONG_LIVED.fullmatch(branch.name):
+        if is_long_lived(branch.name):
             return False
         is_partly_deleted = not branch.commit or bool(branch.upstream and branch.upstream not in branch.remotes)
         has_linked_worktree = bool(branch.folder) and os.path.isfile(f"{branch.folder}/.git")

@@ -533,9 +533,12 @@ def _read_claimed_squashes(
 
 
 def _parse_squash_trailer(message: str) -> str:
-    """Return the commit that the last `Squashed-from` trailer of a commit message names, or ""."""
+    """Return the commit that a message's only `Squashed-from` trailer names, or "".
+
+    A forge's squash joins the messages of all commits, also of those that a later one has taken out.
+    """
     tips: list[str] = re.findall(_SQUASH_TRAILER_PATTERN, message)
-    return tips[-1] if tips else ""
+    return tips[0] if len(tips) == 1 else ""
 
 
 def _is_arrival_reverted(

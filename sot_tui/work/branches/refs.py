@@ -122,6 +122,13 @@ def list_identities_of_commits_made(reflog: Sequence[ReflogEntry]) -> set[str]:
     return {entry.identity for entry in reflog if entry.action.startswith(_COMMIT_ACTIONS)}
 
 
+def read_branches_by_commit(reader: GitReader) -> dict[str, str]:
+    """Return the local branch on which each commit was made, as far as the reflogs tell."""
+    log = reader.read_output_text("log", "-g", "--no-show-signature", "--format=%H %gD %gs", "--branches", "--")
+    entries = re.findall(r"(?m)^(\w+) (\S+)@\{.*?\} (.*)$", log)
+    return {commit: ref.removeprefix(HEADS) for commit, ref, action in entries if action.startswith(_COMMIT_ACTIONS)}
+
+
 def read_identities(reader: GitReader, *revisions: str) -> dict[str, str]:
     """Return the identity, as in `ReflogEntry`, of each commit that `git rev-list` selects."""
     log = reader.read_output_text("rev-list", "--format=>%H %at%f", *revisions, "--")

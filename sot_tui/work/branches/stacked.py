@@ -38,7 +38,7 @@ def create_snapshot(folder: str, head: str, tree: str) -> str:
     # A fixed author and date make the commit's id depend only on `head` and `tree`.
     date = git.read_output(folder, "log", "-1", "--no-show-signature", "--format=@%ct +0000", head, "--")
     environ = {**git.PLACEHOLDER_IDENTITY, "GIT_AUTHOR_DATE": date, "GIT_COMMITTER_DATE": date}
-    names = [sanitize_line(os.path.basename(name)) for name in _list_changed_files(folder, head, tree)]
+    names = [sanitize_line(os.path.basename(name)) for name in git.list_changed_files(folder, head, tree)]
     subject = f"Update {worktrees.join_names_with_limit(names, 3)}"  # a follower's pull request shows it
     return git.read_output(folder, "commit-tree", "--no-gpg-sign", "-m", subject, "-p", head, tree, extra_env=environ)
 
@@ -73,11 +73,7 @@ def read_records(reader: GitReader, commits: Sequence[str] = ()) -> StackRecords
 
 def holds_any_file(folder: str, snapshot: str, names: Collection[str]) -> bool:
     """Return whether a snapshot changes any of the files `names`."""
-    return bool(names) and not set(_list_changed_files(folder, f"{snapshot}^", snapshot)).isdisjoint(names)
-
-
-def _list_changed_files(folder: str, old: str, new: str) -> list[str]:
-    return git.read_nul_separated_output(folder, "diff-tree", "-r", "-z", "--name-only", old, new)
+    return bool(names) and not set(git.list_changed_files(folder, f"{snapshot}^", snapshot)).isdisjoint(names)
 
 
 def list_superseded_snapshots(folder: str, branch: str, left_out: Collection[str]) -> list[str]:

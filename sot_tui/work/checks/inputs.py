@@ -34,7 +34,8 @@ def find_unapproved_command(common: str, settings: project.ProjectSettings) -> s
 def read_inputs(work_tree: Checkout) -> CheckInputs:
     refs = (f"refs/heads/{work_tree.branch}", *work_tree.related_refs)
     shared = (f"{work_tree.common}/{name}" for name in ("config", "packed-refs", "reftable", *refs))
-    watched = (f"{work_tree.git_folder}/HEAD", approval.get_approvals_folder(), *shared)
+    own = (f"{work_tree.git_folder}/{name}" for name in ("HEAD", "MERGE_HEAD"))
+    watched = (*own, approval.get_approvals_folder(), *shared)
     is_main = work_tree.git_folder == work_tree.common
     return read_inputs_again(CheckInputs(work_tree.top, work_tree.common, refs, watched, is_main))
 
@@ -50,6 +51,9 @@ def read_inputs_again(inputs: CheckInputs) -> CheckInputs:
     )
     if settings.finds_untested:
         facts += (project.UNTESTED_KEY,)
+    operation = worktrees.detect_git_operation_in_progress(os.listdir(git.find_git_folder(inputs.top)))
+    if operation:
+        facts += (operation,)
     files = uncommitted.read_uncommitted_files(inputs.top).fingerprint
     head, _related_refs, *commands = facts
     return inputs._replace(

@@ -13,6 +13,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.work import changes, checkout, git, project
 from sot_tui.work.branches import landed, stacked
+from sot_tui.work.branches.stray_work import list_stray_work
 from sot_tui.work.checks import inputs, untested
 from sot_tui.work.checks.changed_tests import find_changed_tests, run_base_tests
 from sot_tui.work.checks.lost_tests import find_lost_tests
@@ -20,11 +21,12 @@ from sot_tui.work.checks.output import SUMMARY_CHARS, pick_failure_line
 from sot_tui.work.checks.stray_files import list_main_checkout_changes
 from sot_tui.work.checks.values import CheckInputs, CheckReport
 from sot_tui.work.conflict_forecast import MAX_LISTED_PATHS
-from sot_tui.work.merge import locking, passed_trees, plan as plans, prompts, uncommitted, wording, workbench
+from sot_tui.work.merge import locking, passed_trees, planning, prompts, uncommitted, wording, workbench
 from sot_tui.work.merge.context import MergeFailureReason, MergeStage, MergeStoppedError
 from sot_tui.work.merge.dry_run import TrialMergeResult
 from sot_tui.work.timed_process import GitReader
 from sot_tui.work.working_copy.approval import HOW_TO_ANSWER
+from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from sot_tui.work.checks.values import CheckDetails
@@ -41,7 +43,7 @@ def try_base(context: MergeContext, folder: str) -> tuple[bool, str]:
     while True:
         try:
             with locking.lock_repository(context, common, gives_way=True):
-                plan = plans.plan_merge_of_committed_work(work_tree._replace(base=branch), ())
+                plan = planning.plan_merge_of_committed_work(work_tree._replace(base=branch), ())
                 name = inputs.find_unapproved_command(common, plan.settings)
                 if name:
                     raise RefusedError(f"its {name} command is not approved")
@@ -124,16 +126,21 @@ class TurnCheck:
         self._check = WorkCheck(
             branch=work_tree.branch, base=work_tree.base, commit=commit, repository=work_tree.common
         )
+        doubts = WorkDoubts(stray_work=list_stray_work(work_tree))
+        operation = work_tree.read_operation()
+        if operation and not self._details.inputs.is_main_checkout:
+            doubts = doubts._replace(unfinished_merge=f"{operation} is under way")
+        self._check = self._check._replace(doubts=doubts)
         is_in_place = self._details.inputs.is_main_checkout and not work_tree.base
         if is_in_place and not uncommitted.read_uncommitted_files(top).names:
             return None
-        plan = plans.plan_merge(self._context.home, top, occupants, clean=False)
+        plan = planning.plan_merge(self._context.home, top, occupants, clean=False)
         committed = git.read_output(top, "rev-parse", f"{commit}^{{tree}}")
         names = plan.uncommitted_files
         tree = uncommitted.write_tree(top, names) if names else committed
         if tree != committed:
             commit = stacked.create_snapshot(top, commit, tree)
-            plan = plans.plan_merge_of_committed_work(plan.work_tree._replace(head=commit), occupants)
+            plan = planning.plan_merge_of_committed_work(plan.work_tree._replace(head=commit), occupants)
         self._check = self._check._replace(commit=commit, conflicts=plan.result.conflicts[:MAX_LISTED_PATHS])
         earlier = self._earlier
         # After a failed set-up, that is the command that the result shows.
@@ -168,13 +175,16 @@ class TurnCheck:
         """Return what git shows against the work: no changes at all, edits in the main checkout, or lost tests."""
         check = self._check
         earlier = self._earlier
-        doubts = WorkDoubts()
+        doubts = check.doubts
         if task_period and not self._details.inputs.is_main_checkout:
             strays = list_main_checkout_changes(check.repository, *task_period) if task_period[0] else ()
             is_new = landed.has_commit_made_on_branch(GitReader(self._folder), check.branch) is False
-            doubts = WorkDoubts(plan is None and is_new, main_checkout_changes=strays)
+            doubts = doubts._replace(is_untouched=plan is None and is_new, main_checkout_changes=strays)
         if plan is None:
             return doubts
+        if plan.defects.files_with_markers:
+            names = join_names_with_limit(plan.defects.files_with_markers, 3)
+            doubts = doubts._replace(unfinished_merge=f"conflict markers in {names}")
         lost = find_lost_tests(plan.source.path, plan.commits.start, plan.result.tree)
         # A test that the agent added, saw fail and then deleted does not show against the base.
         if not lost and earlier.failed_tree and earlier.failed_base == plan.commits.start:

@@ -20,7 +20,7 @@ from sot_tui.work import git, tree_edits
 from sot_tui.work.checks import hunks, inputs
 from sot_tui.work.checks.changed_tests import CheckFiles
 from sot_tui.work.checks.steps import keep_only_tests
-from sot_tui.work.merge import locking, passed_trees, plan as plans
+from sot_tui.work.merge import locking, passed_trees, planning
 from sot_tui.work.merge.context import MergeFailureReason, MergeStoppedError
 from sot_tui.work.merge.inspection import ABSENT_MODE, list_changed_paths
 from sot_tui.work.merge.workbench import Workbench
@@ -113,7 +113,7 @@ def advance_search(context: MergeContext, details: CheckDetails) -> CheckDetails
     search = details.evidence.search or UntestedSearch()
     try:
         with locking.lock_repository(context, common, gives_way=True):
-            plan = plans.plan_merge(context.home, details.inputs.top, context.list_occupants(), clean=False)
+            plan = planning.plan_merge(context.home, details.inputs.top, context.list_occupants(), clean=False)
             name = inputs.find_unapproved_command(common, plan.settings)
             if name:
                 raise RefusedError(f"the {name} command is not approved")

@@ -1,7 +1,7 @@
 """Checks the tasks of a landing together and, after a failure, finds the task at fault with few runs of the check.
 
 A failure is repeated before halving begins, and again before a task is blamed. No task is blamed for a target that
-fails alone.
+fails alone. Each is then tried by itself, since it may be the repair.
 """
 
 from __future__ import annotations
@@ -36,6 +36,15 @@ def find_first_failure(good: int, count: int, passes: Callable[[int], bool]) -> 
     return good
 
 
+class FailingTargetError(MergeStoppedError):
+    """The tasks in `chain` fail together, and so does their target without them."""
+
+    def __init__(self, result: MergeResult, chain: list[BuiltTask]) -> None:
+        super().__init__(MergeFailureReason.PROJECT, result.message)
+        self.result = result
+        self.chain = chain
+
+
 class _CannotCombineError(Exception):
     """A task does not merge without some of those before it, so it cannot be checked without them."""
 
@@ -68,7 +77,7 @@ class LandingChecks:
     def find_culprit(self, chain: list[BuiltTask], good: int) -> tuple[int, MergeResult] | None:
         """Return the index of the first task at fault with its failure, or None if all pass together.
 
-        The first `good` tasks are known to pass. Raises MergeStoppedError if the target fails alone.
+        The first `good` tasks are known to pass. Raises FailingTargetError if the target fails alone.
         """
 
         def passes(count: int) -> bool:
@@ -80,8 +89,27 @@ class LandingChecks:
             while culprit is not None and self._passes(chain[: culprit + 1], before_blaming=True):
                 culprit = find_first_failure(culprit + 1, len(chain), passes)
             return None if culprit is None else (culprit, self._explain_failure(chain[:culprit], chain[culprit]))
+        except MergeStoppedError as stopped:
+            if stopped.result.failure is MergeFailureReason.PROJECT:
+                raise FailingTargetError(stopped.result, chain) from stopped
+            raise
         finally:
             self.is_halving = False
+
+    def list_possible_repairs(self, chain: list[BuiltTask]) -> list[BuiltTask]:
+        """Return the tasks that have not been checked by themselves on a failing target. The first one has."""
+        return [task for task in chain if task.changes_target][1:]
+
+    def repairs_target(self, chain: list[BuiltTask]) -> bool:
+        """Return whether these tasks pass on a target that fails. A stored pass may be older than that failure."""
+        if not (chain and chain[-1].changes_target):
+            return False
+        task = chain[-1]
+        if task.built.tree not in self._errors:
+            self._context.on_output(f"\nChecking whether {task.plan.source.branch} repairs the target\n".encode())
+            self._check_built_task(task, None, once=True)
+        self.is_halving = False
+        return self._errors[task.built.tree] is None
 
     def _passes(self, chain: list[BuiltTask], *, is_repeated: bool = False, before_blaming: bool = False) -> bool:
         """Return whether the tasks pass together, running the check only if their tree's outcome is not known.

@@ -48,7 +48,7 @@ def compute_trial_merge(folder: str, onto: str, tip: str, earlier: Sequence[str]
     reader = GitReader(folder)
     bases = git.read_output(folder, "merge-base", "--all", tip, onto, *earlier).split() if earlier else []
     base = _combine_bases(reader, bases, onto) if bases else ""
-    merged = _merge_from_base(folder, base, onto, tip) if base else _merge(folder, onto, tip)
+    merged = merge_from_base(folder, base, onto, tip) if base else merge_as_git_does(folder, onto, tip)
     settled = []
     if len(bases) > 1:
         settled = [path for path in merged.conflicts if _is_settled(reader, path, bases, onto, tip)]
@@ -56,8 +56,8 @@ def compute_trial_merge(folder: str, onto: str, tip: str, earlier: Sequence[str]
         # With the target's version in the base, the branch's version of these files wins.
         tree = tree_edits.replace_files_in_tree(reader, base, _list_entries(reader, onto, settled))
         base = commit_tree(folder, tree, base)
-        merged = _merge_from_base(folder, base, onto, tip)
-    changed = git.read_nul_separated_output(folder, "diff-tree", "-r", "-z", "--name-only", onto, merged.tree)
+        merged = merge_from_base(folder, base, onto, tip)
+    changed = git.list_changed_files(folder, onto, merged.tree)
     if merged.conflicts or any(map(changelog.is_changelog, changed)):
         sides = (base or git.read_output(folder, "merge-base", onto, tip), onto, tip)
         merged = mechanical.resolve(reader, sides, merged, changed)
@@ -65,11 +65,6 @@ def compute_trial_merge(folder: str, onto: str, tip: str, earlier: Sequence[str]
     return TrialMergeResult(
         "" if merged.conflicts else merged.tree, merged.conflicts, merged.changelogs, merged.lock_files, is_special
     )
-
-
-def list_plain_conflicts(folder: str, one: str, other: str) -> tuple[str, ...]:
-    """List the files at which `git merge` would stop."""
-    return _merge(folder, one, other).conflicts
 
 
 def commit_tree(folder: str, tree: str, *parents: str) -> str:
@@ -86,13 +81,13 @@ def _combine_bases(reader: GitReader, bases: Sequence[str], onto: str) -> str:
     """
     base, *others = bases
     for other in others:
-        tree, conflicts, *_ = _merge(reader.folder, base, other)
+        tree, conflicts, *_ = merge_as_git_does(reader.folder, base, other)
         merged, target, *sides = (_list_entries(reader, item, conflicts) for item in (tree, onto, base, other))
         files = {}
         for path in conflicts:
-            text = _read_file(reader, merged[path])
+            text = _read_entry(reader, merged[path])
             if _CONFLICT.search(text):
-                text = _take_sides_of_target(text, _read_file(reader, target[path]))
+                text = _take_sides_of_target(text, _read_entry(reader, target[path]))
                 blob = reader.read_output_bytes("hash-object", "-w", "--stdin", stdin=text).decode().strip()
                 files[path] = f"{merged[path].rpartition(' ')[0]} {blob}"
             elif any(side[path] == target[path] for side in sides):
@@ -115,11 +110,16 @@ def _is_settled(reader: GitReader, path: str, bases: Sequence[str], onto: str, t
     target, branch, *entries = (_list_entries(reader, item, [path])[path] for item in (onto, tip, *bases))
     if target not in entries:
         return False
-    held, kept, *older = (set(_read_file(reader, entry).splitlines()) for entry in (target, branch, *entries))
+    held, kept, *older = (set(_read_entry(reader, entry).splitlines()) for entry in (target, branch, *entries))
     return kept.isdisjoint(set[bytes]().union(*older) - held - {b""})
 
 
-def _read_file(reader: GitReader, entry: str) -> bytes:
+def read_file(reader: GitReader, tree: str, path: str) -> bytes:
+    """Return a file's content in a tree, which is empty if it has no such file."""
+    return _read_entry(reader, _list_entries(reader, tree, [path])[path])
+
+
+def _read_entry(reader: GitReader, entry: str) -> bytes:
     return reader.read_output_bytes("cat-file", "blob", entry.split()[2]) if " blob " in entry else b""
 
 
@@ -130,12 +130,12 @@ def _list_entries(reader: GitReader, tree: str, paths: Sequence[str]) -> dict[st
     return dict.fromkeys(paths, "") | {path: entry for entry, _, path in entries}
 
 
-def _merge_from_base(folder: str, base: str, onto: str, tip: str) -> MergedTree:
+def merge_from_base(folder: str, base: str, onto: str, tip: str) -> MergedTree:
     # Putting both sides directly on `base` makes git use it as their merge base.
-    return _merge(folder, commit_tree(folder, onto, base), commit_tree(folder, tip, base))
+    return merge_as_git_does(folder, commit_tree(folder, onto, base), commit_tree(folder, tip, base))
 
 
-def _merge(folder: str, onto: str, tip: str) -> MergedTree:
+def merge_as_git_does(folder: str, onto: str, tip: str) -> MergedTree:
     result = git.run(folder, "merge-tree", "--write-tree", "--name-only", "--no-messages", "-z", onto, tip)
     if not result.out:  # these options came with git 2.38
         return _merge_in_temporary_index(folder, onto, tip)

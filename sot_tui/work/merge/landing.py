@@ -7,12 +7,16 @@ to exactly a commit that was checked, and only if it has not moved since that co
 
 from __future__ import annotations
 
+import os
+from contextlib import suppress
+
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.github.cache import PullRequestCache
 from sot_tui.work import git
 from sot_tui.work.branches import landed, stacked
 from sot_tui.work.merge import locking, moving, plan as plans, steps, uncommitted, wording
-from sot_tui.work.merge.blame import LandingChecks
+from sot_tui.work.merge.blame import FailingTargetError, LandingChecks
 from sot_tui.work.merge.build import BuiltMergeCommit
 from sot_tui.work.merge.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
 from sot_tui.work.merge.moving import BuiltTask
@@ -111,6 +115,7 @@ class _Landing:
                 if chain:
                     self._report_staying_tasks()
                     moving.move_target(context, chain, old)
+                    self._forget_returns(chain)
                 results = {task.position: self._announce(task, old, chain[-1].built.commit) for task in chain}
                 to_clean_up = [] if first.is_in_place else chain
                 for position, plan, options, *_ in to_clean_up:
@@ -150,9 +155,16 @@ class _Landing:
                 if chain:
                     self._report_staying_tasks()
                     results = dict.fromkeys((task.position for task in chain), deliver(chain))
+                    self._forget_returns(chain)
         except (SotError, OSError) as error:
             self._fail_the_rest(error)
         return [results.get(position) or self._failures[position] for position in range(len(self._tasks))]
+
+    def _forget_returns(self, chain: list[BuiltTask]) -> None:
+        """Let no task of the chain still wait for the user because an earlier pull request came back without it."""
+        folders = {task.plan.source.path for task in chain}
+        with suppress(OSError):  # the landing stands, and the user's next decision has the same effect
+            PullRequestCache(self._context.home, os.environ).forget_returned_tasks(self._first.common, folders)
 
     def _report_staying_tasks(self) -> None:
         staying = {self._heads[position].source.path: failure for position, failure in self._failures.items()}
@@ -232,9 +244,10 @@ class _Landing:
         return onto if len(newest) > 1 else newest[0]
 
     def _is_unchanged(self, position: int) -> bool:
-        """Return whether a task's branch is still as planned. If it is not, record the task's failure."""
+        """Return whether a task's branch is still as planned and not rejected. If not, record the task's failure."""
         try:
             steps.raise_if_source_changed(self._heads[position])
+            steps.raise_if_rejected(self._context, self._heads[position])
         except MergeStoppedError as stopped:
             self._failures[position] = stopped.result
             return False
@@ -242,12 +255,25 @@ class _Landing:
 
     def _build_and_check(self, start: str) -> list[BuiltTask]:
         """Return the chain of tasks that pass together on the commit `start`, dropping one culprit in each round."""
-        chain = list[BuiltTask]()
-        next_position = 0
+        positions = list(range(len(self._tasks)))
+        try:
+            return self._extend_chain([], positions, start)
+        except FailingTargetError as failing:
+            # Halving needs a start that passes, so a task that repairs the target has to go first.
+            for candidate in self._checks.list_possible_repairs(failing.chain):
+                first = self._list_with_predecessors(candidate.position)
+                chain = list[BuiltTask]()
+                for position in first:
+                    chain.extend(self._try_building(position, chain, start))
+                if self._checks.repairs_target(chain):
+                    return self._extend_chain(chain, [item for item in positions if item not in first], start)
+            raise
+
+    def _extend_chain(self, chain: list[BuiltTask], waiting: list[int], start: str) -> list[BuiltTask]:
+        """Add to a chain that passes those of the tasks `waiting` with which it still does."""
         while True:
-            # The tasks that are left from the last round come before its culprit, so they are known to pass.
             good = len(chain)
-            for position in range(next_position, len(self._tasks)):
+            for position in waiting:
                 chain.extend(self._try_building(position, chain, start))
             blamed = self._checks.find_culprit(chain, good)
             if blamed is None:
@@ -255,8 +281,15 @@ class _Landing:
             culprit, failure = blamed
             self._failures[chain[culprit].position] = failure
             # The later tasks were built on the culprit, so they are built again without it.
-            next_position = chain[culprit].position + 1
+            waiting = waiting[waiting.index(chain[culprit].position) + 1 :]
             del chain[culprit:]
+
+    def _list_with_predecessors(self, position: int) -> list[int]:
+        positions = [position]
+        for earlier in reversed(range(position)):
+            if self._heads[earlier].source.branch == self._heads[positions[0]].own_base:
+                positions.insert(0, earlier)
+        return positions
 
     def _try_building(self, position: int, chain: list[BuiltTask], start: str) -> list[BuiltTask]:
         """Build a task on top of the chain. Return a list with that task, or record its failure and return [].

@@ -31,6 +31,8 @@ def order_plans(plans: Sequence[MergePlan]) -> dict[int, MergePlan]:
             owner = owners.get((plan.common, plan.own_base))
             if owner is not None and owner not in {position, *followers}:  # the bases may form a cycle
                 base = add_after_base(owner, followers | {position})
+                # The base lands first, by its own clearance, so this task does not bring its work.
+                plan = plan._replace(clearance=plan.clearance._replace(predecessor=None))
                 if plan.target == plan.own_base:
                     plan = plan._replace(
                         target=base.target,
@@ -137,7 +139,7 @@ class _Trial:
         self._tip = dry_run.commit_tree(top, result.tree, onto, head)
         left_out = plan.unchosen_files if commits_first else plan.files_left_out
         self._snapshots += stacked.list_superseded_snapshots(top, plan.source.branch, left_out)
-        changed = git.read_nul_separated_output(top, "diff-tree", "-r", "-z", "--name-only", onto, result.tree)
+        changed = git.list_changed_files(top, onto, result.tree)
         for path in changed:
             self._changed_by.setdefault(path, []).append(key)
         return LandingForecast(
@@ -159,6 +161,6 @@ class _Trial:
             opponents += [
                 key
                 for key in suspects
-                if files.intersection(dry_run.list_plain_conflicts(plan.checkout, self._heads[key], head))
+                if files.intersection(dry_run.merge_as_git_does(plan.checkout, self._heads[key], head).conflicts)
             ]
         return tuple(opponents or suspects)

@@ -19,6 +19,9 @@ if TYPE_CHECKING:
     from sot_tui.work.merge.inspection import MergeResultDefects
     from sot_tui.work.merge.plan import MergePlan
 
+RETURN_TO_BRANCH = (
+    "Your work is on a detached head, so it cannot be merged. Please put it on your branch, without changing any file."
+)
 _MAX_LISTED_FILES = 50
 _CHANGELOG_REQUEST = " Keep all entries of the changelog, and put none of yours under a released version."
 
@@ -60,6 +63,24 @@ def _build_catch_up_request(branch: str, method: str, *, has_uncommitted: bool) 
     return (
         f"Please {first}run `git {command} {shlex.quote(branch)}` in your folder, "
         f"resolve the conflicts so that both changes keep working, and {finish}. Do not change {branch} itself."
+    )
+
+
+def build_move_prompt(branch: str, onto: str, boundary: str, files: Sequence[str]) -> str:
+    """Return the prompt for a follower of rejected work. Its own commits are those that `boundary` lacks."""
+    return (
+        f"Your branch {branch} builds on work that I have rejected. Without that work, your own change does not "
+        f"apply to:\n{_format_file_list(files)}\n\n"
+        f"Please commit your work, run `git rebase --onto {onto} {boundary}`, resolve the conflicts, and finish the "
+        "rebase. Keep your own change working, and do not bring the rejected work back. "
+        "If your task makes no sense without it, say so instead."
+    )
+
+
+def build_finish_operation_prompt(operation: str) -> str:
+    return (
+        f"Your work cannot be merged while {operation} is under way in your folder. Please read `git status`, "
+        "resolve any conflicts so that both changes keep working, and finish it."
     )
 
 

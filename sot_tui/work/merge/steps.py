@@ -10,12 +10,13 @@ import os
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git, project, remove_worktree, worktrees
+from sot_tui.work.decisions import guard
 from sot_tui.work.merge import (
     build,
     cleanup,
     fast_forward,
     locking,
-    plan as plans,
+    planning,
     target as targets,
     uncommitted,
     wording,
@@ -76,9 +77,11 @@ def _replan(context: MergeContext, shown: MergePlan, tip: str, onto: str, replac
     occupants = context.list_occupants()
     present = targets.list_agents_and_shells_in_checkout(shown.source.path, occupants)
     work_tree = shown.work_tree._replace(head=tip, base=shown.target)
-    plan = plans.plan_merge_of_committed_work(work_tree, occupants, onto, replaced, for_request=shown.for_request)
+    plan = planning.plan_merge_of_committed_work(work_tree, occupants, onto, replaced, for_request=shown.for_request)
     return plan._replace(
         own_base=shown.own_base,
+        clearance=shown.clearance,
+        combined_request=shown.combined_request,
         upstream=shown.upstream,
         uncommitted_files=shown.uncommitted_files,
         uncommitted_fingerprint=shown.uncommitted_fingerprint,
@@ -113,6 +116,15 @@ def raise_if_source_changed(plan: MergePlan) -> None:
     head = git.read_output_or_empty(plan.source.path, "rev-parse", "HEAD", "--symbolic-full-name", "HEAD")
     if head.split() != [plan.source.head, f"refs/heads/{plan.source.branch}"]:
         raise build_branch_changed_error(plan.source.branch)
+
+
+def raise_if_rejected(context: MergeContext, plan: MergePlan) -> None:
+    """Read the rejections again. The user may have decided since the plan, even while the check ran."""
+    if not (plan.commits.own or plan.uncommitted_files):
+        return
+    rejection = guard.read_rejection(context.home.disk, plan.work_tree._replace(base=plan.own_base), plan.target)
+    if rejection:
+        raise MergeStoppedError(MergeFailureReason.BLOCKED, rejection)
 
 
 def commit_uncommitted_files(context: MergeContext, plan: MergePlan, options: MergeOptions) -> str:

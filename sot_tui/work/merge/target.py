@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import os
-from contextlib import suppress
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, worktrees
+from sot_tui.work.branches.base_branch import find_branch_under_operation
 from sot_tui.work.merge import fast_forward
 from sot_tui.work.merge.inspection import ABSENT_MODE, SUBMODULE_MODE
 
@@ -52,7 +52,7 @@ def find_checkouts_of_branch(repo: Repository, branch: str) -> list[Worktree]:
     return [
         tree
         for tree in (repo.main, *repo.linked)
-        if not tree.bare and (tree.branch or _find_branch_being_rebased_or_bisected(tree)) == branch
+        if not tree.bare and (tree.branch or find_branch_under_operation(git.find_git_folder(tree.path))) == branch
     ]
 
 
@@ -132,12 +132,3 @@ def _list_paths_blocking_new_files(top: str, changes: Sequence[ChangedPath]) -> 
             if os.path.islink(f"{top}/{parent}") or os.path.isfile(f"{top}/{parent}"):
                 occupied.add(parent)
     return sorted(occupied)
-
-
-def _find_branch_being_rebased_or_bisected(tree: Worktree) -> str:
-    """Return the branch that a worktree was on before its current rebase or bisect, or "" if neither is running."""
-    git_folder = git.find_git_folder(tree.path)
-    for name in ("rebase-merge/head-name", "rebase-apply/head-name", "BISECT_START"):
-        with suppress(FileNotFoundError), open(f"{git_folder}/{name}", "rb") as file:
-            return os.fsdecode(file.read()).strip().removeprefix("refs/heads/")
-    return ""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from contextlib import contextmanager, suppress
 
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, project, remove_worktree
 from sot_tui.work.merge import hooks
@@ -111,11 +112,30 @@ def commit_files(
 def create_preview_commit(tree: Worktree, names: Sequence[str], message: str, *, may_sign: bool = True) -> str:
     """Create a commit of the files `names` and return its id. The branch does not move, and no hook runs."""
     files = write_tree(tree.path, names)
-    must_sign = may_sign and git.read_output_or_empty(tree.path, "config", "--bool", "commit.gpgSign") == "true"
-    sign = ["-S"] if must_sign else []
+    sign = list_signing_options(tree.path) if may_sign else []
     return git.read_output(
         tree.path, "commit-tree", *sign, "-p", tree.head, files, stdin_data=os.fsencode(f"{message}\n")
     )
+
+
+def list_signing_options(folder: str) -> list[str]:
+    """Return what makes `git commit-tree` sign as `git commit` would."""
+    return ["-S"] if git.read_output_or_empty(folder, "config", "--bool", "commit.gpgSign") == "true" else []
+
+
+def replace_files(top: str, names: Sequence[str], old: str, new: str) -> None:
+    """Change a checkout's files from the tree `old`, which has its uncommitted files `names`, to the tree `new`.
+
+    Raises RefusedError, with no file changed, if that would overwrite anything that `old` does not hold.
+    """
+    # Git refuses for edited and untracked files, but would overwrite an ignored one.
+    for name in git.read_nul_separated_output(top, "diff-tree", "-r", "-z", "--name-only", "--diff-filter=A", old, new):
+        if os.path.isfile(f"{top}/{name}"):
+            raise RefusedError(f"{top}/{name} would be overwritten. Move it away first")
+    with _stage_in_temporary_index(top, names) as index:
+        env = {"GIT_INDEX_FILE": index}
+        git.run(top, "update-index", "-q", "--refresh", extra_env=env)
+        git.read_output(top, "read-tree", "-m", "-u", "--no-recurse-submodules", old, new, extra_env=env)
 
 
 def write_tree(top: str, names: Sequence[str]) -> str:

@@ -105,18 +105,16 @@ def find_merge_blocker(plan: MergePlan, options: MergeOptions) -> MergeResult | 
         return build_failed_merge_result(
             MergeFailureReason.BLOCKED, "A pull request is not a local merge. Use sot-tui merge --pr"
         )
+    refusal = plan.explain_refusal(options)
+    if refusal:
+        return build_failed_merge_result(MergeFailureReason.BLOCKED, refusal)
     commits_first = plan.will_commit_uncommitted_files(options)
     if commits_first and plan.working_agent:
         return build_failed_merge_result(
             MergeFailureReason.BLOCKED, f"{plan.working_agent} has not finished its turn. Commit when it has"
         )
     if plan.is_in_place:
-        if commits_first:
-            problem = plan.target_blocker
-        elif plan.uncommitted_files:
-            problem = "The files are not committed"
-        else:
-            problem = "No file is chosen. Those from before the agent started are left out"
+        problem = plan.target_blocker if commits_first else _explain_why_nothing_is_committed(plan)
         return build_failed_merge_result(MergeFailureReason.BLOCKED, problem) if problem else None
     if plan.commits.reverted:
         message = (
@@ -145,6 +143,12 @@ def find_merge_blocker(plan: MergePlan, options: MergeOptions) -> MergeResult | 
                 MergeFailureReason.UNFIT, describe_merge_result_defects(plan, plan.defects), prompt
             )
     return _find_blocker_in_target_branch(plan, options)
+
+
+def _explain_why_nothing_is_committed(plan: MergePlan) -> str:
+    if plan.uncommitted_files:
+        return "The files are not committed"
+    return "No file is chosen. Those from before the agent started are left out"
 
 
 def _find_blocker_in_target_branch(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
@@ -176,6 +180,8 @@ def describe_merge_blocker(plan: MergePlan, options: MergeOptions) -> str:
 
 def build_unblock_merge_prompt(plan: MergePlan, options: MergeOptions) -> str:
     """Return a prompt that asks the agent to resolve conflicts or commit its work, or "" if neither would help."""
+    if plan.explain_refusal(options):
+        return ""
     obstacle = find_merge_blocker(plan, options)
     if obstacle and obstacle.fix_prompt:
         return obstacle.fix_prompt
@@ -220,6 +226,7 @@ def list_plan_facts(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
     if plan.is_in_place:
         details += [
             PlanFact("Commits", join_names_with_limit(plan.uncommitted_files)),
+            PlanFact("Left out", "; ".join(plan.stray_work)),
             *_describe_file_choice(plan),
             PlanFact("Hooks", ", ".join(plan.hooks_to_run(options))),
             PlanFact("Skips", "; ".join(list_checks_disabled_by_options(plan, options))),
@@ -232,6 +239,7 @@ def list_plan_facts(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
         details.append(
             PlanFact("Left out", f"{count} not committed: {join_names_with_limit(plan.uncommitted_files, 3)}")
         )
+    details.append(PlanFact("Left out", "; ".join(plan.stray_work)))
     branch_and_folder = f"Branch {source.branch} and {source.path}"
     if will_remove_worktree(plan, options):
         details += [

@@ -59,7 +59,7 @@ def find_pull_request(checkout: Checkout, pulls: Sequence[PullRequest]) -> PullR
     matches = [
         pull
         for pull in candidates
-        if not own.isdisjoint((pull.head, *pull.commits))
+        if not own.isdisjoint((pull.head, *pull.commits, *pull.former_commits))
         or (
             pull.branch in names
             and (is_commit_in_pull_request(pull, checkout.head) or (pull.is_open and not pull.head))

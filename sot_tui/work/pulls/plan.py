@@ -14,7 +14,10 @@ from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.github.values import DRAFT, MERGED, REVIEW_REQUIRED, GitHubRepository
 from sot_tui.work import checkout as checkouts, gh, git, project, worktrees
-from sot_tui.work.merge import plan as merge_plans
+from sot_tui.work.branches.stray_work import list_stray_work
+from sot_tui.work.decisions.clearance import Clearance
+from sot_tui.work.decisions.guard import read_clearance, read_rejection
+from sot_tui.work.merge import plan as merge_plans, planning
 from sot_tui.work.pulls import description, matching, push, remotes, tracking
 from sot_tui.work.pulls.description import ConversationSummary, PullRequestText
 from sot_tui.work.pulls.tracking import PullRequestTracker
@@ -80,6 +83,8 @@ class PullRequestPlan(NamedTuple):
     """A prompt that asks the agent to remove the blocker, or empty."""
     is_combined: bool = False
     """`pull` is a combined request, whose tasks are pushed and cleaned up together."""
+    clearance: Clearance = Clearance()
+    stray_work: tuple[str, ...] = ()
 
 
 def plan_pull_request(
@@ -100,7 +105,8 @@ def plan_pull_request(
     )
     combined = tracker.cache.read().find_combined_request(checkout.top)
     if combined:
-        return _plan_merge_of_combined_request(plan, tracker, combined)
+        plan = _plan_merge_of_combined_request(plan, tracker, combined)
+        return plan._replace(blocker=_find_rejected_task(home, combined) or plan.blocker)
     try:
         if not gh.is_gh_installed():
             raise RefusedError(
@@ -121,6 +127,7 @@ def plan_pull_request(
     plan = _complete_plan_from_github_reply(plan, layout, reply)
     if plan.step is PullRequestStep.CLEAN_UP:
         return plan_clean_up_after_merge(home, plan, occupants)
+    plan = _obey_decisions(home, plan)
     if plan.blocker:
         return plan
     if plan.step is PullRequestStep.MERGE:
@@ -133,6 +140,23 @@ def plan_pull_request(
     return plan._replace(
         text=description.suggest_title_and_body(checkout.top, checkout.branch, own, conversation, plan.template)
     )
+
+
+def _obey_decisions(home: CommHome, plan: PullRequestPlan) -> PullRequestPlan:
+    """Return the plan, blocked if it would push or merge what the user has rejected or has not accepted."""
+    clearance = read_clearance(home.disk, plan.checkout, plan.base)
+    plan = plan._replace(clearance=clearance, stray_work=list_stray_work(plan.checkout))
+    refusal = clearance.explain_refusal(commit.id for commit in plan.commits)
+    return plan._replace(blocker=refusal, fix_prompt="") if refusal else plan
+
+
+def _find_rejected_task(home: CommHome, request: CombinedRequest) -> str | None:
+    for task in request.tasks:
+        if os.path.isdir(task.folder):
+            rejection = read_rejection(home.disk, checkouts.find_checkout(task.folder), request.target)
+            if rejection:
+                return f"{rejection}. The pull request still has it, until you update that"
+    return None
 
 
 def _plan_merge_of_combined_request(
@@ -186,7 +210,7 @@ def plan_clean_up_after_merge(
     removal = _plan_local_merge(home, plan, occupants, clean=True)
     if removal.commit_subjects or removal.commits.reverted:
         problem = f"{removal.target} does not hold the work of #{pull.number}"
-        return plan._replace(blocker=f"{problem}: it has not been pulled yet, or was reverted")
+        return plan._replace(blocker=f"{problem}: it has not been pulled yet, or was reverted or changed")
     return plan._replace(removal=removal)
 
 
@@ -194,7 +218,7 @@ def _plan_local_merge(
     home: CommHome, plan: PullRequestPlan, occupants: Sequence[AgentOrShellInFolder], *, clean: bool
 ) -> merge_plans.MergePlan:
     target = plan.base if merge_plans.read_branch_tip(plan.checkout.top, plan.base) else ""
-    return merge_plans.plan_merge(home, plan.folder, occupants, target, clean=clean)
+    return planning.plan_merge(home, plan.folder, occupants, target, clean=clean)
 
 
 def _find_branch_checkout(folder: str, into: str) -> Checkout:
@@ -203,7 +227,7 @@ def _find_branch_checkout(folder: str, into: str) -> Checkout:
         checkout = checkouts.find_checkout(folder)
     except SotError as error:
         raise RefusedError(f"No pull request can be made from {folder}: {error.message}") from error
-    operation = worktrees.detect_git_operation_in_progress(os.listdir(checkout.git_folder))
+    operation = checkout.read_operation()
     if operation:
         raise RefusedError(f"{operation.capitalize()} is under way in {checkout.top}. Finish or abort it first")
     if not (checkout.head and checkout.branch):
@@ -370,8 +394,10 @@ def _plan_for_open_pull_request(
     has_unpushed = not push_plan.remote_tip or push.list_commits_in_range(
         plan.checkout.top, [push_plan.head], [push_plan.remote_tip]
     )
-    if has_unpushed or push_plan.may_replace:
-        step = PullRequestStep.FORCE_UPDATE if push_plan.replaced else PullRequestStep.UPDATE
+    is_only_updated_there = push_plan.updated_by_forge == push_plan.head
+    if (has_unpushed or push_plan.may_replace) and not is_only_updated_there:
+        is_rewritten = push_plan.replaced and not push_plan.only_adds
+        step = PullRequestStep.FORCE_UPDATE if is_rewritten else PullRequestStep.UPDATE
         return _block_unsafe_push(plan._replace(step=step), push_plan)
     plan = plan._replace(step=PullRequestStep.MERGE)
     if pull.head != push_plan.remote_tip:

@@ -14,6 +14,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, project, timed_process, worktrees
 from sot_tui.work.branches import refs
 from sot_tui.work.pulls import matching
+from sot_tui.work.pulls.shared_branch import describe_others_work
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable
@@ -67,6 +68,10 @@ class PushPlan(NamedTuple):
     """The remote branch's commits that are not in the local branch. Pushing would need force."""
     may_replace: bool
     """Whether forcing is safe: every commit in `replaced` was the agent's own on this branch."""
+    updated_by_forge: str | None = None
+    """The commit of ours that the remote branch has, if all that it has gained since is an update from its base."""
+    only_adds: bool = False
+    """The push adds to `updated_by_forge`. It replaces no commit of the agent's or of anyone else's."""
 
 
 class PushRefusedError(RefusedError):
@@ -78,10 +83,10 @@ class PushRefusedError(RefusedError):
         self.output = output
 
 
-def list_remote_refs(folder: str, url: str) -> dict[str, str]:
+def list_remote_refs(folder: str, url: str, timeout: float = _NETWORK_TIMEOUT_S) -> dict[str, str]:
     """Return a remote's branches and tags by full name, with `HEAD`. Raises RefusedError if it cannot be reached."""
     args = ("ls-remote", "--", url, "HEAD", "refs/heads/*", "refs/tags/*")
-    result = git.run(folder, *args, timeout=_NETWORK_TIMEOUT_S, detached=True)
+    result = git.run(folder, *args, timeout=timeout, detached=True)
     if not result.ok:
         raise RefusedError(f"{hide_credentials(url)} cannot be read: {hide_credentials(result.error)}")
     pairs = re.findall(r"(?m)^(\w+)\t(HEAD|refs/(?:heads|tags)/\S+?)(?:\^\{\})?$", os.fsdecode(result.out))
@@ -154,12 +159,28 @@ def plan_push(
     new_commits = list_commits_in_range(top, [checkout.head], {*tips, *public_tips}) if public_tips else arriving
     new_ids = {commit.id for commit in new_commits}
     replaced = list_commits_in_range(top, [remote_tip], [checkout.head]) if remote_tip else ()
+    updated = _find_commit_updated_by_forge(checkout, remote_tip, base_tip) if replaced else None
+    only_adds = updated is not None and git.is_known_ancestor(top, updated, checkout.head)
     return PushPlan(
         remote.name, url, branch, checkout.head, remote_tip, new_commits,
         catch_up=tuple(commit.id for commit in arriving if commit.id not in new_ids),
         replaced=replaced,
-        may_replace=bool(replaced) and _is_force_push_safe(checkout, remote_tip, base_tip),
+        may_replace=bool(replaced) and _is_force_push_safe(checkout, updated or remote_tip, base_tip),
+        updated_by_forge=updated, only_adds=only_adds,
     )  # fmt: skip
+
+
+def _find_commit_updated_by_forge(checkout: Checkout, remote_tip: str, base_tip: str) -> str | None:
+    """Return the branch's present or former tip from which "update branch" has made `remote_tip`, if any."""
+    tips = matching.list_former_branch_tips(checkout)
+    if not list_commits_in_range(checkout.top, [remote_tip], tips):
+        return None
+    reader = timed_process.GitReader(checkout.top)
+    on_remote = set(refs.read_identities(reader, remote_tip, "--not", base_tip).values())
+    for tip, identity in refs.read_identities(reader, "--no-walk=unsorted", *tips).items():
+        if identity in on_remote and not describe_others_work(checkout.top, remote_tip, tip, [base_tip], tip):
+            return tip
+    return None
 
 
 def is_name_of_other_work(checkout: Checkout, plan: PushPlan, base_tip: str) -> bool:

@@ -20,6 +20,7 @@ from sot_tui.github.values import MERGED, NO_PULL_REQUEST, GitHubRepository, Pul
 from sot_tui.work import checkout as checkouts, gh, git
 from sot_tui.work.branches.landed import SERVER_MERGE_REFS
 from sot_tui.work.pulls import matching, query, remotes
+from sot_tui.work.pulls.arrival import SentChange
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping
@@ -243,7 +244,7 @@ class PullRequestTracker:
                 contents.repositories.get(git_dir, CachedRepositoryPullRequests()), address
             )
             known = {pull.number: pull for pull in cached.pulls}
-            fetched = [_carry_over_handled_feedback(pull, known.get(pull.number), now) for pull in fetched]
+            fetched = [_carry_over_history(pull, known.get(pull.number), now) for pull in fetched]
             kept = {number: pull for number, pull in known.items() if number not in asked}
             pulls = sorted((kept | {pull.number: pull for pull in fetched}).values(), reverse=True)
             linked = contents.list_followed_numbers(git_dir)
@@ -277,8 +278,8 @@ def _get_cache_entry_for_repository(
     return CachedRepositoryPullRequests(address, combined=tuple(item._replace(number=0) for item in cached.combined))
 
 
-def _carry_over_handled_feedback(pull: PullRequest, previous: PullRequest | None, now: float) -> PullRequest:
-    """Copy the record of which feedback the user has handled from the cached pull request to a freshly fetched one.
+def _carry_over_history(pull: PullRequest, previous: PullRequest | None, now: float) -> PullRequest:
+    """Copy the handled feedback and the former commits from the cached pull request to a freshly fetched one.
 
     Returns the fresh pull request, with `feedback_at` set to `now` if it has new feedback.
     """
@@ -286,6 +287,11 @@ def _carry_over_handled_feedback(pull: PullRequest, previous: PullRequest | None
         return pull._replace(feedback_at=now)
     if previous.state == MERGED and pull.state != MERGED:  # a slower request has brought an older answer
         return previous
+    pull = pull._replace(former_commits=previous.former_commits)
+    if previous.head and not matching.is_commit_in_pull_request(pull, previous.head):
+        # Its last commit may have been the forge's own merge, so the first one is kept too.
+        former = dict.fromkeys((*previous.former_commits, *previous.commits[:1], previous.head))
+        pull = pull._replace(former_commits=tuple(former))
     has_news = not set(pull.feedback) <= set(previous.feedback)
     handled = tuple(item for item in previous.handled if item in pull.feedback)
     return pull._replace(handled=handled, feedback_at=now if has_news else previous.feedback_at)
@@ -294,10 +300,20 @@ def _carry_over_handled_feedback(pull: PullRequest, previous: PullRequest | None
 def record_github_merge_in_ref(checkout: Checkout, pull: PullRequest) -> None:
     """Record that the checkout's commits were merged on GitHub through the pull request `pull`.
 
-    The record is a git ref that is named after the merge commit and points at the checkout's head.
+    The record is a git ref that is named after the merge commit and points at the checkout's head. If others have
+    changed the branch, it is written only once the work is seen in that commit.
     """
-    if pull.merge_commit.isalnum():
+    if pull.merge_commit.isalnum() and (pull.head == checkout.head or _has_arrived(checkout, pull)):
         git.run(checkout.top, "update-ref", f"{SERVER_MERGE_REFS}/{pull.merge_commit}", checkout.head)
+
+
+def _has_arrived(checkout: Checkout, pull: PullRequest) -> bool:
+    try:
+        fork = git.read_output(checkout.top, "merge-base", checkout.head, f"{pull.merge_commit}^")
+        change = SentChange(checkout.top, fork, checkout.head, checkout.head)
+        return not change.list_lacking_files(pull.merge_commit, is_its_merge=True)
+    except SotError:  # it has not been fetched
+        return False
 
 
 def fetch_base_branch(folder: str, remote: str, base: str) -> None:

@@ -49,8 +49,10 @@ def format_pull_request_button_label(plan: PullRequestPlan) -> str:
 
 
 def needs_force_push(plan: PullRequestPlan) -> bool:
-    """Return whether carrying a plan out would replace commits on the remote."""
-    return plan.step in PUSHING_STEPS and plan.push is not None and bool(plan.push.replaced)
+    """Return whether carrying a plan out would replace commits on the remote, other than the forge's own update."""
+    if plan.step not in PUSHING_STEPS or plan.push is None:
+        return False
+    return bool(plan.push.replaced) and not plan.push.only_adds
 
 
 def build_unblock_pull_request_prompt(plan: PullRequestPlan) -> str:
@@ -81,6 +83,7 @@ def list_pull_request_plan_details(
     count = plan.uncommitted.changed + plan.uncommitted.untracked
     if count:
         details.append(("Left out", f"{pluralize(count, 'file')} not committed"))
+    details.append(("Left out", "; ".join(plan.stray_work)))
     return [(label, text) for label, text in (*details, *_list_cleanup_summary_fields(plan, clean=clean)) if text]
 
 
@@ -95,7 +98,9 @@ def _describe_push(plan: PullRequestPlan, push: PushPlan) -> list[tuple[str, str
         details.append(
             ("Copies", f"{pluralize(len(push.catch_up), 'commit')} that {plan.project.full_name} already has")
         )
-    if push.replaced:
+    if push.only_adds:
+        details.append(("Replaces", f"The update from {plan.base} that was made on {push.remote}"))
+    elif push.replaced:
         details += _format_commit_list("Replaces", "{}", push.replaced, f" on {push.remote}, with --force-with-lease")
     return details
 

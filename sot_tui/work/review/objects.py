@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
     from tempfile import TemporaryDirectory
 
+    from sot_tui.base.git.status import ChangedFile
     from sot_tui.work.changes import GitSnapshot
     from sot_tui.work.checkout import Checkout
     from sot_tui.work.review.values import DiffRange, ReviewDiff, ReviewedVersion
@@ -57,6 +58,10 @@ class ReviewDiffReader:
     def build_diff(self, snapshot: GitSnapshot, diff_range: DiffRange, seen: ReviewedVersion) -> ReviewDiff:
         """Compare a snapshot from `take_snapshot` with an earlier version. Raises UnreadableError if git fails."""
         return views.build_review_diff(self._create_git_reader(snapshot.work_tree), snapshot, diff_range, seen)
+
+    def list_changes_since(self, snapshot: GitSnapshot, tree: str) -> tuple[ChangedFile, ...]:
+        """List the files in which a snapshot differs from an earlier one's tree. Raises UnreadableError."""
+        return changes.diff_trees(self._create_git_reader(snapshot.work_tree), tree, snapshot.tree, snapshot.omitted)
 
     def read_blob_lines(self, work_tree: Checkout, blob: str) -> list[str]:
         """Return the lines of a git blob. Raises UnreadableError if git fails, and RefusedError for a bad id."""

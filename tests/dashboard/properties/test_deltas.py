@@ -15,9 +15,10 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
 from sot_tui.base import json_values
 from sot_tui.base.git.check import CheckState, PassEvidence, TurnEnd, WorkCheck, WorkDoubts
+from sot_tui.base.git.decisions import Decision, Resolution
 from sot_tui.base.git.status import ChangedFile, ChangedFileAndLineCounts, GitStatus, PredictedConflict
 from sot_tui.engine.ops import fleet_deltas
-from sot_tui.fleet.lifecycle.records import Decision, Resolution, StartedTask
+from sot_tui.fleet.lifecycle.records import StartedTask
 from sot_tui.fleet.merges import MergedTask, MergeQueueEntry, MergeState
 from sot_tui.fleet.planned.conditions import StartCondition
 from sot_tui.fleet.planned.values import PlannedTask

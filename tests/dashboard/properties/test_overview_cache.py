@@ -10,11 +10,12 @@ from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.git.check import CheckState, WorkCheck
+from sot_tui.base.git.decisions import Decision
 from sot_tui.base.git.status import ChangedFileAndLineCounts, GitStatus
 from sot_tui.fleet import overview
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.lifecycle.phases import Phase
-from sot_tui.fleet.lifecycle.records import Decision, StartedTask
+from sot_tui.fleet.lifecycle.records import StartedTask
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.roster import Roster, get_roster
 from sot_tui.fleet.status.attention import capture_state_for_snooze

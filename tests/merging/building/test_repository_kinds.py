@@ -5,7 +5,7 @@ import subprocess
 import pytest
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.work.merge import plan as plans, undo
+from sot_tui.work.merge import plan as plans, planning, undo
 from sot_tui.work.merge.context import MergeContext
 from tests.merging.project import merge_one
 from tests.worktrees.e2e.test_worktrees import PERSON
@@ -41,7 +41,7 @@ def test_merge_in_an_unusual_repository_is_checked_landed_and_undone(kind, tmp_p
     output = []
     before = git("rev-parse", "main")
     context = MergeContext(home, list, lambda _: None, output.append)
-    plan = plans.plan_merge(home, f"{folder}/work", [], "main", clean=False)
+    plan = planning.plan_merge(home, f"{folder}/work", [], "main", clean=False)
     assert merge_one(context, plan, plans.MergeOptions("merge", clean=False)).ok
     assert (b"".join(output), git("show", "main:n")) == (b"n\n1\n1\n", "n\n")
     git("fsck", "--connectivity-only")

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import HealthCheck, assume, event, example, given, settings, strategies as st
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.work.merge import plan as plans
+from sot_tui.work.merge import plan as plans, planning
 from sot_tui.work.merge.context import MergeContext
 from tests.merging.project import merge_one, rehearse_one
 from tests.worktrees.e2e.test_worktrees import PERSON
@@ -141,7 +141,7 @@ def compare_with_git(key, drawn):
         before = describe_result(main)
         accepted = merge_with_plain_git(plain, drawn["method"])
         home = get_current_comm_home()
-        plan = plans.plan_merge(home, f"{folder}/work", [], clean=False)
+        plan = planning.plan_merge(home, f"{folder}/work", [], clean=False)
         context = MergeContext(home, list, lambda _: None, lambda _: None)
         options = plans.MergeOptions(drawn["method"], clean=False)
         predicted = rehearse_one(context, plan, options)

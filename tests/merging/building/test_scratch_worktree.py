@@ -13,7 +13,7 @@ from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work import ignored_files
-from sot_tui.work.merge import inspection, messages, plan as plans, records, scratch as scratches
+from sot_tui.work.merge import inspection, messages, plan as plans, planning, records, scratch as scratches
 from sot_tui.work.merge.context import MergeContext, MergeFailureReason, MergeStage
 from sot_tui.work.merge.scratch import ScratchWorktree
 from sot_tui.work.working_copy import disposable
@@ -30,7 +30,7 @@ def write_hook(project, name, script, folder=".git/hooks"):
 def execute(project, name, *, method="merge", merge_id="", **callbacks):
     home = get_current_comm_home()
     context = MergeContext(home, list, lambda _: None, lambda _: None)._replace(**callbacks)
-    plan = plans.plan_merge(home, str(project.tree(name)), [], clean=False)
+    plan = planning.plan_merge(home, str(project.tree(name)), [], clean=False)
     return merge_one(context, plan, plans.MergeOptions(method, clean=False, merge_id=merge_id))
 
 
@@ -136,7 +136,7 @@ def test_third_build_lands_after_the_target_moves_twice_and_files_are_committed_
     move = f"touch {project.work}/moved-$$ && {git} add -A && {git} commit -qm meanwhile"
     project.git("config", "sot-tui.check", f"[ $({git} rev-list --count HEAD) = 3 ] || ({move})")
     home = get_current_comm_home()
-    plan = plans.plan_merge(home, str(project.tree("a")), [], clean=False)
+    plan = planning.plan_merge(home, str(project.tree("a")), [], clean=False)
     options = plans.MergeOptions("merge", clean=False, commit_message="Finish")
     result = merge_one(MergeContext(home, list, print, len), plan, options, builds)
     assert result.failure is (None if builds == 3 else MergeFailureReason.TARGET_MOVED)
@@ -193,7 +193,7 @@ def test_suggested_commit_message_says_whether_files_are_added_or_removed(projec
 
     def suggestion():
         return messages.suggest_commit_subject(
-            plans.plan_merge(get_current_comm_home(), str(tree), [], clean=False), ""
+            planning.plan_merge(get_current_comm_home(), str(tree), [], clean=False), ""
         )
 
     project.write(tree, {"new": "1"})
@@ -238,7 +238,7 @@ def test_committing_leftovers_keeps_the_index_on_refusal_and_saves_staged_text(p
     assert project.git("status", "-s", at=tree) == "MM a\n?? dir/\n"
 
     home = get_current_comm_home()
-    plan = plans.plan_merge(home, str(tree), [])
+    plan = planning.plan_merge(home, str(tree), [])
     context = MergeContext(home, list, lambda _: None, lambda _: None)
     project.write(tree, {"dir/new": "edited after the plan was shown"})
     unseen = merge_one(context, plan, plans.MergeOptions("merge", commit_message="Finish"))

@@ -9,7 +9,7 @@ from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.base.errors import RefusedError
 from sot_tui.work import earlier_changes, worktree_journal
 from sot_tui.work.branches import stacked
-from sot_tui.work.merge import dry_run, fast_forward, messages, plan as plans, prompts, wording
+from sot_tui.work.merge import dry_run, fast_forward, messages, planning, prompts, wording
 from sot_tui.work.merge.commits import OwnCommit
 from sot_tui.work.merge.hooks import GitHook
 from sot_tui.work.merge.inspection import MergeResultDefects
@@ -90,7 +90,7 @@ def test_only_the_tip_of_the_main_checkout_is_committed_in_place_on_its_own_targ
     for facts in ({"branch": "topic"}, {"path": plan.source.path}, {"head": plan.source.head}):
         other = in_place._replace(source=in_place.source._replace(**facts))
         assert (other.is_in_place, other.files_left_out) == (False, ("chosen", "mine"))
-    assert plans.list_target_branches(plan) == ["main", "wt/b"]
+    assert planning.list_target_branches(plan) == ["main", "wt/b"]
 
 
 def test_prompts_quote_untrusted_names_and_output_and_make_them_inert(plan):
@@ -138,19 +138,23 @@ def test_plan_is_refused_if_there_is_nothing_valid_to_merge(repo):
 def known_commits(repo, plan, monkeypatch):
     """Skip the costly part of planning, for tests about the rest."""
     by_folder = {str(repo.main): plan._replace(source=plan.repo.main), str(repo.a): plan}
-    monkeypatch.setattr(plans, "plan_merge_of_committed_work", lambda work_tree, *_, **__: by_folder[work_tree.top])
-    monkeypatch.setattr(plans, "_find_source_checkout", lambda folder, _: (plan.work_tree._replace(top=folder), "main"))
+    monkeypatch.setattr(planning, "plan_merge_of_committed_work", lambda work_tree, *_, **__: by_folder[work_tree.top])
+    monkeypatch.setattr(
+        planning, "_find_source_checkout", lambda folder, _: (plan.work_tree._replace(top=folder), "main")
+    )
 
 
 @pytest.mark.usefixtures("known_commits")
 def test_missing_files_of_a_half_created_or_half_removed_worktree_are_not_work(repo, monkeypatch):
     repo.write(repo.a, {"one": None})
-    monkeypatch.setattr(plans.worktree_state, "find_interrupted_operation", lambda *_: worktree_journal.REMOVAL)
+    monkeypatch.setattr(planning.worktree_state, "find_interrupted_operation", lambda *_: worktree_journal.REMOVAL)
     assert repo.plan(repo.a).uncommitted_files == ()
-    monkeypatch.setattr(plans.worktree_state, "find_interrupted_operation", lambda *_: worktree_journal.CREATION)
+    monkeypatch.setattr(planning.worktree_state, "find_interrupted_operation", lambda *_: worktree_journal.CREATION)
     with pytest.raises(RefusedError, match="was interrupted"):
         repo.plan(repo.a)
-    monkeypatch.setattr(plans.worktree_state, "find_interrupted_operation", raising(OSError(5, "Input/output error")))
+    monkeypatch.setattr(
+        planning.worktree_state, "find_interrupted_operation", raising(OSError(5, "Input/output error"))
+    )
     with pytest.raises(RefusedError, match="Input/output error"):
         repo.plan(repo.a)
 
@@ -158,8 +162,8 @@ def test_missing_files_of_a_half_created_or_half_removed_worktree_are_not_work(r
 @pytest.mark.usefixtures("known_commits")
 def test_plan_notes_that_the_agent_is_working_or_has_an_open_pull_request(repo, monkeypatch):
     status = SimpleNamespace(pull=SimpleNamespace(is_open=True))
-    monkeypatch.setattr(plans.PullRequestTracker, "find_cached_pull_request", lambda *_: status)
-    monkeypatch.setattr(plans, "describe_pull_request_status", lambda *_, **__: "#7 is open")
+    monkeypatch.setattr(planning.PullRequestTracker, "find_cached_pull_request", lambda *_: status)
+    monkeypatch.setattr(planning, "describe_pull_request_status", lambda *_, **__: "#7 is open")
     repo.occupants.append(AgentOrShellInFolder("api", str(repo.a), in_turn=True))
     repo.write(repo.a, {"loose": ""})
     plan = repo.plan(repo.a)
@@ -173,7 +177,7 @@ def test_plan_in_the_main_checkout_leaves_out_earlier_edits_of_the_user(repo, mo
     repo.write(repo.main, {"one": "mine\n"})
     earlier_changes.record_earlier_changes(str(repo.main))
     repo.write(repo.main, {"two": "the agent's\n"})
-    monkeypatch.setattr(plans.processes, "read_process_age_secs", lambda _: -3600.0)  # restarted after both edits
+    monkeypatch.setattr(planning.processes, "read_process_age_secs", lambda _: -3600.0)  # restarted after both edits
     repo.occupants.append(AgentOrShellInFolder("api", str(repo.main), row="r", pid=os.getpid()))
     for chosen, files in ((None, (("two",), ("one",))), (["one"], (("one",), ("two",)))):
         plan = repo.plan(repo.main, chosen=chosen)

@@ -13,7 +13,7 @@ from sot_tui.engine.client import MergePreview, PreviewMerges, UserMergeOptions
 from sot_tui.engine.merges import previews
 from sot_tui.fleet.checks import merge_warnings
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, TaskStatus
-from sot_tui.work.merge import plan as plans
+from sot_tui.work.merge import planning
 from sot_tui.work.merge.context import MergeFailureReason
 from sot_tui.work.merge.inspection import MergeResultDefects
 from tests.merging.prepared import raising
@@ -89,7 +89,7 @@ def preview_plans(repo, monkeypatch, planned, **request):
 
     folders = dict(zip(planned, map(str, (repo.a, repo.b, repo.main, repo.root)), strict=False))
     by_folder = {folders[name]: plan for name, plan in planned.items()}
-    monkeypatch.setattr(plans, "plan_merge", plan_merge)
+    monkeypatch.setattr(planning, "plan_merge", plan_merge)
     agents = [previews.AgentToMerge(name, name, folders[name] if plan else "") for name, plan in planned.items()]
     return {item.agent: item for item in previews.preview_merges(repo.home, agents, (), PreviewMerges((), **request))}
 
@@ -103,7 +103,7 @@ def test_previews_give_a_reason_for_each_agent_that_cannot_be_merged(repo, monke
         "a": "", "twin": "It works on the same branch as a", "broken": "No base",
         "remote": "That agent has no folder on this machine",
     }  # fmt: skip
-    monkeypatch.setattr(plans, "list_target_branches", raising(RefusedError("Git failed")))
+    monkeypatch.setattr(planning, "list_target_branches", raising(RefusedError("Git failed")))
     found = preview_plans(repo, monkeypatch, {"a": plan, "follower": repo.planned("b")._replace(target="wt/c")})
     assert [item.error for item in found.values()] == ["Git failed", "It follows wt/c, which is not in this landing"]
 

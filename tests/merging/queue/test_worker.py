@@ -18,7 +18,7 @@ from sot_tui.engine.client import (
 from sot_tui.engine.merges import execution, worker
 from sot_tui.engine.merges.store import MergeJob
 from sot_tui.fleet.merges import MergeQueueEntry
-from sot_tui.work.merge import landing, plan as plans, records, uncommitted
+from sot_tui.work.merge import landing, planning, records, uncommitted
 from sot_tui.work.merge.context import MergeResult
 from tests.merging.prepared import raising, with_commits
 
@@ -44,7 +44,7 @@ def current(repo, monkeypatch):
         current.asked = into, consent.ignored, chosen
         return current.plan
 
-    monkeypatch.setattr(plans, "plan_merge", plan_merge)
+    monkeypatch.setattr(planning, "plan_merge", plan_merge)
     return current
 
 
@@ -154,7 +154,7 @@ def test_retry_of_only_the_cleanup_keeps_a_changed_worktree(repo, current, monke
     plan = with_commits(current.plan, own=())
     current.plan = plan._replace(source=plan.source._replace(head=repo.base))
     assert retry().endswith("wt/a has changed since")
-    monkeypatch.setattr(plans, "plan_merge", raising(RefusedError("Its head is detached")))
+    monkeypatch.setattr(planning, "plan_merge", raising(RefusedError("Its head is detached")))
     assert retry().endswith("Its folder stays: Its head is detached")
     assert "Removed its worktree" in retry(folder=str(repo.root / "gone"))
 

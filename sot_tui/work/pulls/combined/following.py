@@ -1,7 +1,8 @@
 """Finds out that a combined pull request has landed or was closed, and cleans up its tasks or lets them go.
 
-Git alone tells that its work is in the upstream, by a merge, a squash or a rebase. Only GitHub tells that it was
-closed; elsewhere the user withdraws it. The clean-up removes only what the request's plan listed.
+Git alone tells that its work is in the upstream, by a merge, a squash or a rebase, and that its branch is gone. Only
+GitHub tells that it was closed. Once it is over, each task is looked for by itself. The clean-up removes only what the
+request's plan listed.
 """
 
 from __future__ import annotations
@@ -10,15 +11,20 @@ import os
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.plurals import pluralize
+from sot_tui.base.text import sanitize_line
 from sot_tui.github.cache import PullRequestCache
-from sot_tui.github.values import CLOSED, MERGED, RequestEnd
+from sot_tui.github.values import CLOSED, MERGED, RequestEnd, ReturnedTask
 from sot_tui.work import git
 from sot_tui.work.branches import landed, refs, stacked
-from sot_tui.work.merge import locking, plan as plans, steps, upstream
+from sot_tui.work.branches.start_point import FETCH_TIMEOUT_S
+from sot_tui.work.merge import locking, plan as plans, planning, steps, upstream
 from sot_tui.work.merge.records import log_merge_event
-from sot_tui.work.pulls import matching
+from sot_tui.work.pulls import matching, push
+from sot_tui.work.pulls.combined.verdicts import UpstreamSearch
 from sot_tui.work.remove_worktree import RemovalConsent
 from sot_tui.work.timed_process import GitReader
+from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -33,27 +39,45 @@ def fetch_upstream(request: CombinedRequest) -> str:
     return upstream.fetch_or_explain(request.repository, request.upstream_remote, request.upstream_ref)
 
 
-def find_landing(request: CombinedRequest, pull: PullRequest | None) -> str:
-    """Return a commit of the upstream, as last fetched, that holds the request's work, or "". Raises SotError."""
-    folder = request.repository
-    head = git.read_output(folder, "rev-parse", "--verify", f"{request.upstream_ref}^{{commit}}")
-    merged = _find_merge_commit_on_github(request, pull)
-    if merged and git.is_known_ancestor(folder, merged, head):
-        return merged
-    tips = [request.commit]
-    # A reviewer may have added commits, which a squash then mixes with ours.
-    pushed = git.read_output_or_empty(folder, "rev-parse", "-q", "--verify", _name_tracking_ref(request))
-    if pushed and pushed != request.commit and git.is_known_ancestor(folder, request.commit, pushed):
-        tips.append(pushed)
-    comparisons = (landed.compare_commit_with_target_branch(GitReader(folder), head, tip) for tip in tips)
-    return head if any(comparison.is_merged for comparison in comparisons) else ""
+def is_merged(request: CombinedRequest, pull: PullRequest | None) -> bool:
+    """Return whether the upstream, as last fetched, has the request's branch in some form. Raises SotError."""
+    head = _read_upstream_head(request)
+    if _find_merge_commit_on_github(request, pull):
+        return True
+    # A reviewer may have changed the branch, which a squash then mixes with our commits.
+    for tip in dict.fromkeys(filter(None, (request.commit, _read_last_tip(request)))):
+        if landed.compare_commit_with_target_branch(GitReader(request.repository), head, tip).is_merged:
+            return True
+    return UpstreamSearch(request, head).has_every_task()
 
 
-def _find_merge_commit_on_github(request: CombinedRequest, pull: PullRequest | None) -> str:
-    """Return GitHub's merge commit if the merged pull request included our latest commit, and otherwise ""."""
-    if pull is None or pull.state != MERGED or not matching.is_commit_in_pull_request(pull, request.commit):
-        return ""
-    return pull.merge_commit if pull.merge_commit.isalnum() else ""
+def _read_upstream_head(request: CombinedRequest) -> str:
+    return git.read_output(request.repository, "rev-parse", "--verify", f"{request.upstream_ref}^{{commit}}")
+
+
+def _read_last_tip(request: CombinedRequest) -> str | None:
+    ref = _name_tracking_ref(request)
+    return git.read_output_or_empty(request.repository, "rev-parse", "-q", "--verify", ref) or None
+
+
+def _find_merge_commit_on_github(request: CombinedRequest, pull: PullRequest | None) -> str | None:
+    """Return GitHub's merge commit, once it has been fetched."""
+    if pull is None or pull.state != MERGED or not pull.merge_commit.isalnum():
+        return None
+    is_fetched = git.is_known_ancestor(request.repository, pull.merge_commit, request.upstream_ref)
+    return pull.merge_commit if is_fetched else None
+
+
+def _fetch_branch_or_find_it_gone(request: CombinedRequest) -> bool:
+    """Fetch the request's own branch. Return True only if its remote answers, and has no such branch."""
+    # After a failure, the ref keeps the last tip that was seen.
+    if not upstream.fetch_or_explain(request.repository, request.remote, _name_tracking_ref(request)):
+        return False
+    try:
+        url = git.read_output(request.repository, "remote", "get-url", "--push", "--", request.remote)
+        return refs.HEADS + request.branch not in push.list_remote_refs(request.repository, url, FETCH_TIMEOUT_S)
+    except RefusedError:
+        return False
 
 
 def _name_tracking_ref(request: CombinedRequest) -> str:
@@ -71,41 +95,75 @@ def follow_request(
     if not any(os.path.isdir(task.folder) for task in request.tasks):
         cache.forget_combined_request(common, request.branch)
         return None
+    # A forge merges before it deletes the branch. In this order, a branch that is gone comes with its merge.
+    is_gone = not request.number and _fetch_branch_or_find_it_gone(request)
     error = fetch_upstream(request)
-    if not request.number:
-        # This fails once the forge has deleted the branch, and the ref then keeps the last tip that was seen.
-        upstream.fetch_or_explain(request.repository, request.remote, _name_tracking_ref(request))
     cache.record_fetch_error(common, request.branch, error)
     pull = cache.read().get_pull(common, request.number)
-    commit = find_landing(request, pull)
-    was_merged_without_update = pull and pull.state == MERGED and not _find_merge_commit_on_github(request, pull)
-    if not (commit or (pull and pull.state == CLOSED) or was_merged_without_update):
+    state = pull.state if pull else None
+    was_merged = is_merged(request, pull)
+    is_over = was_merged or (is_gone and not error)
+    if not is_over and state != CLOSED:
         return None
     with locking.lock_repository(context, common):
         current = cache.read().find_combined_request(request.tasks[0].folder)
         if current is None or current.commit != request.commit:  # another process has ended or updated it
             return None
-        if commit:
-            end = _land(context, request, commit, own_row)
+        if is_over:
+            end = _settle_tasks(context, request, pull, own_row, was_merged=was_merged)
         else:
-            end = _let_go(request, "was merged before its last update" if was_merged_without_update else "was closed")
-        cache.forget_combined_request(common, request.branch)
+            end = _let_go(request, "was closed")
+        now = context.home.clock.now()
+        returned = [
+            ReturnedTask(task.folder, task.agent_folder, end.messages[task.folder], now)
+            for task in request.tasks
+            if task.folder in end.returned
+        ]
+        cache.forget_combined_request(common, request.branch, returned)
     log_merge_event(context, request.repository, end.summary, good=end.has_landed)
     return end
 
 
-def _land(context: MergeContext, request: CombinedRequest, commit: str, own_row: str) -> RequestEnd:
-    """Record that a request's tasks have landed as `commit`, and clean up their worktrees."""
-    stacked.record_landings(request.repository, {own: commit for task in request.tasks for own in task.commits})
-    merged = f"Merged into {request.upstream_name} by its pull request"
-    messages = {}
+def _settle_tasks(
+    context: MergeContext, request: CombinedRequest, pull: PullRequest | None, own_row: str, *, was_merged: bool
+) -> RequestEnd:
+    """Clean up each task that the upstream has, and return the others to the user."""
+    search = UpstreamSearch(request, _read_upstream_head(request))
+    has_last_update = pull is not None and matching.is_commit_in_pull_request(pull, request.commit)
+    merge_commit = _find_merge_commit_on_github(request, pull) if has_last_update else None
+    last_tip = _read_last_tip(request)
+    name = request.upstream_name
+    cause = "Its pull request was merged, but" if was_merged else "The branch of its pull request is gone, and"
+    reasons = {}
     for task in request.tasks:
+        verdict = search.judge(task, merge_commit, last_tip)
+        if verdict.commit is None:
+            files = sanitize_line(join_names_with_limit(verdict.lacking, 3))
+            reasons[task.folder] = f"{cause} {name} does not have its change to {files} as it was sent"
+            continue
+        stacked.record_landings(request.repository, dict.fromkeys(task.commits, verdict.commit))
+        if verdict.lacking and _is_reverted(request, task):
+            reasons[task.folder] = f"{cause} {name} has reverted its work"
+
+    messages = dict(reasons)
+    arrived = [task for task in request.tasks if task.folder not in reasons]
+    for task in arrived:
         # If the engine has gone, this raises, and the next one takes up the rest.
         occupants = context.list_occupants()
         removal = _clean_up(context, request, task, occupants, own_row) if os.path.isdir(task.folder) else ""
-        messages[task.folder] = ". ".join(filter(None, (merged, removal)))
-    summary = f"The pull request from {request.branch} has been merged into {request.upstream_name}"
-    return RequestEnd(request.branch, has_landed=True, summary=summary, messages=messages)
+        messages[task.folder] = ". ".join(filter(None, (f"Merged into {name} by its pull request", removal)))
+    if arrived or was_merged:
+        summary = f"The pull request from {request.branch} has been merged into {name}"
+    else:
+        summary = f"The branch {request.branch} is gone, and it is not known whether its pull request was merged"
+    if reasons:
+        summary += f". {pluralize(len(reasons), 'task')} of it could not be found in {name}"
+    return RequestEnd(request.branch, bool(arrived), summary, messages, tuple(reasons))
+
+
+def _is_reverted(request: CombinedRequest, task: CombinedTask) -> bool:
+    reader = GitReader(request.repository)
+    return not landed.compare_commit_with_target_branch(reader, _read_upstream_head(request), task.head).is_merged
 
 
 def _clean_up(
@@ -118,7 +176,7 @@ def _clean_up(
     """Remove a landed task's worktree unless something speaks against it, and return a sentence about it."""
     consent = RemovalConsent(task.ignored, task.teardown)
     try:
-        plan = plans.plan_merge(context.home, task.folder, occupants, request.target, clean=False, consent=consent)
+        plan = planning.plan_merge(context.home, task.folder, occupants, request.target, clean=False, consent=consent)
     except SotError as error:
         return f"Its folder stays: {describe_error(error)}"
     reason = ""
@@ -168,6 +226,6 @@ def withdraw_request(context: MergeContext, request: CombinedRequest) -> Request
 
 def _has_landed_for_certain(request: CombinedRequest, pull: PullRequest | None) -> bool:
     try:
-        return bool(find_landing(request, pull))
+        return is_merged(request, pull)
     except SotError:  # withdrawing is the way out of a request whose remote or commit is gone
         return False

@@ -56,6 +56,19 @@ def choose_title(plan: MergePlan, subject: str) -> str:
     return subject or next(iter(plan.commit_subjects), plan.source.branch)
 
 
+def was_sent_as_accepted(plan: MergePlan) -> bool:
+    """Return whether a task is in a request to which it went with the user's acceptance."""
+    tasks = plan.combined_request.tasks if plan.combined_request else ()
+    return any(task.was_accepted for task in tasks if task.folder == plan.source.path)
+
+
+def explain_unseen_work(plan: MergePlan) -> str | None:
+    """Return why a task may not go along unasked when another task of its request is updated, or None."""
+    if plan.is_sent_again or plan.clearance.is_accepted or not was_sent_as_accepted(plan):
+        return None
+    return f"{plan.source.branch} is in the same pull request, and has new commits that you have not accepted"
+
+
 def plan_combined_request(plans: Sequence[MergePlan], subjects: Sequence[str]) -> CombinedRequestPlan:
     """Plan one request for tasks with the same target. It updates the open request that holds any of them."""
     first = plans[0]
@@ -66,6 +79,10 @@ def plan_combined_request(plans: Sequence[MergePlan], subjects: Sequence[str]) -
         return CombinedRequestPlan(blocker="These tasks are in different pull requests. Update one at a time")
     if existing and existing.target != first.target:
         return CombinedRequestPlan(blocker=f"Their pull request goes into {existing.target}, not into {first.target}")
+    for plan in plans:
+        # Leaving it out, as a landing would, takes the version that was accepted out of the request.
+        if plan.combined_request and plan.clearance.late_change and not plan.is_sent_again:
+            return CombinedRequestPlan(blocker=plan.clearance.late_change)
     if not upstream.ref:
         return CombinedRequestPlan(blocker=f"{first.target} is on no remote, so no pull request can go into it")
     if upstream.has_diverged:

@@ -1,12 +1,11 @@
 """Builds and checks tasks as a landing does, and pushes the result for a pull request. The target does not move.
 
-Exactly the checked commit is pushed. An update builds the branch anew, and replaces only commits that were built here.
+Exactly the checked commit is pushed. An update builds the branch anew, unless that would lose other people's work.
 """
 
 from __future__ import annotations
 
 import os
-import re
 from contextlib import suppress
 
 from sot_tui.base.clock import format_timestamp
@@ -18,9 +17,9 @@ from sot_tui.work import gh, git
 from sot_tui.work.merge import landing, locking, wording
 from sot_tui.work.merge.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
 from sot_tui.work.merge.records import log_merge_event
-from sot_tui.work.pulls import description, opening, push
-from sot_tui.work.pulls.combined import following, text
-from sot_tui.work.pulls.combined.plan import choose_title, group_by_target, plan_combined_request
+from sot_tui.work.pulls import description, opening, push, shared_branch
+from sot_tui.work.pulls.combined import following, links, text
+from sot_tui.work.pulls.combined.plan import choose_title, group_by_target, plan_combined_request, was_sent_as_accepted
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
@@ -33,7 +32,6 @@ if TYPE_CHECKING:
 
 BRANCH_PREFIX = "tasks/"
 _CHANGED = "The pull request, its remote or the target's unpushed commits have changed since you looked. Look again"
-_ADDRESS = re.compile(r"https?://[!-~]+")
 
 
 class SendingOptions(NamedTuple):
@@ -141,7 +139,11 @@ class _Sender:
             )
         except push.PushRefusedError as refused:
             raise MergeStoppedError(MergeFailureReason.REJECTED, refused.message, output=refused.output) from refused
-        return request if request.number else request._replace(url=find_request_address(output) or request.url)
+        address = links.find_request_address(output)
+        if request.number or not address:
+            return request
+        is_from_fork = request.remote != request.upstream_remote
+        return request._replace(url=links.add_target(address, request.upstream_branch, is_from_fork=is_from_fork))
 
     def _find_commit_to_replace(self, common: str, existing: CombinedRequest, request: CombinedRequest) -> str:
         """Return the tip of the request's branch, or "" if it was deleted. Raises RefusedError if it must stay."""
@@ -151,19 +153,23 @@ class _Sender:
         if current is None or current.commit != existing.commit:
             raise RefusedError(_CHANGED)
         following.fetch_upstream(existing)  # the check may have taken long
-        if following.find_landing(existing, contents.get_pull(common, existing.number)):
+        if following.is_merged(existing, contents.get_pull(common, existing.number)):
             raise RefusedError("The pull request has been merged meanwhile. Look again once its tasks are cleaned up")
         ref = f"refs/heads/{existing.branch}"
-        tip = push.list_remote_refs(folder, self._destination.url).get(ref, "")
+        url = self._destination.url
+        remote_refs = push.list_remote_refs(folder, url)
+        tip = remote_refs.get(ref, "")
         if tip in {"", existing.commit}:
             return tip
-        push.download_missing_commits(folder, self._destination.url, {ref: tip}, [ref])
-        # A forge's "update branch" adds only a merge, which building on today's target makes needless.
-        known = [existing.commit, existing.upstream_ref, *(task.head for task in request.tasks)]
-        foreign = push.list_commits_in_range(folder, [tip], known, "--no-merges")
-        if foreign:
+        # The forge's target may be newer than ours, as in a project that does not fetch.
+        target_ref = f"refs/heads/{existing.upstream_branch}"
+        wanted = {name: commit for name, commit in remote_refs.items() if name in {ref, target_ref}}
+        target_tips = push.download_missing_commits(folder, url, wanted, wanted) - {tip}
+        kept = [existing.upstream_ref, *target_tips, *(task.head for task in request.tasks)]
+        others_work = shared_branch.describe_others_work(folder, tip, existing.commit, kept, request.commit)
+        if others_work:
             raise RefusedError(
-                f"Someone else has pushed to {existing.branch} ({foreign[-1].subject}), so it is not replaced. "
+                f"Someone else has pushed to {existing.branch} ({others_work}), so it is not replaced. "
                 "Merge the pull request as it is and send the correction afterwards, or withdraw it"
             )
         return tip
@@ -192,6 +198,7 @@ class _Sender:
                 return f"Opened a pull request: {pull.url}"
         verb = "See" if self._existing else "Open"
         message += f". {verb} its pull request {f'at {request.url}' if request.url else 'on the forge'}"
+        message += f" · its target is {request.upstream_branch}"
         path = f"{locking.get_merge_state_folder(common)}/pull-request.md"
         with suppress(OSError):  # the commits' messages have the tasks too
             with open(path, "w", encoding="utf-8", errors="replace") as file:
@@ -223,6 +230,7 @@ def _build_task(task: BuiltTask) -> CombinedTask:
         ignored=plan.consent.ignored,
         teardown=plan.consent.teardown,
         merge_id=task.options.merge_id,
+        was_accepted=plan.clearance.is_accepted or was_sent_as_accepted(plan),
     )
 
 
@@ -230,11 +238,3 @@ def _has_same_content(old: CombinedRequest, new: CombinedRequest) -> bool:
     """Return whether the same work was built again, with the same result."""
     trees = git.read_output(old.repository, "rev-parse", f"{old.commit}^{{tree}}", f"{new.commit}^{{tree}}").split()
     return trees[0] == trees[1] and {task.head for task in old.tasks} == {task.head for task in new.tasks}
-
-
-def find_request_address(output: Sequence[str]) -> str:
-    """Return the address that a forge prints after a push for opening or viewing a pull or merge request, or ""."""
-    message = "\n".join(line for line in output if line.startswith("remote:"))
-    # Other addresses, such as that of a security notice, may come before it.
-    match = _ADDRESS.search(message, max(0, message.lower().find("request"))) or _ADDRESS.search(message)
-    return match[0] if match else ""

@@ -1,0 +1,52 @@
+"""The user's acceptance or rejection of a task. Its phase and its landing both read this record."""
+
+from __future__ import annotations
+
+from sot_tui.base.light_typing import NamedTuple
+
+
+class Resolution(NamedTuple):
+    """The one turn in which an agent resolves a conflict of accepted work, at the user's request."""
+
+    prompt_id: str
+    asked_at: float = 0.0
+    sent_at: float = 0.0
+    """When the prompt was last seen on its way to the agent; 0 while it waits."""
+    turn_started: float = 0.0
+
+
+class DecidedWork(NamedTuple):
+    """What a decision is about in git's terms, so that a landing can obey it without an engine."""
+
+    repository: str
+    """A hash of the shared git folder. The path itself may not be valid in JSON."""
+    checkout: str
+    """A hash that tells this checkout from all others, even from a later one in the same folder."""
+    branch: str
+    tree: str | None = None
+    """The accepted files, among the review's objects. None if they changed before the engine could read them."""
+    commits: tuple[str, ...] = ()
+    """The commits and snapshots that hold rejected work. They are still known once its branch is gone."""
+
+
+class Decision(NamedTuple):
+    """The user's acceptance or rejection of one version of a task's work, which is a `GitStatus.work_version`."""
+
+    accepted: str = ""
+    rejected: str = ""
+    at: float = 0.0
+    version: str = ""
+    """The version that the engine last found, at the time `read_at`."""
+    read_at: float = 0.0
+    resolution: Resolution | None = None
+    work: DecidedWork | None = None
+    """None for a decision of an earlier release, until the engine has read the task's files."""
+    followers: tuple[str, ...] = ()
+    """The ids of the tasks that still build on this rejected work."""
+
+    @property
+    def is_acceptance_outdated(self) -> bool:
+        """Whether the files were found changed since the user accepted them, other than to resolve a conflict."""
+        if not self.accepted or not self.version or self.resolution:
+            return False
+        return self.version != self.accepted

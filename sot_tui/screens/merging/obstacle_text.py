@@ -1,0 +1,62 @@
+"""The words for a task that cannot land as the user has decided, and for the key that leads on. No I/O."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.fleet.lifecycle.phases import Cause, Phase, Step
+from sot_tui.fleet.queries.branch_titles import name_branch
+from sot_tui.fleet.queries.combined_requests import list_tasks_of_update
+from sot_tui.screens.actions import KeyContext, key_label_for
+
+if TYPE_CHECKING:
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.fleet.values import Fleet
+
+
+def format_badge(line: AgentListEntry) -> tuple[str, str] | None:
+    """Return the word and the style that take the place of the check's result, if the task cannot land."""
+    cause = line.task.cause if line.task else None
+    if cause is Cause.RETURNED:
+        return " not merged", "warn"
+    if cause is Cause.CONFLICT:
+        return " conflicts", "removed"
+    return (" cannot land", "warn") if line.is_blocked else None
+
+
+def describe_obstacle(fleet: Fleet, line: AgentListEntry) -> str:
+    """Say why a task cannot land, or has come back from its pull request. Return "" for any other."""
+    task = line.task
+    if task is None:
+        return ""
+    if task.cause is Cause.RETURNED:
+        return task.detail
+    if task.cause is Cause.FOLLOWS_REJECTED:
+        return f"It builds on {name_branch(fleet, line.agent, task.detail)}, which you rejected"
+    return f"I{task.reason[1:]}" if task.is_blocked else ""
+
+
+def describe_way_on(line: AgentListEntry) -> str:
+    """Name the keys for a task of which `describe_obstacle` has something to say."""
+    onward, accept, reject = (key_label_for(name, KeyContext.CHANGES) for name in ("feedback", "accept_task", "end"))
+    if not line.is_blocked:
+        return f"In the review, {accept} accepts it to be landed again, and {reject} rejects it"
+    if line.task and line.task.step is Step.MOVE:
+        return f"Press {onward} to move its own change off that work, and check it"
+    return f"Press {onward} to send it back to its agent"
+
+
+def label_key(line: AgentListEntry) -> str:
+    return "move it" if line.task and line.task.step is Step.MOVE else "send back"
+
+
+def describe_rejected_work_in_request(fleet: Fleet, line: AgentListEntry, now: float) -> str:
+    """Say that an open pull request still has a rejected task's work, and what to do. Otherwise return ""."""
+    status = line.agent.pull_request
+    is_open = status.pull.is_open if status.pull else status.part is not None
+    if not is_open or line.task is None or line.task.phase is not Phase.REJECTED:
+        return ""
+    has_others = any(agent.id != line.agent.id for agent in list_tasks_of_update(fleet, [line.agent], now))
+    if has_others:
+        return f"Its pull request still has it, until you update that with {key_label_for('merge')}"
+    return "Its pull request still has it, so close that on the forge"

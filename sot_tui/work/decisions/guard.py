@@ -1,0 +1,101 @@
+"""Says what the user's decisions allow a checkout to land. Every merge and every push of a task asks here.
+
+Work without a decision may land. Accepted work lands only as it was accepted, and rejected work does not land at all.
+"""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.errors import SotError, describe_error
+from sot_tui.base.git.decision_file import read_decisions
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.work import worktrees
+from sot_tui.work.decisions import recording
+from sot_tui.work.decisions.clearance import Clearance
+from sot_tui.work.decisions.rejected import RejectedWorkFinder
+from sot_tui.work.review.objects import ReviewDiffReader
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from sot_tui.base.disk import Disk
+    from sot_tui.base.git.decisions import Decision
+    from sot_tui.work.changes import GitSnapshot
+    from sot_tui.work.checkout import Checkout
+
+
+def read_clearance(disk: Disk, checkout: Checkout, target: str, only: Collection[str] | None = None) -> Clearance:
+    """Compare a checkout with the stored decisions. `only` names the files that land, if the others do not."""
+    try:
+        decisions = read_decisions(disk, os.environ).values()
+        rejection = _find_rejection(decisions, checkout, target)
+        decision = recording.find_decision(decisions, checkout.git_folder)
+        if rejection or decision is None or not decision.accepted:
+            return Clearance(rejection=rejection)
+        return _compare_with_acceptance(decision, checkout, only)
+    except (SotError, OSError) as error:
+        return Clearance(rejection=_describe_unknown(error))
+
+
+def read_rejection(disk: Disk, checkout: Checkout, target: str) -> str | None:
+    """Return only `Clearance.rejection`, for a landing that has already fixed the files that it takes."""
+    try:
+        return _find_rejection(read_decisions(disk, os.environ).values(), checkout, target)
+    except (SotError, OSError) as error:
+        return _describe_unknown(error)
+
+
+def _describe_unknown(error: Exception) -> str:
+    return f"It is not known what you have accepted or rejected: {describe_error(error)}"
+
+
+def _find_rejection(decisions: Collection[Decision], checkout: Checkout, target: str) -> str | None:
+    if _is_rejected(recording.find_decision(decisions, checkout.git_folder), checkout):
+        return f"{checkout.branch} was rejected. To land it after all, accept it in the review"
+    finder = RejectedWorkFinder(checkout, decisions)
+    carried = [work.branch for work, commits in finder.find_predecessors().items() if commits]
+    if carried:
+        names = worktrees.join_names_with_limit(carried, 3)
+        return f"{checkout.branch} builds on {names}, which you rejected. Its page in the review moves it off that work"
+    if target != checkout.branch and finder.is_branch_rejected(target):
+        return f"{checkout.branch} would be merged into {target}, which you rejected"
+    return None
+
+
+def _is_rejected(decision: Decision | None, checkout: Checkout) -> bool:
+    if decision is None or not decision.rejected:
+        return False
+    if recording.is_task_branch(checkout, checkout.branch):
+        return True
+    # A shared checkout goes on to hold other work, so there the rejection ends with the files that it was about.
+    return recording.take_snapshot(os.environ, checkout.top).require_version() == decision.rejected
+
+
+def _compare_with_acceptance(decision: Decision, checkout: Checkout, only: Collection[str] | None) -> Clearance:
+    reader = ReviewDiffReader(os.environ, writes=False)
+    try:
+        snapshot = reader.take_snapshot(checkout.top)
+        if snapshot.require_version() == decision.accepted:
+            base = snapshot.work_tree.base
+            is_follower = base.startswith(worktrees.BRANCH_PREFIX)
+            return Clearance(is_accepted=True, predecessor=(base, snapshot.fork) if is_follower else None)
+        names = _list_late_changes(reader, snapshot, decision)
+    finally:
+        reader.close()
+    if names and only is not None:
+        names = [name for name in names if name in only]
+        if not names:
+            return Clearance(is_accepted=True)
+    listed = f": {worktrees.join_names_with_limit(names, 10)}" if names else ""
+    return Clearance(late_change=f"{checkout.branch} has changed since you accepted it{listed}. Review it again")
+
+
+def _list_late_changes(reader: ReviewDiffReader, snapshot: GitSnapshot, decision: Decision) -> list[str] | None:
+    """Name the files that differ from the accepted ones. None if those are no longer stored."""
+    if decision.work is None or decision.work.tree is None:
+        return None
+    try:
+        return [file.path for file in reader.list_changes_since(snapshot, decision.work.tree)]
+    except SotError:
+        return None

@@ -1,0 +1,111 @@
+"""Takes the next step for a task that cannot land: moves it off rejected work, or writes its agent's prompt."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.git.decision_file import read_decisions
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work import checkout as checkouts
+from sot_tui.work.branches import refs
+from sot_tui.work.decisions import recording
+from sot_tui.work.decisions.moving import FollowerMove
+from sot_tui.work.decisions.rejected import RejectedWorkFinder
+from sot_tui.work.merge import dry_run, locking, planning, prompts, uncommitted
+from sot_tui.work.merge.target import list_agents_and_shells_in_checkout
+from sot_tui.work.timed_process import GitReader
+
+if TYPE_CHECKING:
+    from sot_tui.work.checkout import Checkout
+    from sot_tui.work.merge.context import MergeContext
+
+
+class MovedTask(NamedTuple):
+    """A task whose own change is now on `base`. The versions are those of its files before and after."""
+
+    folder: str
+    base: str
+    saved_as: str
+    old_version: str
+    new_version: str
+
+
+class Remedy(NamedTuple):
+    """What was done about a task's obstacle, and what is left for an agent to do."""
+
+    moved: tuple[MovedTask, ...] = ()
+    prompt: str | None = None
+    folder: str | None = None
+    """The checkout that the prompt is about. It may be that of a task below, which has to be moved first."""
+    is_conflict: bool = False
+    """The prompt asks only to resolve a conflict, which keeps an acceptance."""
+
+
+def remove_obstacle(context: MergeContext, folder: str) -> Remedy:
+    """Deal with what keeps the work in a folder from landing. Raises SotError or OSError."""
+    checkout = checkouts.find_checkout(folder)
+    remedy = _ask_to_return_to_branch(checkout)
+    if remedy:
+        return remedy
+    if not _make_finder(context, checkout).find_predecessors():
+        return _ask_to_resolve(checkout)
+    with locking.lock_repository(context, checkout.common):
+        return _move_chain(context, checkout)
+
+
+def _make_finder(context: MergeContext, checkout: Checkout) -> RejectedWorkFinder:
+    return RejectedWorkFinder(checkout, read_decisions(context.home.disk, os.environ).values())
+
+
+def _ask_to_return_to_branch(checkout: Checkout) -> Remedy | None:
+    operation = checkout.read_operation()
+    if operation:
+        return Remedy(prompt=prompts.build_finish_operation_prompt(operation), folder=checkout.top, is_conflict=True)
+    if not checkout.branch:
+        return Remedy(prompt=prompts.RETURN_TO_BRANCH, folder=checkout.top)
+    return None
+
+
+def _ask_to_resolve(checkout: Checkout) -> Remedy:
+    names = uncommitted.read_uncommitted_files(checkout.top).names
+    work = dry_run.commit_tree(checkout.top, uncommitted.write_tree(checkout.top, names), checkout.head)
+    plan = planning.plan_merge_of_committed_work(checkout._replace(head=work), ())._replace(uncommitted_files=names)
+    if plan.result.conflicts:
+        prompt = prompts.build_resolve_conflicts_prompt(plan, plan.result.conflicts, plan.default_method)
+    elif plan.defects.files_with_markers:
+        prompt = prompts.build_fix_defects_prompt(plan, plan.defects)
+    else:
+        return Remedy()
+    return Remedy(prompt=prompt, folder=checkout.top, is_conflict=True)
+
+
+def _move_chain(context: MergeContext, last: Checkout) -> Remedy:
+    """Move a follower, after the tasks between it and the rejected one. Stop at the first that needs its agent."""
+    reader = GitReader(last.top)
+    below = [refs.read_branch_refs(reader, branch).folder for branch in _make_finder(context, last).remaining_bases]
+    moved: list[MovedTask] = []
+    for folder in filter(os.path.isdir, (*reversed(below), last.top)):
+        checkout = checkouts.find_checkout(folder)
+        finder = _make_finder(context, checkout)
+        if not finder.find_predecessors():
+            continue
+        _refuse_if_not_movable(context, checkout)
+        remedy = _ask_to_return_to_branch(checkout)
+        if remedy:
+            return remedy._replace(moved=tuple(moved))
+        old_version = recording.take_snapshot(os.environ, folder).require_version()
+        result = FollowerMove(checkout, finder).run()
+        if result.prompt:
+            return Remedy(tuple(moved), result.prompt, checkout.top)
+        new_version = recording.take_snapshot(os.environ, folder).require_version()
+        moved.append(MovedTask(checkout.top, result.base, result.saved_as, old_version, new_version))
+    return Remedy(tuple(moved))
+
+
+def _refuse_if_not_movable(context: MergeContext, checkout: Checkout) -> None:
+    if not recording.is_task_branch(checkout, checkout.branch):
+        raise RefusedError(f"{checkout.branch} has the rejected work, and is not a task's branch. Take it out with git")
+    for occupant in list_agents_and_shells_in_checkout(checkout.top, context.list_occupants()):
+        if occupant.in_turn:
+            raise RefusedError(f"{occupant.name} has not finished its turn. Move it when it has")

@@ -1,0 +1,90 @@
+"""Describes the work that the user decides about, and finds the decision about a checkout again."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.git.decisions import DecidedWork
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize_line, short_hash
+from sot_tui.work.branches import base_branch, landed, refs, stacked
+from sot_tui.work.review.objects import ReviewDiffReader
+from sot_tui.work.timed_process import GitReader
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+
+    from sot_tui.base.git.decisions import Decision
+    from sot_tui.work.changes import GitSnapshot
+    from sot_tui.work.checkout import Checkout
+
+
+def take_snapshot(environ: Mapping[str, str], folder: str) -> GitSnapshot:
+    """Read a folder's files, and keep them among the review's objects for a later comparison."""
+    reader = ReviewDiffReader(environ, writes=True)
+    try:
+        return reader.take_snapshot(folder)
+    finally:
+        reader.close()
+
+
+def identify_repository(common: str) -> str:
+    return short_hash(ascii(common))
+
+
+def identify_checkout(git_folder: str) -> str:
+    """Return the value of `DecidedWork.checkout`. Raises OSError."""
+    try:
+        created = os.stat(f"{git_folder}/commondir").st_mtime_ns  # git writes it once, when it makes a worktree
+    except FileNotFoundError:
+        created = None
+    return short_hash(ascii((os.path.realpath(git_folder), created)))
+
+
+def find_decision(decisions: Iterable[Decision], git_folder: str) -> Decision | None:
+    """Return the latest decision about a checkout. Several tasks may have worked there. Raises OSError."""
+    identity = identify_checkout(git_folder)
+    own = (decision for decision in decisions if decision.work and decision.work.checkout == identity)
+    return max(own, key=lambda decision: decision.at, default=None)
+
+
+def describe_work(snapshot: GitSnapshot, *, is_rejected: bool) -> DecidedWork:
+    """Return what to store with a decision about these files. Raises SotError or OSError."""
+    checkout = snapshot.work_tree
+    work = DecidedWork(
+        repository=identify_repository(checkout.common),
+        checkout=identify_checkout(checkout.git_folder),
+        branch=sanitize_line(checkout.branch or base_branch.find_branch_under_operation(checkout.git_folder)),
+    )
+    if not is_rejected:
+        return work._replace(tree=snapshot.tree)
+    return work._replace(commits=_list_own_commits(checkout, work.branch))
+
+
+def _list_own_commits(checkout: Checkout, branch: str) -> tuple[str, ...]:
+    """List each unmerged form of a task's work that another branch may have started from."""
+    reader = GitReader(checkout.top)
+    tip = refs.read_branch_refs(reader, branch).commit if branch else checkout.head
+    if not tip:
+        return ()
+    snapshots = stacked.list_superseded_snapshots(checkout.top, branch, ())
+    if not (is_task_branch(checkout, branch) and checkout.base):
+        # The commits of a shared branch are not the task's. Only what is uncommitted there can be.
+        return tuple(commit for commit in snapshots if reader.read_output_text("rev-parse", f"{commit}^") == tip)
+
+    comparison = landed.compare_commit_with_target_branch(reader, checkout.base, tip, branch, dropped=checkout.dropped)
+    makers = refs.read_branches_by_commit(reader) | dict(comparison.snapshots)
+    # The agent may have merged another task's branch, whose work is not rejected with it.
+    current = [commit for commit in comparison.unmerged if makers.get(commit, branch) == branch]
+    made_here = (commit for commit, maker in makers.items() if maker == branch and commit not in current)
+    rewritten = [
+        commit
+        for commit in made_here
+        if not refs.is_ancestor(reader, commit, tip) and not refs.is_ancestor(reader, commit, checkout.base_ref)
+    ]
+    return (*current, *rewritten, *snapshots)
+
+
+def is_task_branch(checkout: Checkout, branch: str) -> bool:
+    """Return whether a branch exists for one task, unlike that of the main checkout or one such as `develop`."""
+    return checkout.git_folder != checkout.common and not base_branch.is_long_lived(branch)
