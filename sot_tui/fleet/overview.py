@@ -285,6 +285,8 @@ def build_agent_list_entry(
     check = get_current_check(agent, now)
     stacked_on = find_unmerged_work(fleet).get(agent.work_folder) if fleet.git and agent.is_local else None
     follows = agent.planned.when.folder if agent.planned else (stacked_on or "")
+    # A decision binds the work also once its agent has gone offline, so the user must still be able to change it.
+    is_left_with_decision = state is State.STALE and agent.decision is not None
     can_have_result = not is_starting and why is not AttentionReason.CRASHED
     entry = AgentListEntry(
         agent=agent,
@@ -298,7 +300,7 @@ def build_agent_list_entry(
         is_starting=is_starting,
         project=project,
         follows=follows,
-        has_result=can_have_result and _has_result(task, state, check),
+        has_result=can_have_result and _has_result(task, State.ENDED if is_left_with_decision else state, check),
         check=check,
         task=task,
     )

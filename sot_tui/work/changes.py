@@ -243,12 +243,17 @@ def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSn
         notes=notes,
         ahead=len(comparison.unmerged),
         behind=comparison.behind,
-        has_landed=bool(
-            work_tree.base and comparison.is_merged and landed.has_commit_made_on_branch(reader, work_tree.branch)
-        ),
+        has_landed=bool(work_tree.base) and comparison.is_merged and _has_own_commit(reader, work_tree),
         is_stacked=comparison.has_borrowed,
         base_commit=(commit or reader.read_output_text("rev-parse", "--verify", ref)) if comparison.behind else "",
     )
+
+
+def _has_own_commit(reader: GitReader, work_tree: checkout.Checkout) -> bool:
+    if not landed.has_commit_made_on_branch(reader, work_tree.branch):
+        return False
+    # An agent's first commit may have come after its head was read. The older head would then look merged.
+    return reader.read_output_text("rev-parse", "HEAD") == work_tree.head
 
 
 def _find_last_merge(reader: GitReader, branch: str, unpushed: Collection[str]) -> str:

@@ -72,6 +72,17 @@ def test_failure_is_blamed_on_the_agent_only_if_the_base_passes(project, shop):
     assert (check.state, details.fix_prompt) == (CheckState.BASE_FAILS, "")
 
 
+def test_unfinished_merge_and_stray_commits_are_found_without_a_run_of_the_check(project, shop):
+    folder = shop.add("a", {})
+    project.git("switch", "-qc", "side", at=folder)
+    project.commit("elsewhere", folder)
+    project.git("switch", "-q", "wt/a", at=folder)
+    assert shop.check("a").check.doubts.stray_work == ("1 commit on side",)
+    project.git("merge", "--no-commit", "--no-ff", "side", at=folder)
+    assert shop.check("a").check.doubts.unfinished_merge == "a merge is under way"
+    assert shop.runs() == []
+
+
 def test_conflict_is_no_failure_and_hides_none(project, shop):
     shop.add("a", {"same": "a\n"})
     shop.add("b", {"same": "b\n", "broken": "test_tax\n"})

@@ -98,6 +98,11 @@ def list_conflicts_between_requests(forecasts: Mapping[str, LandingForecast], na
     ]
 
 
+def _describe_staying_task(name: str, forecast: LandingForecast, names: Mapping[str, str]) -> str:
+    is_named = forecast.problem.startswith(f"{name} ")
+    return forecast.problem if is_named else name + forecast.explain_why_it_stays(names)
+
+
 def summarize_landing(
     forecasts: Mapping[str, LandingForecast], names: Mapping[str, str], check: str, *, for_request: bool = False
 ) -> list[tuple[str, str]]:
@@ -106,7 +111,7 @@ def summarize_landing(
     The count is empty where a line adds to the one above. `names` gives each task's name by its key.
     """
     landing = [item for item in forecasts.values() if item.lands]
-    staying = [names[key] + item.explain_why_it_stays(names) for key, item in forecasts.items() if item.stays]
+    staying = [_describe_staying_task(names[key], item, names) for key, item in forecasts.items() if item.stays]
     lines = []
     if landing:
         verb = "land together" if len(landing) > 1 else "lands"

@@ -71,7 +71,7 @@ class Cause(Enum):
 
     # needs you, since it cannot land
     FOLLOWS_REJECTED = "builds on rejected work"
-    UNFINISHED_MERGE = "has not finished a merge"
+    UNFINISHED_MERGE = "cannot be merged yet"
     CONFLICT = "conflicts with its base"
     NO_BRANCH = "is on no branch"
 

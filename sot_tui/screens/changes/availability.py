@@ -54,7 +54,7 @@ class ReviewAvailability:
         """On the round's summary, refuse the actions that need an open task. Return "" for all others."""
         if not self._task.is_closed:
             return ""
-        if name == "merge" and not accepted.list_accepted(self._machine):
+        if name == "merge" and not (accepted.list_accepted(self._machine) or self._pass.find_task_to_take_out()):
             return "No accepted task has anything to merge"
         if name == "next_waiting" and not (self._pass.find_next("") or self._pass.list_decided(Verdict.SKIPPED)):
             return "No task waits for you"

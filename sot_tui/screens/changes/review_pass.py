@@ -136,6 +136,10 @@ class ReviewPass:
         keys = (key for key, decided in self._latest.items() if decided.verdict is verdict)
         return [line for line in map(self._state.find_agent_list_entry, keys) if line and not self.is_waiting(line)]
 
+    def find_task_to_take_out(self) -> AgentListEntry | None:
+        """Return a task that was rejected in this round, and that a combined pull request still has."""
+        return next((line for line in self.list_decided(Verdict.REJECTED) if line.agent.pull_request.part), None)
+
     # -- the end -------------------------------------------------------------------------------------------------------
 
     def summarize(self) -> list[PagePart]:

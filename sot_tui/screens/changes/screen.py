@@ -529,7 +529,7 @@ class ChangesScreen(BaseScreen[None]):
         self._go_to(self._find_first_waiting_task())
 
     def action_merge(self) -> None:
-        """Merge the accepted tasks or, if there are none, the open task.
+        """Merge the accepted tasks. Without any, take a rejected task out of its request, or merge the open task.
 
         For the accepted tasks this screen is closed first, because their progress is shown in the agent list.
         """
@@ -538,8 +538,10 @@ class ChangesScreen(BaseScreen[None]):
             self.dismiss()
             entries = accepted.list_marked_or_accepted(self.window_state)
             open_merge_dialog(self.app, self.window_state.local_machine_state, entries)
-        elif self.open_task.line:
-            open_merge_dialog(self.app, self.window_state, [self.open_task.line])
+            return
+        line = self._round.find_task_to_take_out() or self.open_task.line
+        if line:
+            open_merge_dialog(self.app, self.window_state, [line])
 
     def get_action_owner(self, name: str) -> object:
         task = self.open_task

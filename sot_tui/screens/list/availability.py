@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from sot_tui.comm.names import is_valid_handle
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.wording import needs_a_look
-from sot_tui.fleet.lifecycle.phases import Phase
+from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.planned.permissions import list_identical_requests
 from sot_tui.fleet.status.attention import AttentionReason, get_attention_item_ignoring_snooze
 from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents, list_local_usage_limited_agents
@@ -109,8 +109,8 @@ class ActionAvailability:
     def find_task_to_reject(self) -> AgentListEntry | None:
         """Return the selected task if the key that ends agents rejects it first.
 
-        That is a task of a plan which waits for a decision. An agent that the user started by hand is ended at once,
-        and so is one at a dialog, because rejecting would stop its turn unconfirmed.
+        That is a task of a plan which waits for a decision or for its pull request. An agent that the user started by
+        hand is ended at once, and so is one at a dialog, because rejecting would stop its turn unconfirmed.
         """
         selection = self._selection
         line = selection.selected_entry
@@ -118,7 +118,8 @@ class ActionAvailability:
         if line is None or selection.marked_entries or self._pane.is_entered or not machine.fleet.keeps_decisions:
             return None
         is_waiting = line.awaits_decision and line.state is not State.BLOCKED
-        return line if line.agent.started and is_waiting else None
+        is_sent = line.task is not None and line.task.cause is Cause.PULL_REQUEST
+        return line if line.agent.started and (is_waiting or is_sent) else None
 
     def explain_why_action_unavailable(self, name: str) -> str:
         """Return why an action is refused. Empty if it is possible."""

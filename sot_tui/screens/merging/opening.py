@@ -24,6 +24,9 @@ if TYPE_CHECKING:
 
 def _has_next_step_on_github(entry: AgentListEntry) -> bool:
     """Return whether the merge key leads to the agent's pull request instead of a new merge plan."""
+    decision = entry.agent.decision
+    if entry.is_blocked or (decision and decision.is_acceptance_outdated):
+        return False  # the plan has the key that leads on
     status = entry.agent.pull_request
     if status.pull is None or status.part is None:
         return status.pull is not None and status.pull.state != CLOSED

@@ -230,7 +230,8 @@ class MergeDialog(YesNoDialog[bool]):
         """Return whether one agent's pull request dialog can replace this one without a question."""
         # Marked agents on other machines get their dialogs after this one, and would be silently skipped.
         is_only_dialog = self.is_active and not self._other_marked.later_dialogs
-        return is_only_dialog and self._proposal.hands_over and self._proposal.is_for_single_agent
+        proposal = self._proposal
+        return is_only_dialog and proposal.hands_over and proposal.is_for_single_agent and proposal.can_any_land
 
     async def _wait_until_engine_has_decisions(self) -> bool:
         """Wait until the engine has what the user decided a moment ago. Return False if it refused an acceptance."""

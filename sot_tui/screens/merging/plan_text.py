@@ -6,6 +6,7 @@ which facts are commands, which are conflicts, and which are routine and shown o
 
 from __future__ import annotations
 
+import os
 from typing import TYPE_CHECKING
 
 from textual.content import Content
@@ -192,6 +193,9 @@ def _list_notes(proposal: MergeProposal, landing: list[PlannedMerge]) -> list[st
     names = _quote_names(proposal)
     notes = [f"{names[merge.preview.agent]}: {merge.preview.doubts}" for merge in landing if merge.preview.doubts]
     notes += [f"{names[preview.agent]} leaves out {work}" for preview, _, _ in landing for work in preview.stray_work]
+    projects = dict.fromkeys(merge.shown.repository for merge in landing)
+    if len(projects) > 1:  # a filter of the list may hide some of them
+        notes.append(f"They are in {len(projects)} projects: {', '.join(map(os.path.basename, projects))}")
     with_leftovers = [merge for merge in landing if proposal.can_commit(merge.preview)]
     if with_leftovers and not proposal.commits_leftovers:
         tasks = pluralize(len(with_leftovers), "task")

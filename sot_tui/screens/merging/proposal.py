@@ -281,7 +281,8 @@ class MergeProposal:
         """Why no merge can start, or "". With several agents, one that cannot be merged does not block the others."""
         if self.is_for_single_agent and self.previews[0].error:
             return self.previews[0].error
-        if self.hands_over:
+        needs_review = self.is_for_single_agent and self.previews[0].needs_review
+        if self.hands_over and not needs_review:
             return ""
         if self.method == PULL_REQUEST and self.method not in self.available_methods:
             key = key_label_for("method", KeyContext.MERGE)

@@ -23,10 +23,11 @@ async def unblock(machine: WindowState, line: AgentListEntry) -> tuple[Step, Com
     if result.send_back is None:
         await machine.poll_briefly_until_true(lambda: not _is_still_blocked(machine, line))
         return Step.MOVE, CommandOutcome(good=True, sentence=result.sentence)
+    is_move = line.task is not None and line.task.step is Step.MOVE
+    reason = "It does not apply without the rejected work. " if is_move else ""
+    machine.show_success(f"{reason}Sending it back …")  # an agent that rests takes some seconds to resume
     outcome = await _send_back(machine, result.send_back)
-    if line.task and line.task.step is Step.MOVE:
-        outcome = CommandOutcome(outcome.good, f"It does not apply without the rejected work. {outcome.sentence}")
-    return Step.SEND_BACK, outcome
+    return Step.SEND_BACK, CommandOutcome(outcome.good, reason + outcome.sentence)
 
 
 def _is_still_blocked(machine: WindowState, line: AgentListEntry) -> bool:

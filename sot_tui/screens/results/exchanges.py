@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 _MAX_PAGES = 40
 """The most pages that are read from a log's start, and from its end."""
 _BRANCH_UPKEEP_PROMPT = re.compile(
-    r"Your branch \S+ (?:conflicts with|builds on work that|adds conflict markers|points at submodule commits) "
+    r"Your branch \S+ (?:conflicts with|builds on work that has|adds conflict markers|points at submodule commits) "
     r"|Your branch is to land after "
     r"|Your work (?:is on a detached head,|cannot be merged while) "
     r"|Earlier commits of your branch \S+ were merged into "
@@ -35,6 +35,7 @@ _COMMAND = r"`(?s:.*?)`"
 """A project's command in backticks. It may have several lines."""
 _FAILS_IN_LANDING = r".* fails on (?:a clean checkout of|\S+ merged with) "
 _FAILURE_PROMPTS = {
+    re.compile(r"Your branch \S+ builds on work that I have rejected"): "It did not apply without the rejected work.",
     re.compile(rf"[^`\n]*{_COMMAND} ran on a clean copy of your work, "): "The check had failed.",
     re.compile(f"The check {_COMMAND}{_FAILS_IN_LANDING}"): "The check had failed.",
     re.compile(f"The set-up {_COMMAND}{_FAILS_IN_LANDING}"): "The set-up had failed.",

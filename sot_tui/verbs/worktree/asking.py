@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 
-from sot_tui.base.errors import RefusedError
+from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.git.decision_file import read_decisions, write_decisions
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
@@ -49,16 +50,20 @@ def send_task_to_agent(home: CommHome, caller: SessionIdentity, agent: AgentView
 
 
 def return_to_review(home: CommHome, agent: AgentView) -> None:
-    """Take back an acceptance, once the user has been told what has changed since. An agent's command leaves it."""
-    if user_check.explain_why_caller_is_not_user(home, os.environ, home.procs.pid()):
-        return
-    engine = find_engine_for_user(home)
-    if engine:
-        engine.run_command("reopen_task", agent=agent.id)
-        return
-    decisions = read_decisions(home.disk, os.environ)
-    if decisions.pop(agent.task_id, None):
-        write_decisions(home.disk, os.environ, decisions)
+    """Let a task's phase show that its files are no longer the accepted ones.
+
+    The acceptance stays on record, so that repeating the command does not land what was just refused.
+    """
+    engine = LocalEngineClient(home, os.environ)
+    with suppress(SotError):  # the engine also notices by itself, only later
+        if engine.endpoint:
+            # The engine's own plan finds the same change, and has the files read again.
+            engine.send_request("tui.do", command="plan_merges", fields={"agents": [agent.id]})
+            return
+        decisions = read_decisions(home.disk, os.environ)
+        if agent.task_id in decisions:
+            decisions[agent.task_id] = decisions[agent.task_id]._replace(version="")
+            write_decisions(home.disk, os.environ, decisions)
 
 
 def find_engine_for_user(home: CommHome, timeout: float = 35.0) -> LocalEngineClient | None:

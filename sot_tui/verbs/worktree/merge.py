@@ -232,10 +232,10 @@ class _MergeCommand:
         merges, planning_code = self._plan_merges(agents, for_request=for_request)
         requests = combined_request.plan_requests(merges) if for_request else []
         self._print_plans(merges, [fact for request in requests for fact in request.facts])
+        self._return_changed_tasks(merges)
         unseen = (explain_unseen_work(merge.plan) for merge in merges if merge.agent.id in self._carried)
         blocker = next(filter(None, (*(request.blocker for request in requests), *unseen)), None)
         if blocker:
-            self._return_changed_tasks(merges, {blocker})
             return report_failure(f"{_PREFIX} {blocker}")
         self._confirm_merges(merges)
         with self._output_forwarder:
@@ -250,17 +250,15 @@ class _MergeCommand:
         for merge, result in outcomes:
             if not result.request_branch:
                 codes.append(self._report_result(merge, result, name_branch=name_branch))
-        self._return_changed_tasks(merges, {result.message for result in results})
         if self._args.has_option("--ask-agent") and not self._args.has_option("--dry-run"):
             self._send_back([(merge, result) for merge, result in outcomes if result.fix_prompt or result.follows])
         return max(codes)
 
-    def _return_changed_tasks(self, merges: list[PlannedMerge], refusals: set[str]) -> None:
-        """Return to review each task whose late changes one of these messages names."""
+    def _return_changed_tasks(self, merges: list[PlannedMerge]) -> None:
         if self._args.has_option("--dry-run"):
             return
         for merge in merges:
-            if merge.plan.clearance.late_change in refusals:
+            if merge.plan.clearance.late_change:
                 return_to_review(self._home, merge.agent)
 
     def _confirm_merges(self, merges: list[PlannedMerge]) -> None:

@@ -88,7 +88,9 @@ def _compare_with_acceptance(decision: Decision, checkout: Checkout, only: Colle
         if not names:
             return Clearance(is_accepted=True)
     listed = f": {worktrees.join_names_with_limit(names, 10)}" if names else ""
-    return Clearance(late_change=f"{checkout.branch} has changed since you accepted it{listed}. Review it again")
+    return Clearance(
+        late_change=f"{checkout.branch} has changed since you accepted it{listed}. Accept it again, or undo that"
+    )
 
 
 def _list_late_changes(reader: ReviewDiffReader, snapshot: GitSnapshot, decision: Decision) -> list[str] | None:

@@ -24,7 +24,7 @@ def test_accepted_files_land_although_they_are_not_committed(project, user):
 
 
 @pytest.mark.parametrize("has_daemon", [True, False])
-def test_late_file_is_named_and_ends_the_acceptance_while_the_others_land(project, machine, user, has_daemon):
+def test_late_file_is_named_and_refused_each_time_while_the_others_land(project, machine, user, has_daemon):
     for name in "ab":
         project.agent(name)
     user.accept("a", "b")
@@ -37,7 +37,9 @@ def test_late_file_is_named_and_ends_the_acceptance_while_the_others_land(projec
     assert refusal in project.merge("a", "@b", "--commit", "--yes", code=1)
 
     assert list_files(project) == ["b"]
-    assert read_phases(project)["a"] != "accepted"
+    until(lambda: read_phases(project)["a"] != "accepted")
+    assert refusal in project.merge("a", "--commit", code=1)
+    (project.tree("a") / "scratch.txt").unlink()
     project.merge("a")
     assert list_files(project) == ["a", "b"]
 

@@ -148,9 +148,6 @@ class World:
         if self.in_request or self.dice.random() < 0.5:
             options = ["--together" if self.colleague else f"--{method}", *self.dice.choice([[], ["--commit"]])]
             output = self.run_merge(*(f"@{name}" for name in names), *options, *(["--into", into] if into else []))
-            for task in self.tasks:
-                if f"wt/{task.name} has changed since you accepted" in output:
-                    task.decision = None
             assert self.is_branch_edited or "Someone else" not in output, '"update branch" has blocked an update'
         else:
             self.queue(names, into, method)

@@ -7,6 +7,7 @@ import pytest
 
 from sot_tui.fleet.lifecycle.phases import Cause
 from tests.merging.decisions.people import list_files, start_chain
+from tests.merging.project import LONG_AGO
 from tests.support.screens.mail_fixtures import read_inbox
 from tests.support.screens.real_engine import joined_dashboard
 
@@ -64,12 +65,15 @@ async def test_dialog_names_a_late_file_and_opens_the_review(project, comm_home)
     async with open_on_idle_agents(project, comm_home) as opened:
         await press_on(opened, "a", "plus")
         await wait_for_cause(opened, "a", Cause.ACCEPTED)
+        project.register_agent("a", last_seen=LONG_AGO)
         project.write(folder, {"scratch.txt": "tried by hand\n"})
         await opened.pilot.press("M")
         await see(opened, "has changed since you accepted it: scratch.txt")
         await opened.pilot.press("r")
         await see(opened, "Its files are no longer those that you accepted")
         await see(opened, "tried by hand")
+        await opened.pilot.press("a")
+        await see(opened, "1 task to merge")
 
 
 async def test_conflict_and_then_an_unfinished_merge_need_the_user_and_go_back_with_one_key(project, comm_home):
@@ -102,7 +106,7 @@ async def test_rejecting_a_sent_task_says_that_the_request_still_has_it(project,
         await see(opened, "Pull request")
         await opened.pilot.press("x")
         await see(opened, "Its pull request still has it")
-        await opened.pilot.press("escape", "M")
+        await opened.pilot.press("M")
         await see(opened, "Takes out Write a")
         await opened.pilot.press("y")
         await opened.until(lambda: list_files(project, f"origin/{colleague.branch}") == ["b"])

@@ -89,6 +89,7 @@ def test_update_takes_out_a_rejected_task_and_sends_no_unaccepted_commit_of_anot
 
     project.save(project.tree("b"), {"late": "x\n"})
     assert "has changed since you accepted it: late" in project.merge("c", code=1)
+    user.reopen("b")
     assert "has new commits that you have not accepted" in project.merge("c", code=1)
     assert list_files(project, f"origin/{colleague.branch}") == ["b", "c"]
 

@@ -1,0 +1,42 @@
+"""Accepted work can land. If its check shows that it cannot, it needs the user."""
+
+import pytest
+
+from sot_tui.base.git.check import CheckState, WorkDoubts
+from sot_tui.base.git.decisions import DecidedWork, Decision
+from sot_tui.fleet.lifecycle.phases import Cause
+from sot_tui.fleet.lifecycle.status import list_passed_tasks
+from tests.lifecycle.test_while_checking import PLANNED, read_status
+from tests.unattended.stand_ins import CHECKING, NOW, REPOSITORY, STARTED, make_fleet
+
+ACCEPTED = Decision(accepted="v1", version="v1", at=NOW, read_at=NOW)
+
+
+def find_cause(check, decision=None):
+    decisions = {"task:tax": decision} if decision else {}
+    return read_status(make_fleet(check=check, started_tasks=PLANNED, decisions=decisions)).cause
+
+
+@pytest.mark.parametrize(
+    ("check", "undecided", "accepted"),
+    [
+        ({"conflicts": ("tax.py",)}, Cause.PASSED, Cause.CONFLICT),
+        ({"state": CheckState.NOT_RUN, "branch": ""}, Cause.NOT_CHECKED, Cause.NO_BRANCH),
+        ({"doubts": WorkDoubts(unfinished_merge="a merge")}, Cause.UNFINISHED_MERGE, Cause.UNFINISHED_MERGE),
+    ],
+)
+def test_acceptance_settles_no_obstacle(check, undecided, accepted):
+    assert (find_cause(check), find_cause(check, ACCEPTED)) == (undecided, accepted)
+
+
+def test_task_is_accepted_again_after_a_turn_only_once_its_check_has_ended():
+    earlier = ACCEPTED._replace(at=STARTED - 1)
+    assert (find_cause(CHECKING, earlier), find_cause({}, earlier)) == (Cause.CHECK, Cause.ACCEPTED)
+    assert find_cause(CHECKING, ACCEPTED) is Cause.ACCEPTED
+
+
+def test_follower_of_rejected_work_does_not_count_as_passed():
+    rejection = Decision(rejected="v1", work=DecidedWork("shop", "vat", "wt/vat"), followers=("task:tax",))
+    fleet = make_fleet(started_tasks=PLANNED)
+    assert list_passed_tasks(fleet, REPOSITORY, NOW)
+    assert not list_passed_tasks(fleet._replace(decisions={"task:vat": rejection}), REPOSITORY, NOW)
