@@ -149,7 +149,8 @@ def test_githubs_word_removes_no_task_that_main_lacks(github, project, clone, op
     git(clone, "push", "-q")
     github.squash(pull)
 
-    project.merge("a", "--on-github", code=1)
+    project.merge("a", "--on-github", code=1)  # this asks GitHub at once
+    assert "main does not" in project.merge("a", code=1)
 
     assert folder.exists()
 
