@@ -111,8 +111,10 @@ def test_merge_key_opens_no_new_plan_for_work_that_is_queued_or_has_a_pull_reque
     window = open_window(queued("a", MergeState.WAITING))[1]
     opened = []
     assert open_for(window.find_agent_list_entry("row:a")) == "MergeQueueDialog"
-    agent = SimpleNamespace(id="row:b", pull_request=SimpleNamespace(pull=SimpleNamespace(state="open"), part=None))
-    assert open_for(SimpleNamespace(agent=agent, machine="", identity="row:b")) == "PullRequestDialog"
+    request = SimpleNamespace(pull=SimpleNamespace(state="open"), part=None)
+    agent = SimpleNamespace(id="row:b", pull_request=request, decision=None)
+    for is_blocked, dialog in ((False, "PullRequestDialog"), (True, "MergeDialog")):
+        assert open_for(SimpleNamespace(agent=agent, machine="", identity="row:b", is_blocked=is_blocked)) == dialog
     window.marked.add("row:b")
     assert open_for(window.find_agent_list_entry("row:b")) == "MergeDialog"
     opened[-1][1](None)
