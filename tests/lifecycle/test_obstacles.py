@@ -5,9 +5,8 @@ import pytest
 from sot_tui.base.git.check import CheckState, WorkDoubts
 from sot_tui.base.git.decisions import DecidedWork, Decision
 from sot_tui.fleet.lifecycle.phases import Cause
-from sot_tui.fleet.lifecycle.status import list_passed_tasks
 from tests.lifecycle.test_while_checking import PLANNED, read_status
-from tests.unattended.stand_ins import CHECKING, NOW, REPOSITORY, STARTED, make_fleet
+from tests.unattended.stand_ins import CHECKING, NOW, STARTED, make_fleet
 
 ACCEPTED = Decision(accepted="v1", version="v1", at=NOW, read_at=NOW)
 
@@ -35,8 +34,7 @@ def test_task_is_accepted_again_after_a_turn_only_once_its_check_has_ended():
     assert find_cause(CHECKING, ACCEPTED) is Cause.ACCEPTED
 
 
-def test_follower_of_rejected_work_does_not_count_as_passed():
+def test_follower_of_rejected_work_needs_the_user_and_no_task_may_build_on_it():
     rejection = Decision(rejected="v1", work=DecidedWork("shop", "vat", "wt/vat"), followers=("task:tax",))
-    fleet = make_fleet(started_tasks=PLANNED)
-    assert list_passed_tasks(fleet, REPOSITORY, NOW)
-    assert not list_passed_tasks(fleet._replace(decisions={"task:vat": rejection}), REPOSITORY, NOW)
+    status = read_status(make_fleet(started_tasks=PLANNED, decisions={"task:vat": rejection}))
+    assert (status.cause, status.is_sound) == (Cause.FOLLOWS_REJECTED, False)

@@ -222,6 +222,9 @@ def test_merge_of_passed_tasks_does_not_put_a_lone_follower_into_its_predecessor
         (preview,) = machine.run_engine_command("plan_merges", agents=[follower], **fields)["previews"]
         return {variant["blocker"] for variant in preview["descriptions"] if variant["commits_leftovers"]}
 
+    (refusal,) = list_blockers(into="wt/tax")
+    assert "which you rejected" in refusal
+    assert machine.run_engine_command("reopen_task", agent=night.lines()["shop/tax"]["handle"])["good"]
     assert list_blockers() == {""}  # the user has selected this one task
     accept(night, "refunds")
     (blocker,) = list_blockers()

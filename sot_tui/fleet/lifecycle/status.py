@@ -47,7 +47,8 @@ def list_passed_tasks(fleet: Fleet, repository: str, now: float) -> list[AgentVi
         check = get_current_check(agent, now)
         if check and check.state is CheckState.PASSED and check.base and check.repository == repository:
             status = decide_agent_phase(fleet, agent, now)
-            if status.is_sound:
+            # The landing refuses a follower of rejected work by name, so that no script takes it for landed.
+            if status.is_sound or status.cause is Cause.FOLLOWS_REJECTED:
                 passed[agent] = check.merge_order
     return sorted(passed, key=passed.__getitem__)
 

@@ -15,7 +15,7 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
 from sot_tui.base import json_values
 from sot_tui.base.git.check import CheckState, PassEvidence, TurnEnd, WorkCheck, WorkDoubts
-from sot_tui.base.git.decisions import Decision, Resolution
+from sot_tui.base.git.decisions import DecidedWork, Decision, Resolution
 from sot_tui.base.git.status import ChangedFile, ChangedFileAndLineCounts, GitStatus, PredictedConflict
 from sot_tui.engine.ops import fleet_deltas
 from sot_tui.fleet.lifecycle.records import StartedTask
@@ -46,7 +46,7 @@ from sot_tui.fleet.values import (
     ServiceFailure,
     State,
 )
-from sot_tui.github.values import CombinedRequestPart, PullRequest, PullRequestStatus
+from sot_tui.github.values import CombinedRequestPart, PullRequest, PullRequestStatus, ReturnedTask
 from tests.support.examples import given_few_or_many
 
 if TYPE_CHECKING:
@@ -142,6 +142,7 @@ def mapping(of: st.SearchStrategy[Any]) -> st.SearchStrategy[Mapping[str, Any]]:
 
 WHEN = st.builds(StartCondition, TEXT, NUMBER, TEXT, TEXT)
 PROMPT = st.builds(QueuedPrompt, TEXT, TEXT, NUMBER, when=WHEN)
+WORK = st.none() | st.builds(DecidedWork, TEXT, TEXT, TEXT, st.none() | TEXT, st.tuples(TEXT))
 RESOLUTION = st.none() | st.builds(Resolution, TEXT, NUMBER, NUMBER, NUMBER)
 
 
@@ -181,6 +182,7 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
             st.none() | st.builds(PullRequest, COUNT, TEXT),
             TEXT,
             NUMBER,
+            returned=st.none() | st.builds(ReturnedTask, TEXT, TEXT, TEXT, NUMBER),
             part=st.none() | st.builds(CombinedRequestPart, TEXT, TEXT, TEXT, NUMBER, COUNT),
         )
     ),
@@ -204,7 +206,7 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     merged_tasks=mapping(st.builds(MergedTask, TEXT, TEXT, TEXT, st.just(WorkCheck()), NUMBER, TEXT)),
     hand_overs=mapping(TEXT),
     started_tasks=mapping(st.builds(StartedTask, TEXT, TEXT, st.booleans(), NUMBER, TEXT, NUMBER, st.tuples(TEXT))),
-    decisions=mapping(st.builds(Decision, TEXT, TEXT, NUMBER, TEXT, NUMBER, RESOLUTION)),
+    decisions=mapping(st.builds(Decision, TEXT, TEXT, NUMBER, TEXT, NUMBER, RESOLUTION, WORK, st.tuples(TEXT))),
     keeps_decisions=st.booleans(),
     allowed=st.tuples(TEXT),
     absence=st.builds(Absence, NUMBER, NUMBER),
