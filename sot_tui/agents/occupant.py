@@ -5,7 +5,11 @@ The `fleet` package, which tracks running agents, creates these records. The `wo
 
 from __future__ import annotations
 
-from sot_tui.base.light_typing import NamedTuple
+from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
 
 
 class AgentOrShellInFolder(NamedTuple):
@@ -20,3 +24,9 @@ class AgentOrShellInFolder(NamedTuple):
     """Known to be idle, so ending it interrupts nothing."""
     pid: int = 0
     """The agent's process; 0 if it is unknown."""
+    turn: TurnMark | None = None
+    """The mark for a record that is made about its work now. None if no engine numbers its turns."""
+
+
+def find_turn_mark(occupants: Iterable[AgentOrShellInFolder], folder: str) -> TurnMark | None:
+    return next((occupant.turn for occupant in occupants if occupant.folder == folder and occupant.turn), None)

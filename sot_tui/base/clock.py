@@ -52,6 +52,11 @@ class SystemClock:
         time.sleep(seconds)
 
 
+def is_within(now: float, moment: float | None, secs: float) -> bool:
+    """Return whether a short wait that began at `moment` still lasts. A clock that is set back does not stretch it."""
+    return moment is not None and abs(now - moment) < secs
+
+
 def format_timestamp(seconds: float) -> Timestamp:
     """Format epoch seconds as a UTC timestamp, dropping the fraction."""
     return _format_timestamp_cached(int(seconds // 1))

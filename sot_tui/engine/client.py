@@ -39,7 +39,7 @@ from sot_tui.engine.rows.terminal_values import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Collection
 
     from sot_tui.engine.rows.capsule_client import CapsuleClient
     from sot_tui.fleet.values import Fleet
@@ -92,6 +92,10 @@ class LocalEngine(EngineClient, Protocol):
 
     async def run_command(self, command: Command[_T], origin: CommandOrigin = IN_PROCESS) -> _T:
         """Run a command. The caller's permission to send it must already have been checked."""
+        ...
+
+    async def refresh_fleet(self, changed_folders: Collection[str]) -> None:
+        """Read again what other processes have written, and the work in these folders."""
         ...
 
     def keep_user_reachable(self) -> None:

@@ -1,4 +1,4 @@
-"""Runs the user's commands (`on_blocked`, `on_done`, ...) for the state changes that `fleet.turns` finds.
+"""Runs the user's commands (`on_blocked`, `on_done`, ...) for the state changes that `fleet.turns.events` finds.
 
 Details of a change are untrusted, so they are passed in the environment and never in the command line. Commands are not
 retried, and are killed at their timeout or when the engine stops.
@@ -27,7 +27,7 @@ from sot_tui.fleet import labels
 from sot_tui.fleet.evidence import SESSION_ENDED
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.terminals import get_terminal_program_name
-from sot_tui.fleet.turns import Turn, TurnEvent
+from sot_tui.fleet.turns.events import Turn, TurnEvent
 from sot_tui.fleet.user_marks import UserMarks, UserPreferencesFile
 
 if TYPE_CHECKING:

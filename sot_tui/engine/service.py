@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Self, TypeVar
 from sot_tui.base import about, config, paths, start_lock
 from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry_lock
-from sot_tui.engine import event_log, mail_commands, notifications, on_change, row_commands
+from sot_tui.engine import event_log, mail_commands, notifications, on_change, refreshing, row_commands
 from sot_tui.engine.answers import away, commands as answer_commands, identical, services as answer_services
 from sot_tui.engine.checks import commands as check_commands
 from sot_tui.engine.checks.absence import AbsenceTracker
@@ -41,6 +41,7 @@ from sot_tui.engine.prompts import attaching, commands as prompt_commands, compl
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.pulls import commands as pull_request_commands
 from sot_tui.engine.service_supervisor import ServiceSupervisor, wait_for_event
+from sot_tui.engine.sessions import turn_numbers
 from sot_tui.engine.system import free_memory, machine_setup
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.window_state_store import open_window_store
@@ -50,7 +51,7 @@ from sot_tui.session import ancestry
 from sot_tui.wire.links import LinkStatus
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Collection, Mapping
     from types import TracebackType
 
     from sot_tui.comm.home import CommHome
@@ -88,6 +89,7 @@ FEATURES = (
     row_commands,
     stay_awake,
     task_mail,
+    turn_numbers,
     waiting_prompts,
 )
 """Importing them registers every command's handler and every service."""
@@ -109,6 +111,9 @@ _INHERITED_FIELDS = (
     "started_tasks",
     "decisions",
     "reviews",
+    "shell_landings",
+    "turns",
+    "last_turn_number",
 )
 """The fleet fields that a new engine copies from the previous one."""
 
@@ -239,6 +244,9 @@ class Engine:
     async def run_command(self, command: Command[T], origin: CommandOrigin = IN_PROCESS) -> T:
         """Run a command. The caller's permission to send it must already have been checked."""
         return await CommandContext(self.core, origin).run_command(command)
+
+    async def refresh_fleet(self, changed_folders: Collection[str]) -> None:
+        await refreshing.refresh_fleet(self.core, changed_folders)
 
     def keep_user_reachable(self) -> None:
         self._stamps.keep_user_reachable()

@@ -14,7 +14,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.service_supervisor import wait_for_next_poll
-from sot_tui.fleet.turns import Turn, TurnEvent, TurnTracker
+from sot_tui.fleet.turns.events import Turn, TurnEvent, TurnTracker
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterator

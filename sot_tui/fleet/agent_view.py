@@ -12,6 +12,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import agent_keys
 from sot_tui.fleet.evidence import NO_ENTRY, NO_SESSION, AgentStateInputs, Moment, derive_agent_state, derive_task_state
 from sot_tui.fleet.terminals import agent_kind_in_terminal, describe_how_program_ended
+from sot_tui.fleet.turns.values import NO_TURN, AgentTurn
 from sot_tui.fleet.values import (
     KEYS,
     MAIL,
@@ -82,6 +83,8 @@ class _AgentParts(NamedTuple):
     """The user's acceptance or rejection. It may be about an earlier version, so use `get_task_status`."""
     rejection_below: Decision | None = None
     """The rejection of a task whose work this one still builds on."""
+    recorded_turn: AgentTurn = NO_TURN
+    """The agent may have gone on since, so use `get_turn`."""
 
 
 class AgentView(_AgentParts):

@@ -11,7 +11,8 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import explanation, labels, usage
 from sot_tui.fleet.checks.current import get_check_to_show
 from sot_tui.fleet.checks.wording import check_as_json
-from sot_tui.fleet.lifecycle.status import get_task_status
+from sot_tui.fleet.lifecycle.phases import UNKNOWN_PHASE
+from sot_tui.fleet.lifecycle.status import get_task_status, is_phase_unknown
 from sot_tui.fleet.planned.conditions import format_condition
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import (
@@ -66,7 +67,8 @@ def serialize_fleet(fleet: Fleet, now: float, marks: UserMarks | None = None) ->
         "registry_lock": _serialize_registry_lock(fleet.lock, now),
         "agents": [serialize_agent(fleet, agent, now, marks) for agent in agents if not agent.is_bare_session],
         "planned": [
-            _serialize_planned_task(agent.planned, now) | _serialize_phase(agent, get_task_status(fleet, agent, now))
+            _serialize_planned_task(agent.planned, now)
+            | _serialize_phase(fleet, agent, get_task_status(fleet, agent, now))
             for agent in get_roster(fleet).planned
             if agent.planned
         ],
@@ -122,7 +124,7 @@ def serialize_agent(fleet: Fleet, agent: AgentView, now: float, marks: UserMarks
         "run": _serialize_terminal_process(row),
         "session": _serialize_session(session) if session else None,
         "usage": usage.serialize_usage(session.usage, now) if session else None,
-        **_serialize_phase(agent, task),
+        **_serialize_phase(fleet, agent, task),
         "check": check_as_json(get_check_to_show(agent, now), task),
         "review": review_as_json(fleet.reviews.get(agent.work_folder)) if fleet.reviews and agent.is_local else None,
         "limited_until": _format_timestamp(verdict.until or None),
@@ -133,9 +135,10 @@ def serialize_agent(fleet: Fleet, agent: AgentView, now: float, marks: UserMarks
     }
 
 
-def _serialize_phase(agent: AgentView, task: TaskStatus | None) -> dict[str, Any]:
+def _serialize_phase(fleet: Fleet, agent: AgentView, task: TaskStatus | None) -> dict[str, Any]:
     if task is None:
-        return {"task_id": None, "phase": None, "phase_reason": None}
+        reason = UNKNOWN_PHASE if is_phase_unknown(fleet, agent) else None
+        return {"task_id": None, "phase": None, "phase_reason": reason}
     return {"task_id": agent.task_id, "phase": task.phase.value, "phase_reason": task.reason}
 
 

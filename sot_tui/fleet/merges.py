@@ -5,6 +5,7 @@ from __future__ import annotations
 from enum import Enum
 
 from sot_tui.base.git.check import WorkCheck  # noqa: TC001  (the decoder reads annotations)
+from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -55,6 +56,8 @@ class MergeQueueEntry(NamedTuple):
     request_branch: str = ""
     """The branch of the combined pull request that has the work and is still under way. The state is then `MERGED`."""
     is_for_request: bool = False
+    turn: TurnMark | None = None
+    """The last turn before the merge got its result."""
 
     @property
     def is_pending(self) -> bool:
@@ -90,6 +93,10 @@ class MergedTask(NamedTuple):
 
 def count_pending_merges(merges: Mapping[str, MergeQueueEntry]) -> int:
     return sum(merge.is_pending for merge in merges.values())
+
+
+def find_last_merge(merges: Mapping[str, MergeQueueEntry], agent: str) -> MergeQueueEntry | None:
+    return next((merge for merge in reversed([*merges.values()]) if merge.agent == agent), None)
 
 
 def find_unresolved_merge(merges: Mapping[str, MergeQueueEntry], agent: str) -> MergeQueueEntry | None:

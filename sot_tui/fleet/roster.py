@@ -16,6 +16,7 @@ from sot_tui.fleet.evidence import NO_ENTRY, NO_LINK
 from sot_tui.fleet.lifecycle.records import StartedTask, identify_list
 from sot_tui.fleet.planned.values import STARTING_NOTE, PlannedTask
 from sot_tui.fleet.terminals import ACTIVE_PHASES
+from sot_tui.fleet.turns.values import NO_TURN
 from sot_tui.fleet.values import NO_QUEUE, Agent, Fleet, PendingAgentRequest, RowSnapshot
 from sot_tui.github.values import NO_PULL_REQUEST
 
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
     from sot_tui.base.git.check import WorkCheck
 
 # The fleet's "busy" fields change often and its "quiet" ones seldom. While the quiet ones stay, shortcuts apply.
-_BUSY_FIELDS = ("rows", "sessions", "mail")
+_BUSY_FIELDS = ("rows", "sessions", "mail", "turns")
 _QUIET_FIELDS = (
     "links",
     "requests",
@@ -215,7 +216,7 @@ class Roster:
         """Return whether an agent had and has only a registry entry and an inbox, and neither has changed."""
         if earlier.entry is not entry and earlier.entry != entry:
             return False
-        if earlier.mail != self._fleet.get_mail(key):
+        if earlier.mail != self._fleet.get_mail(key) or earlier.recorded_turn != self._fleet.turns.get(key, NO_TURN):
             return False
         if earlier.row or earlier.session or earlier.mailed_questions or key in self._questions:
             return False
@@ -261,6 +262,8 @@ class Roster:
             queue,
             NO_PULL_REQUEST,
         )
+        if agent.id in fleet.turns:
+            agent = agent._replace(recorded_turn=fleet.turns[agent.id])
         if agent.id in fleet.checks:
             check = fleet.checks[agent.id]
             agent = agent._replace(check=check, session=_with_kept_answer(session, check))

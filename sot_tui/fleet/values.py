@@ -12,6 +12,7 @@ from sot_tui.base.clock import is_last_seen_recent
 from sot_tui.base.git.check import WorkCheck  # noqa: TC001  (as above)
 from sot_tui.base.git.decisions import Decision  # noqa: TC001  (as above)
 from sot_tui.base.git.status import GitStatus  # noqa: TC001  (as above)
+from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
 from sot_tui.fleet.lifecycle.records import StartedTask  # noqa: TC001  (as above)
@@ -19,6 +20,7 @@ from sot_tui.fleet.merges import MergedTask, MergeQueueEntry  # noqa: TC001  (as
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.fleet.planned.values import PlannedTask  # noqa: TC001  (as above)
 from sot_tui.fleet.status.reviews import AgentReview  # noqa: TC001  (as above)
+from sot_tui.fleet.turns.values import AgentTurn  # noqa: TC001  (as above)
 from sot_tui.github.values import PullRequestStatus  # noqa: TC001  (as above)
 
 if TYPE_CHECKING:
@@ -177,6 +179,7 @@ class Continuation(NamedTuple):
     retry: int = 0
     """Counts from 1 after an error; 0 if it waits for a limit's reset."""
     max_retries: int = 0
+    stopped_turn: TurnMark | None = None
 
 
 class QueuedPrompt(NamedTuple):
@@ -542,6 +545,23 @@ class Fleet(NamedTuple):
     """What the user has accepted or rejected, by `AgentView.task_id`."""
     keeps_decisions: bool = False
     """The engine stores acceptances. With an earlier release, each dashboard keeps them among its marks."""
+    shell_landings: tuple[str, ...] = ()
+    """The work folders that `sot-tui merge` is landing now. They are not in the merge queue."""
+    turns: Mapping[str, AgentTurn] = MappingProxyType({})
+    """The agents' last turns as the engine has recorded them, by `AgentView.id`. Read one with `get_turn`."""
+    last_turn_number: int = 0
+    reviewed_stops: tuple[str, ...] | None = None
+    """The temporary stops for which the engine has decided whether to queue a "continue". None if nothing decides."""
+
+    @property
+    def has_task_records(self) -> bool:
+        """False if no agent can have a phase, so that a command need not load the code that decides it."""
+        return any((self.started_tasks, self.checks, self.decisions, self.shell_landings, self.git, self.pull_requests))
+
+    @property
+    def are_terminals_unknown(self) -> bool:
+        """Whether `rows` may lack terminals that run, as for a command in a sandbox that cannot reach the engine."""
+        return any(fault.duty == "rows" for fault in self.faults)
 
     @property
     def is_host(self) -> bool:

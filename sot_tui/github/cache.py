@@ -103,7 +103,7 @@ class PullRequestCacheContents(NamedTuple):
             shown = None
             if pull:
                 shown = pull._replace(commits=(), feedback=() if position else pull.feedback)
-            part = CombinedRequestPart(request.branch, request.url, task.head, request.sent_at, position)
+            part = CombinedRequestPart(request.branch, request.url, task.head, request.sent_at, position, task.turn)
             statuses[task.agent_folder] = PullRequestStatus(shown, request.commit, cached.fetched_at, error, part)
         return statuses
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
 from sot_tui.base.light_typing import NamedTuple
 
 OPEN = "open"
@@ -116,6 +117,7 @@ class CombinedTask(NamedTuple):
     teardown: str = ""
     merge_id: str = ""
     was_accepted: bool = False
+    turn: TurnMark | None = None
 
 
 class CombinedRequest(NamedTuple):
@@ -166,6 +168,7 @@ class ReturnedTask(NamedTuple):
     agent_folder: str
     reason: str
     at: float
+    turn: TurnMark | None = None
 
 
 class CombinedRequestPart(NamedTuple):
@@ -177,6 +180,7 @@ class CombinedRequestPart(NamedTuple):
     """The task's commit that was sent."""
     sent_at: float
     position: int
+    turn: TurnMark | None = None
 
 
 class PullRequestStatus(NamedTuple):

@@ -19,7 +19,7 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.status.stopped_agents import find_usage_plan
-from sot_tui.fleet.turns import list_settled_needs
+from sot_tui.fleet.turns.events import list_settled_needs
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values import SERVER
 from sot_tui.notify import engine_pushes, event, text

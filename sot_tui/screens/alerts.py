@@ -18,7 +18,7 @@ from sot_tui.engine.client import EventLogEntry, EventTopic
 from sot_tui.fleet import labels, overview
 from sot_tui.fleet.status.attention import AttentionItem, AttentionReason
 from sot_tui.fleet.status.display import build_display_status
-from sot_tui.fleet.turns import Turn, TurnTracker
+from sot_tui.fleet.turns.events import Turn, TurnTracker
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.event_reader import EventLogReader
 

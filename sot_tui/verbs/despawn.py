@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.base import config, options, user_input
+from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode, RefusedError, UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
@@ -92,12 +92,13 @@ def _find_listed_agent(home: CommHome, name: str) -> AgentView | None:
 
     A looser match is not safe for stopping an agent.
     """
-    from sot_tui.fleet import labels, scan  # noqa: PLC0415  (only needed to look up a name)
+    from sot_tui.fleet import labels  # noqa: PLC0415  (only needed to look up a name)
+    from sot_tui.fleet.reading.current import read_fleet  # noqa: PLC0415  (only needed to look up a name)
 
     snapshot = registry.read_registry(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
         return None
-    fleet = scan.read_agent_states(home, os.environ, config.load_config(os.environ, home.disk), snapshot)
+    fleet = read_fleet(home, os.environ, snapshot, is_brief=True)
     listed = {agent: labels.build_agent_label(fleet, agent) for agent in get_roster(fleet) if agent.row}
     matches = [agent for agent, label in listed.items() if label.name == name]
     matches = matches or [agent for agent, label in listed.items() if label.title == name]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import config, options
+from sot_tui.base import options
 from sot_tui.base.clock import format_age, parse_timestamp
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.jsonline import get_str
@@ -13,15 +13,16 @@ from sot_tui.base.text import sanitize_line, sanitize_line_for_stdout
 from sot_tui.comm import registry
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import Registry, RegistryReadFailed
-from sot_tui.fleet import labels, scan
+from sot_tui.fleet import labels
 from sot_tui.fleet.evidence import REGISTRY
+from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import State
 from sot_tui.session import identity, user_check
 from sot_tui.verbs.machines import listings
 from sot_tui.verbs.machines.survey import MultiMachineQuery
 from sot_tui.verbs.shared import fleet_snapshot
-from sot_tui.verbs.shared.console import print_json, print_stderr, report_failure, report_usage_error, write_stdout
+from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
 
 if TYPE_CHECKING:
     from typing import Any
@@ -103,12 +104,10 @@ def _print_all_agents_as_json(home: CommHome, me: str, remote: MultiMachineQuery
 
 def _format_agent_list(home: CommHome, snapshot: Registry, me: str) -> str:
     """Format the registered agents, then the local agents without an address, then the tasks. `me` is marked."""
-    fleet = scan.read_agent_states(home, os.environ, config.load_config(os.environ, home.disk), snapshot)
+    fleet = read_fleet(home, os.environ, snapshot, is_brief=True)
     now = home.clock.now()
-    print_stderr(*(f"note: {error.sentence}" for error in fleet.faults))
+    fleet_snapshot.print_faults(fleet)
     marks = fleet_snapshot.read_user_given_agent_names(home)
-    if _has_tasks(fleet):
-        fleet = scan.add_pull_requests_and_held_mail(home, os.environ, fleet)
     is_terminal = os.isatty(1)  # scripts rely on the exact format
     lines = [_TERMINAL_HEADING if is_terminal else f"sot-comm agents  ({home.registry_path}):"]
     for handle in snapshot.entries_by_handle:
@@ -157,24 +156,20 @@ def _format_agent_title_and_location(label: labels.AgentLabel) -> list[str]:
     return [sanitize_line(f"    {label.name_and_title}{location}")]
 
 
-def _has_tasks(fleet: Fleet) -> bool:
-    return bool(fleet.started_tasks or fleet.checks or fleet.decisions)
-
-
 def _format_phase(fleet: Fleet, agent: AgentView, now: float) -> list[str]:
     """Return the line with the phase of an agent's task; no line if it has no task.
 
     The state alone would mislead: an agent is `done` also when its work has failed the check. Scripts search the
     listing for addresses and states, so this line quotes nothing from an agent or a check.
     """
-    if not _has_tasks(fleet):
+    if not fleet.has_task_records:
         return []
-    from sot_tui.fleet.lifecycle.phases import Cause  # noqa: PLC0415  (slow to import)
-    from sot_tui.fleet.lifecycle.status import get_task_status  # noqa: PLC0415  (as above)
+    from sot_tui.fleet.lifecycle.phases import UNKNOWN_PHASE, Cause  # noqa: PLC0415  (slow to import)
+    from sot_tui.fleet.lifecycle.status import get_task_status, is_phase_unknown  # noqa: PLC0415  (as above)
 
     task = get_task_status(fleet, agent, now)
     if task is None:
-        return []
+        return [f"    task: {UNKNOWN_PHASE}"] if is_phase_unknown(fleet, agent) else []
     is_obvious = task.cause in {Cause.TURN, Cause.CHECK, Cause.ACCEPTED, Cause.REJECTED}
     reason = "" if is_obvious else f", because it {task.cause.value}"
     return [f"    task: {task.phase.label}{reason}"]

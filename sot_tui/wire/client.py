@@ -82,6 +82,8 @@ class DaemonResponse(NamedTuple):
     """A response from the daemon, either a success or a refusal."""
 
     payload: dict[str, Any]
+    earlier_parts: tuple[Any, ...] = ()
+    """The payloads of the events with the request's own op. They carry the start of a long response."""
 
     @property
     def error_message(self) -> str:
@@ -253,11 +255,14 @@ def _read_until_response(incoming: Iterator[DaemonFrame], op: str) -> DaemonResp
     refuses the hello with a protocol mismatch but still answers, so reading continues after that refusal.
     """
     refused: NoResponse | None = None
+    earlier_parts = []
     try:
         for frame in incoming:
+            if frame.kind == "evt" and frame.op == op:
+                earlier_parts.append(frame.payload)
             if frame.kind != "res" or not isinstance(frame.payload, dict):
                 continue
-            answer = DaemonResponse(frame.payload)
+            answer = DaemonResponse(frame.payload, tuple(earlier_parts))
             if frame.op == op:
                 return answer
             if frame.op == "hello" and answer.error_message:

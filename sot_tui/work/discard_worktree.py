@@ -6,51 +6,23 @@ and the removal itself forces nothing. The only branch that is deleted is the on
 
 from __future__ import annotations
 
-import os
 import shlex
 
-from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.task_text import make_worktree_name
-from sot_tui.comm import registry
 from sot_tui.work import git, new_worktree, remove_worktree, worktree_journal, worktrees
 from sot_tui.work.branches import landed, refs
 from sot_tui.work.merge import target as targets, uncommitted
-from sot_tui.work.working_copy import teardown
-from sot_tui.work.worktrees import WorktreeOrigin
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
-
-    from sot_tui.comm.home import CommHome
     from sot_tui.work.git import Repository
     from sot_tui.work.worktrees import Worktree, WorktreeState
 
 _UNCOMMITTED_SUBJECT = "Save the uncommitted files of a discarded worktree"
 
 
-def find_reason_not_to_discard(
-    repo: Repository, state: WorktreeState, cwd: str, *, ignored: bool, ending: Collection[str] = ()
-) -> str:
-    """Return why a worktree must be kept although its work is not wanted, or "".
-
-    `ignored` allows ignored files to be deleted. They are not saved. The terminals in `ending` are about to be ended.
-    """
-    if state.tree.missing:
-        return "git has it locked" if state.tree.locked else ""
-    changes = state.changes._replace(changed=0, untracked=0) if state.changes else None
-    # Its work is saved whoever made it, whatever it has checked out, and even in the middle of a merge.
-    usual = state._replace(origin=WorktreeOrigin("", ""), shortname="any", operation="", changes=changes, unsaved=0)
-    return (
-        worktrees.find_removal_blocker(usual, cwd, named=True, ignored=ignored)
-        or remove_worktree.find_reason_to_keep_parent_worktree(repo, state.tree, "")
-        or remove_worktree.find_hidden_reason_to_keep_worktree(state.tree.path, ending)
-        or _describe_nested_repository(state.tree)
-    )
-
-
-def _describe_nested_repository(tree: Worktree) -> str:
+def describe_nested_repository(tree: Worktree) -> str:
     """Name a repository inside the worktree, or return "".
 
     Git would commit none of its files, so they would be lost.
@@ -63,7 +35,7 @@ def _describe_nested_repository(tree: Worktree) -> str:
 
 
 def save_work_and_remove_worktree(repo: Repository, state: WorktreeState) -> tuple[str, str]:
-    """Discard a worktree that `find_reason_not_to_discard` has accepted. Raises SotError if it stays.
+    """Discard a worktree that the guards in `removal.py` have let go. Raises SotError if it stays.
 
     Returns the command that restores its work ("" if it had none), and git's error if the branch is left.
     """
@@ -154,44 +126,3 @@ def restore_worktree(folder: str, shortname: str, base: str) -> new_worktree.New
         git.read_output(worktree.path, "reset", "--quiet", "HEAD~")
     git.read_output(folder, "update-ref", "-d", ref, tip)
     return worktree
-
-
-def _read_worktree(home: CommHome, folder: str) -> tuple[Repository, WorktreeState]:
-    repo = git.find_repository(folder)
-    tree = next((tree for tree in repo.linked if os.path.realpath(tree.path) == os.path.realpath(folder)), None)
-    if tree is None:
-        raise RefusedError("it is not a linked worktree")
-    sessions = registry.read_registry(home)
-    return repo, remove_worktree.read_worktree_state_for_removal(
-        repo, tree, None if isinstance(sessions, registry.RegistryReadFailed) else sessions, home.clock.now()
-    )
-
-
-def plan_discard(home: CommHome, folder: str, handle: str, rows: Collection[str]) -> tuple[str, tuple[str, ...]]:
-    """Return why a worktree would stay once its agent is gone, and the ignored files that it would lose."""
-    repo, state = _read_worktree(home, folder)
-    state = state._replace(live=tuple(other for other in state.live if other != handle))
-    reason = find_reason_not_to_discard(repo, state, "/", ignored=True, ending=rows) or teardown.find_blocker(folder)
-    return reason, state.blocking_ignored or ()
-
-
-def discard_worktree_of_removed_agent(home: CommHome, folder: str, consent: remove_worktree.RemovalConsent) -> str:
-    """Discard the worktree at `folder`, and return a message for the user. Raises SotError if it stays."""
-    remove_worktree.wait_until_folder_is_unused(home.clock, folder, ignore_setup=True)
-    repo, state = _read_worktree(home, folder)
-    tree = state.tree
-    reason = find_reason_not_to_discard(repo, state, "/", ignored=True)
-    if reason:
-        raise RefusedError(reason)
-    reason = consent.describe_other_ignored_files(state)
-    if reason:
-        raise RefusedError(
-            f"{reason}. To delete them too, run sot-tui worktree-clean --discard --ignored {get_name(repo, state)}"
-        )
-    remove_worktree.tear_down(home.clock, folder)
-    restore, branch_error = save_work_and_remove_worktree(repo, state)
-    if branch_error:
-        return f"Removed the worktree of {tree.branch}; the branch stays: {branch_error}"
-    project = paths.abbreviate_home(repo.main.path, os.path.expanduser("~"))
-    hint = f". To get it back, run in {project}: {restore}" if restore else ""
-    return f"Discarded {tree.branch or tree.path}{hint}"

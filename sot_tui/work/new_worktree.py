@@ -1,4 +1,4 @@
-"""Creates a git worktree, for `worktree-new` and for the dashboard (NAM-08).
+"""Creates a git worktree, for `worktree-new`, the dashboard, a planned task, a restore and an undo (NAM-08).
 
 An existing folder or branch is never overwritten or reused. A creation that fails is rolled back, and one that was
 killed is rolled back by the next attempt.
@@ -68,18 +68,45 @@ def create_worktree(
 
         journal.begin_operation(worktree_journal.WorktreeJournalEntry(worktree_journal.CREATION, branch, head))
         warnings = [*start.warnings, *_add_worktree(top, path, branch, head, journal)]
-        git_folder = worktrees.read_gitdir_from_dot_git_file(path)
-        warnings += _mark_setup_as_pending(git_folder)
-        source = ignored_files.find_source_checkout(folder)
-        warnings += ignored_files.copy_project_files(source, path)
-        warnings += worktree_hooks.copy_ignored_git_hooks_to_worktree(source, path)
         warnings += _create_missing_base_branch(top, start)
-        try:
-            base_branch.write_worktree_origin(git_folder, WorktreeOrigin(start.base, start.commit, fallbacks))
-        except OSError:
-            warnings.append(ORIGIN_NOT_RECORDED)
+        origin = WorktreeOrigin(start.base, start.commit, fallbacks)
+        warnings += _equip(path, ignored_files.find_source_checkout(folder), origin)
         journal.end_operation()
     return NewWorktree(path, start.name, tuple(warnings))
+
+
+def recreate_worktree(top: str, path: str, branch: str, origin: WorktreeOrigin | None) -> list[str]:
+    """Bring back the worktree of an existing branch, and return any warnings. Raises RefusedError."""
+    if os.path.lexists(path):
+        raise RefusedError(f"{path} is there already")
+    return [*_check_out(top, path, branch), *_equip(path, top, origin)]
+
+
+def _check_out(top: str, path: str, branch: str, lock: int | bytes = b"") -> list[str]:
+    """Check out a branch in a new worktree, and return any warning. Raises RefusedError."""
+    args = ("worktree", "add", "--quiet", "--", path, branch)
+    result = git.run(top, *args, timeout=git.WRITE_TIMEOUT_S, detached=True, stdin_data=lock)
+    if result.ok:
+        return []
+    git_folder = worktrees.read_gitdir_from_dot_git_file(path)
+    if git_folder and os.path.exists(f"{git_folder}/index") and not os.path.exists(f"{git_folder}/locked"):
+        return [f"git's post-checkout hook failed: {result.error}"]  # the checkout is complete, and git keeps it
+    raise RefusedError(result.error)
+
+
+def _equip(path: str, source: str, origin: WorktreeOrigin | None) -> list[str]:
+    """Give a new checkout the ignored files and hooks of `source`, and mark it as ours. Return any warnings."""
+    git_folder = worktrees.read_gitdir_from_dot_git_file(path)
+    warnings = _mark_setup_as_pending(git_folder)
+    warnings += ignored_files.copy_project_files(source, path)
+    warnings += worktree_hooks.copy_ignored_git_hooks_to_worktree(source, path)
+    if origin is None:
+        return [*warnings, ORIGIN_NOT_RECORDED]
+    try:
+        base_branch.write_worktree_origin(git_folder, origin)  # last, since it shows that the worktree is complete
+    except OSError:
+        warnings.append(ORIGIN_NOT_RECORDED)
+    return warnings
 
 
 def _refuse_if_name_is_taken(top: str, path: str, branch: str) -> None:
@@ -112,22 +139,17 @@ def _add_worktree(
     if not created.ok:
         journal.end_operation()
         raise RefusedError(f"{created.error}; nothing was made")
-    result = git.run(
-        top, "worktree", "add", "--quiet", path, branch, timeout=git.WRITE_TIMEOUT_S, detached=True,
-        stdin_data=journal.lock,
-    )  # fmt: skip
-    if result.ok:
-        return []
-    git_folder = worktrees.read_gitdir_from_dot_git_file(path)
-    if git_folder and os.path.exists(f"{git_folder}/index") and not os.path.exists(f"{git_folder}/locked"):
-        return [f"git's post-checkout hook failed: {result.error}"]  # the checkout is complete, and git keeps it
+    try:
+        return _check_out(top, path, branch, journal.lock)
+    except RefusedError as error:
+        failure = error.message
     try:
         journal.discard_interrupted_worktree()
     except (SotError, OSError) as error:
-        raise RefusedError(f"{result.error}; {describe_error(error)}") from error
+        raise RefusedError(f"{failure}; {describe_error(error)}") from error
     with suppress(OSError):
         os.rmdir(os.path.dirname(path))
-    raise RefusedError(f"{result.error}; nothing was made")
+    raise RefusedError(f"{failure}; nothing was made")
 
 
 def _create_missing_base_branch(top: str, start: start_point.BranchStartPoint) -> list[str]:

@@ -2,13 +2,12 @@
 
 import asyncio
 import os
-from contextlib import nullcontext
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.agents.report import BLOCKED, IDLE, WORKING, BackgroundTask
+from sot_tui.agents.report import BLOCKED, ERROR, IDLE, WORKING, BackgroundTask
 from sot_tui.agents.sessions.usage import SessionUsage
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.git.check import CheckState, WorkCheck
@@ -20,8 +19,6 @@ from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.jobs.worker_process import WorkerDiedError
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.sessions.session_watch import create_session_watcher
-from sot_tui.fleet.turns import Turn
-from sot_tui.fleet.values import State
 from tests.checks.without_workers import (
     AFTER_TURN,
     CHECKING,
@@ -66,25 +63,18 @@ async def test_unfinished_work_is_not_checked(checks, changes):
 
 @pytest.mark.parametrize(
     ("ended", "now", "state"),
-    [(State.IDLE, IDLE, CHECKING), (State.ERROR, IDLE, AFTER_TURN), (State.IDLE, BLOCKED, AFTER_TURN)],
+    [(IDLE, IDLE, CHECKING), (ERROR, IDLE, AFTER_TURN), (WORKING, BLOCKED, AFTER_TURN)],
 )
-async def test_agent_without_a_log_is_checked_only_after_a_turn_that_ended_well(engine, checks, ended, now, state):
-    events = asyncio.Queue()
-    events.put_nowait(SimpleNamespace(kind=Turn.ENDED, state=ended, agent=make_agent(session=None)))
-    events.put_nowait(None)
-    engine.core.turns.listen = lambda *_: nullcontext(events)
-    await engine.core.get(CheckService)._listen_to_turns()
+async def test_agent_without_a_log_is_checked_only_after_a_turn_that_ended_well(checks, ended, now, state):
+    await checks.show(state=WORKING, session=None)
+    await checks.show(state=ended, session=None)
     assert await checks.show(state=now, session=None) is state
 
 
 @pytest.mark.parametrize(("log", "state"), [("/logs/tax", CheckState.AFTER_TURN), ("", CheckState.CHECKING)])
-async def test_session_that_only_goes_idle_is_checked_unless_it_has_a_log(engine, checks, log, state):
+async def test_session_that_only_goes_idle_is_checked_unless_it_has_a_log(checks, log, state):
     changes = {"state": IDLE, "session": {**NO_TURN, "transcript": log}}
-    events = asyncio.Queue()
-    events.put_nowait(SimpleNamespace(kind=Turn.ENDED, state=State.IDLE, agent=make_agent(**changes)))
-    events.put_nowait(None)
-    engine.core.turns.listen = lambda *_: nullcontext(events)
-    await engine.core.get(CheckService)._listen_to_turns()
+    await checks.show(**changes | {"state": WORKING})
     assert await checks.show(**changes) is state
 
 

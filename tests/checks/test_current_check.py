@@ -8,6 +8,7 @@ from sot_tui.fleet.checks import current
 from sot_tui.fleet.checks.turn_end import read_turn_end
 from sot_tui.fleet.checks.wording import describe_check, explain_check
 from sot_tui.fleet.lifecycle.status import get_task_status, list_passed_tasks
+from sot_tui.fleet.turns.last_turn import get_turn
 from tests.unattended.stand_ins import (
     EXITED,
     FAILS,
@@ -56,15 +57,15 @@ def test_folder_is_checked_only_for_an_agent_that_works_in_it_on_this_machine():
 @pytest.mark.parametrize(
     "changes",
     [
-        {"state": ERROR},
-        {"row": EXITED | {"interrupted": FINISHED}},
+        {"state": ERROR, "session": {"finished": 0.0}},
+        {"row": EXITED | {"interrupted": FINISHED}, "session": None},
         {"state": IDLE, "session": None},
         {"state": IDLE, "session": NO_TURN},
         {"state": DONE, "session": {"finished": 0.0}, **JUST_NOW},
     ],
 )
 def test_turn_that_failed_was_cut_off_or_is_not_logged_yet_has_not_finished(changes):
-    assert not current.has_finished_turn(make_agent(**changes), NOW)
+    assert not get_turn(make_agent(**changes), NOW).has_finished
 
 
 def test_question_is_remembered_after_its_agent_exits():

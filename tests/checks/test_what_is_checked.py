@@ -239,7 +239,7 @@ def test_task_that_wrote_only_to_the_main_checkout_is_flagged_and_does_not_pass(
     os.utime(work.main / "stray.py", (NOW, NOW))
     check = work.check(task_period=(NOW - 60, NOW + 60))
     assert (check.doubts.is_untouched, check.doubts.main_checkout_changes, work.runs) == (True, ("stray.py",), 0)
-    assert list_main_checkout_changes(f"{work.main}/bare.git", NOW - 60, NOW + 60) == ()
+    assert list_main_checkout_changes(str(work.main), f"{work.main}/bare.git", NOW - 60, NOW + 60) == ()
 
 
 @pytest.mark.guard

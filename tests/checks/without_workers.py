@@ -14,7 +14,7 @@ from sot_tui.fleet.checks.check_file import read_checks
 from sot_tui.fleet.merges import MergeQueueEntry
 from sot_tui.work.checks.values import CheckDetails, CheckInputs, CheckReport
 from tests.support.simulated_engine import settle
-from tests.unattended.stand_ins import AGENT, FINISHED, FOLDER, REPOSITORY, make_fleet
+from tests.unattended.stand_ins import AGENT, FINISHED, FOLDER, REPOSITORY, make_fleet, with_numbered_turns
 
 PASSED, FAILED, CHECKING, AFTER_TURN, NOT_RUN = (
     CheckState[name] for name in ("PASSED", "FAILED", "CHECKING", "AFTER_TURN", "NOT_RUN")
@@ -53,7 +53,8 @@ class Checks:
         return read_checks(self.engine.core.home, os.environ).get(AGENT)
 
     async def show(self, **changes):
-        self.engine.core.fleet = make_fleet(**{"checks": self.engine.core.fleet.checks} | changes)
+        before = self.engine.core.fleet
+        self.engine.core.fleet = with_numbered_turns(make_fleet(**{"checks": before.checks} | changes), before)
         return await self.tick()
 
     async def tick(self, secs=0):

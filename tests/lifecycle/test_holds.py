@@ -21,7 +21,18 @@ from sot_tui.fleet.values import Fleet, PendingAgentRequest
 from sot_tui.notify.settings import PushTarget
 from sot_tui.screens.list.overview_cache import OverviewCache
 from tests.support.screens.scenes import open_scene, press
-from tests.unattended.stand_ins import AGENT, FINISHED, NOW, ROW, UNCHECKED, engine, make_agent, make_fleet, make_task
+from tests.unattended.stand_ins import (
+    AGENT,
+    FINISHED,
+    NOW,
+    ROW,
+    UNCHECKED,
+    engine,
+    make_agent,
+    make_fleet,
+    make_task,
+    with_numbered_turns,
+)
 
 __all__ = ["engine"]
 pytestmark = pytest.mark.guard
@@ -82,7 +93,7 @@ def start_tasks(*ends):
 )
 def test_task_is_held_only_if_it_would_stop_as_the_others_did(ends, task, reason):
     fleet, started = start_tasks(*ends)
-    hold = ListHolds(fleet, started, NOW).find_hold(StoredTask(make_task("next", **task)))
+    hold = ListHolds(with_numbered_turns(fleet), started, NOW).find_hold(StoredTask(make_task("next", **task)))
     assert hold.reason.endswith(reason) if reason else hold is None
 
 
@@ -90,7 +101,7 @@ def test_turn_that_began_before_the_login_expired_does_not_end_the_hold():
     fleet, started = start_tasks(LOGGED_OUT, PASSED)
     began_earlier = fleet.sessions["row:t1"]._replace(turn_started=FINISHED - 60)
     fleet = fleet._replace(sessions={**fleet.sessions, "row:t1": began_earlier})
-    hold = ListHolds(fleet, started, NOW).find_hold(StoredTask(make_task("next")))
+    hold = ListHolds(with_numbered_turns(fleet), started, NOW).find_hold(StoredTask(make_task("next")))
     assert hold.reason.endswith("needs a new login")
 
 
@@ -128,9 +139,9 @@ def test_expired_login_is_pushed_once_while_its_agents_go_on_one_by_one(engine):
 def test_failed_task_keeps_its_place_until_its_log_has_said_why():
     unexplained = make_agent(state=ERROR, report={"since": NOW}, check=None)
     explained = make_agent(state=ERROR, report={"since": NOW, "says": LOGGED_OUT[1]}, check=None)
-    assert takes_a_place(unexplained, NOW + 1)
-    assert not takes_a_place(explained, NOW + 1)
-    assert not takes_a_place(unexplained, NOW + 60)
+    assert takes_a_place(Fleet(), unexplained, NOW + 1)
+    assert not takes_a_place(Fleet(), explained, NOW + 1)
+    assert not takes_a_place(Fleet(), unexplained, NOW + 60)
 
 
 async def test_continue_reaches_every_agent_that_the_login_stopped(engine, monkeypatch):

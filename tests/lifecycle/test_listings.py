@@ -5,7 +5,7 @@ import json
 import pytest
 
 from sot_tui.agents.report import DONE
-from sot_tui.fleet import scan
+from sot_tui.fleet.reading import scan
 from sot_tui.fleet.values import State
 from sot_tui.work import gh
 from tests.lifecycle.test_waits import ENTRY, make_night
@@ -19,7 +19,7 @@ __all__ = ["run", "shop", "tree"]
 
 def show(run, monkeypatch, fleet, **entry):
     run.book({"tax": run.entry(**entry)})
-    monkeypatch.setattr(scan, "read_agent_states", lambda *_: fleet)
+    monkeypatch.setattr(scan, "scan_fleet", lambda *_, **__: fleet)
 
 
 def test_list_gives_a_tasks_phase_on_a_line_of_its_own_and_keeps_the_protocols_state(run, monkeypatch):

@@ -141,6 +141,10 @@ def to_facts(task, now, *, can_wait_end=True):
         accepted=decision.accepted,
         rejected=decision.rejected,
         decided_at=decision.at,
+        has_turn_since_decision=task.turn_at > decision.at,
+        has_answer_since_decision=task.turn_at > decision.at,
+        has_result_since_decision=task.check.at > decision.at,
+        has_merge_since_decision=task.merge_at > decision.at,
         landing=Finding(landings[task.merge], since=task.merge_at) if task.merge in landings else None,
     )
 

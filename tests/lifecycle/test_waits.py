@@ -136,7 +136,7 @@ def test_declared_wait_needs_the_user_once_nothing_in_its_list_can_move(fleet, c
     need = get_reason_agent_needs_user(fleet, agent, NOW)
     expected = (Cause.WAIT, None) if can_end else (Cause.DEAD_END, AttentionReason.STALLED)
     assert (status.cause, need and need.why) == expected
-    assert not readiness.takes_a_place(agent, NOW)
+    assert not readiness.takes_a_place(fleet, agent, NOW)
 
 
 def test_wait_that_the_user_has_answered_with_a_prompt_is_over_although_the_registry_keeps_it():

@@ -45,7 +45,7 @@ class MergeCommand:
             (merge, "send_task_to_agent", lambda *_: self.acts.append("prompt")),
             (merge, "send_back_in_order", lambda *_: False),
             (merge.user_check, "explain_why_caller_is_not_user", lambda *_: self.not_user),
-            (merge.scan, "read_agent_states", lambda *_: self.fleet),
+            (merge, "read_fleet", lambda *_, **__: self.fleet),
             (merge.pull_request, "run_pull_request_flow_if_needed", lambda *_: None),
             (merge.order, "forecast_landing", lambda *_, **__: {}),
             (planning, "plan_merge", self._plan),

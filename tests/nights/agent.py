@@ -16,6 +16,7 @@ import tty
 from pathlib import Path
 from types import SimpleNamespace
 
+from tests.nights import wall_clock
 from tests.nights.history import History
 from tests.unattended import scripted_claude
 
@@ -23,6 +24,8 @@ ESC = "\033"
 LIMIT_SECS = 2
 ANSWER = "the older list"
 """The user's answer to a question by mail."""
+DOUBTS = "Any doubts?"
+"""Ends a prompt that a finished agent answers with a question, and without any work."""
 _PASTE = re.compile(r"\033\[200~(.*?)\033\[201~", re.DOTALL)
 _SERVER = "import socket, time; server = socket.create_server(('127.0.0.1', 0)); time.sleep(900)"
 _MARKS = {"fails": "broken", "fails_in_a_pair": "pair", "is_flaky": "flaky"}
@@ -36,8 +39,9 @@ class Interrupted(Exception):
 
 class Agent(scripted_claude.Agent):
     def __init__(self):
-        super().__init__()
         self.night = Path.home().parent
+        wall_clock.install(self.night)
+        super().__init__()
         self.history = History(self.night / "history.jsonl")
         self.name = Path.cwd().name.removeprefix("shop-wt-")
         tasks = json.loads((self.night / "scenario.json").read_text())["tasks"]
@@ -104,6 +108,9 @@ class Agent(scripted_claude.Agent):
             self.finish(outcome, "I still wait for the user.")
         elif is_mail and outcome == "done":
             self.finish("done", "Noted.")
+        elif prompt.endswith(DOUBTS) and outcome == "done":
+            self.record("doubts")
+            self.ask_question()
         elif not self.recall("plays"):
             self.record("plays", habit=self.task.habit)
             self.write_piece(is_first=True)

@@ -1,4 +1,4 @@
-"""What goes wrong in a night, apart from the agents. Each fault is over when its function returns."""
+"""What goes wrong in a night, apart from the agents. Apart from a step of the clock, each is over on return."""
 
 import os
 import subprocess
@@ -9,6 +9,7 @@ from tests.nights.scenario import EventTable
 from tests.support.lock_process import LockProcess
 
 FAULTS = EventTable()
+CLOCK_STEP_SECS = 600
 
 
 @FAULTS.add(weight=5)
@@ -89,6 +90,16 @@ def small_disk(folder):
     finally:
         if is_mounted:
             subprocess.run(["umount", "--lazy", folder], check=True)
+
+
+@FAULTS.add(weight=5)
+def set_clock_back(night):
+    night.step_clock(-CLOCK_STEP_SECS)
+
+
+@FAULTS.add(weight=3)
+def set_clock_forward(night):
+    night.step_clock(CLOCK_STEP_SECS)
 
 
 @FAULTS.add(weight=1)

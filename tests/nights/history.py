@@ -3,9 +3,10 @@
 import fcntl
 import json
 import os
-import time
 from contextlib import contextmanager
 from types import SimpleNamespace
+
+from tests.nights import wall_clock
 
 
 class History:
@@ -15,7 +16,7 @@ class History:
         self._bytes_read = 0
 
     def add(self, who, what, **fields):
-        line = json.dumps({"at": time.time(), "who": who, "what": what, **fields})
+        line = json.dumps({"at": wall_clock.read_real_time(), "who": who, "what": what, **fields})
         file = os.open(self.path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
         os.write(file, f"{line}\n".encode())
         os.close(file)
@@ -44,6 +45,8 @@ def tell_story(events):
     story = []
     for event in events:
         details = {key: value for key, value in vars(event).items() if key not in {"at", "who", "what"}}
+        if event.what == "is_compared":
+            continue
         if event.what == "shows":
             summaries = {line["name"]: _summarize_line(line) for line in event.lines}
             details = {name: summaries.get(name, "not listed") for name in shown | summaries}

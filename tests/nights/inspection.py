@@ -126,7 +126,7 @@ class Inspection:
 
     @cached_property
     def listed_view(self):
-        """The view of `sot-tui list --json`, which works it out in its own process."""
+        """The view of `sot-tui list --json`."""
         output = self._night.run("list", "--json").stdout
         return read_view(json.loads(output)) if output else None
 

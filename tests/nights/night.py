@@ -9,7 +9,7 @@ import time
 from contextlib import suppress
 from dataclasses import asdict
 
-from tests.nights import stage, user
+from tests.nights import stage, user, wall_clock
 from tests.nights.faults import FAULTS
 from tests.nights.history import History
 from tests.nights.inspection import Inspection, is_moving, list_processes, read_view
@@ -62,6 +62,7 @@ class Night:
         for name in self.scenario.events:
             self.let_time_pass(stops_early=True)
             (user.ACTIONS | FAULTS)[name](self)
+            self.compare_views()
         self.settle()
         user.spend_morning(self)
         return self.checker.broken
@@ -94,6 +95,8 @@ class Night:
                 still_since = now
                 if now < began + 5 * self.patience_secs:
                     continue
+            if now > still_since + STEP_SECS:
+                self._sleep_until_limits_reset()
             problems = self.checker.judge_rest(Inspection(self, fleet))
             if now > min(still_since + self.patience_secs, began + 5 * self.patience_secs):
                 self.checker.broken += problems
@@ -125,6 +128,26 @@ class Night:
         self._moves_seen = len(moves)
         self.checker.follow(self.history.read())
         return fleet
+
+    def compare_views(self):
+        """Record what `list --json` says between two looks at the engine, while the work goes on."""
+        before = self.look()
+        output = self.run("list", "--json").stdout
+        after = self.look()
+        if output and "agents" in before and "agents" in after:
+            views = [read_view(fleet)["lines"] for fleet in (before, json.loads(output), after)]
+            self.history.add("engine", "is_compared", views=views)
+
+    def step_clock(self, secs):
+        offset = wall_clock.read_offset(self.folder) + secs
+        wall_clock.set_offset(self.folder, offset)
+        self.history.add("night", "sets_clock", offset=offset)
+
+    def _sleep_until_limits_reset(self):
+        """A limit resets at a time of day. If the clock has been set back since, let those minutes pass."""
+        offsets = [0.0, *(event.offset for event in self.history.read() if event.what == "sets_clock")]
+        if offsets[-1] < max(offsets) and any(line["state"] == "limited" for line in self.lines):
+            self.step_clock(max(offsets) - offsets[-1])
 
     def _count_deeds(self):
         return sum(event.who not in {"engine", "service"} for event in self.history.read())

@@ -293,6 +293,12 @@ def only_finished_work_lands(truth, event):
             yield f"{piece} has landed, although {task.name} had not finished it"
 
 
+@always(3, "hears")
+def mail_does_not_disturb_a_landing(truth, event):
+    if truth.tasks[event.who].is_landing_from_shell and event.text.startswith("[sot-comm]"):
+        yield f"mail has started a turn of {event.who} while the shell lands it"
+
+
 @at_rest(3)
 def accepted_means_this_version(truth, seen):
     for task, line in _list_started(truth, seen):
@@ -352,6 +358,27 @@ def waiting_task_needs_the_user(truth, seen):
 
 
 @at_rest(4)
+def acceptance_hides_no_later_question(truth, seen):
+    for task, line in _list_started(truth, seen):
+        if task.has_doubted_since_decision and task.outcome == "question" and line.phase == "accepted":
+            yield f"{task.name} has asked a question since it was accepted, and is still shown as accepted"
+
+
+@always(4, "shows")
+def landing_from_the_shell_is_shown(truth, event):
+    for line in event.lines:
+        if truth.tasks[line["name"]].is_landing_from_shell and line["phase"] != "landing":
+            yield f"the shell lands {line['name']}, but it is shown as {line['phase']}"
+
+
+@always(4, "is_compared")
+def command_line_agrees_during_work(_, event):
+    """A line that the engine shows both before and after the command must be the command's too."""
+    before, listed, after = event.views
+    yield from _compare_lines([line for line in before if line in after], listed)
+
+
+@at_rest(4)
 def message_to_the_user_is_shown(truth, seen):
     if "user" in truth.notes.values() and "mail" not in seen.view["needs"]:
         yield "an agent has written to the user, who is not told"
@@ -367,8 +394,12 @@ def views_agree(_, seen):
     if seen.listed_view is None:
         yield "`list --json` fails"
         return
-    listed = {line["name"]: line for line in seen.listed_view["lines"]}
-    for line in view["lines"]:
+    yield from _compare_lines(view["lines"], seen.listed_view["lines"])
+
+
+def _compare_lines(shown_lines, listed_lines):
+    listed = {line["name"]: line for line in listed_lines}
+    for line in shown_lines:
         for key in ("phase", "need", "check"):
             other = listed.get(line["name"], {}).get(key, "missing")
             if other != line[key]:

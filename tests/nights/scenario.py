@@ -3,7 +3,7 @@
 import random
 from dataclasses import dataclass
 
-FIXED_SEEDS = (1897, 2488, 2819)
+FIXED_SEEDS = (2472, 3340, 4050)
 """The nights that every `make hunt` plays. Between them they draw everything."""
 NAMES = ("apples", "beans", "corn", "dates", "eggs", "figs")
 WORK = {"passes": 6, "conflicts": 2, "fails": 1, "fails_in_a_pair": 1, "is_flaky": 1, "changes_nothing": 1}

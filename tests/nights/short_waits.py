@@ -13,7 +13,6 @@ SECONDS = {
     "sot_tui.engine.lifecycle.task_mail": {"POLL_SECS": 0.5, "RETRY_SECS": 5.0},
     "sot_tui.engine.planned.recovery": {"SETTLE_SECS": 4.0},
     "sot_tui.engine.planned.resting": {"POLL_SECS": 0.5, "GRACE_SECS": 1.0, "RETRY_SECS": 2.0},
-    "sot_tui.engine.planned.scheduler": {"WARM_UP_SECS": 3.0},
     "sot_tui.engine.planned.time_limits": {"POLL_SECS": 0.5},
     "sot_tui.engine.prompts.routes": {"CONNECT_SECS": 0.5},
     "sot_tui.engine.prompts.worker": {"RESET_MARGIN_SECS": 0.5, "TICK_SECS": 1.0},

@@ -33,9 +33,11 @@ def wrap_installation(commands, folder):
     (packages,) = commands.parent.glob("lib/python*/site-packages")
     own_packages = folder / packages.relative_to(commands.parent)
     own_packages.mkdir(parents=True)
-    shutil.copy(Path(__file__).with_name("short_waits.py"), own_packages)
+    for module in ("short_waits.py", "wall_clock.py"):
+        shutil.copy(Path(__file__).with_name(module), own_packages)
     (own_packages / "night.pth").write_text(
         f"import site, short_waits; site.addsitedir({str(packages)!r}); short_waits.install()\n"
+        f"import wall_clock; wall_clock.install({str(folder.parent)!r})\n"
     )
     shutil.copy(commands.parent / "pyvenv.cfg", folder)
     own_commands = folder / "bin"

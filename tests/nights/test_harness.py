@@ -25,6 +25,8 @@ FIRST_TURN = [
 FINISHES = ("apples", "ends", {"outcome": "done", "files": ["apples-1.txt"]})
 WAITS = ("apples", "ends", {"outcome": "wait", "files": ["apples-1.txt"]})
 FOLLOWER_STARTS = ("beans", "starts", {"pid": 2, "files": ["apples-1.txt"]})
+SHELL_LANDS = ("command", "begins_landing", {"task": "apples"})
+LINE = {"name": "apples", "phase": "to_review", "need": None, "check": "passed"}
 CHECK_PASSES = ("check", "passed", {"tree": "new"})
 LANDS = ("main", "moves", {"old": "a", "commit": "b", "tree": "new", "files": ["apples-1.txt"], "by_hand": False})
 
@@ -39,6 +41,11 @@ LANDS = ("main", "moves", {"old": "a", "commit": "b", "tree": "new", "files": ["
         ([("user", "prompts", {"task": "corn"}), ("corn", "hears", {"text": "Corn"})], None),
         ([FINISHES, LANDS], "only checked trees land"),
         ([WAITS, CHECK_PASSES, LANDS], "only finished work lands"),
+        ([FINISHES, SHELL_LANDS, ("apples", "hears", {"text": "[sot-comm]"})], "mail does not disturb a landing"),
+        (
+            [("engine", "is_compared", {"views": [[LINE], [LINE | {"phase": "landing"}], [LINE]]})],
+            "command line agrees during work",
+        ),
     ],
 )
 def test_checker_names_the_rule_that_a_history_breaks(events, rule):

@@ -32,6 +32,8 @@ class TaskTruth:
     may_be_stopped_by_user: bool = False
     """A rejection has ended its agent, which has not started since. Reopening the task does not start it."""
     is_resolving: bool = False
+    is_landing_from_shell: bool = False
+    has_doubted_since_decision: bool = False
     asked: object = None
     """The user's latest decision, which the engine may not have taken."""
 
@@ -135,6 +137,15 @@ class Truth:
         if self.files_to_land_on is None:
             self.files_to_land_on = self.colleague_files
 
+    def _on_begins_landing(self, _, task):
+        task.is_landing_from_shell = True
+
+    def _on_may_end_landing(self, _, task):
+        task.is_landing_from_shell = False
+
+    def _on_doubts(self, _, task):
+        task.has_doubted_since_decision = True
+
     def _on_rests(self, *_):
         self.files_to_land_on = None
 
@@ -163,6 +174,7 @@ class Truth:
 
     def _on_decides(self, event, task):
         task.asked = event
+        task.has_doubted_since_decision = False
         task.is_unattended = False
         task.may_be_rejected |= event.command == "reject_task"
         task.may_be_stopped_by_user |= event.command == "reject_task"

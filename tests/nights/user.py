@@ -6,8 +6,10 @@ import subprocess
 import time
 from types import SimpleNamespace
 
-from tests.nights.agent import ANSWER, list_files
+from tests.nights import faults
+from tests.nights.agent import ANSWER, DOUBTS, list_files
 from tests.nights.scenario import EventTable
+from tests.support.held_landing import hold_landing
 from tests.support.polling import until
 from tests.unattended.night import git
 
@@ -47,15 +49,21 @@ def spend_morning(night):
     for line in _list_started(night, "to_review"):
         if night.rng.random() < 0.8:
             _accept(night, line)
-    if night.rng.random() < 0.3:
-        prompt(night)
+    if night.rng.random() < 0.5:
+        night.rng.choice((faults.set_clock_back, faults.set_clock_back, faults.set_clock_forward))(night)
+    if night.rng.random() < 0.6:
+        night.rng.choice((prompt, ask_for_doubts))(night)
     night.settle()
     if night.scenario.has_colleague:
         if night.rng.random() < 0.5:
             pull_and_push(night)
         let_colleague_push(night)
+    if night.rng.random() < 0.5:
+        land_slowly(night)
+        night.settle()
     for action in (night.rng.choice((land_accepted, land_passed)), night.rng.choice((undo, undo, land_passed))):
         action(night)
+        night.compare_views()
         night.settle()
 
 
@@ -124,8 +132,14 @@ def prompt(night):
         _prompt(night, line)
 
 
-def _prompt(night, line):
-    text = f"Go on, request {len(night.history.read())}."
+@ACTIONS.add(weight=1)
+def ask_for_doubts(night):
+    for line in _choose(night, "accepted"):
+        _prompt(night, line, f" {DOUBTS}")
+
+
+def _prompt(night, line, ending=""):
+    text = f"Go on, request {len(night.history.read())}.{ending}"
     night.history.add("user", "prompts", task=line.name, text=text)
     outcome = night.do("send_prompt", to=line.key, text=text)
     if outcome.get("good"):
@@ -137,11 +151,13 @@ def _prompt(night, line):
 @ACTIONS.add(weight=2)
 def send_message(night):
     for line in _choose(night):
-        note = f"note-{len(night.history.read())}-by-hand"
-        if line.address and night.machine.ask("comm.file", to=line.address, text=note, **{"from": "other-box"}).get(
-            "ok"
-        ):
-            night.history.add("user", "files", note=note, to=line.name)
+        _send_message(night, line)
+
+
+def _send_message(night, line):
+    note = f"note-{len(night.history.read())}-by-hand"
+    if line.address and night.machine.ask("comm.file", to=line.address, text=note, **{"from": "other-box"}).get("ok"):
+        night.history.add("user", "files", note=note, to=line.name)
 
 
 @ACTIONS.add(weight=2)
@@ -197,6 +213,31 @@ def land_passed(night):
     method = night.rng.choice(("--merge", "--squash", "--rebase"))
     night.history.add("user", "lands")
     _run_and_record(night, "merge", "--passed", method, "--ask-agent", "--yes")
+
+
+@ACTIONS.add(weight=2)
+def land_slowly(night):
+    """Land one task from the shell. Meanwhile it gets mail, and the engine or the command may be killed."""
+    lines = _list_started(night, "to_review", "accepted")
+    lines = [line for line in lines if line.check == "passed" and not line.unread]
+    followers = {task.name for task in night.scenario.tasks if task.follows}
+    lines = [line for line in lines if line.name not in followers]
+    if not lines:
+        return
+    line = night.rng.choice(lines)
+    night.history.add("user", "lands")
+    with hold_landing(night.machine, night.project, f"@{line.address}", "--commit") as command:
+        if command is None:
+            return
+        night.history.add("command", "begins_landing", task=line.name)
+        _send_message(night, line)
+        if night.rng.random() < 0.3:
+            faults.kill_engine(night)
+        night.let_time_pass()
+        night.compare_views()
+        night.history.add("command", "may_end_landing", task=line.name)
+        if night.rng.random() < 0.2:
+            night.kill("the landing", lambda process: process.pid == command.pid)
 
 
 @ACTIONS.add(weight=2)

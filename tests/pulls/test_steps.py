@@ -1,6 +1,7 @@
 """A pull request step runs only as the user saw and confirmed it, from the dashboard or the command line."""
 
 import os
+from contextlib import nullcontext
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -172,7 +173,9 @@ def test_worker_pushes_nothing_unless_the_plan_is_the_confirmed_one(world, hub):
 def run_command(world, plan, *words, agrees=False):
     """Run `sot-tui merge` in the terminal `own`, and return its exit code or its refusal."""
     world.plan = plan
-    agent = pull_request.AgentBeingMerged("/none/a", None, world.done.append, lambda _: agrees, "own", lambda: None)
+    agent = pull_request.AgentBeingMerged(
+        "/none/a", None, world.done.append, lambda _: agrees, "own", lambda: None, nullcontext
+    )
     try:
         return pull_request.run_pull_request_flow_if_needed(
             world.context, agent, command_line.parse_args(words, merge.USAGE)

@@ -15,10 +15,11 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.base import config, processes
+from sot_tui.base import processes
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.comm.registry import RegistryReadFailed
-from sot_tui.fleet import as_json, scan
+from sot_tui.comm.registry import read_registry
+from sot_tui.fleet import as_json
+from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.wire import client, endpoints
 from tests.support.forking import preloaded
 from tests.support.polling import until
@@ -160,8 +161,7 @@ class AgentInRow(RunningAgent):
     def line(self):
         """Return the row's `list --json` entry. It is computed in this process, because it is polled."""
         home = get_current_comm_home()
-        fleet = scan.read_snapshot_of_all_agents(home, os.environ, config.load_config(os.environ, home.disk))
-        assert not isinstance(fleet, RegistryReadFailed), fleet
+        fleet = read_fleet(home, os.environ, read_registry(home))
         listed = json.loads(json.dumps(as_json.serialize_fleet(fleet, home.clock.now())))
         return next((entry for entry in listed["agents"] if entry["row"] == self.id), None)
 

@@ -129,4 +129,4 @@ def test_task_is_found_by_its_title(name):
 @pytest.mark.parametrize(("age", "keeps_place"), [(2, True), (60, False)])
 def test_codex_keeps_its_place_while_we_approve_its_message(age, keeps_place):
     fleet = make_night(state=BLOCKED, report={"since": NOW - age}, session={"door": BY_SERVER})
-    assert readiness.takes_a_place(read(fleet)[0], NOW) is keeps_place
+    assert readiness.takes_a_place(fleet, read(fleet)[0], NOW) is keeps_place

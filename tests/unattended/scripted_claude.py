@@ -38,7 +38,8 @@ class Agent:
 
     def log(self, role, text, record_fields=(), **more):
         message = {"role": role, "content": [{"type": "text", "text": text}], **more}
-        record = {"type": role, "timestamp": datetime.now(UTC).isoformat(), "cwd": os.getcwd(), "message": message}
+        now = datetime.fromtimestamp(time.time(), UTC)  # a night can set this clock
+        record = {"type": role, "timestamp": now.isoformat(), "cwd": os.getcwd(), "message": message}
         with self.open(self.transcript_name, "a") as file:
             print(json.dumps(record | dict(record_fields), separators=(",", ":")), file=file)
 

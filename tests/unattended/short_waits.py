@@ -11,7 +11,7 @@ NO_PLUGIN = pytest.mark.shorten(routes, CONNECT_SECS=0.5)
 
 SHORT_WAITS = [
     NO_PLUGIN,
-    pytest.mark.shorten(scheduler, WARM_UP_SECS=1, POLL_SECS=0.5),
+    pytest.mark.shorten(scheduler, POLL_SECS=0.5),
     pytest.mark.shorten(resting, POLL_SECS=0.5),
     pytest.mark.shorten(time_limits, POLL_SECS=0.5),
     pytest.mark.shorten(waking, TICK_SECS=0.5),

@@ -16,6 +16,7 @@ from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.rows.environment import planned_environment
+from sot_tui.engine.sessions.turn_numbers import number_turns
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.conditions import IN_TURN, StartCondition
@@ -53,6 +54,13 @@ def make_fleet(state=DONE, *, report=(), row=(), session=(), check=(), queue=Non
         checks={} if check is None else {AGENT: PASS._replace(**dict(check))},
         queues={AGENT: queue} if queue else {},
     )._replace(**fields)
+
+
+def with_numbered_turns(fleet, after=None, now=NOW):
+    """Return a fleet as an engine publishes it, whose last fleet was `after`."""
+    if after:
+        fleet = fleet._replace(turns=after.turns, last_turn_number=after.last_turn_number)
+    return fleet._replace(**number_turns(fleet, now)._asdict())
 
 
 def make_agent(**changes):
@@ -192,7 +200,8 @@ class TaskScene:
 
     def show(self, **changes):
         before = self.core.fleet
-        self.core.fleet = make_fleet(**changes)._replace(planned=before.planned, started_tasks=before.started_tasks)
+        fleet = make_fleet(**changes)._replace(planned=before.planned, started_tasks=before.started_tasks)
+        self.core.fleet = with_numbered_turns(fleet, before, self.clock.now())
 
     async def plan(self, *tasks, **options):
         async with self.core.get(TaskStore):

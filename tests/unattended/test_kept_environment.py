@@ -9,7 +9,7 @@ import pytest
 
 from sot_tui.base import processes
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.engine.planned import recovery, scheduler, stay_awake
+from sot_tui.engine.planned import recovery, stay_awake
 from sot_tui.engine.rows.environment import agent_shell, planned_environment
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.values import PlannedTask
@@ -41,7 +41,6 @@ def test_environment_outlives_the_engine_and_after_a_reboot_names_what_is_missin
 
 @pytest.mark.e2e
 @pytest.mark.timeout(300)
-@pytest.mark.shorten(scheduler, WARM_UP_SECS=1)
 @pytest.mark.shorten(recovery, SETTLE_SECS=1)
 def test_tasks_are_held_after_a_reboot_until_the_variable_is_back(night, machine, monkeypatch):
     machine.stop()
@@ -66,7 +65,6 @@ def test_tasks_are_held_after_a_reboot_until_the_variable_is_back(night, machine
 
 @pytest.mark.e2e
 @pytest.mark.timeout(300)
-@pytest.mark.shorten(scheduler, WARM_UP_SECS=1)
 @pytest.mark.shorten(recovery, SETTLE_SECS=1)
 def test_task_that_a_reboot_interrupted_does_not_go_on_without_its_variable(night, machine, monkeypatch):
     machine.stop()

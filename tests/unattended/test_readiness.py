@@ -33,7 +33,6 @@ pytestmark = pytest.mark.guard
 CONTINUES = PromptQueue(continuation=Continuation())
 STUCK = make_queue(stuck_line=AGENT)
 TRIES = {"has_tries_left": True, "tries": 3}
-JUST_NOW = {"report": {"since": NOW}}
 
 
 @pytest.mark.parametrize(
@@ -50,23 +49,23 @@ JUST_NOW = {"report": {"since": NOW}}
         ({"queue": STUCK}, False),
         (at_limit(NOW + 60) | {"queue": CONTINUES}, True),
         (at_limit(NOW + 3600) | {"queue": CONTINUES}, False),
-        ({"state": ERROR, "report": {"says": "API Error: 529 Overloaded", "since": NOW}}, True),
+        ({"state": ERROR, "report": {"says": "API Error: 529 Overloaded"}, "reviewed_stops": ()}, True),
         ({"check": CHECKING | TRIES}, True),
         ({"check": CHECKING | TRIES, "row": EXITED}, False),
         ({"state": ERROR, "report": {"says": "API Error: 529 Overloaded"}}, False),
         (at_limit(NOW + 3600) | {"queue": make_queue()}, False),
         ({"check": CHECKING | TRIES, "queue": make_queue(paused="by you")}, False),
-        ({"check": UNCHECKED | TRIES, **JUST_NOW}, True),
-        ({"check": UNCHECKED | TRIES}, False),
+        ({"check": UNCHECKED | TRIES}, True),
+        ({"check": UNCHECKED | TRIES, "state": IDLE, "session": NO_TURN}, False),
     ],
 )
 def test_agent_takes_a_place_only_while_it_works_or_is_about_to(changes, takes_a_place):
-    assert readiness.takes_a_place(make_agent(**changes), NOW) is takes_a_place
+    assert readiness.takes_a_place(make_fleet(**changes), make_agent(**changes), NOW) is takes_a_place
 
 
 def test_remote_agent_or_the_user_takes_no_slot():
-    assert not readiness.takes_a_place(make_agent(state=WORKING)._replace(is_local=False), NOW)
-    assert not readiness.takes_a_place(make_agent(queue=make_queue())._replace(is_user=True), NOW)
+    assert not readiness.takes_a_place(make_fleet(), make_agent(state=WORKING)._replace(is_local=False), NOW)
+    assert not readiness.takes_a_place(make_fleet(), make_agent(queue=make_queue())._replace(is_user=True), NOW)
 
 
 @pytest.mark.parametrize(
@@ -103,7 +102,8 @@ CLEAN = {"conflicts": ()}
         (AFTER, {"check": {"turn_end": TurnEnd(asks=True)}}, "tax asks a question"),
         (AFTER, {"check": UNCHECKED, "state": IDLE, "session": NO_TURN}, "tax has not finished a turn"),
         (NEXT_TURN, {"check": CLEAN}, "met"),
-        (NEXT_TURN, {"check": CLEAN | {"finished_at": FINISHED - 60}}, ""),
+        (NEXT_TURN, {"check": CLEAN | {"finished_at": FINISHED - 1}}, ""),
+        (NEXT_TURN, {"check": CLEAN | {"finished_at": FINISHED - 600}}, "met"),  # the clock was set back
         (NEXT_TURN, {"check": CLEAN, "queue": LATER_TURN}, ""),
         (NEXT_TURN, {"check": {"conflicts": ("tax.py",)}}, "tax still has a conflict"),
         (NEXT_TURN, {"check": CLEAN | FAILS}, "tax failed its check"),

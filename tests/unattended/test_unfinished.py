@@ -89,7 +89,7 @@ def test_edited_moved_or_added_test_is_not_lost(tmp_path, write_tree, change):
 def test_only_files_that_changed_during_the_turn_are_named(tmp_path, write_tree):
     write_tree({"mine": "", "stray": ""})
     os.utime(tmp_path / "mine", (1000, 1000))
-    assert list_main_checkout_changes(f"{tmp_path}/.git", time.time() - 600, time.time()) == ("stray",)
+    assert list_main_checkout_changes(str(tmp_path), f"{tmp_path}/.git", time.time() - 600, time.time()) == ("stray",)
 
 
 def finish(answer="Done.", parts=(), **doubts):

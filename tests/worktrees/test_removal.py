@@ -7,7 +7,16 @@ import pytest
 from sot_tui.base import processes
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError
-from sot_tui.work import discard_worktree, git, project, remove_worktree, worktree_journal, worktree_state, worktrees
+from sot_tui.work import (
+    discard_worktree,
+    git,
+    project,
+    removal,
+    remove_worktree,
+    worktree_journal,
+    worktree_state,
+    worktrees,
+)
 from sot_tui.work.branches import base_branch
 from sot_tui.work.remove_worktree import NO_CONSENT, RemovalConsent
 from sot_tui.work.working_copy import disposable, teardown
@@ -112,7 +121,10 @@ def test_parent_stays_if_another_worktree_is_or_may_be_based_on_it(tree, monkeyp
     tree.sh("save a 1")
     child = LinkedWorktree(tree.shop, "b", "wt/a")
     repo, state = tree.read_state()
-    assert discard_worktree.find_reason_not_to_discard(repo, state, "/", ignored=True) == f"{child.path} is based on it"
+    assert (
+        removal.find_reason_to_keep(repo, state, removal.RemovalTerms(discards=True, deletes_ignored=True))
+        == f"{child.path} is based on it"
+    )
 
     def refuse(*_):
         raise RefusedError("disk error")
@@ -135,7 +147,9 @@ def test_discard_is_refused_if_something_could_not_be_saved(tree, monkeypatch):
     repo, state = tree.read_state()
 
     def find_reason(**changes):
-        return discard_worktree.find_reason_not_to_discard(repo, state._replace(**changes), "/", ignored=False)
+        return removal.find_reason_to_keep(
+            repo, state._replace(**changes), removal.RemovalTerms(discards=True, deletes_ignored=False)
+        )
 
     assert find_reason() == ""
     assert find_reason(live=("h",)) == "@h is running there"
@@ -182,13 +196,13 @@ def test_discard_keeps_a_branch_that_is_not_only_the_worktrees(tree, script):
 def test_discard_from_the_dashboard_is_refused_unless_everything_was_agreed_to(tree):
     def refusal(consent=NO_CONSENT, folder=tree.path):
         with pytest.raises(RefusedError) as refused:
-            discard_worktree.discard_worktree_of_removed_agent(tree.home, folder, consent)
+            removal.discard_worktree_of_removed_agent(tree.home, folder, consent)
         return refused.value.message
 
     assert "not a linked worktree" in refusal(folder=tree.main)
     tree.register({"h": {"root": tree.path, "last_seen": format_timestamp(tree.home.clock.now())}})
     assert refusal() == "@h is running there"
-    assert discard_worktree.plan_discard(tree.home, tree.path, "other", ())[0] == "@h is running there"
+    assert removal.plan_discard(tree.home, tree.path, "other", ())[0] == "@h is running there"
     tree.register({})
     tree.write({"data.o": "x"})
     tree.configure(teardown="true")
@@ -220,4 +234,4 @@ def test_removal_gives_processes_a_moment_to_leave(tree, monkeypatch):
     remove_worktree.tear_down(tree.home.clock, tree.path)
     tree.home.clock.slept.clear()
     tree.register({})
-    assert discard_worktree.discard_worktree_of_removed_agent(tree.home, tree.path, NO_CONSENT) == "Discarded wt/a"
+    assert removal.discard_worktree_of_removed_agent(tree.home, tree.path, NO_CONSENT) == "Discarded wt/a"

@@ -22,6 +22,7 @@ from sot_tui.agents.report import BLOCKED, ERROR, FILE, IDLE, WORKING, Backgroun
 from sot_tui.agents.sessions.session import (
     MENU,
     Session,
+    drop_future_start,
     get_nested_text,
     get_nested_value,
     iter_records_newest_first,
@@ -86,11 +87,13 @@ def read_sessions(
     procs: ProcessInfoProvider,
     folder: str,
     usage_dir: str = "",
+    now: float = float("inf"),
 ) -> Iterator[Session]:
     """Yield the sessions in a Claude Code config folder, except those whose process is known to have exited."""
     running = list(_read_running_sessions(files, procs, folder))
     copies = Counter(session.id for session, _ in running)
-    for stored, started_at in running:
+    for stored, stated_start in running:
+        started_at = drop_future_start(stated_start, now)
         session = stored
         if conversations.is_valid_conversation_id(session.id):
             if usage_dir and session.pid:

@@ -21,6 +21,7 @@ from sot_tui.agents.sessions.session import (
     BY_QUEUE,
     CachedFileReader,
     Session,
+    drop_future_start,
     get_nested_text,
     get_nested_value,
     iter_records_newest_first,
@@ -68,7 +69,7 @@ class CodexThreadReader:
         """Return whether a thread's lock file has appeared since the last call of `read_sessions`."""
         return not self._thread_ids.issuperset(self._list_thread_ids())
 
-    def read_sessions(self, codex_pids: Iterable[int] = ()) -> Iterator[Session]:
+    def read_sessions(self, codex_pids: Iterable[int] = (), now: float = float("inf")) -> Iterator[Session]:
         """Yield a session for each open thread, except sub-agent threads.
 
         On macOS, a thread is found only if one of the processes in `codex_pids` has it open.
@@ -81,6 +82,7 @@ class CodexThreadReader:
         held = list(self._find_open_threads(codex_pids))
         names = read_thread_names(self._files, self._folder) if held else {}
         for thread, pid, opened in held:
+            started_at = drop_future_start(opened, now)
             log = previous_logs.get(thread) or self._find_log(thread)
             if log:
                 self.logs[thread] = log
@@ -92,7 +94,7 @@ class CodexThreadReader:
                 continue
             summary = self._follower.read_summary(log, FORMAT)
             report = summary.to_status_report(hides_approvals=True) if summary else NO_REPORT
-            if not log or 0 < report.since < int(opened) - 1:  # the log's last state is from an earlier process
+            if not log or 0 < report.since < int(started_at) - 1:  # the log's last state is from an earlier process
                 report = StatusReport(IDLE, "", FILE, opened)
             name = names.get(thread, "")
             summary = summary or EMPTY
@@ -108,7 +110,7 @@ class CodexThreadReader:
                 transcript=log,
                 title=wording.to_one_line(name, wording.TITLE_CHARS),
             )
-            yield summary.fill_session_from_summary(session, opened - 1)
+            yield summary.fill_session_from_summary(session, started_at - 1)
 
     def _find_log(self, thread: str) -> str:
         paths = conversations.find_transcript_files(codex.TABLE, self._folder, thread)

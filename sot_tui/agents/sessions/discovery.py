@@ -162,6 +162,7 @@ class SessionScanner:
         if self._home.clock.monotonic() >= self._scan_at:
             self._scan_processes()
         self._files.evict_files_unused_in_last_scan()
+        self._logs.needs_turn_starts = self.track_requests  # both are for the engine that runs the tasks
         self._logs.evict_logs_unused_in_last_scan()
         self._claude_transcripts.evict_searches_unused_in_last_scan()
         sessions = self._read_all_sessions()
@@ -280,7 +281,7 @@ class SessionScanner:
         self.watched_folders.add(f"{folder}/{claude_files.FOLDER}")
         usage_folder = paths.usage_data_folder(self._environ)
         sessions = claude_files.read_sessions(
-            self._files, self._claude_transcripts, self._home.procs, folder, usage_folder
+            self._files, self._claude_transcripts, self._home.procs, folder, usage_folder, self._home.clock.now()
         )
         for session in sessions:
             yield self._add_background_commands(session)
@@ -316,7 +317,7 @@ class SessionScanner:
         if reader.has_new_threads() and not processes.has_procfs():
             self._scan_processes()
         running = [pid for pid, identity in self._running.items() if identity == (codex.TABLE.key, folder)]
-        held = {session.id: session for session in reader.read_sessions(running)}
+        held = {session.id: session for session in reader.read_sessions(running, self._home.clock.now())}
         self.watched_folders |= {f"{folder}/{codex_files.FOLDER}", *map(os.path.dirname, reader.logs.values())}
 
         # The threads that the shared server lists move from `held` to `served`.
@@ -574,6 +575,9 @@ def _add_details_from_codex_log(served: Session, logged: Session | None) -> Sess
         answer_end=logged.answer_end,
         finished=logged.finished if report.state == IDLE else 0.0,
         turn_started=logged.turn_started,
+        answered_at=logged.answered_at,
+        is_mail_turn=logged.is_mail_turn,
+        prompted_at=logged.prompted_at,
     )
     if report.state == IDLE:
         # Only the log tells how the turn ended, for example that it was interrupted.

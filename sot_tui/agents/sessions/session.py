@@ -103,6 +103,16 @@ class Session(NamedTuple):
     """A notice of new mail has started the last turn."""
     prompted_at: float = 0.0
     """When the last turn began, not counting turns started by a notice of new mail; 0 if unknown."""
+    answered_at: float | None = None
+    """Like `finished`, but also if an earlier process ran the turn."""
+
+
+def drop_future_start(started_at: float, now: float) -> float:
+    """Return when a process started, or 0 for unknown if the clock has since been set back to before that.
+
+    Its new turns would otherwise be taken for those of an earlier process.
+    """
+    return 0.0 if started_at > now + clock.CLOCK_SLACK_SECS else started_at
 
 
 class _CachedFile:

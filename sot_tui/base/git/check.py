@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from enum import Enum
 
+from sot_tui.base.git.turn_mark import TurnMark
 from sot_tui.base.light_typing import NamedTuple
 
 MAX_TRIES = 10
@@ -106,6 +107,8 @@ class TurnEnd(NamedTuple):
     hanging_command: str = ""
     answer: str = ""
     """The start of the agent's answer, as in `Session.answer`."""
+    prompted_at: float | None = None
+    """Identifies the last prompt, as in `Session.prompted_at`."""
 
 
 class WorkDoubts(NamedTuple):
@@ -130,7 +133,7 @@ class WorkCheck(NamedTuple):
     """One line: what failed, or why the check did not run."""
     at: float = 0.0
     turn: float = 0.0
-    """Identifies the turn whose work was checked; 0 if unknown."""
+    """The stamp of the turn whose work was checked; 0 if unknown."""
     branch: str = ""
     base: str = ""
     commit: str = ""
@@ -167,6 +170,17 @@ class WorkCheck(NamedTuple):
     """Mail has started `turn`, and that changed no file. The rest is about the turn that ended at `finished_at`."""
     step: CheckStep = CheckStep.CHECK
     """Filled in for `Fleet.checks`. A stored record always has the default."""
+    turn_number: int | None = None
+    answer_turn_number: int | None = None
+    """The numbers of the turns at `turn` and at `finished_at`. They differ only if `is_kept`."""
+
+    @property
+    def turn_mark(self) -> TurnMark:
+        return TurnMark(self.turn_number or 0, self.turn)
+
+    @property
+    def answer_mark(self) -> TurnMark:
+        return TurnMark(self.answer_turn_number or 0, self.finished_at)
 
     def without_result(self, state: CheckState) -> WorkCheck:
         """Return a copy in another state, without the last result but with the tries, the turn and the branch."""

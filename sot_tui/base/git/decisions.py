@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
 from sot_tui.base.light_typing import NamedTuple
 
 
@@ -13,6 +14,7 @@ class Resolution(NamedTuple):
     sent_at: float = 0.0
     """When the prompt was last seen on its way to the agent; 0 while it waits."""
     turn_started: float = 0.0
+    asked_after: TurnMark | None = None
 
 
 class DecidedWork(NamedTuple):
@@ -43,6 +45,22 @@ class Decision(NamedTuple):
     """None for a decision of an earlier release, until the engine has read the task's files."""
     followers: tuple[str, ...] = ()
     """The ids of the tasks that still build on this rejected work."""
+    turn: TurnMark | None = None
+    read_turn: TurnMark | None = None
+    """The last turns before the decision and before the reading of `version`. None from an earlier release."""
+    known_events: tuple[float, ...] | None = None
+    """The check result, merge and returned request that the task had then, each identified by its time."""
+
+    def covers(self, turn: TurnMark) -> bool:
+        """Return whether the user has decided since this turn."""
+        return not turn.is_after(self.turn, self.at)
+
+    def knows_of(self, event_at: float) -> bool:
+        """Return whether the user has decided since this event. An earlier release kept only the decision's time."""
+        return self.at >= event_at if self.known_events is None else event_at in self.known_events
+
+    def was_read_after(self, turn: TurnMark) -> bool:
+        return not turn.is_after(self.read_turn, self.read_at)
 
     @property
     def is_acceptance_outdated(self) -> bool:

@@ -182,7 +182,7 @@ class CheckJobs:
         if current is None or current._replace(commits_and_commands=inputs.commits_and_commands) != inputs:
             return False
         record = records[agent.id]
-        kept = earlier._replace(turn=record.check.turn, is_kept=True)
+        kept = earlier._replace(turn=record.check.turn, turn_number=record.check.turn_number, is_kept=True)
         records[agent.id] = record._replace(check=kept, before_mail=None)
         self._store.changed.set()
         return True

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -24,23 +25,26 @@ from sot_tui.engine.features import add_service
 from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.service_supervisor import SHARED_TICK_SECS, wait_for_next_poll
 from sot_tui.engine.sessions.session_watch import create_session_watcher
+from sot_tui.engine.sessions.turn_numbers import TurnCounter
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.agent_keys import parse_terminal_id
-from sot_tui.fleet.checks.current import UNFINISHED, has_local_work, identify_last_turn
+from sot_tui.fleet.checks.current import UNFINISHED, has_local_work
 from sot_tui.fleet.checks.morning import add_merge_order, read_cost
 from sot_tui.fleet.checks.turn_end import read_turn_end
 from sot_tui.fleet.lifecycle.decide import decide_phase
 from sot_tui.fleet.lifecycle.facts import collect_facts
 from sot_tui.fleet.lifecycle.phases import Step
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.turns import Turn
+from sot_tui.fleet.turns.events import Turn
+from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.values import State
 from sot_tui.work.checks.inputs import find_repository_without_git
 from sot_tui.work.working_copy import approval
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Collection, Iterable, Iterator
 
+    from sot_tui.base.git.turn_mark import TurnMark
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
 
@@ -48,6 +52,7 @@ GONE_SECS = 60.0
 """How long an agent outside our terminals may be missing from the list before its result is forgotten."""
 REQUEST_SECS = 86400.0
 """How long a request waits for an agent in its folder."""
+_LOOK_POLL_SECS = 0.05
 _START_SECS = 600.0
 """How long a request is kept for a new agent, although an outside or ended agent in its folder has taken it."""
 
@@ -70,11 +75,12 @@ def _read_places(folders: Iterable[str]) -> dict[str, _Place]:
     return places
 
 
-def _has_only_read_mail_since(result: WorkCheck, agent: AgentView) -> bool:
+def _has_only_read_mail_since(result: WorkCheck, agent: AgentView, turn: TurnMark) -> bool:
     """Return whether an agent has had turns since a result, and mail has started all of them."""
     session = agent.evidence.session
-    has_had_turn = max(session.turn_started, session.finished) > result.turn
-    return has_had_turn and session.is_mail_turn and session.prompted_at <= result.turn
+    end = result.turn_end
+    prompts = {session.prompted_at, end.prompted_at or end.began} - {0.0}  # 0 if it is too far back in the log
+    return turn.is_after(result.turn_mark) and session.is_mail_turn and len(prompts) <= 1
 
 
 def _as_unconfirmed(stored: WorkCheck) -> WorkCheck:
@@ -105,13 +111,42 @@ class CheckService:
         """The folders whose requests were taken over in this round."""
         self._stirred_folders: set[str] = set()
         """The folders in which files may have been edited since the last round."""
-        self._went_idle: set[str] = set()
-        """Agents without a transcript whose turn has just ended. Their state may not show that they had one."""
+        self._being_stopped: set[str] = set()
         self._round = asyncio.Lock()
+        self._has_confirmed = asyncio.Event()
+
+    async def wait_for_stored_results(self) -> None:
+        """Wait until a new engine has found out which stored results still hold. Raises RefusedError."""
+        await self._store.load()
+        if self._store.records:
+            await self._has_confirmed.wait()
 
     def note_possible_edits(self, folder: str) -> None:
         if self._store.records:
             self._stirred_folders.add(folder)
+
+    async def look_again(self, folders: Collection[str]) -> None:
+        """Wait until the results in these folders allow for what has just happened there, such as a landing."""
+        store = self._store
+        checked = {record.folder for record in store.records.values() if record.folder in folders}
+        if not checked:
+            return
+        self._stirred_folders |= checked
+        store.changed.set()
+        is_due = True
+        while is_due:
+            await asyncio.sleep(_LOOK_POLL_SECS)
+            is_reading = any(record.is_base_unread for record in store.records.values() if record.folder in checked)
+            is_due = is_reading or store.changed.is_set() or self._round.locked()
+
+    @contextmanager
+    def stopping_agent(self, agent_id: str) -> Iterator[None]:
+        """While the block runs, a command of this agent that ends counts as cut off, and not as finished."""
+        self._being_stopped.add(agent_id)
+        try:
+            yield
+        finally:
+            self._being_stopped.discard(agent_id)
 
     def note_project_change(self) -> None:
         self._places = {}
@@ -153,6 +188,7 @@ class CheckService:
         await store.load()
         if store.records and not core.fleet.checks:
             core.update_fleet(checks={key: _as_unconfirmed(record.check) for key, record in store.records.items()})
+        await core.get(TurnCounter).load()
         await core.get(MessageFolderScanner).first_scan_done.wait()
         await core.get(TerminalServices).checked.wait()
         if store.records or store.requests:
@@ -180,8 +216,6 @@ class CheckService:
                 agent = event.agent
                 if event.kind is Turn.ENDED:
                     self._places.pop(agent.work_folder, None)
-                    if event.state is State.IDLE and not (agent.session and agent.session.transcript):
-                        self._went_idle.add(agent.id)
                 place = self._places.get(agent.work_folder)
                 if place is None or place.checks_turns or agent.id in self._store.records or self._store.requests:
                     self._store.changed.set()
@@ -206,8 +240,8 @@ class CheckService:
         # Requests are deleted only now, so that every agent in a folder has had the chance to take one over.
         while self._taken:
             del self._store.requests[self._taken.pop()]
-        self._went_idle &= {agent.id for agent in agents if agent.work_folder not in self._places}
         await self._save_and_publish()
+        self._has_confirmed.set()
         for agent in agents:
             if agent.id in records and records[agent.id].check.will_retry:
                 await self._tries.advance(agent)
@@ -284,12 +318,14 @@ class CheckService:
         now = self._clock.now()
         check = records[agent.id].check
         state = agent.status(now).reported
-        is_other_turn = identify_last_turn(agent, now) not in {0.0, check.turn}
+        is_other_turn = get_turn(agent, now).mark.is_after(check.turn_mark)
         if check.state is not CheckState.AFTER_TURN and (state is State.WORKING or is_other_turn):
             # This turn is not the next try, whose prompt is still on its way. The failure must stay until then.
             if tries.is_try_undelivered(records[agent.id], agent):
                 return
             self._restart(agent, CheckState.AFTER_TURN)
+        elif check.is_final and self._has_hanging_command_ended(agent, check, now):
+            self._restart(agent, CheckState.AFTER_TURN)  # the command may have changed files since the check
         if records[agent.id].check.state is CheckState.AFTER_TURN and state not in UNFINISHED:
             if agent.session and agent.session.report.kind == INTERRUPTED:
                 records[agent.id] = tries.end_tries(records[agent.id])  # the user has taken over
@@ -308,11 +344,19 @@ class CheckService:
         if record.check.is_final and (cost := read_cost(agent)):  # it outlasts the session
             records[agent.id] = record._replace(check=record.check._replace(cost=cost))
 
+    def _has_hanging_command_ended(self, agent: AgentView, check: WorkCheck, now: float) -> bool:
+        """Return whether a command that outlived its turn has come to its own end. One that was cut off has not."""
+        end = check.turn_end
+        if not end.hanging_command or agent.id in self._being_stopped or not agent.evidence.best_status_report.state:
+            return False
+        row = agent.row
+        if row and (agent.is_resting or row.phase != "ready" or get_turn(agent, now).run_started != row.started):
+            return False
+        return not read_turn_end(agent, end).hanging_command
+
     def _decide_step(self, agent: AgentView, now: float) -> Step:
         """Return the next step of an agent's task, using this round's record, which is newer than the fleet's."""
         facts = collect_facts(self._core.fleet, agent._replace(check=self._store.records[agent.id].check), now)
-        if agent.id in self._went_idle:
-            facts = facts._replace(has_finished_turn=True)
         return decide_phase(facts).step
 
     def _restart(self, agent: AgentView, state: CheckState) -> None:
@@ -322,14 +366,15 @@ class CheckService:
         """
         self._jobs.cancel(agent.id)
         record = self._store.records[agent.id]
+        now = self._clock.now()
+        turn = get_turn(agent, now).mark
         earlier = record.check if record.check.is_final else record.before_mail
         # Only when a turn has ended is it certain that the log shows what began it.
-        if earlier and state is CheckState.CHECKING and not _has_only_read_mail_since(earlier, agent):
+        if earlier and state is CheckState.CHECKING and not _has_only_read_mail_since(earlier, agent, turn):
             earlier = None
         record = record.restart(state)._replace(before_mail=earlier)
-        now = self._clock.now()
-        turn = identify_last_turn(agent, now)
-        check = record.check._replace(at=now, turn=turn, finished_at=turn or now, is_kept=False)
+        check = record.check._replace(at=now, turn=turn.stamp, finished_at=turn.stamp or now, is_kept=False)
+        check = check._replace(turn_number=turn.number, answer_turn_number=turn.number)
         check = check._replace(turn_end=read_turn_end(agent, check.turn_end))
         self._store.records[agent.id] = record._replace(check=check, reruns=0)
 

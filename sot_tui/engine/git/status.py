@@ -18,7 +18,7 @@ from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.turns import Turn
+from sot_tui.fleet.turns.events import Turn
 from sot_tui.fleet.values import State
 from sot_tui.work import changes
 from sot_tui.work.conflict_forecast import ConflictForecast, ConflictForecaster

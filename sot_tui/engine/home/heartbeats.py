@@ -25,8 +25,9 @@ from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import ServiceFailed
 from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
-from sot_tui.fleet import from_registry, notice_policy, scan
+from sot_tui.fleet import from_registry, notice_policy
 from sot_tui.fleet.lifecycle.status import can_mail_resume
+from sot_tui.fleet.reading import scan
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import Fleet, RegistryReadStatus
 

@@ -10,14 +10,17 @@ import os
 from functools import partial
 from typing import TYPE_CHECKING
 
+from sot_tui.base.errors import describe_error
 from sot_tui.comm import registry
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.features import add_service
-from sot_tui.engine.fleet_events import UnreadCountsUpdated
+from sot_tui.engine.fleet_events import ServiceFailed, ServiceRecovered, UnreadCountsUpdated
 from sot_tui.engine.home.home_watch import MailboxChangeTracker, watch_mail_folder
 from sot_tui.engine.home.registry_observer import RegistryAndLockReader
 from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
+from sot_tui.fleet.lifecycle.shell_landings import read_landing_folders
+from sot_tui.fleet.reading.scan import LOCK_RECHECK_SECS
 from sot_tui.fleet.values import RegistryLockPhase
 
 if TYPE_CHECKING:
@@ -60,9 +63,7 @@ class MessageFolderScanner:
         self._core.update_fleet(live_secs=registry.read_agent_liveness_timeout())
         while True:
             self._core.rescan_requested.clear()
-            self._core.apply_event(await self._core.run_in_thread("look", self.observer.read_registry))
-            self._core.log_unreported_stale_lock_removals()
-            self._core.apply_event(await self._core.run_in_thread("look", self.observer.inspect_registry_lock))
+            await self._read_registry_and_landings()
             if not self.first_scan_done.is_set():
                 await asyncio.sleep(HEAD_START_SECS)
                 self.first_scan_done.set()
@@ -78,19 +79,46 @@ class MessageFolderScanner:
         while True:
             await self._mail_hint.wait()
             self._mail_hint.clear()
-            handles = self._core.fleet.agents
-            operator = self._core.fleet.operator
-            count = partial(
-                self._mailroom.count_mail_in_changed_inboxes,
-                handles,
-                self._mailboxes.take_mailboxes_to_check(handles),
-                operator,
-            )
-            counted = await self._core.run_in_thread("count", count)
-            if counted:
-                self._core.apply_event(UnreadCountsUpdated(counted))
-                self.mail_changed.set()
+            await self._count_changed_inboxes()
             mark_healthy()
+
+    async def scan_now(self) -> None:
+        """Read the registry, its lock and every inbox. The event of a file that was just written may be late."""
+        await self._read_registry_and_landings()
+        if self._core.fleet.lock.looks == 1:  # only a second look tells a stuck lock from a brief write
+            await asyncio.sleep(LOCK_RECHECK_SECS)
+            await self._read_registry_and_landings()
+        self._mailboxes.check_all_next()
+        await self._count_changed_inboxes()
+
+    async def _read_registry_and_landings(self) -> None:
+        self._core.apply_event(await self._core.run_in_thread("look", self.observer.read_registry))
+        self._core.log_unreported_stale_lock_removals()
+        self._core.apply_event(await self._core.run_in_thread("look", self.observer.inspect_registry_lock))
+        # They are read before mail is counted, which could otherwise start a turn of a task that is landing.
+        try:
+            landings = await self._core.run_in_thread("look", read_landing_folders, self._core.environ)
+        except OSError as error:
+            message = f"landings from the command line are unknown: {describe_error(error)}"
+            self._core.apply_event(ServiceFailed("landings", message, self._home.clock.now()))
+            return
+        self._core.apply_event(ServiceRecovered("landings"))
+        if landings != self._core.fleet.shell_landings:
+            self._core.update_fleet(shell_landings=landings)
+
+    async def _count_changed_inboxes(self) -> None:
+        handles = self._core.fleet.agents
+        operator = self._core.fleet.operator
+        count = partial(
+            self._mailroom.count_mail_in_changed_inboxes,
+            handles,
+            self._mailboxes.take_mailboxes_to_check(handles),
+            operator,
+        )
+        counted = await self._core.run_in_thread("count", count)
+        if counted:
+            self._core.apply_event(UnreadCountsUpdated(counted))
+            self.mail_changed.set()
 
     async def watch_for_file_changes(self, mark_healthy: Callable[[], None]) -> None:
         """Trigger a reread of the registry and inboxes after each file change. A replaced folder is watched again."""

@@ -64,6 +64,9 @@ class MailboxChangeTracker:
     def mark_all_mailboxes_changed(self, *, reliable: bool) -> None:
         """Make the next scan check all mailboxes. `reliable` says whether file events can be trusted from now on."""
         self._events_reliable = reliable
+        self.check_all_next()
+
+    def check_all_next(self) -> None:
         self._unchanged = set()
 
     def mark_mailboxes_changed(self, paths: Collection[str]) -> None:

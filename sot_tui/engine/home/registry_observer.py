@@ -13,7 +13,8 @@ from sot_tui.comm import lock_inspection, registry as registry_file, registry_lo
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.engine.client import ANOTHER_WRITER, LockRecoveryResult, LockRecoveryStatus, RegistryAndInboxLockStates
 from sot_tui.engine.fleet_events import RegistryLoaded, RegistryLoadFailed, RegistryLockInspected
-from sot_tui.fleet import from_registry, proc_locks, scan as fleet_scan
+from sot_tui.fleet import from_registry, proc_locks
+from sot_tui.fleet.reading import scan as fleet_scan
 from sot_tui.fleet.values import RegistryLockRemoval
 
 if TYPE_CHECKING:

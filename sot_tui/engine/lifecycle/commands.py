@@ -12,13 +12,15 @@ from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.lifecycle.followers import FollowerTracker
 from sot_tui.engine.lifecycle.versions import VersionTracker, describe_work, take_snapshot
 from sot_tui.fleet import labels
-from sot_tui.fleet.checks.current import has_local_work, identify_last_turn
+from sot_tui.fleet.checks.current import has_local_work
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.turns.last_turn import mark_present
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import Fleet
     from sot_tui.work.changes import GitSnapshot
 
 
@@ -46,16 +48,21 @@ async def _save(context: CommandContext, agent: AgentView, decision: Decision | 
     return CommandOutcome.about_agent(f"{verb} ", labels.display_name(context.core.fleet, agent), "", good=True)
 
 
-def _stamp(context: CommandContext, agent: AgentView, decision: Decision) -> Decision:
+def _stamp(context: CommandContext, fleet: Fleet, agent: AgentView, decision: Decision) -> Decision:
+    """Add what the user has decided about: the last turn in `fleet`, and what has come of it."""
     now = context.home.clock.now()
-    at = max(now, identify_last_turn(agent, now))  # the clock may have been set back since the turn
-    return decision._replace(at=at, read_at=at)
+    turn = mark_present(fleet, agent, now)
+    events = [merge.since for merge in fleet.merges.values() if merge.agent == agent.id]
+    events += [event.at for event in (agent.check, agent.pull_request.returned) if event]
+    at = max(now, turn.stamp)  # earlier releases go by this time, and the clock may have been set back
+    return decision._replace(at=at, read_at=at, turn=turn, read_turn=turn, known_events=tuple(events))
 
 
 @command_handler(AcceptTask, log=EventTopic.MERGE, rescan=False)
 async def _accept_task(context: CommandContext, command: AcceptTask) -> CommandOutcome:
     agent = find_task_agent(context, command.agent)
-    shown = context.core.fleet.git.get(agent.work_folder)
+    fleet = context.core.fleet  # a turn that ends while git runs is not accepted
+    shown = fleet.git.get(agent.work_folder)
     snapshot = await _require_snapshot(context, agent)
     git = snapshot.to_git_status_summary()
     work = await describe_work(context.core, snapshot, is_rejected=False)
@@ -67,7 +74,7 @@ async def _accept_task(context: CommandContext, command: AcceptTask) -> CommandO
         context.get(GitStatusService).request_refresh(agent.work_folder)
     else:
         raise RefusedError("Its files have changed since you saw them")
-    return await _save(context, agent, _stamp(context, agent, decision), "Accepted")
+    return await _save(context, agent, _stamp(context, fleet, agent, decision), "Accepted")
 
 
 @command_handler(RejectTask, log=EventTopic.MERGE)
@@ -94,7 +101,7 @@ async def _reject_task(context: CommandContext, command: RejectTask) -> CommandO
     version = snapshot.require_version()
     decision = Decision(rejected=version, version=version, work=await describe_work(core, snapshot, is_rejected=True))
     agent = get_roster(core.fleet).refresh(agent)
-    return await _save(context, agent, _stamp(context, agent, decision), "Rejected")
+    return await _save(context, agent, _stamp(context, core.fleet, agent, decision), "Rejected")
 
 
 @command_handler(ReopenTask, log=EventTopic.MERGE, rescan=False)

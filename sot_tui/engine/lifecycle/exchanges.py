@@ -85,12 +85,12 @@ class ExchangeWatch:
             return
         contents = self._store.contents
         own = (stored for stored in (*contents.tasks, *contents.finished) if stored.row == task.workspace_id)
-        if any(task.evidence.session.prompted_at > stored.exchange_ended_at for stored in own):
+        if any(task.evidence.session.prompted_at not in {0.0, stored.exchange_ended_at} for stored in own):
             await self._save(task, ())
 
     async def _save(self, task: AgentView, addresses: tuple[str, ...]) -> None:
         async with self._store:
-            await self._store.set_ended_exchanges(task.workspace_id, addresses, self._core.home.clock.now())
+            await self._store.set_ended_exchanges(task.workspace_id, addresses, task.evidence.session.prompted_at)
 
 
 def _count_senders(home: CommHome, task: AgentView, lines: int) -> Counter[str]:

@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
 from sot_tui.engine.lifecycle.store import DecisionStore
-from sot_tui.fleet.checks.current import has_local_work, identify_last_turn
+from sot_tui.fleet.checks.current import has_local_work
 from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.work import checkout
 from sot_tui.work.checks.inputs import find_repository_without_git
 from sot_tui.work.decisions.recording import identify_repository
@@ -63,7 +64,7 @@ class FollowerTracker:
         git = self._core.fleet.git.get(agent.work_folder)
         return (
             agent.task_id,
-            identify_last_turn(agent, self._core.home.clock.now()),
+            get_turn(agent, self._core.home.clock.now()).mark,
             (agent.check.commit, agent.check.base) if agent.check else None,
             (git.head, git.base) if git else None,
         )

@@ -7,6 +7,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.base.clock import is_within
+from sot_tui.fleet.turns.last_turn import get_turn
+
 if TYPE_CHECKING:
     from sot_tui.base.git.decisions import Resolution
     from sot_tui.fleet.agent_view import AgentView
@@ -23,7 +26,7 @@ def follow_resolution(resolution: Resolution, agent: AgentView, now: float) -> R
     queued = next((prompt for prompt in agent.queue.prompts if prompt.id == resolution.prompt_id), None)
     if queued:
         resolution = resolution._replace(sent_at=now if queued.sending else 0.0)
-    if began < resolution.asked_at:
+    if not began or not get_turn(agent, now).mark.is_after(resolution.asked_after, resolution.asked_at):
         return resolution
-    is_its_turn = resolution.sent_at and began < resolution.sent_at + BEGIN_SECS
+    is_its_turn = resolution.sent_at and is_within(began, resolution.sent_at, BEGIN_SECS)
     return resolution._replace(turn_started=began) if is_its_turn else None

@@ -20,19 +20,23 @@ from sot_tui.engine.lifecycle.followers import FollowerTracker
 from sot_tui.engine.lifecycle.resolutions import follow_resolution
 from sot_tui.engine.lifecycle.store import DecisionStore
 from sot_tui.engine.planned.store import TaskStore
+from sot_tui.engine.sessions.turn_numbers import TurnCounter
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels
-from sot_tui.fleet.checks.current import has_finished_turn, has_local_work, identify_last_turn
+from sot_tui.fleet.checks.current import has_local_work
 from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.turns.last_turn import get_turn, mark_present
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.work import changes
 from sot_tui.work.decisions import recording
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Collection
 
+    from sot_tui.base.git.turn_mark import TurnMark
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.turns.values import AgentTurn
 
 PAUSE_SECS = 0.1
 
@@ -73,6 +77,8 @@ class VersionTracker:
         self._changed = asyncio.Event()
         self._checked_commits: dict[str, str] = {}
         """The commit of each task's check when its files were last read."""
+        self._git_reads: dict[str, float] = {}
+        """Identifies the git status that each task had then."""
         self._resolutions: dict[str, Resolution | None] = {}
         """Each resolution's progress by prompt id, or None once another turn has ended it.
 
@@ -84,9 +90,10 @@ class VersionTracker:
         async with self._store:
             decision = self._core.fleet.decisions.get(agent.task_id)
             now = self._clock.now()
-            is_current = decision is not None and decision.read_at >= identify_last_turn(agent, now)
+            is_current = decision is not None and decision.was_read_after(get_turn(agent, now).mark)
             if decision and is_current and decision.accepted and decision.accepted == decision.version:
-                await self._store.save({agent.task_id: decision._replace(resolution=Resolution(prompt_id, now))})
+                resolution = Resolution(prompt_id, now, asked_after=mark_present(self._core.fleet, agent, now))
+                await self._store.save({agent.task_id: decision._replace(resolution=resolution)})
 
     async def keep_through_move(self, agent: AgentView, old_version: str, new_version: str) -> None:
         """If a task was accepted before it was moved off rejected work, let it stay so. Its own change is the same."""
@@ -103,6 +110,13 @@ class VersionTracker:
             self.read_again(agent.task_id)
             self._core.get(GitStatusService).request_refresh(agent.work_folder)
 
+    async def read_now(self, folders: Collection[str]) -> None:
+        """Read the files of the decided tasks in these folders. Raises RefusedError."""
+        for agent in self._list_decided_agents() if folders else ():
+            if agent.work_folder in folders:
+                self._checked_commits.pop(agent.task_id, None)
+                await self._update(agent)
+
     def read_again(self, task_id: str) -> None:
         self._checked_commits.pop(task_id, None)
         self._changed.set()
@@ -112,6 +126,7 @@ class VersionTracker:
         core.update_fleet(keeps_decisions=True)
         async with self._store:  # before the terminals are listed, or a rejected task would look stopped
             pass
+        await core.get(TurnCounter).load()
         await core.get(MessageFolderScanner).first_scan_done.wait()
         await core.get(TerminalServices).checked.wait()
         await self._import_marks()
@@ -174,15 +189,19 @@ class VersionTracker:
         if before is None:
             return
         began = self._clock.now()
-        turn = identify_last_turn(agent, began)
-        snapshot = await self._read_if_changed(agent, before, turn)
+        turn = get_turn(agent, began)
+        present = mark_present(core.fleet, agent, began)
+        snapshot = await self._read_if_changed(agent, before, turn.mark)
         # A turn that has begun meanwhile may have changed the files while they were read.
         agent = get_roster(core.fleet).refresh(agent)
         now = self._clock.now()
-        after: Decision | None = before._replace(resolution=self._follow_resolution(agent))
-        if after and snapshot and identify_last_turn(agent, now) == turn:
+        after: Decision | None = self._add_missing_mark(before, agent)._replace(
+            resolution=self._follow_resolution(agent)
+        )
+        if after and snapshot and get_turn(agent, now).mark.stamp == turn.mark.stamp:
             version = snapshot.require_version() if snapshot.tree else ""
-            after = _with_version(after, version, max(began, turn), turn, has_finished_turn(agent, now))
+            read = after._replace(version=version, read_at=max(began, present.stamp), read_turn=present)
+            after = _apply_version(read, turn)
             # An undo makes a new worktree, a resolution new files, and earlier releases stored no description.
             if after and version and version in {after.accepted, after.rejected}:
                 with suppress(RefusedError):  # the stored one stays
@@ -191,35 +210,52 @@ class VersionTracker:
             if after != before and core.fleet.decisions.get(agent.task_id) == before:
                 await self._store.save({agent.task_id: after})
 
+    def _add_missing_mark(self, decision: Decision, agent: AgentView) -> Decision:
+        """Tie a decision of an earlier release to the present turn, if its time shows that none has come since."""
+        fleet = self._core.fleet
+        if decision.turn is not None or agent.id not in fleet.turns:
+            return decision
+        now = self._clock.now()
+        workers = [other for other in self._list_decided_agents() if other.task_id == agent.task_id]
+        marks = [get_turn(other, now).mark for other in workers]
+        marks += [other.check.turn_mark for other in workers if other.check]
+        return decision._replace(turn=mark_present(fleet, agent, now)) if all(map(decision.covers, marks)) else decision
+
     async def _describe_again(self, decision: Decision, snapshot: changes.GitSnapshot) -> DecidedWork:
         work = await describe_work(self._core, snapshot, is_rejected=bool(decision.rejected))
         earlier = decision.work.commits if decision.work else ()  # the reflog that named them may have expired
         return work._replace(commits=tuple(dict.fromkeys((*earlier, *work.commits))))
 
-    async def _read_if_changed(self, agent: AgentView, decision: Decision, turn: float) -> changes.GitSnapshot | None:
+    async def _read_if_changed(
+        self, agent: AgentView, decision: Decision, turn: TurnMark
+    ) -> changes.GitSnapshot | None:
         """Return a task's files, or None if nothing suggests that they have changed."""
         if agent.status(self._clock.now()).is_mid_turn:
             return None
         commit = agent.check.commit if agent.check else ""
         git = self._core.fleet.git.get(agent.work_folder)
-        has_git_changed = git is not None and git.at > decision.read_at and git.work_version != decision.version
-        is_unchanged = decision.read_at >= turn and self._checked_commits.get(agent.task_id) == commit
+        has_git_changed = (
+            git is not None and git.work_version != decision.version and git.at != self._git_reads.get(agent.task_id)
+        )
+        is_unchanged = decision.was_read_after(turn) and self._checked_commits.get(agent.task_id) == commit
         if is_unchanged and not has_git_changed:
             return None
         self._checked_commits[agent.task_id] = commit
+        if git:
+            self._git_reads[agent.task_id] = git.at
         return await take_snapshot(self._core, agent.work_folder)
 
 
-def _with_version(decision: Decision, version: str, read_at: float, turn: float, has_finished: bool) -> Decision | None:
-    """Return a decision with the version that was just read, or None if a turn has ended it for good."""
-    decision = decision._replace(version=version, read_at=read_at)
+def _apply_version(decision: Decision, turn: AgentTurn) -> Decision | None:
+    """Return a decision whose version was just read, or None if a turn has ended it for good."""
+    version = decision.version
     if not version:
         return decision
     if resolution := decision.resolution:
-        is_resolved = resolution.turn_started and has_finished
+        is_resolved = resolution.turn_started and turn.has_finished
         return decision._replace(accepted=version, resolution=None) if is_resolved else decision
     # Without a turn it is kept, because a landing or its undo may change the files and change them back.
-    return None if turn > decision.at and version != decision.accepted else decision
+    return decision if decision.covers(turn.mark) or version == decision.accepted else None
 
 
 add_service("acceptances", lambda core, healthy: core.get(VersionTracker).run(healthy))

@@ -6,6 +6,7 @@ The prompt waits in the agent's queue, where it is stored, shown, cancelled and 
 from __future__ import annotations
 
 import asyncio
+from contextlib import ExitStack
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import EventTopic, SendPromptResult
@@ -16,7 +17,9 @@ from sot_tui.engine.prompts.worker import RESET_MARGIN_SECS
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels
+from sot_tui.fleet.lifecycle.facts import identify_stop
 from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.turns.last_turn import get_turn, has_gone_on, mark_present
 from sot_tui.fleet.values import Continuation, State
 
 if TYPE_CHECKING:
@@ -66,15 +69,25 @@ class AutoContinuer:
         await terminals.checked.wait()  # until then, an agent in one of them looks like one that runs elsewhere
         rows = await terminals.wait_for_rows()
         await self._prompts.wait_until_running()
-        with self._core.listening(self._changed.set):
+        with self._core.listening(self._changed.set), ExitStack() as on_exit:
+            on_exit.callback(
+                self._core.update_fleet, reviewed_stops=None
+            )  # no task may wait for a service that has failed
             while True:
                 self._changed.clear()
+                stops = self._list_stops()
                 async with self._records.lock:
                     await self._records.forget_removed_agents(rows)
                     await self._review_agents()
+                self._core.update_fleet(reviewed_stops=stops)
                 mark_healthy()
                 await asyncio.sleep(SCAN_SECS)
                 await (wait_for_event(self._changed, FIRST_RETRY_SECS) if self._refused else self._changed.wait())
+
+    def _list_stops(self) -> tuple[str, ...]:
+        now = self._clock.now()
+        agents = (agent for agent in get_roster(self._core.fleet) if agent.row or agent.session)
+        return tuple(identify_stop(agent, now) for agent in agents if agent.status(now).is_temporary_stop)
 
     async def _review_agents(self) -> None:
         is_on_for_all = self._core.settings.config.get_bool("auto_continue")
@@ -96,23 +109,29 @@ class AutoContinuer:
         now = self._clock.now()
         status = agent.status(now)
         # A turn can fail again so quickly that the state is never seen to change.
-        changed_at = max(status.since or 0.0, agent.evidence.session.turn_started)
+        has_new_turn = has_gone_on(agent, record.handled_turn, record.handled_at, now)
+        changed_at = status.since or 0.0
+        is_new = has_new_turn or changed_at > record.handled_at
         is_unreachable = bool(agent.stuck_queue and agent.queue.due_prompts)
-        if agent.queue.continuation or is_unreachable or changed_at <= record.handled_at:
+        if agent.queue.continuation or is_unreachable or not is_new:
             return ""
         # A finished turn ends the series of retries. Only the choice to always continue is kept.
-        if status.state is State.DONE or agent.evidence.session.finished > record.handled_at:
+        if status.state is State.DONE or (has_new_turn and get_turn(agent, now).has_finished):
             if stored and (stored.handled_at or stored.retries or not stored.always):
                 await self._records.save(agent, ContinueRecord(always=True) if record.always else None)
         elif status.is_temporary_stop and now < max(changed_at, status.until) + RECENT_SECS:
             if record.retries >= MAX_RETRIES and status.until <= now:
-                await self._records.save(agent, record._replace(handled_at=now))
+                await self._records.save(agent, self._mark_handled(agent, record, now))
                 return f"still fails after {MAX_RETRIES} retries"
             outcome = await self._queue_continue(agent, record)
             if not outcome.good:
                 self._refused.add(agent.id)
                 return f"is not continued: {outcome.reason}"
         return ""
+
+    def _mark_handled(self, agent: AgentView, record: ContinueRecord, now: float) -> ContinueRecord:
+        handled_at = max(now, agent.status(now).since or 0.0)  # the clock may have been set back since the stop
+        return record._replace(handled_at=handled_at, handled_turn=mark_present(self._core.fleet, agent, now))
 
     async def _queue_continue(self, agent: AgentView, record: ContinueRecord) -> SendPromptResult:
         """Queue "continue" for the limit's reset or, if none lies ahead, after a delay that doubles with each retry."""
@@ -125,11 +144,12 @@ class AutoContinuer:
         else:
             delay = FIRST_RETRY_SECS * 2**record.retries
             continuation = Continuation(now + delay, session_id, record.retries + 1, MAX_RETRIES)
-        outcome = await self._prompts.send_continue(agent.id, continuation)
+        handled = self._mark_handled(agent, record, now)
+        outcome = await self._prompts.send_continue(agent.id, continuation._replace(stopped_turn=handled.handled_turn))
         if outcome.good:
             # While an earlier "continue" is being sent, no other is queued. That one may have led to this stop.
             if (await self._prompts.wait_until_running()).has_accepted(outcome.id):
-                record = record._replace(retries=continuation.retry, handled_at=now)
+                record = handled._replace(retries=continuation.retry)
             await self._records.save(agent, record)
         return outcome
 

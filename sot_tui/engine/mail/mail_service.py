@@ -29,7 +29,8 @@ from sot_tui.engine.client import (
     ReadInbox,
 )
 from sot_tui.engine.window_state_store import WindowStateStore, open_window_store
-from sot_tui.fleet import scan, unopened_mail
+from sot_tui.fleet import unopened_mail
+from sot_tui.fleet.reading import scan
 from sot_tui.fleet.values import InboxSummary, MailCountStatus
 from sot_tui.session import identity, routes
 from sot_tui.wire.local_engine import NOT_JOINED

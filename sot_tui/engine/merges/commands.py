@@ -42,7 +42,7 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.github.cache import PullRequestCache
 from sot_tui.github.values import RequestEnd
 from sot_tui.history.agent_task import read_task
-from sot_tui.work import discard_worktree, git, worktrees
+from sot_tui.work import git, removal, worktrees
 from sot_tui.work.merge.context import MergeFailureReason
 from sot_tui.work.pulls import description
 
@@ -269,7 +269,7 @@ def _refuse_if_being_merged(context: CommandContext, folder: str) -> None:
 
 @command_handler(PlanDiscard, rescan=False)
 async def _plan_discard(context: CommandContext, command: PlanDiscard) -> DiscardPreview:
-    plan = partial(discard_worktree.plan_discard, context.home, command.folder, command.handle, command.rows)
+    plan = partial(removal.plan_discard, context.home, command.folder, command.handle, command.rows)
     try:
         _refuse_if_being_merged(context, command.folder)
         return DiscardPreview(*await context.in_thread(plan))

@@ -31,6 +31,7 @@ from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.merges import UNDOING, MergeQueueEntry, MergeState, count_pending_merges
 from sot_tui.fleet.queries import branch_titles
 from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.turns.last_turn import mark_present
 from sot_tui.work.merge.context import MergeResult
 
 if TYPE_CHECKING:
@@ -85,6 +86,8 @@ class MergeQueue:
             jobs = dict(self._jobs)
             for number, request in enumerate(requests, 1):
                 shown = request.shown
+                if {shown.folder, shown.agent_folder} & set(self._core.fleet.shell_landings):
+                    raise RefusedError(f"{shown.name} is being merged from the command line")
                 for job in [job for job in jobs.values() if job.request.shown.folder == shown.folder]:
                     if job.progress.is_pending:
                         text = f"{shown.branch} is already in the merge queue"
@@ -361,8 +364,10 @@ class MergeQueue:
         fix_prompt = result.fix_prompt if state is MergeState.FAILED else ""
         text = CANCELLED if state is MergeState.CANCELLED else self.name_tasks_in(message, job.progress.repository)
         now = self._core.home.clock.now()
+        agent = get_roster(self._core.fleet).find(job.progress.agent)
         progress = job.progress._replace(
             state=state,
+            turn=mark_present(self._core.fleet, agent, now) if agent else None,
             text=text,
             since=now,
             has_fix_prompt=bool(fix_prompt),

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import CommandOutcome, EventTopic, MarkTurnSeen, SendBackTasks, SendPrompt
@@ -9,10 +11,21 @@ from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.lifecycle.versions import VersionTracker
 from sot_tui.engine.merges.queue import MergeQueue
 from sot_tui.fleet import labels
+from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.merges import find_unresolved_merge
 from sot_tui.fleet.planned.conditions import NEXT_TURN, NOW, StartCondition
 from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.work.conflicts.send_back import ReturningTask, prepare_round
+
+if TYPE_CHECKING:
+    from sot_tui.fleet.agent_view import AgentView
+
+
+def _wait_for_next_turn(predecessor: AgentView, now: float) -> StartCondition:
+    check = get_current_check(predecessor, now)
+    last_answer = check.finished_at if check else get_turn(predecessor, now).mark.stamp
+    return StartCondition(NEXT_TURN, last_answer, predecessor.id)
 
 
 @command_handler(SendBackTasks, log=EventTopic.MERGE)
@@ -46,7 +59,7 @@ async def _send_back(context: CommandContext, command: SendBackTasks) -> Command
         merge = merges[position]
         if position in steps:
             prompt, after = steps[position]
-            when = NOW if after is None else StartCondition(NEXT_TURN, began, agents[after].id)
+            when = NOW if after is None else _wait_for_next_turn(agents[after], began)
             if agent.has_unseen_result(began):  # before sending, because it may finish again at once
                 await context.run_command(MarkTurnSeen(agent.id))
             await context.get(CheckStore).request_checks(agent.work_folder)

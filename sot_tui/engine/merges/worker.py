@@ -19,7 +19,7 @@ from sot_tui.engine.jobs.worker_main import ProgressReporter, WorkerConnection, 
 from sot_tui.engine.merges import execution, previews
 from sot_tui.engine.merges.store import MergeJob
 from sot_tui.github.values import CombinedRequest
-from sot_tui.work import discard_worktree
+from sot_tui.work import removal
 from sot_tui.work.decisions import obstacles
 from sot_tui.work.merge.context import MergeContext, MergeResult
 from sot_tui.work.pulls.combined import following
@@ -53,7 +53,7 @@ def _run_merge_task(engine: WorkerConnection, task: dict[str, Any]) -> object:
         case "plan undo":
             return previews.preview_undo(home, task["folder"], engine.list_agents_with_folders())
         case "discard":
-            return discard_worktree.discard_worktree_of_removed_agent(
+            return removal.discard_worktree_of_removed_agent(
                 home, task["folder"], RemovalConsent(tuple(task.get("ignored", ())))
             )
         case "unblock":

@@ -35,6 +35,7 @@ def build_op_table() -> Mapping[str, Op]:
         "fe.presence": about.record_user_presence,
         "fe.sessions": about.record_displayed_sessions,
         "tui.fleet": window_ops.get_fleet,
+        "tui.current": window_ops.get_current_fleet,
         "tui.rows": window_ops.get_terminals,
         "tui.needs": window_ops.get_agent_requests_awaiting_user,
         "tui.person": window_ops.get_user_reachability,

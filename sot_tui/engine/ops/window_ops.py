@@ -30,12 +30,12 @@ from sot_tui.engine.client import (
     ReadKeyboardOnlyDialogs,
     UsesCallerEnvironment,
 )
-from sot_tui.engine.ops import fleet_deltas
 from sot_tui.engine.ops.command_receipts import CommandRunStatus, RemoteCommandOutcome
 from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest, build_error_reply
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet import as_json
 from sot_tui.fleet.needs import list_items_needing_user
+from sot_tui.fleet.reading import fleet_deltas
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.fleet.values import Fleet
@@ -71,8 +71,21 @@ async def get_fleet(context: OpContext, request: OpRequest) -> OpReply:
     return OpReply({"revision": newest.revision, **encoded})
 
 
+async def get_current_fleet(context: OpContext, request: OpRequest) -> OpReply:
+    """Bring the fleet up to date and return all of it, for a command. All parts but the last go ahead as events."""
+    changed = request.as_dict().get("changed", [])
+    if not isinstance(changed, list) or not all(isinstance(folder, str) for folder in changed):
+        raise InvalidRequestPayload("`changed` is not a list of folders")
+    await context.client.refresh_fleet(changed)
+    text = await context.in_thread(_encode_fleet_delta, Fleet(), context.client.fleet)
+    *earlier, last = [text[start : start + PART_CHARS] for start in range(0, len(text), PART_CHARS)]
+    for part in earlier:
+        await request.peer.send(wire.encode_frame(0, "evt", request.op, {"json": part}))
+    return OpReply({"json": last})
+
+
 async def get_terminals(context: OpContext, _request: OpRequest) -> OpReply:
-    """Return the agent terminals (rows), for sot-tui's own command-line commands."""
+    """Return the agent terminals (rows), for read-only dashboards and the commands of other releases."""
     rows = context.client.fleet.rows.values()
     return OpReply({"rows": [row._replace(last_session=json_values.encode_value(row.last_session)) for row in rows]})
 

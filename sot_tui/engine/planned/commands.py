@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import catalog
 from sot_tui.base.config import SettingSource
 from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.git.turn_mark import TurnMark
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import (
     CancelTask,
@@ -100,6 +101,7 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
             if refusal := next((warning for warning in warnings if warning.topic in {*DOUBTS, SANDBOX}), None):
                 raise RefusedError(refusal.problem)
             stored = [one._replace(size=command.size, keys=keys) for one, keys in zip(stored, draft.keys, strict=True)]
+            stored = [one._replace(planned_after=TurnMark(core.fleet.last_turn_number)) for one in stored]
             await context.in_thread(choice.remember_mode)
             with planned_environment.keep_environment(core.environ, shell.variables, stored) as kept:
                 await store.save(*kept, plan=command.id)

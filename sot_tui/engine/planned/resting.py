@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import custom_agents
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base.errors import RefusedError
+from sot_tui.engine.checks.service import CheckService
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.planned import leftovers
 from sot_tui.engine.planned.store import TaskStore
@@ -22,10 +23,11 @@ from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels
-from sot_tui.fleet.checks.current import identify_last_turn
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.lifecycle.facts import has_readable_conversation
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.turns.last_turn import get_turn
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -74,7 +76,8 @@ class FinishedAgentStopper:
                 self._cleared = {row: self._cleared[row] for row in rows if row in self._cleared}
                 for row in [row for row, due in self._due.items() if due <= mono]:
                     self._due[row] = mono + RETRY_SECS
-                    await self._stop_if_unused(row)
+                    with self._core.get(CheckService).stopping_agent(make_terminal_agent_id(row)):
+                        await self._stop_if_unused(row)
                 mark_healthy()
                 await wait_for_next_poll(POLL_SECS)
                 # Time alone can finish a task whose agent runs, as when a command in its background grows old.
@@ -99,7 +102,8 @@ class FinishedAgentStopper:
 
     def _is_to_be_stopped(self, agent: AgentView) -> bool:
         """Return whether a finished agent still runs from its turn. One that was resumed since is there to be read."""
-        return agent.row is not None and _is_running(agent) and self._get_finish_time(agent) >= agent.row.started
+        turn = get_turn(agent, self._clock.now())
+        return agent.row is not None and _is_running(agent) and turn.run_started == agent.row.started
 
     async def _may_hold_draft(self, row: str) -> bool:
         """Return whether keys have reached a terminal and may still be in it. Those that answered a dialog are not."""
@@ -159,10 +163,5 @@ class FinishedAgentStopper:
         """Return what its line is to show while it rests. An agent whose sessions we cannot read gets a bare one."""
         if agent.session:
             return agent.session
-        finished_at = self._get_finish_time(agent)
+        finished_at = get_turn(agent, self._clock.now()).mark.stamp or self._clock.now()
         return Session(agent.kind, "", agent.work_folder, row=agent.workspace_id, finished=finished_at)
-
-    def _get_finish_time(self, agent: AgentView) -> float:
-        if agent.check is None:
-            return identify_last_turn(agent, self._clock.now())
-        return max(agent.check.finished_at, agent.check.turn)  # a turn that changes no file keeps the first

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.engine.conditions.judge import POLL_SECS, ConditionJudge
+from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.planned import resources
 from sot_tui.engine.planned.missing_programs import MissingPrograms
 from sot_tui.engine.planned.recovery import TaskRecovery
@@ -18,6 +19,7 @@ from sot_tui.engine.planned.starting import TaskStart
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_next_poll
+from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.places import Places
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.lifecycle.holds import ListHolds
@@ -33,8 +35,6 @@ if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.planned.task_file import StoredTask
 
-WARM_UP_SECS = 5.0
-"""How long a new engine waits to learn which agents work and which accounts are at their limit."""
 _PAUSE_SECS = 0.1
 
 
@@ -64,7 +64,10 @@ class TaskScheduler:
         recovery = TaskRecovery(self._core)
         await core.get(TerminalServices).checked.wait()
         await core.get(PromptDispatcher).wait_until_running()
-        await asyncio.sleep(max(0.0, self._store.inherited_at + WARM_UP_SECS - self._clock.monotonic()))
+        if self._store.has_inherited_tasks:  # first learn which agents work, and which accounts are at their limit
+            await core.get(TerminalServices).wait_until_read()
+            await core.get(MessageFolderScanner).scan_now()
+            await core.get(create_session_watcher).rescan_and_wait()
         async with self._store:  # this engine may have the variables that the last one lacked
             await self._store.save(
                 *(one._replace(stage=WAITING, lacks="") for one in self._list_tasks(FAILED) if one.lacks)

@@ -27,6 +27,7 @@ from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.planned.task_file import FAILED, RUNNING, WAITING
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.work import git, worktrees
+from sot_tui.work.checks.stray_files import remember_main_checkout
 
 if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
@@ -132,6 +133,7 @@ class TaskStart:
         if task.has_worktree:
             root, warnings = await core.pool.run(partial(self._find_or_create_worktree, request))
             request = replace(request, root=root)
+            await core.pool.run(remember_main_checkout, task.folder)
             for warning in warnings:
                 self._log(warning, good=False)
             try:

@@ -37,8 +37,8 @@ class TaskStore:
         self.has_had_tasks = asyncio.Event()
         """Set once there is any task to look after. The services wait for this before they import their code."""
         self.changed = asyncio.Event()
-        self.inherited_at = float("-inf")
-        """The monotonic time at which tasks were found on disk."""
+        self.has_inherited_tasks = False
+        """Whether tasks were found on disk."""
 
     async def __aenter__(self) -> None:
         await self._lock.acquire()
@@ -46,8 +46,7 @@ class TaskStore:
             if self._contents is None:
                 read = partial(task_file.read_task_file, self._core.home, self._core.environ)
                 self._publish(await self._core.run_in_thread("prompts", read))
-                if self.tasks:
-                    self.inherited_at = self._core.home.clock.monotonic()
+                self.has_inherited_tasks = bool(self.tasks)
         except BaseException:
             self._lock.release()
             raise

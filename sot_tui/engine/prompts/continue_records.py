@@ -6,6 +6,7 @@ import asyncio
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base import paths
+from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.fleet.agent_keys import parse_terminal_id
@@ -29,6 +30,8 @@ class ContinueRecord(NamedTuple):
     retries: int = 0
     handled_at: float = 0.0
     """Stops before this time were dealt with, so a "continue" that the user removed stays removed."""
+    handled_turn: TurnMark | None = None
+    """The turn of that stop. Any later turn's stop is new, whatever its time."""
 
 
 class ContinueRecords:
@@ -65,7 +68,7 @@ class ContinueRecords:
         """Have an agent's last stop dealt with again, if it turns out to be still stopped. This takes the lock."""
         async with self.lock:
             if record := await self.find(agent):
-                await self.save(agent, record._replace(handled_at=0.0))
+                await self.save(agent, record._replace(handled_at=0.0, handled_turn=None))
 
     async def forget_removed_agents(self, rows: RowManager) -> None:
         for key, record in (await self._load()).items():
@@ -91,7 +94,9 @@ class ContinueRecords:
     async def _save(self, key: str, record: ContinueRecord | None) -> None:
         records = {other: kept for other, kept in (await self._load()).items() if other != key}
         if record:
-            records[key] = record._replace(written_at=self._clock.now())
+            # It never goes back with the clock, or the record would seem to be older than its terminal.
+            earlier = (await self._load()).get(key, record)
+            records[key] = record._replace(written_at=max(self._clock.now(), earlier.written_at))
         await self._core.run_in_thread(
             "prompts", self._file.write_or_raise_user_error, {"agents": encode_value(records)}
         )

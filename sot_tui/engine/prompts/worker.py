@@ -19,7 +19,7 @@ from sot_tui.engine.prompts.routes import CONNECTING, SETTLE_SECS, PromptRouter
 from sot_tui.fleet import evidence
 from sot_tui.fleet.queue_file import AGENT_ENDED, INTERRUPTED, UNDELIVERED, StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.turns import TURN_END_SECS
+from sot_tui.fleet.turns.last_turn import TURN_END_SECS, has_gone_on
 from sot_tui.fleet.usage import format_local_time
 from sot_tui.fleet.values import State
 from sot_tui.wake.input_box import DRAFT
@@ -152,7 +152,7 @@ class PromptQueueWorker:
         if session and prompt.continuation.session not in {"", session.id}:
             return True
         if session and session.transcript:
-            return max(session.turn_started, session.finished) > prompt.queued_at
+            return has_gone_on(agent, prompt.continuation.stopped_turn, prompt.queued_at, self._clock.now())
         is_restarting = agent.row is not None and agent.row.started > prompt.queued_at and status.is_starting
         if is_restarting or status.state not in {State.WORKING, State.DONE} or (status.since or 0) <= prompt.queued_at:
             return False

@@ -31,7 +31,7 @@ from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
 from sot_tui.engine.sessions.process_exits import ProcessExitWatcher
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import session_matching
-from sot_tui.fleet.turns import SESSION_FILES_SERVICE
+from sot_tui.fleet.turns.events import SESSION_FILES_SERVICE
 from sot_tui.setup import missing_steps
 
 if TYPE_CHECKING:
@@ -95,11 +95,14 @@ class SessionWatcher:
         self._plan_channel = PlanApprovalTracker(requests, dialogs, rows)
         self._plan_files = CachedFileReader(core.home.disk)
         self._next_scan = asyncio.Event()
+        self._is_awaited = asyncio.Event()
+        """Set while somebody waits for the next scan, which then begins without a pause."""
 
     async def rescan_and_wait(self) -> None:
         """Request a scan for agent sessions, and wait for one that began after this call."""
         self._scanner.request_process_scan()
         self._hint.set()
+        self._is_awaited.set()
         await self._next_scan.wait()
 
     async def run_in_server_thread(self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
@@ -128,6 +131,7 @@ class SessionWatcher:
         try:
             while True:
                 self._hint.clear()
+                self._is_awaited.clear()
                 # A caller of `rescan_and_wait` from now on waits for the scan after this one.
                 scan_done = self._next_scan
                 self._next_scan = asyncio.Event()
@@ -288,7 +292,7 @@ class SessionWatcher:
         finally:
             for descriptor in servers:
                 loop.remove_reader(descriptor)
-        await asyncio.sleep(max(0.0, began + PAUSE_SECS - loop.time()))
+        await wait_for_event(self._is_awaited, max(0.0, began + PAUSE_SECS - loop.time()))
 
     async def _watch_folders(self, folders: set[str]) -> bool:
         """Watch folders, and request a rescan of sessions whenever a file in them changes.

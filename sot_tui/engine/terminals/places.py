@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
+from sot_tui.base.git.turn_mark import TurnMark
 from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.planned.values import STARTING_NOTE
 from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.turns.last_turn import get_turn, mark_present
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -19,6 +21,12 @@ RESERVATION_SECS = 10.0
 """How long an agent may look idle between a delivered prompt and its turn."""
 
 
+class _Reservation(NamedTuple):
+    made_after: TurnMark
+    deadline: float
+    """On the monotonic clock."""
+
+
 class Places:
     """The one count from which tasks, waiting prompts, mail and allowed requests get their places.
 
@@ -28,13 +36,16 @@ class Places:
     def __init__(self, core: EngineCore) -> None:
         self._core = core
         self._clock = core.home.clock
-        self._expected: dict[str, float] = {}
-        """For each agent id, the monotonic time at which its reservation expires."""
+        self._expected: dict[str, _Reservation] = {}
+        """By agent id."""
         self._unsaved_starts: set[str] = set()
 
     def expect_turn(self, agent_id: str) -> None:
         """Keep an agent's place until the prompt that it was just given shows in its state."""
-        self._expected[agent_id] = self._clock.monotonic() + RESERVATION_SECS
+        fleet = self._core.fleet
+        agent = get_roster(fleet).find(agent_id)
+        mark = mark_present(fleet, agent, self._clock.now()) if agent else TurnMark()
+        self._expected[agent_id] = _Reservation(mark, self._clock.monotonic() + RESERVATION_SECS)
 
     @contextmanager
     def reserving_for_starts(self, task_ids: Iterable[str]) -> Iterator[None]:
@@ -55,10 +66,10 @@ class Places:
         mono = self._clock.monotonic()
         fleet = self._core.fleet
         roster = get_roster(fleet)
-        busy = {agent.id for agent in roster if readiness.takes_a_place(agent, now)}
+        busy = {agent.id for agent in roster if readiness.takes_a_place(fleet, agent, now)}
         for agent_id in {*busy, *self._expected}:
             agent = roster.find(agent_id)
-            deadline = self._expected.get(agent_id, float("-inf"))
+            deadline = self._expected[agent_id].deadline if agent_id in self._expected else float("-inf")
             # Between the delivery of a queued prompt and the start of its turn, the agent will look idle.
             if agent and agent_id in busy and agent.queue.due_prompts:
                 self.expect_turn(agent_id)
@@ -76,10 +87,7 @@ class Places:
         return has_place
 
     def _has_expected_turn_begun(self, agent: AgentView, now: float) -> bool:
-        return agent.status(now).is_mid_turn or self._has_just_finished(agent)
-
-    def _has_just_finished(self, agent: AgentView) -> bool:
-        """Return whether the expected turn has already ended. A short one may never be seen as working."""
-        # The reservation was made `RESERVATION_SECS` before its deadline.
-        waited = self._clock.monotonic() - self._expected[agent.id] + RESERVATION_SECS
-        return agent.evidence.session.finished > self._clock.now() - waited
+        """A short turn may never be seen as working, but it has a number once it is over."""
+        turn = get_turn(agent, now)
+        has_finished = turn.has_finished and turn.mark.is_after(self._expected[agent.id].made_after)
+        return has_finished or agent.status(now).is_mid_turn

@@ -60,6 +60,8 @@ class _TrackedAgentProcess:
     """Set when the screen needs to be read."""
     urgent: asyncio.Event = field(default_factory=asyncio.Event)
     """Set when the read cannot wait for the end of the pause."""
+    was_read: asyncio.Event = field(default_factory=asyncio.Event)
+    """Set once its state is known, or it has gone."""
 
 
 class TerminalStateTracker:
@@ -93,6 +95,10 @@ class TerminalStateTracker:
         """Stop tracking all agent terminals."""
         await cancel_and_wait(*self._tasks)
         await self.turns.close()
+
+    async def wait_until_read(self) -> None:
+        """Wait for the first state of every connected terminal. One that hangs is given up."""
+        await asyncio.gather(*(wait_for_event(run.was_read, READ_SECS) for run in self._runs.values()))
 
     def get_terminal_states(self) -> tuple[RowSnapshot, ...]:
         """Return a snapshot of the current state of every agent terminal (row)."""
@@ -153,6 +159,7 @@ class TerminalStateTracker:
         task = asyncio.create_task(self._track_agent_process(row_id, capsule, run), name=f"sot-evidence-{row_id}")
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
+        task.add_done_callback(lambda _: run.was_read.set())
         # This wakes the tracking loop, so that it sees the closed connection and ends.
         capsule.on_closed(run.needs_read.set)
 
@@ -167,6 +174,8 @@ class TerminalStateTracker:
         with suppress(CapsuleUnreachable):
             sends_signals = await capsule.subscribe_to_status(partial(self._update_from_terminal_status, row, run))
             capsule.on_changed(run.needs_read.set)
+            if run.report.state or not _needs_screen_read(row, run):
+                run.was_read.set()
             while not capsule.closed.is_set():
                 await run.needs_read.wait()
                 run.needs_read.clear()
@@ -179,6 +188,7 @@ class TerminalStateTracker:
                 if not sends_signals and (row.command or row.agent != catalog.SHELL.key):
                     self._update_from_terminal_status(row, run, snapshot.signs)
                 is_unsettled = self._update_from_screen(run, snapshot)
+                run.was_read.set()
                 read_again_soon = (
                     is_unsettled or run.screen.is_blocked or run.report.is_blocked or bool(run.definition.screen)
                 )

@@ -21,7 +21,8 @@ from sot_tui.engine.rows.dialogs import TerminalDialogController
 from sot_tui.engine.rows.row import STARTUP_CONCURRENCY
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.engine.terminals.mail_admission import admit_mail
-from sot_tui.fleet import notice_policy, scan
+from sot_tui.fleet import notice_policy
+from sot_tui.fleet.reading import scan
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -72,6 +73,12 @@ class TerminalServices:
         if self.rows is None:
             raise UnreadableError("the agents are not known yet")
         return self.rows
+
+    async def wait_until_read(self) -> None:
+        """Wait until the fleet shows what each running terminal reports."""
+        await self.checked.wait()
+        if self._evidence is not None:
+            await self._evidence.wait_until_read()
 
     def require_rows(self) -> RowManager:
         """Return the manager of the terminals, for a command. Raises EngineUnavailable if it is not running."""

@@ -113,7 +113,7 @@ class EngineConnection:
         """Add the agents that run outside sot-tui to the list shown during startup. Return whether any were found."""
 
         def read_sessions() -> Fleet | None:
-            from sot_tui.fleet import scan  # noqa: PLC0415  (slow: after the registered agents are drawn)
+            from sot_tui.fleet.reading import scan  # noqa: PLC0415  (slow: after the registered agents are drawn)
 
             return scan.add_external_agents_to_startup_snapshot(self._home, self._environ, self._preview)
 

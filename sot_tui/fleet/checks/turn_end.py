@@ -32,4 +32,5 @@ def read_turn_end(agent: AgentView, earlier: TurnEnd) -> TurnEnd:
         session.answer_end.startswith(QUESTION_REPORT) or bool(_QUESTION.search(session.answer_end)),
         next((part.says or "a command" for part in hanging), ""),
         session.answer,
+        session.prompted_at,
     )

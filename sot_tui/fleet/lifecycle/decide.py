@@ -1,4 +1,4 @@
-"""Decides a task's phase from facts. It reads no clock, no fleet and no file, and nothing else decides a phase.
+"""Decides a task's phase from facts. It compares no times and reads no file, and nothing else decides a phase.
 
 1. Finished is shown, not assumed: the last turn ended normally, and nothing is pending.
 2. Every wait has an end. Once what it waits for cannot come, the task needs the user.
@@ -69,6 +69,11 @@ class TaskFacts(NamedTuple):
     rejected: str = ""
     """The version that the user has accepted, or rejected."""
     decided_at: float = 0.0
+    has_turn_since_decision: bool = False
+    has_answer_since_decision: bool = False
+    """Like the one before, but without turns that only dealt with mail."""
+    has_result_since_decision: bool = False
+    has_merge_since_decision: bool = False
 
     landing: Finding | None = None
     """A merge or a pull request is under way, has come back to the user, or is done."""
@@ -125,7 +130,7 @@ def _decide_unfinished(facts: TaskFacts) -> TaskStatus | None:
     if facts.wait:
         if facts.wait.cause is Cause.MAIL and facts.landing and facts.landing.cause in _DELIVERED:
             return None  # mail does not take back work that is on its way
-        is_settled = facts.wait.cause in {Cause.WAIT, Cause.ANSWER} and _was_accepted_after(facts, facts.turn_at)
+        is_settled = facts.wait.cause in {Cause.WAIT, Cause.ANSWER} and _is_turn_accepted(facts)
         if is_settled:  # the user takes the work as it is
             return None
         if facts.can_wait_end:
@@ -183,7 +188,7 @@ def _decide_finished(facts: TaskFacts) -> TaskStatus:
 def _has_come_back(facts: TaskFacts, landing: Finding) -> bool:
     """Return whether a landing needs the user again, because it failed or its pull request has feedback."""
     if landing.cause is Cause.DID_NOT_LAND:  # the user may have resolved it by hand, and accepted that
-        return not _was_accepted_after(facts, landing.since)
+        return facts.has_merge_since_decision or not _is_accepted(facts)
     return landing.cause in {Cause.FEEDBACK, Cause.RETURNED}
 
 
@@ -194,7 +199,7 @@ def _decide_result(facts: TaskFacts) -> TaskStatus:
         return TaskStatus(Phase.LANDED, Cause.NO_WORK)
     problem = _find_problem(facts) or _find_obstacle(facts)
     # It stays accepted while it is checked on a newer base. After a turn, the check must first show that it can land.
-    is_in_doubt = is_checking and facts.turn_at > facts.decided_at
+    is_in_doubt = is_checking and facts.has_turn_since_decision
     if problem is None and _is_accepted(facts) and not is_in_doubt:
         return TaskStatus(Phase.ACCEPTED, Cause.ACCEPTED, Step.LAND, since=facts.decided_at)
     # A question need not wait for the check, which can take minutes. Only that tells whether a mere talk left work.
@@ -247,7 +252,7 @@ def _find_problem(facts: TaskFacts) -> Finding | None:
     if facts.has_paused_prompts:
         problems.append(Finding(Cause.PAUSED_PROMPTS, since=facts.turn_at))
     # The problems are in order of importance.
-    return next((problem for problem in problems if not _was_accepted_after(facts, problem.since)), None)
+    return next((problem for problem in problems if not _is_settled(facts, problem.cause)), None)
 
 
 def _find_obstacle(facts: TaskFacts) -> Finding | None:
@@ -280,13 +285,22 @@ def _is_accepted(facts: TaskFacts) -> bool:
     return bool(facts.accepted) and facts.accepted == facts.version
 
 
-def _was_accepted_after(facts: TaskFacts, moment: float) -> bool:
-    return _is_accepted(facts) and facts.decided_at >= moment
+def _is_turn_accepted(facts: TaskFacts) -> bool:
+    return _is_accepted(facts) and not facts.has_turn_since_decision
+
+
+def _is_settled(facts: TaskFacts, problem: Cause) -> bool:
+    """Return whether the user has accepted the work while it had this problem."""
+    if problem is Cause.PAUSED_PROMPTS:
+        return _is_turn_accepted(facts)
+    if problem in {Cause.CHECK_FAILED, Cause.BASE_FAILS} and facts.has_result_since_decision:
+        return False
+    return _is_accepted(facts) and not facts.has_answer_since_decision
 
 
 def _is_rejected(facts: TaskFacts) -> bool:
     """A rejection ends when the agent has had another turn, or the files have changed."""
-    return bool(facts.rejected) and facts.rejected == facts.version and facts.decided_at >= facts.turn_at
+    return bool(facts.rejected) and facts.rejected == facts.version and not facts.has_turn_since_decision
 
 
 def _need_user(finding: Finding) -> TaskStatus:

@@ -4,30 +4,32 @@ from __future__ import annotations
 
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.sessions.session import INTERRUPTED
+from sot_tui.base.clock import is_within
 from sot_tui.base.git.check import CheckState, TurnEnd
 from sot_tui.base.git.decisions import Decision
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet.checks.current import get_check_to_show, has_finished_turn, identify_last_turn
+from sot_tui.fleet.checks.current import get_check_to_show
 from sot_tui.fleet.checks.turn_end import read_turn_end
 from sot_tui.fleet.evidence import SETTLE_SECS
 from sot_tui.fleet.lifecycle import waits
 from sot_tui.fleet.lifecycle.decide import Finding, Recovery, TaskFacts
 from sot_tui.fleet.lifecycle.phases import Cause
-from sot_tui.fleet.merges import MergeState
+from sot_tui.fleet.merges import MergeState, find_last_merge
 from sot_tui.fleet.status.unmerged import find_unmerged_work
 from sot_tui.fleet.terminals import ENDED_BY_USER
+from sot_tui.fleet.turns.last_turn import get_turn
+from sot_tui.fleet.turns.values import TurnState
 from sot_tui.fleet.values import CONTINUE_PROMPT, State
 from sot_tui.github.values import MERGED
 
 if TYPE_CHECKING:
     from sot_tui.base.git.check import WorkCheck
     from sot_tui.base.git.status import GitStatus
+    from sot_tui.base.git.turn_mark import TurnMark
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values import Fleet
     from sot_tui.github.values import CombinedRequestPart
 
-CONTINUE_SECS = 10.0
-"""How long it may take until the "continue" of a stopped turn is queued, or sent after a limit's reset."""
 _STOPS = {State.ERROR: Cause.ERROR, State.LIMITED: Cause.LIMIT, State.INTERRUPTED: Cause.CUT_OFF}
 _NO_DECISION = Decision()
 
@@ -41,34 +43,42 @@ def collect_facts(fleet: Fleet, agent: AgentView, now: float) -> TaskFacts:
     is_checked = check is not None and check.state is not CheckState.AFTER_TURN
     # A check remembers how its turn ended, also after the agent has exited.
     end = check.turn_end if check and is_checked else read_turn_end(agent, TurnEnd())
-    turn_at = identify_last_turn(agent, now) or (check.turn if check else 0.0)
-    has_finished = is_checked or has_finished_turn(agent, now)
+    turn = get_turn(agent, now)
+    # After an upgrade and a reboot, only the check knows of the turn.
+    mark = check.turn_mark if check and not turn.mark.stamp else turn.mark
+    answer_mark = check.answer_mark if check and is_checked and check.is_kept else mark
+    has_finished = is_checked or turn.has_finished
+    merge = find_last_merge(fleet.merges, agent.id)
     stop = _find_stop(agent, now, has_finished=has_finished)
     decision = agent.decision or _NO_DECISION
     return TaskFacts(
         is_planned=agent.started is not None,
         recovery=_find_recovery(agent, stop, now),
-        activity=_find_activity(fleet, agent, now),
+        activity=find_activity(fleet, agent, now),
         stop=stop,
         wait=waits.find_wait(fleet, agent, now),
         has_finished_turn=has_finished,
         is_being_read=_is_being_read(agent, stop, now),
-        turn_at=turn_at,
+        turn_at=mark.stamp,
         question=end.answer_end if end.asks else None,
         hanging_command=end.hanging_command,
         has_paused_prompts=bool(agent.queue.due_prompts),  # any that can be sent count as activity
         check=check,
         has_unmerged_work=agent.work_folder in find_unmerged_work(fleet) if agent.work_folder in fleet.git else None,
-        version=decision.version if decision.read_at >= turn_at else "",
+        version=decision.version if decision.was_read_after(mark) else "",
         accepted=decision.accepted,
         rejected=decision.rejected,
         decided_at=decision.at,
-        landing=_find_landing(fleet, agent, check, turn_at),
-        obstacle=_find_obstacle(fleet, agent, check, turn_at),
+        has_turn_since_decision=not decision.covers(mark),
+        has_answer_since_decision=not decision.covers(answer_mark),
+        has_result_since_decision=check is not None and not decision.knows_of(check.at),
+        has_merge_since_decision=merge is not None and not decision.knows_of(merge.since),
+        landing=_find_landing(fleet, agent, check, mark),
+        obstacle=_find_obstacle(fleet, agent, check, mark.stamp),
     )
 
 
-def _find_activity(fleet: Fleet, agent: AgentView, now: float) -> Finding | None:
+def find_activity(fleet: Fleet, agent: AgentView, now: float) -> Finding | None:
     """Return what the agent is doing, or is about to do without the user. None if it is at rest.
 
     The short gaps between steps count too, such as a start or a prompt on its way, so that a task does not look
@@ -86,25 +96,28 @@ def _find_activity(fleet: Fleet, agent: AgentView, now: float) -> Finding | None
         return Finding(Cause.CONTINUES, "once it has a place", since) if fleet.has_allowed(agent.all_requests) else None
     if agent.ended or agent.stuck_queue:
         return None
-    is_undecided = agent.started and status.is_temporary_stop and now < since + CONTINUE_SECS
-    if agent.will_continue(now) or is_undecided:
+    if agent.will_continue(now) or _is_stop_unreviewed(fleet, agent, now):
         return Finding(Cause.CONTINUES, since=since)
     is_sending = any(prompt.sending for prompt in queue.prompts)
     if is_sending or (queue.due_prompts and not queue.paused and state is not State.LIMITED):
         return Finding(Cause.PROMPT, since=queue.prompts[0].queued_at)
     if agent.started and state is State.SILENT:
         return Finding(Cause.STARTING if status.is_starting else Cause.NO_STATUS, since=since)
-    return Finding(Cause.TURN, since=since) if agent.started and _is_log_behind(agent, now) else None
+    # It looks idle, but its log or its hooks have yet to show how the turn ended.
+    is_ending = state in {State.DONE, State.IDLE} and get_turn(agent, now).state is TurnState.RUNNING
+    return Finding(Cause.TURN, since=since) if agent.started and is_ending else None
 
 
-def _is_log_behind(agent: AgentView, now: float) -> bool:
-    """Return whether an agent has only just reported the end of a turn, and its log does not show that yet."""
-    status = agent.status(now)
-    session = agent.session
-    if not (session and session.turn_started) or session.finished or session.report.kind == INTERRUPTED:
+def identify_stop(agent: AgentView, now: float) -> str:
+    """Return the entry for `Fleet.reviewed_stops` of an agent that a limit or a passing error has stopped."""
+    return f"{agent.id} {agent.status(now).since} {agent.evidence.session.turn_started}"
+
+
+def _is_stop_unreviewed(fleet: Fleet, agent: AgentView, now: float) -> bool:
+    """Return whether the engine has yet to decide if an agent's failed turn is continued."""
+    if fleet.reviewed_stops is None or not (agent.accepts_prompts and agent.status(now).is_temporary_stop):
         return False
-    # After this long, `has_finished_turn` goes by the report alone.
-    return status.reported in {State.DONE, State.IDLE} and 0 <= now - (status.since or 0.0) <= SETTLE_SECS + 1
+    return identify_stop(agent, now) not in fleet.reviewed_stops
 
 
 def _is_being_read(agent: AgentView, stop: Finding | None, now: float) -> bool:
@@ -114,8 +127,7 @@ def _is_being_read(agent: AgentView, stop: Finding | None, now: float) -> bool:
         return False
     if stop:
         return stop.cause is Cause.CUT_OFF and row.is_unchecked
-    changed_at = max(row.started, agent.status(now).since or 0.0)
-    return 0 <= now - changed_at <= SETTLE_SECS + 1
+    return any(is_within(now, changed_at, SETTLE_SECS) for changed_at in (row.started, agent.status(now).since))
 
 
 def _find_stop(agent: AgentView, now: float, *, has_finished: bool) -> Finding | None:
@@ -176,7 +188,7 @@ def _find_recovery(agent: AgentView, stop: Finding | None, now: float) -> Recove
     if cause is Cause.CUT_OFF:
         return Recovery(can_repeat_prompt=is_new_run)
     if cause is Cause.LIMIT:  # its "continue" was lost
-        is_overdue = agent.status(now).has_usage_limit_reset(now - CONTINUE_SECS)
+        is_overdue = agent.status(now).has_usage_limit_reset(now)
         return Recovery(can_repeat_prompt=is_overdue and not agent.queue.due_prompts)
     if agent.status(now).state not in {State.IDLE, State.INTERRUPTED, State.DONE}:
         return Recovery()
@@ -223,33 +235,45 @@ def _find_obstacle(fleet: Fleet, agent: AgentView, check: WorkCheck | None, turn
     return Finding(Cause.NO_BRANCH, since=turn_at) if is_detached else None
 
 
-def _find_landing(fleet: Fleet, agent: AgentView, check: WorkCheck | None, turn_at: float) -> Finding | None:
+def is_landing_from_shell(fleet: Fleet, agent: AgentView) -> bool:
+    return bool(fleet.shell_landings) and agent.is_local and agent.work_folder in fleet.shell_landings
+
+
+def _find_landing(fleet: Fleet, agent: AgentView, check: WorkCheck | None, turn: TurnMark) -> Finding | None:
     """Return how far the task's work is on its way into its base, or None if it is not on its way.
 
     A pull request counts only while it holds the work as it is now. A failed merge counts only until the next turn.
     """
-    merge = next((merge for merge in reversed([*fleet.merges.values()]) if merge.agent == agent.id), None)
+    if is_landing_from_shell(fleet, agent):
+        return Finding(Cause.MERGE, "from the command line")
+    merge = find_last_merge(fleet.merges, agent.id)
     if merge and merge.is_pending:
         return Finding(Cause.MERGE, merge.text, merge.since)
     # This goes before git's verdict, which a commit's message can mislead. It lasts until the user decides.
     returned = agent.pull_request.returned
-    if returned and returned.at >= max(turn_at, (agent.decision or _NO_DECISION).at):
+    decision = agent.decision or _NO_DECISION
+    if returned and not (turn.is_after(returned.turn, returned.at) or decision.knows_of(returned.at)):
         return Finding(Cause.RETURNED, returned.reason, returned.at)
     git = fleet.git.get(agent.work_folder)
     if (git and git.is_merged) or (check and check.is_merged):
         return Finding(Cause.MERGED)
     # A landing that failed for another reason, such as a change in the main checkout, is simply tried again.
-    if merge and merge.state is MergeState.FAILED and merge.has_fix_prompt and merge.since >= turn_at:
+    if (
+        merge
+        and merge.state is MergeState.FAILED
+        and merge.has_fix_prompt
+        and not turn.is_after(merge.turn, merge.since)
+    ):
         return Finding(Cause.DID_NOT_LAND, merge.text, merge.since)
-    return _find_pull_request(agent, git, turn_at)
+    return _find_pull_request(agent, git, turn)
 
 
-def _find_pull_request(agent: AgentView, git: GitStatus | None, turn_at: float) -> Finding | None:
+def _find_pull_request(agent: AgentView, git: GitStatus | None, turn: TurnMark) -> Finding | None:
     pull = agent.pull_request.pull
     if pull and pull.new_feedback:
         return Finding(Cause.FEEDBACK, since=pull.feedback_at)
     part = agent.pull_request.part
-    if part and not _is_as_sent(part, git, turn_at):
+    if part and not _is_as_sent(part, git, turn):
         return None
     if part and not (pull and pull.state == MERGED):
         return Finding(Cause.PULL_REQUEST, f"#{pull.number}" if pull else part.branch, part.sent_at)
@@ -261,8 +285,8 @@ def _find_pull_request(agent: AgentView, git: GitStatus | None, turn_at: float) 
     return None
 
 
-def _is_as_sent(part: CombinedRequestPart, git: GitStatus | None, turn_at: float) -> bool:
+def _is_as_sent(part: CombinedRequestPart, git: GitStatus | None, turn: TurnMark) -> bool:
     """Return whether a combined request holds the task's work. Files that were left out of it do not count."""
     if git and git.head != part.head:
         return False
-    return part.sent_at >= turn_at or bool(git and git.clean)
+    return not turn.is_after(part.turn, part.sent_at) or bool(git and git.clean)

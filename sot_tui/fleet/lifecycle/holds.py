@@ -19,11 +19,13 @@ from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.planned.permissions import find_command_request
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.stopped_agents import find_usage_plan
+from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.usage import UsagePlan, format_local_time
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
+    from sot_tui.base.git.turn_mark import TurnMark
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.lifecycle.phases import TaskStatus
     from sot_tui.fleet.planned.task_file import StoredTask
@@ -81,7 +83,7 @@ class ListHolds:
         self._now = now
         # A list has up to 500 tasks, but few accounts and kinds.
         self._get_limit = cache(self._find_limit)
-        self._get_refusal_time = cache(self._find_refusal_time)
+        self._get_refusal = cache(self._find_refusal)
         self._get_peers = cache(self._find_peers)
 
     def find_hold(self, stored: StoredTask) -> Hold | None:
@@ -89,7 +91,8 @@ class ListHolds:
         task = stored.task
         account = UsagePlan(task.agent, stored.login)
         # A new login leaves no trace, so a list that was planned after the refusal tries for itself.
-        if self._get_refusal_time(account) > task.planned_at:
+        refusal = self._get_refusal(account)
+        if refusal and refusal.is_after(stored.planned_after, task.planned_at):
             return Hold(f"{account.display_name} needs a new login")
         return self._find_same_stop(task) or self._get_limit(account)
 
@@ -99,15 +102,17 @@ class ListHolds:
             return Hold(f"{account.display_name} is at its limit", ends_by_itself=True)
         return Hold(f"limited until {format_local_time(reset, self._now)}", ends_by_itself=True) if reset else None
 
-    def _find_refusal_time(self, account: UsagePlan) -> float:
-        """Return when an account's login was last refused; 0 if never, or if a turn has succeeded since."""
+    def _find_refusal(self, account: UsagePlan) -> TurnMark | None:
+        """Return the last turn in which an account's login was refused; None if a later one has succeeded."""
         agents = [agent for agent in get_roster(self._fleet) if find_usage_plan(agent) == account]
-        statuses = (agent.status(self._now) for agent in agents)
-        refused_at = max((status.since or 0.0 for status in statuses if status.is_logged_out), default=0.0)
-        sessions = (agent.evidence.session for agent in agents)
+        turns = {agent: get_turn(agent, self._now) for agent in agents}
+        refusals = [turn.mark for agent, turn in turns.items() if agent.status(self._now).is_logged_out]
+        if not refusals:
+            return None
+        last = max(refusals, key=_get_order)
         # A turn that was already under way may have had its last answer before the login expired.
-        successes = (session.turn_started or session.finished for session in sessions if session.finished)
-        return 0.0 if any(began_at > refused_at for began_at in successes) else refused_at
+        successes = (turn for turn in turns.values() if turn.has_finished and turn.answered_at)
+        return None if any((turn.began_after or 0) >= _get_order(last) for turn in successes) else last
 
     def _find_same_stop(self, task: PlannedTask) -> Hold | None:
         """Return a hold if enough tasks of the same kind have stopped for one cause. See `IN_A_ROW`, `SAME_COMMAND`."""
@@ -137,6 +142,10 @@ class ListHolds:
             elif agent.check:
                 finished_at = max(finished_at, agent.check.finished_at)
         return _Peers(stops, finished_at)
+
+
+def _get_order(mark: TurnMark) -> float:
+    return mark.number or float("inf")  # one without a number has only just ended
 
 
 def _identify_cause(agent: AgentView, status: TaskStatus) -> tuple[str, str]:

@@ -6,6 +6,8 @@ from enum import Enum, auto
 
 from sot_tui.base.light_typing import NamedTuple
 
+UNKNOWN_PHASE = "unknown, since no background service answers"
+
 
 class Phase(Enum):
     """Where a task is in its life cycle, which says whose move it is. The values are those of `list --json`."""

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from sot_tui.base.clock import is_within
 from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import notice_policy
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.lifecycle import waits
 from sot_tui.fleet.lifecycle.decide import decide_phase
-from sot_tui.fleet.lifecycle.facts import collect_facts
+from sot_tui.fleet.lifecycle.facts import collect_facts, is_landing_from_shell
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.records import identify_list
 from sot_tui.fleet.roster import get_roster
@@ -30,14 +32,21 @@ _FINAL_STOPS = frozenset({Cause.STOPPED_BY_USER, Cause.TIME_LIMIT})
 def get_task_status(fleet: Fleet, agent: AgentView, now: float) -> TaskStatus | None:
     """Return the phase of an agent's task, or None if it has no work that could land."""
     is_decided = agent.decision or agent.rejection_below
-    was_sent = agent.pull_request.part or agent.pull_request.returned
+    was_sent = agent.pull_request.part or agent.pull_request.returned or is_landing_from_shell(fleet, agent)
     is_known = agent.planned or agent.started or agent.check or is_decided or was_sent
     if not (is_known or (fleet.git and agent.is_local and agent.work_folder in find_unmerged_work(fleet))):
         return None
-    if agent.is_user or (agent.row and agent.row.beside):
+    if agent.is_user or (agent.row and agent.row.beside) or is_phase_unknown(fleet, agent):
         return None
     status = decide_agent_phase(fleet, agent, now)
     return None if status.cause is Cause.NO_WORK else status
+
+
+def is_phase_unknown(fleet: Fleet, agent: AgentView) -> bool:
+    """Return whether an agent has a task whose terminal the reader cannot see, as from inside a sandbox."""
+    if agent.row or not (agent.is_local and agent.workspace_id):
+        return False
+    return make_terminal_agent_id(agent.workspace_id) in fleet.started_tasks
 
 
 def list_passed_tasks(fleet: Fleet, repository: str, now: float) -> list[AgentView]:
@@ -112,8 +121,8 @@ def _can_move(fleet: Fleet, agent: AgentView, now: float) -> bool:
         return not agent.status(now).is_doubted
     # A pass can start a follower, and the end of a turn can have sent mail.
     passed_at = agent.check.at if agent.check and status.cause is Cause.PASSED else 0.0
-    moved_at = max(agent.evidence.session.finished or status.since, passed_at)
-    return abs(now - moved_at) < QUIET_SECS
+    ended_at = agent.evidence.session.finished or status.since
+    return is_within(now, ended_at, QUIET_SECS) or is_within(now, passed_at, QUIET_SECS)
 
 
 def _list_peers(fleet: Fleet, waiter: AgentView) -> Iterator[AgentView]:

@@ -8,13 +8,14 @@ move. One that was declared in free words names nothing that we could follow, so
 from __future__ import annotations
 
 from sot_tui.agents.sessions.handle_links import QUESTION_CHARS
-from sot_tui.base.clock import parse_timestamp
+from sot_tui.base.clock import is_within, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.facts import WAITING_REPORT
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.lifecycle.decide import Finding
 from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.status.peer_mail import group_questions_by_asker
+from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.usage import format_local_time
 
 if TYPE_CHECKING:
@@ -74,11 +75,11 @@ def _find_waking_mail(fleet: Fleet, agent: AgentView, now: float) -> float:
         return 0.0
     if agent.started and agent.row and agent.mail.newest_at:
         sent_at = agent.mail.newest_at
-        if int(agent.evidence.session.turn_started) > sent_at:  # it has had a turn since, and left the mail unread
+        if get_turn(agent, now).earlier_mail == sent_at:  # it has had a turn since, and left the mail unread
             return 0.0
-        is_recent = abs(now - max(sent_at, agent.row.started)) < MAIL_SECS
+        is_recent = is_within(now, sent_at, MAIL_SECS) or is_within(now, agent.row.started, MAIL_SECS)
         return sent_at if is_recent or needs_place_for_mail(fleet, agent) else 0.0
     if agent.is_resting or agent.address in fleet.unwoken:
         return 0.0
     sent_at = parse_timestamp(agent.mail.oldest) or 0.0
-    return sent_at if abs(now - sent_at) < MAIL_SECS else 0.0
+    return sent_at if is_within(now, sent_at, MAIL_SECS) else 0.0

@@ -37,7 +37,10 @@ class StartCondition(NamedTuple):
     kind: str = ""
     """One of `KINDS`. It is empty for "now"."""
     at: float = 0.0
-    """The time for `AT` and `RESET`. For `AFTER` and `MERGED`, when the wait began."""
+    """The time for `AT` and `RESET`. For `AFTER` and `MERGED`, when the wait began.
+
+    For `NEXT_TURN`, it identifies the predecessor's answer that is to be replaced (`WorkCheck.finished_at`).
+    """
     name: str = ""
     """The agent or planned task to wait for, its predecessor."""
     folder: str = ""

@@ -7,10 +7,14 @@ from __future__ import annotations
 
 from sot_tui.agents.report import WORKING
 from sot_tui.agents.sessions.session import BY_SERVER
+from sot_tui.base.clock import is_within
 from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet.checks.current import get_current_check, has_local_work
+from sot_tui.fleet.checks.current import has_local_work
 from sot_tui.fleet.evidence import NO_REASON, SETTLE_SECS
+from sot_tui.fleet.lifecycle.facts import find_activity
+from sot_tui.fleet.lifecycle.phases import Cause
+from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.planned.conditions import IN_TURN
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.stopped_agents import group_usage_limited_agents_by_plan
@@ -23,11 +27,10 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 UNKNOWN_RESET = float("inf")
-_DECISION_SECS = 10.0
-"""How long it may take until an agent's "continue" is queued, or its check begins."""
+_APPROVAL_SECS = 10.0
+"""How long a dialog may be one that we approve ourselves. Its server tells us what it asks only a moment later."""
 _SOON_SECS = 900.0
 """A limited agent takes its place again this long before the reset, so that the place is free by then."""
-_STOPS = frozenset({State.BLOCKED, State.ERROR, State.LIMITED, State.INTERRUPTED})
 
 
 def is_at_work(agent: AgentView, now: float) -> bool:
@@ -38,24 +41,6 @@ def is_at_work(agent: AgentView, now: float) -> bool:
     return status.state is State.WORKING or agent.is_setting_up
 
 
-def has_work_ahead(agent: AgentView, now: float) -> bool:
-    """Return whether an agent works, or is about to without the user."""
-    status = agent.status(now)
-    if status.state is State.WORKING:
-        return not status.is_doubted
-    if agent.is_setting_up:
-        return True
-    if status.state is State.BLOCKED:
-        return _goes_on_although_blocked(agent, now)
-    if agent.ended or agent.stuck_queue:
-        return False
-    # Just after a temporary stop, the engine may be about to queue a "continue". The place is not given away meanwhile.
-    is_undecided = status.is_temporary_stop and now < (status.since or 0.0) + _DECISION_SECS
-    if status.state in _STOPS and (agent.will_continue(now) or is_undecided):
-        return status.until <= now + _SOON_SECS
-    return bool(agent.queue.due_prompts) and not agent.queue.paused and status.state is not State.LIMITED
-
-
 def _goes_on_although_blocked(agent: AgentView, now: float) -> bool:
     """Return whether an agent that is shown as blocked still works, or will in a moment without the user."""
     status = agent.status(now)
@@ -63,27 +48,32 @@ def _goes_on_although_blocked(agent: AgentView, now: float) -> bool:
         return is_at_work(agent, now)
     # An agent with a server shows a dialog for each of its task's message commands, until we have approved it.
     is_approved_by_us = agent.started is not None and agent.evidence.session.door == BY_SERVER
-    return is_approved_by_us and now < (status.since or 0.0) + _DECISION_SECS
+    return is_approved_by_us and is_within(now, status.since, _APPROVAL_SECS)
 
 
-def takes_a_place(agent: AgentView, now: float) -> bool:
+def takes_a_place(fleet: Fleet, agent: AgentView, now: float) -> bool:
     """Return whether an agent counts towards `max_working`. It keeps its place while its check may send it back."""
     if not agent.is_local or agent.is_user:
         return False
-    if has_work_ahead(agent, now) or _is_failure_unexplained(agent, now):
+    status = agent.status(now)
+    if status.state is State.BLOCKED:
+        return _goes_on_although_blocked(agent, now)
+    activity = find_activity(fleet, agent, now)
+    if activity:
+        is_unproved = status.is_doubted or status.state is State.STALE or activity.cause is Cause.NO_STATUS
+        return not is_unproved and status.until <= now + _SOON_SECS
+    if _is_failure_unexplained(agent, now):
         return True
     if not (agent.check and agent.check.has_tries_left) or agent.ended or agent.queue.paused:
         return False
-    if check := get_current_check(agent, now):
-        return not check.is_final
-    status = agent.status(now)  # its check, or its next try, is about to begin
-    return status.state in {State.DONE, State.IDLE} and now < (status.since or 0.0) + _DECISION_SECS
+    task = decide_agent_phase(fleet, agent, now)
+    return task.is_being_checked or task.cause is Cause.RETRY
 
 
 def _is_failure_unexplained(agent: AgentView, now: float) -> bool:
     """Return whether a turn has failed, and its log has yet to say why. The cause may hold the next task too."""
     status = agent.status(now)
-    return status.summary == NO_REASON and now < (status.since or 0.0) + SETTLE_SECS
+    return status.summary == NO_REASON and is_within(now, status.since, SETTLE_SECS)
 
 
 def can_take_prompt(agent: AgentView, now: float) -> bool:
@@ -111,7 +101,7 @@ def has_unattended_work(fleet: Fleet, now: float, *, counts_running: bool) -> bo
         return True
     agents = get_roster(fleet) if waits or counts_running else ()
     return any(
-        takes_a_place(agent, now)
+        takes_a_place(fleet, agent, now)
         or agent.will_continue(now)
         or (agent.check and agent.check.state is CheckState.CHECKING)
         for agent in agents

@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import partial
 
 from sot_tui.base import paths
+from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -72,9 +73,11 @@ class StoredTask(NamedTuple):
     ended_exchanges: tuple[str, ...] = ()
     """The addresses with which it has exchanged messages without any work. It may not write to them any more."""
     exchange_ended_at: float = 0.0
-    """A prompt after this time lets it write to them again."""
+    """Identifies its last prompt before that (`Session.prompted_at`). Another lets it write to them again."""
     other: TaskAgent | None = None
     """How to start `task.other_agent`."""
+    planned_after: TurnMark | None = None
+    """The last turn on this machine before it was planned."""
 
     def give_to(self, agent: TaskAgent, other: TaskAgent | None = None) -> StoredTask:
         task = self.task._replace(

@@ -58,11 +58,11 @@ def _may_be_address(home: CommHome, environ: Mapping[str, str], snapshot: Regist
 
 
 def _find_listed_agent(home: CommHome, environ: Mapping[str, str], snapshot: Registry, name: str) -> AgentView | None:
-    from sot_tui.fleet import scan  # noqa: PLC0415  (slow to import, and most messages name an address)
-    from sot_tui.fleet.queries import agent_names  # noqa: PLC0415  (as above)
+    from sot_tui.fleet.queries import agent_names  # noqa: PLC0415  (slow, and most messages name an address)
+    from sot_tui.fleet.reading.current import read_fleet  # noqa: PLC0415  (as above)
     from sot_tui.fleet.user_marks import UserPreferencesFile  # noqa: PLC0415  (as above)
 
-    fleet = scan.read_agent_states(home, environ, config.load_config(environ, home.disk), snapshot)
+    fleet = read_fleet(home, environ, snapshot, is_brief=True)
     try:
         return agent_names.resolve_agent(fleet, UserPreferencesFile(home, environ).read(), name)
     except agent_names.UnknownAgentError:

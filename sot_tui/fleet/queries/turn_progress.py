@@ -6,10 +6,10 @@ from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.wording import describe_check, describe_check_in_full
-from sot_tui.fleet.lifecycle.phases import Cause, Phase
+from sot_tui.fleet.lifecycle.phases import UNKNOWN_PHASE, Cause, Phase
 from sot_tui.fleet.lifecycle.status import decide_agent_phase, get_task_status
 from sot_tui.fleet.status.display import build_display_status
-from sot_tui.fleet.turns import is_between_turns
+from sot_tui.fleet.turns.last_turn import is_between_turns
 from sot_tui.fleet.values import Fleet, State
 
 if TYPE_CHECKING:
@@ -64,6 +64,8 @@ def check_whether_turn_has_ended(
 
 def include_check(turn: TurnWaitStatus, fleet: Fleet, agent: AgentView, now: float) -> TurnWaitStatus:
     """Extend the wait for a finished turn until its task has a result: past its check and its tries."""
+    if fleet.are_terminals_unknown:
+        return TurnWaitStatus(UNKNOWN_PHASE)
     check = get_current_check(agent, now)
     if turn.outcome != "done" and not (turn.outcome == "ended" and check):
         return turn

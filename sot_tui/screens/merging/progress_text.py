@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base.git.check import CheckState
 from sot_tui.base.git.landing import NO_COMMITS, NOT_PUSHED
 from sot_tui.engine.client import CommandOutcome
+from sot_tui.fleet.lifecycle.facts import is_landing_from_shell
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.merges import MergeState, find_unresolved_merge
 from sot_tui.fleet.overview import quote_title
@@ -53,6 +54,8 @@ def _find_unresolved_merge_of_agent(fleet: Fleet, line: AgentListEntry) -> Merge
 
 def format_merge_badge_for_agent_list(fleet: Fleet, line: AgentListEntry) -> tuple[str, str] | None:
     """Return the text and style that mark an agent whose merge is waiting, running or has failed."""
+    if is_landing_from_shell(fleet, line.agent):
+        return _LIST_BADGES[MergeState.RUNNING]
     merge = _find_unresolved_merge_of_agent(fleet, line)
     if merge and merge.is_for_request and merge.state is MergeState.RUNNING:
         return " sending", "strong"
@@ -65,6 +68,8 @@ def format_merge_summary_for_agent_list(fleet: Fleet, line: AgentListEntry, now:
     Return "" if the agent has no merge, or if its own status matters more: it is working, it has a question or problem
     for the user, or its status has changed since the merge ended.
     """
+    if is_landing_from_shell(fleet, line.agent):
+        return "Being merged from the command line"
     merge = _find_unresolved_merge_of_agent(fleet, line)
     if merge is None or line.why not in {None, AttentionReason.DONE} or line.state in {State.WORKING, State.BLOCKED}:
         return ""
@@ -77,7 +82,9 @@ def is_fixed(merge: MergeQueueEntry, line: AgentListEntry | None) -> bool:
     if merge.state is not MergeState.HANDED_BACK or line is None or line.task is None or line.check is None:
         return False
     check = line.check
-    is_ready = line.task.phase in {Phase.TO_REVIEW, Phase.ACCEPTED} and check.finished_at > merge.since
+    is_ready = line.task.phase in {Phase.TO_REVIEW, Phase.ACCEPTED} and check.answer_mark.is_after(
+        merge.turn, merge.since
+    )
     if check.project_has_none:  # only a trial merge can speak for the work
         return is_ready and check.conflicts == ()
     return is_ready and check.state is CheckState.PASSED and not check.conflicts

@@ -10,17 +10,20 @@ import gc
 import os
 import re
 
-from sot_tui.base import config, options, paths
+from sot_tui.base import options, paths
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import inbox, names, questions, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.fleet import notice_policy, scan
+from sot_tui.fleet import notice_policy
+from sot_tui.fleet.lifecycle.phases import UNKNOWN_PHASE
 from sot_tui.fleet.planned import readiness, task_file
 from sot_tui.fleet.queries import recipients, turn_progress
 from sot_tui.fleet.queries.agent_names import TaskNotStartedError
+from sot_tui.fleet.reading import scan
+from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.fleet.roster import get_roster
 from sot_tui.session import handle_spelling
 from sot_tui.verbs.machines import remote_agents
@@ -121,7 +124,7 @@ def _create_waiter_by_display_name(home: CommHome, snapshot: registry.Registry, 
     name = handle_spelling.resolve_handle_spelling(home, snapshot, target)
     if name in snapshot.entries_by_handle or recipients.is_operator_alias(target):
         return None
-    fleet = scan.read_agent_states(home, os.environ, config.load_config(os.environ, home.disk), snapshot)
+    fleet = read_fleet(home, os.environ, snapshot, is_brief=True)
     # By this name a task is still found while its agent is starting.
     task = next((task for task in fleet.planned.values() if task.listed_as == name), None)
     if task:
@@ -161,7 +164,6 @@ class AgentWaiter:
         self._handle = handle
         self._question = question
         self._own_handle = own_handle
-        self._settings = config.load_config(os.environ, home.disk)
         self._state = "not known"
         """The agent's last known status, which is reported on a timeout."""
         self._awaits_check = False
@@ -232,10 +234,16 @@ class AgentWaiter:
             return None if is_remote else AgentWaitResult("ended", "it is not in the list")
         # Count the mail before reading the state: an agent that has read it in between is then seen working.
         unread = scan.count_unread_mail(home, self._handle, locked=False).unread
-        fleet = scan.read_agent_states(home, os.environ, self._settings, snapshot)
+        fleet = read_fleet(home, os.environ, snapshot, is_brief=True)
         agent = get_roster(fleet).at_address(self._handle)
         turn_is_due = bool(unread) and notice_policy.does_new_mail_start_turn(agent)
         return self._get_result_if_turn_is_over(fleet, agent, turn_is_due=turn_is_due)
+
+    def _get_result_for_unlisted_agent(self, fleet: Fleet) -> AgentWaitResult | None:
+        if fleet.are_terminals_unknown:
+            self._state = UNKNOWN_PHASE
+            return None
+        return AgentWaitResult("ended", "it is not in the list")
 
     def _get_result_if_turn_is_over(
         self, fleet: Fleet, agent: AgentView, *, turn_is_due: bool
@@ -287,12 +295,12 @@ class AddresslessAgentWaiter(AgentWaiter):
         return None
 
     def _get_result_if_agent_is_done(self, snapshot: registry.Registry) -> AgentWaitResult | None:
-        fleet = scan.read_agent_states(self._home, os.environ, self._settings, snapshot)
+        fleet = read_fleet(self._home, os.environ, snapshot, is_brief=True)
         keys = (self._key, *(key for key, session in fleet.sessions.items() if session.id == self._session_id))
         matches = (get_roster(fleet).find(key) for key in keys)
         agent = next((match for match in matches if match), None)
         if not agent:
-            return AgentWaitResult("ended", "it is not in the list")
+            return self._get_result_for_unlisted_agent(fleet)
         return self._get_result_if_turn_is_over(fleet, agent, turn_is_due=False)
 
 
@@ -312,8 +320,8 @@ class PlannedTaskWaiter(AgentWaiter):
         if task:
             self._state = task.describe_wait(self._home.clock.now())
             return AgentWaitResult("failed", self._state) if task.held_since else None
-        fleet = scan.read_agent_states(self._home, os.environ, self._settings, snapshot)
+        fleet = read_fleet(self._home, os.environ, snapshot, is_brief=True)
         agent = readiness.find_agent_in_folder(fleet, self._task.folder)
         if agent:
             return self._get_result_if_turn_is_over(fleet, agent, turn_is_due=False)
-        return AgentWaitResult("ended", "it is not in the list")
+        return self._get_result_for_unlisted_agent(fleet)

@@ -6,9 +6,9 @@ import os
 
 from sot_tui.base import config
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm.registry import RegistryReadFailed
-from sot_tui.fleet import scan
+from sot_tui.comm.registry import RegistryReadFailed, read_registry
 from sot_tui.fleet.from_registry import REGISTRY_UNREADABLE
+from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.fleet.user_marks import UserMarks, UserPreferencesFile
 from sot_tui.verbs.shared.console import print_stderr
 
@@ -21,12 +21,18 @@ def read_all_agent_states(home: CommHome) -> Fleet | None:
     """Return the state of all agents, or None if the registry is unreadable. Prints problems to stderr."""
     settings = config.load_config(os.environ, home.disk)
     print_stderr(*(f"note: {warning}" for warning in settings.warnings))
-    fleet = scan.read_snapshot_of_all_agents(home, os.environ, settings)
-    if isinstance(fleet, RegistryReadFailed):
+    snapshot = read_registry(home)
+    if isinstance(snapshot, RegistryReadFailed):
         print_stderr(REGISTRY_UNREADABLE)
         return None
-    print_stderr(*(f"note: {error.sentence}" for error in fleet.faults))
+    fleet = read_fleet(home, os.environ, snapshot)
+    print_faults(fleet)
     return fleet
+
+
+def print_faults(fleet: Fleet) -> None:
+    """Print what the fleet may lack. A command reports mistakes in the settings from its own reading of them."""
+    print_stderr(*(f"note: {fault.sentence}" for fault in fleet.faults if not fault.duty.startswith("settings")))
 
 
 def read_user_given_agent_names(home: CommHome) -> UserMarks:

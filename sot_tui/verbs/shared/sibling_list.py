@@ -16,6 +16,7 @@ from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
+    from sot_tui.fleet.planned.task_file import StoredTask
     from sot_tui.fleet.values import Fleet
 
 _GIT_SECS = 20.0
@@ -33,15 +34,23 @@ def format_sibling_tasks(home: CommHome, fleet: Fleet) -> list[str]:
     deadline = time.monotonic() + _GIT_SECS
     lines = ["the other tasks of your list:"]
     for sibling in task.siblings:
-        agent = get_roster(fleet).find_in_terminal(sibling.row)
-        if agent is None or agent.row is None:
+        if not sibling.row:
             lines.append(f"  {sibling.task.listed_as}  [not started]  {sibling.task.title}")
             continue
-        phase = decide_agent_phase(fleet, agent, home.clock.now()).phase.label
-        title = sibling.task.title or agent.row.task
-        lines.append(f"  @{agent.address or sibling.task.listed_as}  [{phase}]  {title}")
+        lines.append(_describe_started_task(fleet, sibling, home.clock.now()))
         lines.append(f"    changed: {_describe_changed_files(sibling.task.folder, deadline - time.monotonic())}")
     return list(map(sanitize_line, lines))
+
+
+def _describe_started_task(fleet: Fleet, sibling: StoredTask, now: float) -> str:
+    # A sandbox may hide the engine and its terminals. The registry still has the address.
+    agents = (agent for agent in get_roster(fleet) if agent.is_local and agent.workspace_id == sibling.row)
+    agent = next(agents, None)
+    name = agent.address if agent and agent.address else sibling.task.listed_as
+    if agent is None or agent.row is None:
+        return f"  @{name}  [unknown]  {sibling.task.title}"
+    phase = decide_agent_phase(fleet, agent, now).phase
+    return f"  @{name}  [{phase.label}]  {sibling.task.title or agent.row.task}"
 
 
 def _describe_changed_files(folder: str, timeout: float) -> str:

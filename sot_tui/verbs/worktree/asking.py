@@ -9,9 +9,11 @@ from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.git.decision_file import read_decisions, write_decisions
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
+from sot_tui.fleet.reading.current import update_engine
 from sot_tui.session import user_check
 from sot_tui.verbs import send
 from sot_tui.verbs.shared.console import print_result
+from sot_tui.wire import endpoints
 from sot_tui.wire.local_engine import NOT_JOINED, NOT_RUNNING, EngineRefusal, LocalEngineClient
 from sot_tui.wire.prompts import send_prompt
 from sot_tui.work.merge.context import MergeFailureReason, MergeResult
@@ -54,12 +56,10 @@ def return_to_review(home: CommHome, agent: AgentView) -> None:
 
     The acceptance stays on record, so that repeating the command does not land what was just refused.
     """
-    engine = LocalEngineClient(home, os.environ)
-    with suppress(SotError):  # the engine also notices by itself, only later
-        if engine.endpoint:
-            # The engine's own plan finds the same change, and has the files read again.
-            engine.send_request("tui.do", command="plan_merges", fields={"agents": [agent.id]})
-            return
+    if endpoints.find_running_engine(home, os.environ):
+        update_engine(home, os.environ, [agent.work_folder])
+        return
+    with suppress(SotError):  # the next engine notices by itself
         decisions = read_decisions(home.disk, os.environ)
         if agent.task_id in decisions:
             decisions[agent.task_id] = decisions[agent.task_id]._replace(version="")

@@ -7,6 +7,7 @@ cannot be inspected. Git is never run with `--force`, so files changed after tha
 from __future__ import annotations
 
 import os
+from functools import partial
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError, SotError, describe_error
@@ -17,7 +18,7 @@ from sot_tui.session import identity, user_check
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
 from sot_tui.verbs.worktree import status
-from sot_tui.work import discard_worktree, git, project, remove_worktree, worktree_journal, worktrees
+from sot_tui.work import discard_worktree, git, project, removal, remove_worktree, worktree_journal, worktrees
 from sot_tui.work.pulls import tracking
 from sot_tui.work.working_copy import approval
 
@@ -113,15 +114,9 @@ def _remove_or_keep_worktrees(
     for state in worktrees.sort_for_removal(states):
         if wanted and _list_names(repo, state).isdisjoint(wanted):
             continue
-        if discard:
-            reason = discard_worktree.find_reason_not_to_discard(repo, state, cwd, ignored=ignored)
-        else:
-            reason = (
-                worktrees.find_removal_blocker(state, cwd, named=bool(wanted), ignored=ignored)
-                or worktrees.find_reason_to_keep_base_worktree(state, remaining.values())
-                or remove_worktree.find_hidden_reason_to_keep_worktree(state.tree.path)
-            )
-        reason = reason or _remove_worktree_and_branch(repo, state, dry=dry, discard=discard)
+        others = None if discard else remaining.values()
+        terms = removal.RemovalTerms(discard, deletes_ignored=ignored, is_named=bool(wanted), cwd=cwd, others=others)
+        reason = _remove_worktree_and_branch(repo, state, terms, dry=dry)
         if reason:
             print_result(f"kept {state.tree.path}: {reason}")
             kept_any = True
@@ -163,32 +158,26 @@ def _discard_unfinished_worktrees(repo: git.Repository, wanted: Sequence[str], *
     return outcomes
 
 
-def _tear_down(path: str) -> None:
-    """Run the project's teardown. As with the set-up, a new command is asked about only in a terminal."""
-    command = project.read_project_settings(path).teardown
+def _announce_teardown(path: str, command: str) -> None:
+    """As with the set-up, a new command is asked about only in a terminal. Raises RefusedError after a No."""
     if command:
         if os.isatty(0) and not approval.ask_in_terminal(git.find_common_git_folder(path), "teardown", lambda: command):
             raise RefusedError("its teardown was not run")
         print_stderr(f"Tearing down: {command}")
-        remove_worktree.tear_down(get_current_comm_home().clock, path, command)
 
 
-def _remove_worktree_and_branch(repo: git.Repository, state: WorktreeState, *, dry: bool, discard: bool) -> str:
-    """Remove a worktree and its branch, unless this is a dry run. Return git's error, or "" on success."""
+def _remove_worktree_and_branch(
+    repo: git.Repository, state: WorktreeState, terms: removal.RemovalTerms, *, dry: bool
+) -> str:
+    """Remove a worktree and its branch, unless this is a dry run. Return why it stays, or ""."""
     tree = state.tree
-    if dry:
-        branch = f" and {tree.branch}" if state.shortname else ""
-        print_result(f"would remove {tree.path}{branch}")
-        return ""
     try:
-        if not tree.missing:
-            _tear_down(tree.path)
-        if discard:
-            # `restore` is the command that brings the work back. `reason` says why the branch stays, if it does.
-            restore, reason = discard_worktree.save_work_and_remove_worktree(repo, state)
-        else:
-            restore = ""
-            reason = remove_worktree.remove_worktree_and_branch(repo, tree)
+        teardown = "" if tree.missing or state.error else project.read_project_settings(tree.path).teardown
+        terms = terms._replace(consent=remove_worktree.RemovalConsent(teardown=teardown))
+        if dry:
+            return _rehearse_removal(repo, state, terms)
+        announce = partial(_announce_teardown, tree.path, teardown)
+        restore, reason = removal.remove(get_current_comm_home().clock, repo, state, terms, announce)
     except SotError as error:
         return error.message
     branch = ""
@@ -202,3 +191,11 @@ def _remove_worktree_and_branch(repo: git.Repository, state: WorktreeState, *, d
     if os.path.lexists(tree.path):
         print_stderr(f"{_PREFIX} something is left at {tree.path}")
     return ""
+
+
+def _rehearse_removal(repo: git.Repository, state: WorktreeState, terms: removal.RemovalTerms) -> str:
+    reason = removal.find_reason_to_keep(repo, state, terms)
+    if not reason:
+        branch = f" and {state.tree.branch}" if state.shortname else ""
+        print_result(f"would remove {state.tree.path}{branch}")
+    return reason

@@ -8,14 +8,14 @@ from __future__ import annotations
 import os
 from functools import partial
 
-from sot_tui.base import config, options, user_input
+from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode, RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.task_text import make_commit_subject
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.fleet import labels, occupants, scan
+from sot_tui.fleet import labels, occupants
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.merge_warnings import list_merge_warnings
 from sot_tui.fleet.lifecycle.status import list_passed_tasks
@@ -23,8 +23,8 @@ from sot_tui.fleet.planned.task_folders import read_task_folders
 from sot_tui.fleet.queries.agent_names import UnknownAgentError
 from sot_tui.fleet.queries.branch_titles import add_titles_to_branches
 from sot_tui.fleet.queries.combined_requests import list_tasks_of_update
+from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.fleet.roster import get_roster
-from sot_tui.github.cache import PullRequestCache
 from sot_tui.history.agent_task import read_task
 from sot_tui.session import identity, spawning, user_check
 from sot_tui.session.terminal_control import despawning
@@ -34,6 +34,7 @@ from sot_tui.verbs.shared.command_output import CommandOutputForwarder, print_mi
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error, write_stdout
 from sot_tui.verbs.worktree import combined_request, pull_request
 from sot_tui.verbs.worktree.asking import return_to_review, send_back_in_order, send_task_to_agent
+from sot_tui.verbs.worktree.landing_notice import showing_as_landing
 from sot_tui.verbs.worktree.merge_plan_text import PlannedMerge, collect_titles_by_branch, print_merge_plans
 from sot_tui.verbs.worktree.merge_undo import UndoCommand
 from sot_tui.verbs.worktree.merge_usage import NO_AGENT_HINT, find_usage_error
@@ -144,8 +145,7 @@ class _MergeCommand:
         # from the environment, so that the project's check and git's hooks do not inherit it.
         has_remote_terminal = bool(os.environ.pop(TERMINAL_VARIABLE, ""))
         self._can_ask = has_remote_terminal or os.isatty(_STDIN)
-        pull_requests = PullRequestCache(home, os.environ).read().get_pull_request_status_by_folder()
-        self._fleet = _read_agent_states_or_raise(home)._replace(pull_requests=pull_requests)
+        self._fleet = _read_fleet_or_raise(home, is_brief=False)
         self._fetcher = UpstreamFetcher()
         self._committing: set[str] = set()
         """The agents whose uncommitted files are committed first."""
@@ -283,11 +283,12 @@ class _MergeCommand:
             return list(filter(None, blockers))
         if args.has_option("--dry-run"):
             return self._rehearse(tasks)
-        if not confirmed_requests:
-            return landing.land_tasks(self._context, tasks)
-        message = args.values_by_option_name.get("--message", "").strip()
-        choices = sending.SendingOptions(message, args.has_option("--draft"))
-        return sending.send_tasks(self._context, tasks, confirmed_requests, choices)
+        with showing_as_landing(self._home, [merge.agent for merge in merges if merge.can_start]):
+            if not confirmed_requests:
+                return landing.land_tasks(self._context, tasks)
+            message = args.values_by_option_name.get("--message", "").strip()
+            choices = sending.SendingOptions(message, args.has_option("--draft"))
+            return sending.send_tasks(self._context, tasks, confirmed_requests, choices)
 
     def _plan_merges(self, agents: list[AgentView], *, for_request: bool) -> tuple[list[PlannedMerge], int]:
         """Return the plans in merge order and the exit code so far, and set `_titles`.
@@ -337,6 +338,7 @@ class _MergeCommand:
             self._ask_user_to_confirm,
             self._caller.row,
             partial(return_to_review, self._home, agent),
+            partial(showing_as_landing, self._home, [agent]),
         )
         try:
             with self._output_forwarder:
@@ -491,7 +493,7 @@ class _MergeCommand:
         return bool(user_input.parse_bool(answer))
 
     def _list_running_agents_and_shells(self) -> list[AgentOrShellInFolder]:
-        fleet = _read_agent_states_or_raise(self._home)
+        fleet = _read_fleet_or_raise(self._home, is_brief=True)
         return occupants.list_agent_folders_and_activity(
             fleet, self._home.clock.now(), labels.get_display_names_by_key(fleet)
         )
@@ -536,15 +538,14 @@ def _describe_requester(home: CommHome, caller: identity.SessionIdentity) -> str
     return f"the user (pid {pid})"
 
 
-def _read_agent_states_or_raise(home: CommHome) -> Fleet:
+def _read_fleet_or_raise(home: CommHome, *, is_brief: bool) -> Fleet:
     snapshot = registry.read_registry(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
         raise RefusedError(
             "The address book could not be read, so it is not known who is working. `sot-tui doctor` says why"
         )
-    fleet = scan.read_agent_states(home, os.environ, config.load_config(os.environ, home.disk), snapshot)
-    are_terminals_unknown = any(fault.duty == "rows" for fault in fleet.faults)
-    if are_terminals_unknown:
+    fleet = read_fleet(home, os.environ, snapshot, is_brief=is_brief)
+    if fleet.are_terminals_unknown:
         raise RefusedError(
             "The background service does not answer, so it is not known who is working. `sot-tui doctor` says why"
         )

@@ -8,6 +8,7 @@ from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.git.landing import RESUMES_LABEL
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
+from sot_tui.fleet.reading.current import update_engine
 from sot_tui.github.cache import PullRequestCache
 from sot_tui.history.merge_status import locate_removed_worktree
 from sot_tui.session import identity
@@ -88,6 +89,7 @@ class UndoCommand:
             if not result.ok:
                 raise RefusedError(result.message)
             text = result.message
+            update_engine(self._home, os.environ, [record.folder for record in plan.landing])
         print_result(sanitize_line(text))
         return ExitCode.OK
 

@@ -19,6 +19,7 @@ from sot_tui.work.pulls.tracking import PullRequestTracker
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+    from contextlib import AbstractContextManager
 
     from sot_tui.agents.sessions.session import Session
     from sot_tui.base.options import ParsedArgs
@@ -40,6 +41,7 @@ class AgentBeingMerged(NamedTuple):
     caller_row: str
     """The terminal in which this command runs, which a clean-up must not end."""
     return_to_review: Callable[[], None]
+    showing_as_landing: Callable[[], AbstractContextManager[None]]
 
 
 def run_pull_request_flow_if_needed(context: MergeContext, agent: AgentBeingMerged, args: ParsedArgs) -> int | None:
@@ -84,9 +86,10 @@ def _confirm_and_take_step(
     asks = not (obstacle or args.has_option("--yes")) and os.isatty(0)
     if asks and not agent.confirm(wording.format_plan_title(plan)):
         raise RefusedError("Cancelled. Nothing was changed")
-    result = steps.execute_pull_request_plan(
-        context, plan, options._replace(allow_force=options.allow_force or asks), is_fresh=not asks
-    )
+    with agent.showing_as_landing():
+        result = steps.execute_pull_request_plan(
+            context, plan, options._replace(allow_force=options.allow_force or asks), is_fresh=not asks
+        )
     if result.ok:
         print_result(sanitize_line(result.message))
         return ExitCode.OK

@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import config, options
+from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.fleet import from_registry, scan
+from sot_tui.fleet import from_registry
 from sot_tui.fleet.evidence import Moment, is_newly_registered
+from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.fleet.roster import get_roster
 from sot_tui.session import identity
 from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
@@ -154,9 +155,10 @@ def find_addresses_of_ended_agents(home: CommHome) -> set[str]:
 
 
 def _list_stopped_agents(home: CommHome) -> list[AgentView]:
-    fleet = scan.read_snapshot_of_all_agents(home, os.environ, config.load_config(os.environ, home.disk))
-    if isinstance(fleet, registry.RegistryReadFailed):
+    snapshot = registry.read_registry(home)
+    if isinstance(snapshot, registry.RegistryReadFailed):
         return []
+    fleet = read_fleet(home, os.environ, snapshot, is_brief=True)
     return [agent for agent in get_roster(fleet) if agent.is_registered and (agent.ended or agent.is_resting)]
 
 

@@ -177,7 +177,7 @@ class TurnCheck:
         earlier = self._earlier
         doubts = check.doubts
         if task_period and not self._details.inputs.is_main_checkout:
-            strays = list_main_checkout_changes(check.repository, *task_period) if task_period[0] else ()
+            strays = list_main_checkout_changes(self._details.inputs.top, check.repository, *task_period)
             is_new = landed.has_commit_made_on_branch(GitReader(self._folder), check.branch) is False
             doubts = doubts._replace(is_untouched=plan is None and is_new, main_checkout_changes=strays)
         if plan is None:

@@ -7,11 +7,10 @@ from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm import registry
-from sot_tui.work import git, remove_worktree, worktrees
+from sot_tui.work import git, removal, remove_worktree, worktrees
 from sot_tui.work.merge.target import list_agents_and_shells_in_checkout
 from sot_tui.work.remove_worktree import NO_CONSENT, RemovalConsent
-from sot_tui.work.working_copy import disposable, teardown
+from sot_tui.work.working_copy import disposable
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -50,40 +49,30 @@ def find_reason_to_keep_worktree(
     repo: Repository,
     tree: Worktree,
     target: str,
-    ending: Sequence[AgentOrShellInFolder] | None = None,
+    ending: Sequence[AgentOrShellInFolder] = (),
     *,
     committed: bool = False,
     consent: RemovalConsent = NO_CONSENT,
 ) -> str:
-    """Return why `worktree-clean` would keep a worktree, or "" if it would remove it.
-
-    If `ending` is given, assume that the merge is done and that the agents and shells in `ending` have exited.
-    """
+    """Return why a worktree would stay once it is merged and the agents and shells in `ending` have exited, or ""."""
     if all(tree.path != other.path for other in repo.linked):
         return "it is the project's main folder"
-    sessions = registry.read_registry(home)
-    known = None if isinstance(sessions, registry.RegistryReadFailed) else sessions
-    as_merged = ending is not None or git.is_known_ancestor(tree.path, "HEAD", git.to_full_ref_name(target))
-    state = remove_worktree.read_worktree_state_for_removal(
-        repo, tree, known, home.clock.now(), target, as_merged=as_merged
-    )
-    if ending is not None:
-        handles = {item.handle for item in ending}
-        state = state._replace(live=tuple(item for item in state.live if item not in handles))
+    state = removal.read_state(home, repo, tree, target, as_merged=True)
     if committed and state.changes:
         state = state._replace(changes=state.changes._replace(changed=0, untracked=0))
+    return removal.find_reason_to_keep(repo, state, _state_terms(target, consent, ending))
+
+
+def _state_terms(target: str, consent: RemovalConsent, ending: Sequence[AgentOrShellInFolder]) -> removal.RemovalTerms:
     cwd = "/"
     with suppress(OSError):
         cwd = os.getcwd()
-    reasons = [worktrees.find_removal_blocker(state, cwd, named=True, ignored=True)]
-    if state.origin:
-        reasons.append(consent.describe_other_ignored_files(state))
-    if any(reasons):
-        return "; ".join(filter(None, reasons))
-    return (
-        remove_worktree.find_reason_to_keep_parent_worktree(repo, tree, target)
-        or remove_worktree.find_hidden_reason_to_keep_worktree(tree.path, [item.row for item in ending or ()])
-        or teardown.find_blocker(tree.path, consent.teardown)
+    return removal.RemovalTerms(
+        consent=consent,
+        merged_into=target,
+        cwd=cwd,
+        ending_addresses=[occupant.handle for occupant in ending],
+        ending_rows=[occupant.row for occupant in ending],
     )
 
 
@@ -132,9 +121,7 @@ def remove_merged_worktree(
     repo = git.find_repository(source.path)
     if source not in repo.linked:
         raise RefusedError(f"{source.branch} has changed since")
-    reason = find_reason_to_keep_worktree(context.home, repo, source, target, consent=consent)
-    if reason:
-        raise RefusedError(reason)
-    remove_worktree.tear_down(context.home.clock, source.path, consent.teardown)
-    reason = remove_worktree.remove_worktree_and_branch(repo, source)
+    is_merged = git.is_known_ancestor(source.path, "HEAD", git.to_full_ref_name(target))
+    state = removal.read_state(context.home, repo, source, target, as_merged=is_merged)
+    reason = removal.remove(context.home.clock, repo, state, _state_terms(target, consent, ())).branch_error
     return f"Removed its worktree; the branch stays: {reason}" if reason else "Removed its worktree and branch"

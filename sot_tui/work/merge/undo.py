@@ -12,7 +12,7 @@ from sot_tui.base.clock import format_time, parse_timestamp
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.git.landing import RESUME_HINT
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.work import git, ignored_files, project, remove_worktree, worktree_hooks, worktrees
+from sot_tui.work import git, new_worktree, remove_worktree, worktrees
 from sot_tui.work.branches import base_branch
 from sot_tui.work.branches.refs import is_ancestor
 from sot_tui.work.merge import fast_forward, inspection, locking, plan as plans, records, target as targets
@@ -20,7 +20,6 @@ from sot_tui.work.merge.context import MergeFailureReason, MergeResult
 from sot_tui.work.merge.records import log_merge_event
 from sot_tui.work.merge.wording import describe_updated_folder
 from sot_tui.work.timed_process import GitReader
-from sot_tui.work.working_copy import setup_command
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -191,7 +190,9 @@ def _restore_state_before_merge(plan: UndoPlan) -> MergeResult:
             else:
                 notes[f"The undone work is in {UNDONE_REFS}/{record.target}/{record.new}"] = None
             if item in folders:
-                _recreate_worktree(top, item)
+                origin = worktrees.parse_worktree_origin(item.origin)
+                for warning in new_worktree.recreate_worktree(top, item.folder, item.branch, origin):
+                    notes[f"Part of restoring {item.branch} failed: {warning}"] = None
             if item in plan.removed:
                 _restore_followers(item)
         except (SotError, OSError) as error:
@@ -215,22 +216,3 @@ def _restore_followers(record: records.MergeRecord) -> None:
         if before and now and now.start == before.start:  # otherwise it is gone, or its name was used again
             origin = before._replace(builds_on=now.builds_on or before.builds_on, dropped=now.dropped)
             base_branch.write_worktree_origin(git_folder, origin)
-
-
-def _recreate_worktree(top: str, record: records.MergeRecord) -> None:
-    """Check out a restored branch in its old folder, with its origin and copied files. Its set-up is left pending."""
-    args = ("worktree", "add", "--quiet", "--", record.folder, record.branch)
-    result = git.run(top, *args, timeout=git.WRITE_TIMEOUT_S, detached=True)
-    if not result.ok:
-        raise RefusedError(result.error)
-    git_folder = git.read_output(record.folder, "rev-parse", "--absolute-git-dir")
-    files = {worktrees.ORIGIN_FILE: record.origin}
-    if project.read_project_settings(top).setup:
-        files[setup_command.PENDING_FILE] = ""
-    for name, text in files.items():
-        with open(f"{git_folder}/{name}", "wb") as file:
-            file.write(os.fsencode(text))
-    errors = ignored_files.copy_project_files(top, record.folder)
-    errors += worktree_hooks.copy_ignored_git_hooks_to_worktree(top, record.folder)
-    if errors:
-        raise RefusedError(errors[0])

@@ -6,7 +6,8 @@ from unittest.mock import Mock
 import pytest
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.fleet import labels, scan
+from sot_tui.fleet import labels
+from sot_tui.fleet.reading import scan
 from sot_tui.fleet.values import State
 from sot_tui.history import finished as finished_turns
 from sot_tui.history.files import TranscriptArchive
@@ -33,7 +34,7 @@ def test_listing_cannot_be_overwritten_by_an_agents_text(run, monkeypatch):
     rows = {"shop": scene.fleet.rows["shop"]._replace(root=f"/{text}")}
     planned = {"t": Mock(listed_as=text, **{"describe_wait.return_value": ""})}
     monkeypatch.setattr(
-        scan, "read_agent_states", lambda *_: scene.fleet._replace(agents={}, rows=rows, planned=planned)
+        scan, "scan_fleet", lambda *_, **__: scene.fleet._replace(agents={}, rows=rows, planned=planned)
     )
     monkeypatch.setattr(
         labels,
@@ -62,7 +63,7 @@ def test_agent_on_another_machine_never_gets_the_git_status_of_a_folder_here(run
 
 
 def test_despawn_finds_a_terminal_only_by_its_exact_name(run, monkeypatch):
-    monkeypatch.setattr(scan, "read_agent_states", lambda *_: Scene({"shop": "o"}).fleet)
+    monkeypatch.setattr(scan, "scan_fleet", lambda *_, **__: Scene({"shop": "o"}).fleet)
     monkeypatch.setattr(labels, "display_name", lambda *_: "shop")
     home = get_current_comm_home()
     assert [bool(despawn._find_listed_agent(home, name)) for name in ("shop", "sho")] == [True, False]

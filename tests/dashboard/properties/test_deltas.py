@@ -17,12 +17,14 @@ from sot_tui.base import json_values
 from sot_tui.base.git.check import CheckState, PassEvidence, TurnEnd, WorkCheck, WorkDoubts
 from sot_tui.base.git.decisions import DecidedWork, Decision, Resolution
 from sot_tui.base.git.status import ChangedFile, ChangedFileAndLineCounts, GitStatus, PredictedConflict
-from sot_tui.engine.ops import fleet_deltas
+from sot_tui.base.git.turn_mark import TurnMark
 from sot_tui.fleet.lifecycle.records import StartedTask
 from sot_tui.fleet.merges import MergedTask, MergeQueueEntry, MergeState
 from sot_tui.fleet.planned.conditions import StartCondition
 from sot_tui.fleet.planned.values import PlannedTask
+from sot_tui.fleet.reading import fleet_deltas
 from sot_tui.fleet.status.reviews import AgentReview
+from sot_tui.fleet.turns.values import AgentTurn, TurnState
 from sot_tui.fleet.values import (
     Absence,
     Agent,
@@ -152,6 +154,7 @@ def make_check(state, text, at, names):
     return WorkCheck(state, text, at, changed_tests=names, evidence=PassEvidence(text), turn_end=end, doubts=doubts)
 
 
+MARK = st.builds(TurnMark, st.none() | COUNT, NUMBER)
 FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     home=TEXT,
     user_home=TEXT,
@@ -206,7 +209,15 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     merged_tasks=mapping(st.builds(MergedTask, TEXT, TEXT, TEXT, st.just(WorkCheck()), NUMBER, TEXT)),
     hand_overs=mapping(TEXT),
     started_tasks=mapping(st.builds(StartedTask, TEXT, TEXT, st.booleans(), NUMBER, TEXT, NUMBER, st.tuples(TEXT))),
-    decisions=mapping(st.builds(Decision, TEXT, TEXT, NUMBER, TEXT, NUMBER, RESOLUTION, WORK, st.tuples(TEXT))),
+    decisions=mapping(
+        st.builds(
+            Decision, TEXT, TEXT, NUMBER, TEXT, NUMBER, RESOLUTION, WORK, st.tuples(TEXT), MARK, MARK, st.tuples(NUMBER)
+        )
+    ),
+    turns=mapping(st.builds(AgentTurn, st.sampled_from(TurnState), MARK, NUMBER, NUMBER, NUMBER, COUNT, NUMBER)),
+    last_turn_number=COUNT,
+    reviewed_stops=st.none() | st.tuples(TEXT),
+    shell_landings=st.tuples(TEXT),
     keeps_decisions=st.booleans(),
     allowed=st.tuples(TEXT),
     absence=st.builds(Absence, NUMBER, NUMBER),

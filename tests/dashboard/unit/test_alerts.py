@@ -13,7 +13,7 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.client import EventLogEntry, EventLogPage, EventTopic
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionItem, AttentionReason
-from sot_tui.fleet.turns import Turn, TurnTracker
+from sot_tui.fleet.turns.events import Turn, TurnTracker
 from sot_tui.fleet.values import Fleet, RegistryReadStatus
 from sot_tui.screens import alerts
 from sot_tui.screens.event_reader import EventLogReader

@@ -5,8 +5,8 @@ import pytest
 from sot_tui.agents.report import StatusReport
 from sot_tui.base.git.check import CheckState, TurnEnd, WorkCheck, WorkDoubts
 from sot_tui.base.git.status import GitStatus
-from sot_tui.fleet.checks.current import identify_last_turn
 from sot_tui.fleet.status.attention import AttentionReason
+from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.values import InboxSummary, MailCountStatus, RegistryReadResult, RegistryReadStatus
 from sot_tui.screens import show
 from sot_tui.screens.list import entry_text, headings, layout, wording
@@ -35,7 +35,9 @@ UNREADABLE = RegistryReadResult(RegistryReadStatus.UNREADABLE, NOW)
 async def test_heading_of_a_task_that_removed_tests_says_unfinished():
     state = WindowState(Scene({"api": "+ Done"}))
     line = state.find_agent_list_entry("api-box")
-    check = WorkCheck(CheckState.PASSED, turn=identify_last_turn(line.agent, NOW), doubts=WorkDoubts(lost_tests=("t",)))
+    check = WorkCheck(
+        CheckState.PASSED, turn=get_turn(line.agent, NOW).mark.stamp, doubts=WorkDoubts(lost_tests=("t",))
+    )
     state.client.show(state.fleet._replace(checks={line.agent.id: check}))
     assert "Unfinished" in format_pane_header(state.fleet, state.find_agent_list_entry("api-box"), NOW, "", 200).plain
 

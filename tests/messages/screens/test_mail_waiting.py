@@ -5,8 +5,9 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING
 
-from sot_tui.base import config
-from sot_tui.fleet import as_json, scan
+from sot_tui.comm.registry import read_registry
+from sot_tui.fleet import as_json
+from sot_tui.fleet.reading import scan
 from sot_tui.fleet.values import Fleet
 from sot_tui.screens.messages import message_list
 from tests.support.screens.mail_fixtures import IDLE, ME, body, index, mail_to, open_mail
@@ -61,7 +62,7 @@ async def test_direct_message_stays_a_need_if_the_user_leaves_before_opening_it(
         assert opened.lines.selected_key == ME
         # What `sot-tui list --json` prints is made of this look.
         environ = {**os.environ, "SOT_SELF_HOST": HOST}
-        seen = scan.read_snapshot_of_all_agents(home, environ, config.load_config(environ))
+        seen = scan.scan_fleet(home, environ, read_registry(home))
         assert isinstance(seen, Fleet)
         said = as_json.serialize_fleet(seen, home.clock.now())
         assert said["counts"]["mail"] == 2

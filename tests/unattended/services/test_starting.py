@@ -23,7 +23,7 @@ from tests.support.simulated_engine import settle
 from tests.unattended.stand_ins import AGENT, FOLDER, NOW, ROW, STARTED, engine, make_task
 
 __all__ = ["engine"]
-pytestmark = [pytest.mark.guard, pytest.mark.shorten(scheduler, POLL_SECS=0, _PAUSE_SECS=0, WARM_UP_SECS=3600)]
+pytestmark = [pytest.mark.guard, pytest.mark.shorten(scheduler, POLL_SECS=0, _PAUSE_SECS=0)]
 
 
 class Starter:

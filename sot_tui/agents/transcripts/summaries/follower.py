@@ -37,6 +37,8 @@ class TranscriptFollower:
 
     def __init__(self, disk: Disk) -> None:
         self._disk = disk
+        self.needs_turn_starts = False
+        """Whether a short log is read back to the start of its last turn. A single request can fill the first tail."""
         self._current: dict[str, _TranscriptReadState] = {}
         self._previous: dict[str, _TranscriptReadState] = {}
 
@@ -90,7 +92,8 @@ class TranscriptFollower:
             # A log only grows during turns, so after skipped bytes the known turn state is out of date.
             before = summary if start == offset else summary.with_turn_started(0.0)
             newer = summarise_records(data, log, before)
-            if start == offset or not lengths or log.is_complete(newer):
+            lacks_start = self.needs_turn_starts and size <= READ_BYTES and not newer.turn_started
+            if start == offset or not lengths or (log.is_complete(newer) and not lacks_start):
                 end = start + len(data)
                 return _TranscriptReadState(version, end, self._read_bytes_before_offset(descriptor, end), newer)
 

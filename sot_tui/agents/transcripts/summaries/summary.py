@@ -107,6 +107,7 @@ class ConversationSummary(NamedTuple):
             answer=answer,
             answer_end=self.answer_end if answer else "",
             finished=self.since if is_done and is_current else 0.0,
+            answered_at=self.since if is_done else None,
             turn_started=self.turn_started if is_current else 0.0,
             wakes_at=max((timer.due_at for timer in live_timers), default=0.0),
         )

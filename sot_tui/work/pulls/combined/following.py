@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.agents.occupant import find_turn_mark
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
@@ -114,8 +115,15 @@ def follow_request(
         else:
             end = _let_go(request, "was closed")
         now = context.home.clock.now()
+        occupants = context.list_occupants() if end.returned else []
         returned = [
-            ReturnedTask(task.folder, task.agent_folder, end.messages[task.folder], now)
+            ReturnedTask(
+                task.folder,
+                task.agent_folder,
+                end.messages[task.folder],
+                now,
+                find_turn_mark(occupants, task.agent_folder),
+            )
             for task in request.tasks
             if task.folder in end.returned
         ]

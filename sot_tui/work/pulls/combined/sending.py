@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
+from sot_tui.agents.occupant import AgentOrShellInFolder, find_turn_mark
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -121,7 +122,8 @@ class _Sender:
             remote=self._destination.remote,
             branch=f"{BRANCH_PREFIX}{format_timestamp(now)[:10]}-{commit[:7]}",
         )
-        return request._replace(commit=commit, tasks=tuple(map(_build_task, chain)), sent_at=now)
+        occupants = self._context.list_occupants()
+        return request._replace(commit=commit, tasks=tuple(_build_task(task, occupants) for task in chain), sent_at=now)
 
     def _push(self, common: str, request: CombinedRequest, *, run_hooks: bool) -> CombinedRequest:
         """Push the request's commit, unless its branch already has the same content.
@@ -216,7 +218,7 @@ class _Sender:
         return "" if result.ok else f" · the comment that lists the changes could not be added: {result.error}"
 
 
-def _build_task(task: BuiltTask) -> CombinedTask:
+def _build_task(task: BuiltTask, occupants: Sequence[AgentOrShellInFolder]) -> CombinedTask:
     plan = task.plan
     return CombinedTask(
         folder=plan.source.path,
@@ -225,6 +227,7 @@ def _build_task(task: BuiltTask) -> CombinedTask:
         head=plan.source.head,
         title=choose_title(plan, task.options.subject),
         commits=task.replaced,
+        turn=find_turn_mark(occupants, task.options.agent_folder),
         removes=task.options.clean and not plan.keep_reason,
         rows=tuple(occupant.row for occupant in plan.rows),
         ignored=plan.consent.ignored,

@@ -13,8 +13,10 @@ from hypothesis import given, strategies as st
 
 from sot_tui.base import config
 from sot_tui.comm import frames, registry
-from sot_tui.fleet import from_registry, scan, snoozes
+from sot_tui.fleet import from_registry, snoozes
+from sot_tui.fleet.reading import scan
 from sot_tui.fleet.values import STUCK_LOCK_SECS, AgentStateWhenSnoozed, Fleet, RegistryLockPhase
+from sot_tui.verbs.shared import fleet_snapshot
 from sot_tui.wire import endpoints
 from tests.support.fake_system import JumpingClock
 from tests.support.mailbox import TS, mail_home
@@ -74,9 +76,7 @@ def test_entry_changed_in_memory_is_not_looked_up_by_its_old_text() -> None:
 
 
 def seen(home: CommHome) -> Fleet:
-    found = scan.read_snapshot_of_all_agents(home, os.environ, config.load_config(os.environ))
-    assert isinstance(found, Fleet)
-    return found
+    return scan.scan_fleet(home, os.environ, registry.read_registry(home))
 
 
 @pytest.fixture
@@ -85,9 +85,7 @@ def home(comm_home: Path) -> CommHome:
 
 
 def test_missing_registry_gives_no_fleet(home: CommHome) -> None:
-    found = scan.read_snapshot_of_all_agents(home, os.environ, config.load_config(os.environ))
-    assert isinstance(found, registry.RegistryReadFailed)
-    assert found.missing
+    assert fleet_snapshot.read_all_agent_states(home) is None
 
 
 def test_fleet_names_every_agent_and_counts_mail_for_those_that_can_have_an_inbox(

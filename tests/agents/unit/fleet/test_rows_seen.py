@@ -7,7 +7,7 @@ import socket
 from typing import TYPE_CHECKING
 
 from sot_tui.comm.home import CommHome
-from sot_tui.fleet import scan
+from sot_tui.fleet.reading import scan
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -10,8 +10,9 @@ from sot_tui.base import paths
 from sot_tui.base.config import load_config
 from sot_tui.base.json_values import encode_value
 from sot_tui.comm import questions, registry
-from sot_tui.fleet import from_registry, open_questions, scan
+from sot_tui.fleet import from_registry, open_questions
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
+from sot_tui.fleet.reading import scan
 from sot_tui.fleet.values import InboxSummary, MailCountStatus
 from sot_tui.wire import endpoints
 from tests.support.state_scene import scene
@@ -24,7 +25,7 @@ pytestmark = pytest.mark.guard
 def read_states(scene, **entries):
     scene.write_registry(**entries)
     snapshot = registry.read_registry(scene.home)
-    return scan.read_agent_states(scene.home, scene.environ, load_config(scene.environ), snapshot)
+    return scan.scan_fleet(scene.home, scene.environ, snapshot, is_brief=True)
 
 
 def write_state(scene, name, *lines):

@@ -9,7 +9,7 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.fleet.evidence import COMMAND_SECS
 from sot_tui.fleet.queries.turn_progress import check_whether_turn_has_ended
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.turns import SESSION_FILES_SERVICE, Turn, TurnTracker, list_settled_needs
+from sot_tui.fleet.turns.events import SESSION_FILES_SERVICE, Turn, TurnTracker, list_settled_needs
 from sot_tui.fleet.values import Agent, Fleet, InboxSummary, RowSnapshot, ServiceFailure, State
 from tests.agents.unit.fleet.sample_agents import session
 from tests.support.state_scene import LIMIT, NOW, make_entry, make_fleet, make_row, stamp

@@ -19,6 +19,7 @@ WRITING = {"home", "log", "rows", "wake", "dialogs", "containers", "doors", "pro
 WRITING |= {"link", "notify", "push", "answers", "operator"}
 WRITING |= {"reviewers", "hand-overs", "absence", "attachments", "checks", "continuing", "planned tasks"}
 WRITING |= {"stay awake", "waiting prompts", "time limits", "finished tasks", "allowed requests", "acceptances"}
+WRITING |= {"turn numbers"}
 WRITING |= {"tasks' mail"}
 
 

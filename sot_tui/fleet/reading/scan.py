@@ -1,8 +1,7 @@
-"""Reads the agent registry, its lock and the inboxes from the shared mail folder (comm home).
+"""Builds a fleet from the files, for a command whose engine is absent, older or silent. See `current.py`.
 
-The engine scans repeatedly and a CLI command scans once. Both use these functions, so `sot-tui list --json` and the
-dashboard cannot disagree. A scan marks no mail as read, takes no registry lock and writes nothing. Counting mail holds
-a shared lock on the inbox while reading it.
+A scan marks no mail as read, takes no registry lock and writes nothing. Counting mail holds a shared lock on the inbox
+while reading it. The engine reads the lock and the inboxes with the same functions.
 """
 
 from __future__ import annotations
@@ -17,12 +16,11 @@ from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base import paths
 from sot_tui.base.config import Config, load_config
-from sot_tui.base.errors import SotError, UnreadableError
+from sot_tui.base.errors import SotError, UnreadableError, describe_error
 from sot_tui.base.json_values import decode_stored_or_none
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm import inbox, lock_inspection, names, registry
+from sot_tui.comm import inbox, lock_inspection, names
 from sot_tui.comm.lock_files import LockFileState
-from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.fleet import from_registry, mail_notice_failures, session_matching, snoozes, unopened_mail
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.reviews import read_reviews
@@ -40,10 +38,11 @@ from sot_tui.fleet.values import (
 from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping
+    from collections.abc import Iterator, Mapping
     from typing import Any
 
     from sot_tui.comm.home import CommHome
+    from sot_tui.comm.registry import Registry
     from sot_tui.fleet.queue_file import StoredPromptQueue
 
 COUNT_WAIT_SECS = 0.2
@@ -53,9 +52,6 @@ LOCK_RECHECK_SECS = 0.1
 
 ROWS_TIMEOUT_SECS = 2.0
 """The timeout for listing the local daemon's rows. A healthy daemon answers in milliseconds."""
-MAX_REREADS = 3
-"""How often a command reads the agents again because one has started or stopped while it read them."""
-
 _NO_DAEMON = (
     "no background service runs, so the agents' status may be out of date; open sot-tui, or start one with: sotd run"
 )
@@ -104,25 +100,32 @@ def count_unread_mail(home: CommHome, handle: str, *, locked: bool = True) -> In
     return InboxSummary(MailCountStatus.FAULT, words=result.why)
 
 
-def read_snapshot_of_all_agents(
-    home: CommHome, environ: Mapping[str, str], settings: Config
-) -> Fleet | RegistryReadFailed:
-    """Read a snapshot of all agents, as the dashboard would show it, or return the error if the registry is unreadable.
+def scan_fleet(
+    home: CommHome,
+    environ: Mapping[str, str],
+    snapshot: Registry,
+    *,
+    is_brief: bool = False,
+    is_engine_silent: bool = False,
+) -> Fleet:
+    """Read all sources once. One that cannot be read is reported in the result's `faults`.
 
-    Raises UsageError for an invalid environment variable, and RefusedError if the machine has no host name.
+    A brief scan leaves out what decides no state and no phase: other inboxes, the registry lock and snoozes.
     """
-    snapshot = registry.read_registry(home)
-    if isinstance(snapshot, RegistryReadFailed):
-        return snapshot
-    fleet = read_agent_states(home, environ, settings, snapshot)
+    settings = load_config(environ, home.disk)
+    fleet = _with_questions_to_user(home, from_registry.build_fleet_from_registry(home, environ, settings, snapshot))
+    terminals = None if is_engine_silent else fetch_terminals_from_daemon(home, environ, fleet.host)
+    fleet = _join_terminals_with_files(home, environ, settings, fleet, terminals)
+    if fleet.has_task_records or not is_brief:
+        fleet = _with_pull_requests_and_held_mail(home, environ, fleet)
+    if is_brief:
+        return fleet
     mail = _read_mail_of_all_addresses(home, environ, fleet)
     lock = _inspect_registry_lock_twice_if_stuck(home)
-    fleet = fleet._replace(mail=MappingProxyType(mail), lock=lock, aside=snoozes.read_snoozes(home, environ).by_handle)
-    return add_pull_requests_and_held_mail(home, environ, fleet)
+    return fleet._replace(mail=MappingProxyType(mail), lock=lock, aside=snoozes.read_snoozes(home, environ).by_handle)
 
 
-def add_pull_requests_and_held_mail(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> Fleet:
-    """Add the facts of a task's phase that `read_agent_states` leaves out, because no agent's state depends on them."""
+def _with_pull_requests_and_held_mail(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> Fleet:
     from sot_tui.github.cache import PullRequestCache  # noqa: PLC0415  (not needed for the first frame)
 
     pull_requests = PullRequestCache(home, environ).read().get_pull_request_status_by_folder()
@@ -148,34 +151,6 @@ def _read_mail_of_all_addresses(home: CommHome, environ: Mapping[str, str], flee
             home, user, summaries[user], unopened.get(user, ()), summaries
         )
     return summaries
-
-
-def read_agent_states(home: CommHome, environ: Mapping[str, str], settings: Config, snapshot: Registry) -> Fleet:
-    """Read what decides each agent's state and its task's phase: terminals, sessions, queued prompts and task files.
-
-    A source that cannot be read is reported in the result's `faults`. Raises like `read_snapshot_of_all_agents`, which
-    adds the other inboxes, the registry lock, pull requests, snoozes and mail notice failures.
-    """
-    fleet = from_registry.build_fleet_from_registry(home, environ, settings, snapshot)
-    registered = _with_questions_to_user(home, fleet)
-    terminals = fetch_terminals_from_daemon(home, environ, registered.host)
-    fleet = _join_terminals_with_files(home, environ, settings, registered, terminals)
-    if terminals is None:  # asking again would only double the wait
-        return fleet
-    # The files are read after the terminals. If the engine has started or stopped an agent in between, they do not fit
-    # together: a finished task would have lost its session, and with it the result of its check.
-    for _ in range(MAX_REREADS):
-        later = fetch_terminals_from_daemon(home, environ, registered.host)
-        if later is None or _identify_runs(later) == _identify_runs(terminals):
-            break
-        terminals = later
-        fleet = _join_terminals_with_files(home, environ, settings, registered, terminals)
-    return fleet
-
-
-def _identify_runs(terminals: Iterable[RowSnapshot]) -> set[tuple[str, str, float, bool]]:
-    """Return a value that changes when a terminal is added or removed, or its program starts, stops or rests."""
-    return {(row.id, row.phase, row.started, row.last_session is not None) for row in terminals}
 
 
 def _join_terminals_with_files(
@@ -238,15 +213,18 @@ def _with_prompt_queues(fleet: Fleet, queues: Mapping[str, StoredPromptQueue]) -
 
 
 def _with_task_files(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> tuple[Fleet, dict[str, str]]:
-    """Add the planned tasks, decisions, checks, reviews and merges.
+    """Add the turns, planned tasks, decisions, checks, reviews and merges.
 
     Also returns an error message for each service, which is empty if its files could be read.
     """
     from sot_tui.base.git.decision_file import read_decisions  # noqa: PLC0415  (as above)
     from sot_tui.fleet.checks.check_file import read_checks  # noqa: PLC0415  (not needed for the first frame)
     from sot_tui.fleet.lifecycle.merge_file import read_merges  # noqa: PLC0415  (as above)
+    from sot_tui.fleet.lifecycle.shell_landings import read_landing_folders  # noqa: PLC0415  (as above)
     from sot_tui.fleet.planned import task_file  # noqa: PLC0415  (as above)
+    from sot_tui.fleet.turns.turn_file import read_turns  # noqa: PLC0415  (as above)
 
+    fleet = fleet._replace(**read_turns(home.disk, environ)._asdict())
     errors = dict.fromkeys(("reviewers", "checks", "merges", "planned tasks"), "")  # in the order that they are shown
     with _noting_unreadable_file(errors, "planned tasks"):
         tasks = task_file.read_task_file(home, environ)
@@ -259,7 +237,7 @@ def _with_task_files(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -
     with _noting_unreadable_file(errors, "reviewers"):
         fleet = fleet._replace(reviews=read_reviews(home, environ))
     with _noting_unreadable_file(errors, "merges"):
-        fleet = fleet._replace(merges=read_merges(home.disk, environ))
+        fleet = fleet._replace(merges=read_merges(home.disk, environ), shell_landings=read_landing_folders(environ))
     return fleet, errors
 
 
@@ -267,8 +245,8 @@ def _with_task_files(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -
 def _noting_unreadable_file(errors: dict[str, str], service: str) -> Iterator[None]:
     try:
         yield
-    except UnreadableError as error:
-        errors[service] = error.message
+    except (UnreadableError, OSError) as error:
+        errors[service] = describe_error(error)
 
 
 def _read_mail_of_terminals(home: CommHome, fleet: Fleet) -> dict[str, InboxSummary]:

@@ -14,12 +14,14 @@ from enum import Enum, auto
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import SCREEN, TITLE
+from sot_tui.base.clock import CLOCK_SLACK_SECS
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.evidence import NO_REASON, REGISTRY, SETTLE_SECS, DerivedAgentState
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, collect_attention_items, get_reason_agent_needs_user
 from sot_tui.fleet.status.limit_notices import find_unreported_usage_limits
+from sot_tui.fleet.turns.last_turn import TURN_END_SECS
 from sot_tui.fleet.values import Fleet, RegistryReadStatus, State
 
 if TYPE_CHECKING:
@@ -32,8 +34,6 @@ if TYPE_CHECKING:
 SESSION_FILES_SERVICE = "agents' files"
 """The service name under which a failure to read sessions is reported. Sessions are then missing, but have not ended.
 """
-TURN_END_SECS = 0.4
-"""How long an agent's hooks are given, after it goes idle, to record a result, an error or a question."""
 _UNSETTLED = (NO_REASON, catalog.DEFAULT.vague)
 """Placeholder summaries that a usage limit may have before the details arrive."""
 _REPEATS = (State.BLOCKED, State.ERROR, State.DONE)
@@ -131,6 +131,7 @@ class TurnTracker:
     def update(self, fleet: Fleet, now: float) -> list[TurnEvent]:
         """Return the events since the last call."""
         before = self._fleet
+        self._started_at = min(self._started_at, now)  # after the clock is set back, news must not count as the past
         is_at_rest = self._now <= now < self._rests_until and get_roster(fleet) is self._roster
         self._fleet = fleet
         self._now = now
@@ -282,7 +283,7 @@ class TurnTracker:
 
     def _wait_until(self, deadline: float, history: _AgentHistory) -> bool:
         """Return whether the deadline is still ahead. If so, the agent is examined again by then."""
-        if self._now >= deadline:
+        if not 0 < deadline - self._now <= SETTLE_SECS + CLOCK_SLACK_SECS:  # any more, and the clock was set back
             return False
         self.due_at = min(self.due_at, deadline)
         history.examined = None
@@ -343,13 +344,6 @@ def list_settled_needs(fleet: Fleet, now: float) -> Iterator[tuple[str, AgentVie
             is_pending = need.why is AttentionReason.ERROR and _is_status_text_pending(agent.status(now), agent.session)
             if not is_pending or now >= need.since + SETTLE_SECS:
                 yield key, agent, need
-
-
-def is_between_turns(agent: AgentView, now: float) -> bool:
-    """Return whether the agent has finished or is idle, and its hooks have had their time to record anything else."""
-    status = agent.status(now)
-    is_outcome_due = agent.entry.state is State.WORKING and 0 <= now - (status.since or 0.0) < TURN_END_SECS
-    return status.state is State.DONE or (status.state is State.IDLE and not is_outcome_due)
 
 
 def _list_aliases(agent: AgentView) -> list[str]:

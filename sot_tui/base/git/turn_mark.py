@@ -1,0 +1,25 @@
+"""Ties a record about an agent's work, such as a check, a decision or a landing, to a turn."""
+
+from __future__ import annotations
+
+from sot_tui.base.light_typing import NamedTuple
+
+
+class TurnMark(NamedTuple):
+    """A turn's place among the turns of its machine. A record keeps the mark of the last turn before it."""
+
+    number: int | None = 0
+    """Turns are numbered in the order in which they end. None until the engine has numbered this one."""
+    stamp: float = 0.0
+    """The time that the agent gave for the turn; 0 if it has had none.
+
+    It recognises a turn that was numbered later or twice, as after a kill of the engine. It gives no order.
+    """
+
+    def is_after(self, mark: TurnMark | None, recorded_at: float = 0.0) -> bool:
+        """Return whether this turn came after a record. One of an earlier release has no mark, and only its time."""
+        if mark is None:
+            return self.stamp > recorded_at
+        if not self.stamp or self.stamp == mark.stamp:
+            return False
+        return self.number is None or self.number > (mark.number or 0)

@@ -1,0 +1,39 @@
+"""Brings the fleet up to date for a command, so that a script sees what it has just written."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.engine.checks.service import CheckService
+from sot_tui.engine.git.status import GitStatusService
+from sot_tui.engine.home.home_scan import MessageFolderScanner
+from sot_tui.engine.lifecycle.versions import VersionTracker
+from sot_tui.engine.pulls.polling import PullRequestPoller
+from sot_tui.engine.sessions.session_watch import create_session_watcher
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from sot_tui.engine.core import EngineCore
+
+PATIENCE_SECS = 3.0
+"""How long a command waits for a service that is slow or has failed. It then gets what the dashboard shows."""
+
+
+async def refresh_fleet(core: EngineCore, changed_folders: Collection[str]) -> None:
+    """Read again all that other processes write. Git is asked only about `changed_folders`."""
+    checks = core.get(CheckService)
+    for folder in changed_folders:
+        core.get(GitStatusService).request_refresh(folder)
+    await core.get(MessageFolderScanner).scan_now()
+    with suppress(TimeoutError, RefusedError):  # each service reports its own failure
+        async with asyncio.timeout(PATIENCE_SECS):
+            await core.get(PullRequestPoller).publish_cached_statuses()
+            await core.get(create_session_watcher).rescan_and_wait()
+            await checks.wait_for_stored_results()
+            # The deadline must not cut off a save.
+            await asyncio.shield(core.get(VersionTracker).read_now(changed_folders))
+            await checks.look_again(changed_folders)

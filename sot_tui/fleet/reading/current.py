@@ -1,0 +1,68 @@
+"""Gives a command the running engine's fleet. Only if that cannot be had does the command scan the files itself."""
+
+from __future__ import annotations
+
+import json
+from contextlib import suppress
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.comm import names
+from sot_tui.fleet.values import Fleet, RegistryReadStatus
+from sot_tui.wire import endpoints
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.comm.registry import Registry
+
+OP = "tui.current"
+TIMEOUT_SECS = 5.0
+
+
+class _NoAnswerError(Exception):
+    """An engine seems to run, but cannot be reached or is silent."""
+
+
+def read_fleet(home: CommHome, environ: Mapping[str, str], registry: Registry, *, is_brief: bool = False) -> Fleet:
+    """Return the fleet as it is now, with all that the caller has written before.
+
+    `registry` and `is_brief` are for the scan. Raises UsageError for an invalid environment variable, and RefusedError
+    if the machine has no host name.
+    """
+    is_engine_silent = False
+    try:
+        fleet = _fetch_fleet(home, environ, ())
+    except _NoAnswerError:
+        is_engine_silent = True
+    else:
+        if fleet and fleet.registry.reading is RegistryReadStatus.PRESENT:
+            return fleet
+    from sot_tui.fleet.reading import scan  # noqa: PLC0415  (slow to import, and not needed while an engine answers)
+
+    return scan.scan_fleet(home, environ, registry, is_brief=is_brief, is_engine_silent=is_engine_silent)
+
+
+def update_engine(home: CommHome, environ: Mapping[str, str], changed_folders: Sequence[str] = ()) -> None:
+    """Have a running engine take in what the caller has written, and look at the work in these folders again."""
+    with suppress(_NoAnswerError):  # it also notices by itself, only later
+        _fetch_fleet(home, environ, changed_folders)
+
+
+def _fetch_fleet(home: CommHome, environ: Mapping[str, str], changed_folders: Sequence[str]) -> Fleet | None:
+    """Return None if no engine runs, or if it is of a release whose fleet this one cannot get."""
+    endpoint = endpoints.find_running_engine(home, environ)
+    if not endpoint:
+        return None
+    from sot_tui.fleet.reading import fleet_deltas  # noqa: PLC0415  (only needed if an engine runs)
+    from sot_tui.wire import client  # noqa: PLC0415  (as above)
+
+    caller = client.build_client_identity(environ, names.get_configured_host_name(environ, home.procs), "", home.path)
+    answer = client.send_request(home.clock, endpoint, caller, OP, {"changed": list(changed_folders)}, TIMEOUT_SECS)
+    if isinstance(answer, client.NoResponse):
+        raise _NoAnswerError
+    try:
+        text = "".join(part["json"] for part in (*answer.earlier_parts, answer.payload))
+        return fleet_deltas.apply_fleet_delta(Fleet(), json.loads(text))
+    except (KeyError, TypeError, ValueError):
+        return None

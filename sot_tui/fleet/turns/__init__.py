@@ -1,0 +1,1 @@
+"""Which turn an agent is in, when that is over, and the events that announce it."""

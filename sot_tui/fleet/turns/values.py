@@ -1,0 +1,40 @@
+"""What the engine records about each agent's last turn."""
+
+from __future__ import annotations
+
+from enum import Enum, auto
+
+from sot_tui.base.git.turn_mark import TurnMark
+from sot_tui.base.light_typing import NamedTuple
+
+
+class TurnState(Enum):
+    RUNNING = auto()
+    FINISHED = auto()
+    """It has ended normally."""
+    STOPPED = auto()
+    """It has ended in any other way, or the agent has had no turn."""
+
+
+class AgentTurn(NamedTuple):
+    """An agent's last turn. Its times only identify things, and are compared for equality."""
+
+    state: TurnState = TurnState.STOPPED
+    mark: TurnMark = TurnMark()
+    logged_start: float | None = None
+    """`Session.turn_started`; None if the turn is known only from status reports."""
+    answered_at: float | None = None
+    """`Session.answered_at`, once the log has shown its answer."""
+    run_started: float | None = None
+    """`RowSnapshot.started` of the process in which it was found finished."""
+    began_after: int | None = None
+    """The number of the machine's last turn that had ended when this one began."""
+    earlier_mail: float | None = None
+    """`InboxSummary.newest_at` of the unread mail from before the turn. 0 if there was none, None if not known yet."""
+
+    @property
+    def has_finished(self) -> bool:
+        return self.state is TurnState.FINISHED
+
+
+NO_TURN = AgentTurn()
