@@ -8,6 +8,7 @@ import sys
 from functools import partial
 from typing import TYPE_CHECKING
 
+from bench.shared.daemon import PrivateDaemon
 from bench.shared.measure import BARE_PYTHON, Figure
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import mounts, registry
@@ -18,6 +19,16 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 _ROUNDS = 15
+_AGENTS = 60
+_IDLE_AGENT = """\
+import json, os, signal, uuid
+folder = os.path.expanduser("~/.claude/sessions")
+os.makedirs(folder, exist_ok=True)
+with open(f"{folder}/{os.getpid()}.json", "w") as file:
+    json.dump({"sessionId": str(uuid.uuid4()), "cwd": os.getcwd(), "status": "idle"}, file)
+os.write(1, b"\\x1b]7501;state=idle:app=claude-code\\a")
+signal.pause()
+"""
 COMMAND = os.path.join(os.path.dirname(sys.executable), "sot-tui")
 _VERBS = (("send", "@other", "numbers please"), ("poll",), ("list",))
 
@@ -31,6 +42,25 @@ def figures(folder: Path) -> Iterator[Figure]:
     for arguments in _VERBS:
         ours = partial(run_verb, environ, project, *arguments)
         yield Figure(f"sot-tui {arguments[0]}, start to exit", ours, baseline, 1, "", rounds=_ROUNDS, peer=BARE_PYTHON)
+    yield from _list_figures_with_daemon(folder / "daemon")
+
+
+def _list_figures_with_daemon(folder: Path) -> Iterator[Figure]:
+    """Time `list` while it takes the fleet of a daemon with idle agents."""
+    folder.mkdir()
+    (folder / "idle").write_text(_IDLE_AGENT)
+    labels = [f"idle-{number}" for number in range(_AGENTS)]
+    daemon = PrivateDaemon(folder, dict.fromkeys(labels, str(folder / "idle")))
+    try:
+        for label in labels:
+            daemon.create_terminal(label, "claude")
+        daemon.wait_until_terminals_ready()
+        ours = partial(run_verb, daemon.environ, folder, "list")
+        baseline = partial(_run_quietly, [sys.executable, "-I", "-c", "pass"], daemon.environ, folder)
+        name = f"sot-tui list, a daemon with {_AGENTS} agents"
+        yield Figure(name, ours, baseline, 1, "", rounds=_ROUNDS, peer=BARE_PYTHON)
+    finally:
+        daemon.close()
 
 
 def create_private_home(folder: Path) -> dict[str, str]:

@@ -56,7 +56,7 @@ PROCESS_TESTS = {
         str(path.relative_to(ROOT)): ("tests/system/e2e/test_json.py", "tests/protocol/e2e/test_verbs_process.py")
         for path in ROOT.glob("sot_tui/setup/checks/*.py")
     },
-    "sot_tui/fleet/scan.py": ("tests/protocol/e2e/test_verbs_process.py", "tests/system/e2e/test_json.py"),
+    "sot_tui/fleet/reading/scan.py": ("tests/protocol/e2e/test_verbs_process.py", "tests/system/e2e/test_json.py"),
     "sot_tui/base/disk.py": ("tests/protocol/unit/comm/test_mount_watch.py", "tests/protocol/e2e/test_flushes.py"),
     "sot_tui/wire/endpoints.py": ("tests/protocol/unit/wire/test_endpoints.py",),
     # Coverage attributes code that runs at import to no test.

@@ -9,6 +9,7 @@ import pytest
 from sot_tui.agents.report import BLOCKED, DONE, WORKING
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.git.check import TurnEnd
 from sot_tui.base.git.decision_file import read_decisions
 from sot_tui.base.text import short_hash
 from sot_tui.engine.client import AcceptTask, RejectTask, ReopenTask, StopAgentTerminal
@@ -19,6 +20,7 @@ from sot_tui.engine.lifecycle.versions import VersionTracker, read_version
 from sot_tui.engine.planned.earlier import EarlierTasks
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.service_supervisor import cancel_and_wait
+from sot_tui.engine.sessions.turn_numbers import number_turns
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.lifecycle.status import get_task_status, list_passed_tasks
 from sot_tui.fleet.merges import MergeQueueEntry
@@ -79,6 +81,7 @@ class FinishedTask:
             queue=queue,
         )
         self.core.update_fleet(rows=fleet.rows, sessions=fleet.sessions, checks=fleet.checks, queues=fleet.queues)
+        self.core.update_fleet(**number_turns(self.core.fleet, self.engine.clock.now())._asdict())
         await settle()
 
     async def take_turn(self, text=None):
@@ -247,3 +250,39 @@ async def test_damaged_file_is_reported_and_not_replaced(task):
     with pytest.raises(RefusedError, match="is damaged"):
         await task.accept()
     assert json.loads(path.read_text()) == {"decisions": 5}
+
+
+async def finish_turn_ten_minutes_earlier(task, **check):
+    task.began -= 600
+    task.ended -= 600
+    await task.show(check=check)
+
+
+@pytest.mark.parametrize("is_from_release", [False, True])
+@pytest.mark.parametrize("problem", [{"turn_end": TurnEnd(asks=True)}, FAILS])
+async def test_acceptance_hides_no_problem_of_a_turn_after_the_clock_was_set_back(task, problem, is_from_release):
+    await task.start_service()
+    await task.accept()
+    if is_from_release:
+        stored = task.agent.decision._replace(turn=None, read_turn=None, known_events=None)
+        task.core.update_fleet(decisions={task.agent.task_id: stored})
+        await settle()
+    await finish_turn_ten_minutes_earlier(task, **problem)
+    assert task.phase is Phase.NEEDS_YOU
+    await task.accept()
+    assert task.phase is Phase.ACCEPTED
+
+
+async def test_acceptance_hides_no_second_check_that_fails_after_the_clock_was_set_back(task):
+    await task.accept()
+    await task.show(check=FAILS | {"at": task.ended - 600})
+    assert task.phase is Phase.NEEDS_YOU
+
+
+async def test_files_of_a_turn_after_the_clock_was_set_back_are_not_accepted(task):
+    await task.start_service()
+    await task.accept()
+    await settle()
+    (task.folder / "tax.py").write_text("rate = 0\n")
+    await finish_turn_ten_minutes_earlier(task)
+    assert (task.phase, task.agent.decision) == (Phase.TO_REVIEW, None)

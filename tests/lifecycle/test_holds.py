@@ -3,6 +3,7 @@
 import pytest
 
 from sot_tui.agents.report import BLOCKED, DONE, ERROR, WORKING
+from sot_tui.base.git.turn_mark import TurnMark
 from sot_tui.engine.client import ContinueStoppedAgents, SendPromptResult
 from sot_tui.engine.limits.continuing import UsageLimitHandler
 from sot_tui.engine.planned import missing_programs
@@ -180,3 +181,11 @@ async def test_program_that_stays_missing_becomes_one_need(engine):
         engine.clock.advance(missing_programs.PATIENCE_SECS)
     assert needs == [[False, False], [True, False]]
     assert programs.judge(make_task(agent="codex")) is None
+
+
+def test_expired_login_holds_a_list_that_was_planned_before_the_clock_was_set_back():
+    fleet, started = start_tasks(LOGGED_OUT)
+    holds = ListHolds(with_numbered_turns(fleet), started, NOW)
+    task = make_task("next", planned_at=NOW)
+    assert holds.find_hold(StoredTask(task, planned_after=TurnMark(0)))
+    assert not holds.find_hold(StoredTask(task, planned_after=TurnMark(1)))

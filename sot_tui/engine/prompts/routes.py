@@ -12,6 +12,7 @@ from sot_tui.agents.prompting import syntax
 from sot_tui.agents.report import IDLE, NO_REPORT, REPORT
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base import paths
+from sot_tui.base.clock import is_within
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.prompts import plugin_route, server_route
 from sot_tui.engine.prompts.attaching import Addressee, open_attachment_store
@@ -147,9 +148,10 @@ class PromptRouter:
         # An idle agent without a session may never show one, as in a sandbox, so the wait is shorter. It stays long if
         # the agent is older than this engine, because its plugin has to reconnect.
         if channel == PLUGIN and session is None and report.source == REPORT and report.state == IDLE:
-            may_reconnect = started < self._began and now < self._began + CONNECT_SECS
-            is_expected = may_reconnect or now < report.since + SESSION_SECS
-        if is_expected and not in_container and now < max(self._began, started, report.since) + CONNECT_SECS:
+            may_reconnect = started < self._began and is_within(now, self._began, CONNECT_SECS)
+            is_expected = may_reconnect or is_within(now, report.since, SESSION_SECS)
+        is_recent = any(is_within(now, moment, CONNECT_SECS) for moment in (self._began, started, report.since))
+        if is_expected and not in_container and is_recent:
             return UnavailableRoute(obstacle=CONNECTING)
         if row is None:
             default_folder = catalog.get_agent_definition(agent_kind).default_folder(self._core.environ)

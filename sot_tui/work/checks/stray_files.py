@@ -20,7 +20,7 @@ from sot_tui.work import git
 from sot_tui.work.checks.changed_tests import MAX_NAMES
 from sot_tui.work.merge.uncommitted import read_uncommitted_files
 
-_FILE = "sot-main-checkout.json"
+_FILE = "sot-tui-main-checkout.json"
 _SLACK_SECS = 1.0
 """Some sources give a turn's times in whole seconds."""
 
