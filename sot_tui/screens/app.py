@@ -13,6 +13,7 @@ from textual.message import Message
 from textual.notifications import Notify
 from textual.worker import Worker, WorkerState
 
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.plurals import pluralize
 from sot_tui.keys.keymap import Keymap
 from sot_tui.screens import actions, alerts, clipboard, opener, show, terminal_tab, themes
@@ -428,7 +429,10 @@ class SotApp(PatchedApp):
             self.run_worker(showing, group=f"toasts{name}", exclusive=True, exit_on_error=False)
 
     async def _show_push_toasts(self, collector: alerts.NewNotificationCollector) -> None:
-        toasts, may_have_new_drafts = await collector.read_push_toasts_and_check_for_notice()
+        try:
+            toasts, may_have_new_drafts = await collector.read_push_toasts_and_check_for_notice()
+        except RefusedError:  # the engine is being replaced, and the next one's log is read from its start
+            return
         if may_have_new_drafts:
             self.run_worker(self._reload_drafts(collector.machine.machine), group="drafts", exit_on_error=False)
         for text, good in toasts:

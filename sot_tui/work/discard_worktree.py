@@ -55,7 +55,9 @@ def save_work_and_remove_worktree(repo: Repository, state: WorktreeState) -> tup
     # If the worktree has switched to another branch, the tip of its own branch must be saved too.
     other_tip = own_tip if own_branch != tree.branch else ""
     tips = dict.fromkeys(filter(None, (head, other_tip)))
-    unsaved = [tip for tip in tips if not worktree_journal.is_commit_reachable_from_other_refs(top, own_branch, tip)]
+    # Our other refs do not count, such as that of an undone merge, since a restore does not look there.
+    other_branches = ("--not", f"--exclude={own_branch}", "--branches", "--")
+    unsaved = [tip for tip in tips if git.read_output(top, "rev-list", "-n1", tip, *other_branches)]
     for tip in unsaved:
         remove_worktree.save_commit_as_backup_ref(top, landed.DISCARDED_REFS, first_name, tip)
 

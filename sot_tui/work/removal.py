@@ -9,7 +9,8 @@ from __future__ import annotations
 import os
 
 from sot_tui.base import paths
-from sot_tui.base.errors import RefusedError
+from sot_tui.base.errors import RefusedError, describe_error
+from sot_tui.base.git.shell_landings import read_landing_folders
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import registry
 from sot_tui.work import discard_worktree, git, remove_worktree, worktrees
@@ -66,7 +67,8 @@ def find_reason_to_keep(repo: Repository, state: WorktreeState, terms: RemovalTe
     if terms.discards and tree.missing:
         return "git has it locked" if tree.locked else ""
     return (
-        _find_reason_in_status(repo, state, terms)
+        (_find_running_landing(tree) if terms.discards else "")
+        or _find_reason_in_status(repo, state, terms)
         or _find_dependent_worktree(repo, state, terms)
         or remove_worktree.find_hidden_reason_to_keep_worktree(tree.path, terms.ending_rows)
         or (discard_worktree.describe_nested_repository(tree) if terms.discards else "")
@@ -91,6 +93,15 @@ def remove(
     if terms.discards:
         return RemovalResult(*discard_worktree.save_work_and_remove_worktree(repo, state))
     return RemovalResult("", remove_worktree.remove_worktree_and_branch(repo, state.tree))
+
+
+def _find_running_landing(tree: Worktree) -> str:
+    try:
+        folders = [f"{os.path.realpath(folder)}/" for folder in read_landing_folders(os.environ)]
+    except OSError as error:
+        return f"it may be landing: {describe_error(error)}"
+    is_landing = any(folder.startswith(f"{os.path.realpath(tree.path)}/") for folder in folders)
+    return "it is being merged from the command line" if is_landing else ""
 
 
 def _find_reason_in_status(repo: Repository, state: WorktreeState, terms: RemovalTerms) -> str:

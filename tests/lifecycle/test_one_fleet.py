@@ -8,6 +8,7 @@ import pytest
 
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import read_registry
+from sot_tui.engine.checks import lapses
 from sot_tui.engine.ops import window_ops
 from sot_tui.engine.planned import resting
 from sot_tui.fleet.reading import current, scan
@@ -57,7 +58,8 @@ def test_command_sees_each_message_that_was_just_filed_without_a_scan(night, mon
 def test_task_is_landing_for_as_long_as_the_command_lives_even_with_a_new_engine(night):
     finish_task(night)
     with hold_landing(night.machine, night.project, "--passed") as command:
-        assert night.lines()["shop/tax"]["phase"] == "landing"
+        line = night.lines()["shop/tax"]
+        assert (line["phase"], line["needs_you"]) == ("landing", None)
         night.kill_service()
         night.machine.start()
         assert list_task(night)["phase_reason"] == "it is being merged: from the command line"
@@ -91,4 +93,22 @@ def test_task_gets_its_prompt_and_its_result_after_the_clock_is_set_back(night):
     machine.start()
     wall_clock.set_offset(machine.folder, -600)
     night.plan("tax", WORK)
+    night.wait_for(tax="passed")
+
+
+@pytest.mark.shorten(lapses, FILES_SECS=1)
+def test_edit_in_the_main_checkout_is_named_until_it_is_undone(night):
+    night.machine.start()
+    night.plan("tax", "touch tax; touch -t 202001010000 ../../shop/stray")
+    night.wait_for(tax="passed")
+    assert list_task(night)["check"]["main_checkout_changes"] == ["stray"]
+    (night.project / "stray").unlink()
+    until(lambda: not list_task(night)["check"]["main_checkout_changes"])
+
+
+def test_task_is_checked_again_when_its_discarded_worktree_is_restored(night):
+    finish_task(night)
+    night.machine.run("worktree-clean", "--discard", "--ignored", "tax")
+    night.wait_for(tax="not_run")
+    night.machine.run("worktree-new", "tax", "--restore")
     night.wait_for(tax="passed")

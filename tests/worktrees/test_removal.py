@@ -1,5 +1,6 @@
 """Removing or discarding a worktree loses no work, and is refused where that is not known."""
 
+import os
 import shutil
 
 import pytest
@@ -7,6 +8,7 @@ import pytest
 from sot_tui.base import processes
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.git.shell_landings import announce_landing
 from sot_tui.work import (
     discard_worktree,
     git,
@@ -235,3 +237,15 @@ def test_removal_gives_processes_a_moment_to_leave(tree, monkeypatch):
     tree.home.clock.slept.clear()
     tree.register({})
     assert removal.discard_worktree_of_removed_agent(tree.home, tree.path, NO_CONSENT) == "Discarded wt/a"
+
+
+def test_worktree_is_not_discarded_while_a_command_lands_it(tree):
+    with announce_landing(os.environ, [f"{tree.path}/src"]), pytest.raises(RefusedError, match="being merged"):
+        removal.discard_worktree_of_removed_agent(tree.home, tree.path, NO_CONSENT)
+
+
+def test_work_that_is_discarded_after_an_undo_can_be_restored(tree):
+    tree.sh("touch new; git add new; git commit -qm New; git update-ref refs/sot-tui/undone/main/1 HEAD")
+    repo, state = tree.read_state()
+    discard_worktree.save_work_and_remove_worktree(repo, state)
+    assert os.path.exists(f"{discard_worktree.restore_worktree(repo.main.path, 'a', '').path}/new")

@@ -8,6 +8,7 @@ from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.git.check import CheckState
 from sot_tui.work.changes import fingerprint_file
 from sot_tui.work.checks.inputs import read_inputs_again
+from sot_tui.work.checks.stray_files import select_still_changed
 from sot_tui.work.checks.values import CheckInputs
 
 if TYPE_CHECKING:
@@ -62,6 +63,7 @@ def _compare_inputs(record: CheckRecord) -> CheckRecord:
         return record  # later edits are the user's own
     try:
         current = read_inputs_again(before)
+        record = _without_undone_strays(record)
     except (SotError, OSError) as error:
         return mark_not_run(record, describe_error(error))
     if current.commits_and_commands != before.commits_and_commands:
@@ -77,6 +79,12 @@ def _compare_inputs(record: CheckRecord) -> CheckRecord:
     if before.is_main_checkout or record.reruns >= MAX_RERUNS:
         return mark_not_run(record, "Its files have changed since the check")
     return record.restart(CheckState.CHECKING)._replace(reruns=record.reruns + 1)
+
+
+def _without_undone_strays(record: CheckRecord) -> CheckRecord:
+    check = record.check
+    strays = select_still_changed(check.repository, check.doubts.main_checkout_changes)
+    return record._replace(check=check._replace(doubts=check.doubts._replace(main_checkout_changes=strays)))
 
 
 def mark_not_run(record: CheckRecord, reason: str) -> CheckRecord:

@@ -131,6 +131,9 @@ class CheckService:
         checked = {record.folder for record in store.records.values() if record.folder in folders}
         if not checked:
             return
+        for record in list(store.records.values()):
+            if record.folder in checked and record.check.state is CheckState.NOT_RUN and not record.details.inputs.top:
+                store.records[record.agent] = record.restart(CheckState.CHECKING)  # its folder may be back
         self._stirred_folders |= checked
         store.changed.set()
         is_due = True

@@ -73,7 +73,7 @@ def include_check(turn: TurnWaitStatus, fleet: Fleet, agent: AgentView, now: flo
         reason = "it needs the background service, and a project that checks each turn or spawn --tries"
         return turn._replace(outcome="failed", text=f"not checked: {reason}")
     task = decide_agent_phase(fleet, agent, now)
-    if check is None and task.phase in {Phase.NEEDS_YOU, Phase.REJECTED}:
+    if task.phase is Phase.REJECTED or (check is None and task.phase is Phase.NEEDS_YOU):
         return TurnWaitStatus(task.reason, "failed", task.reason)
     if check is None or not check.is_final or task.is_under_way:
         return TurnWaitStatus(describe_check(check) or "no finished turn has been checked yet")

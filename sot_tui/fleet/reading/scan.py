@@ -218,9 +218,9 @@ def _with_task_files(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -
     Also returns an error message for each service, which is empty if its files could be read.
     """
     from sot_tui.base.git.decision_file import read_decisions  # noqa: PLC0415  (as above)
+    from sot_tui.base.git.shell_landings import read_landing_folders  # noqa: PLC0415  (as above)
     from sot_tui.fleet.checks.check_file import read_checks  # noqa: PLC0415  (not needed for the first frame)
     from sot_tui.fleet.lifecycle.merge_file import read_merges  # noqa: PLC0415  (as above)
-    from sot_tui.fleet.lifecycle.shell_landings import read_landing_folders  # noqa: PLC0415  (as above)
     from sot_tui.fleet.planned import task_file  # noqa: PLC0415  (as above)
     from sot_tui.fleet.turns.turn_file import read_turns  # noqa: PLC0415  (as above)
 

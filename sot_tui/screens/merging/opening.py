@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.fleet import labels
+from sot_tui.fleet.lifecycle.facts import is_landing_from_shell
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.merges import find_unresolved_merge
 from sot_tui.github.values import CLOSED
@@ -44,6 +46,9 @@ def open_merge_dialog(app: App[None], window_state: WindowState, entries: Sequen
     already_queued = []
     for entry in entries:
         fleet = window_state.machine_state_for_entry(entry).fleet
+        if is_landing_from_shell(fleet, entry.agent):
+            window_state.show_error(f"{labels.display_name(fleet, entry.agent)} is being merged from the command line")
+            return
         merge = find_unresolved_merge(fleet.merges, entry.agent.id)
         if merge and merge.is_pending:
             already_queued.append(entry)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
+from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import InboxMessage, ReadInbox
 
 if TYPE_CHECKING:
@@ -47,7 +48,11 @@ class RecentMessages:
 
     async def _load(self, entry: AgentListEntry) -> None:
         client = self._window_state.machine_state_for_entry(entry).client
-        page = await client.run_command(ReadInbox(entry.agent.address, newest=RECENT_MESSAGES))
+        try:
+            page = await client.run_command(ReadInbox(entry.agent.address, newest=RECENT_MESSAGES))
+        except RefusedError:  # the engine is being replaced, so the next redraw asks again
+            self._requested_version = None
+            return
         self._owner = entry.identity
         self._messages = page.letters
         self._on_loaded()

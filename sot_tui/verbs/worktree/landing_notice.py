@@ -6,8 +6,8 @@ import os
 from contextlib import ExitStack, contextmanager
 
 from sot_tui.base.errors import describe_error
+from sot_tui.base.git.shell_landings import announce_landing
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet.lifecycle.shell_landings import announce_landing
 from sot_tui.fleet.reading.current import update_engine
 from sot_tui.verbs.shared.console import print_stderr
 
@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 def showing_as_landing(home: CommHome, agents: Iterable[AgentView]) -> Iterator[None]:
     folders = [agent.work_folder for agent in agents]
     with ExitStack() as notice:
+        notice.callback(update_engine, home, os.environ)  # runs last, once the notice has gone
         try:
             notice.enter_context(announce_landing(os.environ, folders))
         except OSError as error:  # the landing's own guards still refuse work that changes under it

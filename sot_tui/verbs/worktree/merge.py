@@ -38,6 +38,8 @@ from sot_tui.verbs.worktree.landing_notice import showing_as_landing
 from sot_tui.verbs.worktree.merge_plan_text import PlannedMerge, collect_titles_by_branch, print_merge_plans
 from sot_tui.verbs.worktree.merge_undo import UndoCommand
 from sot_tui.verbs.worktree.merge_usage import NO_AGENT_HINT, find_usage_error
+from sot_tui.wire import endpoints
+from sot_tui.wire.local_engine import NO_ENGINE
 from sot_tui.wire.machines.ssh import TERMINAL_VARIABLE
 from sot_tui.work import git
 from sot_tui.work.merge import landing, messages, order, plan as plans, planning, wording
@@ -356,6 +358,8 @@ class _MergeCommand:
             noun = "tasks" if len(unfinished) > 1 else "task"
             print_stderr(f"{_PREFIX} left out {len(unfinished)} {noun} whose check has not ended")
         agents = list_passed_tasks(self._fleet, common, now)
+        if not agents and not endpoints.find_running_engine(self._home, os.environ):
+            raise RefusedError(f"No work in this project is known to have passed, since {NO_ENGINE}")
         if not agents:
             raise RefusedError("No work in this project is known to have passed. `sot-tui list --json` has the checks")
         return agents

@@ -15,6 +15,7 @@ from sot_tui.base.errors import ExitCode, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
+from sot_tui.fleet.reading.current import update_engine
 from sot_tui.session import identity, rows, spawning
 from sot_tui.session.handle_owners import AddressOwnerLookup
 from sot_tui.verbs.shared import attaching
@@ -137,6 +138,7 @@ def _restore_worktree(shortname: str, base: str) -> int:
     print_result(f"restored {worktree.path} on {worktrees.branch_name_for_worktree(shortname)}")
     print_result("  resume its conversation from the dashboard's history, or start a new agent there")
     reason = _run_setup_command(worktree.path)
+    update_engine(get_current_comm_home(), os.environ, [worktree.path])
     return report_failure(f"{_PREFIX} {reason}") if reason else ExitCode.OK
 
 

@@ -62,6 +62,12 @@ def list_main_checkout_changes(folder: str, common: str, began: float, ended: fl
     return tuple(reported[:MAX_NAMES])
 
 
+def select_still_changed(common: str, names: tuple[str, ...]) -> tuple[str, ...]:
+    """Leave out the files that have since been restored or committed. Raises RefusedError and OSError."""
+    files = _fingerprint_files(common) if names else {}
+    return tuple(name for name in names if name in files)
+
+
 def _is_between_turns(changed_at: float, before: _Sighting, began: float, ended: float) -> bool:
     """Return whether a file's time proves that the task was at rest. Times that are out of order prove nothing."""
     if before.checked_at is not None and before.checked_at <= changed_at < began <= ended:

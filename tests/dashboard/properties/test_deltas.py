@@ -155,6 +155,7 @@ def make_check(state, text, at, names):
 
 
 MARK = st.builds(TurnMark, st.none() | COUNT, NUMBER)
+st.register_type_strategy(TurnMark, MARK)
 FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     home=TEXT,
     user_home=TEXT,

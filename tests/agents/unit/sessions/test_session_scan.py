@@ -296,3 +296,17 @@ def test_answered_copilot_request_no_longer_blocks(scene):
     scene.processes.add(500, "copilot")
     start_copilot(scene, *((f"permission.{step}", {"requestId": "1"}) for step in ("requested", "completed")))
     assert scene.scan()[0].report.state == "working"
+
+
+def test_turn_counts_although_the_clock_was_set_back_to_before_the_agents_start(scene):
+    start_claude(scene, prompt(), answer(), startedAt=(NOW + 500) * 1000)
+    assert [session.finished for session in scene.scan()] == [NOW - 50]
+
+
+def test_engine_finds_the_start_of_a_quick_turn_behind_a_long_record(scene):
+    start_claude(
+        scene, prompt(), {"type": "api-request", "body": "x" * 100_000}, answer(), {"type": "ai-title", "aiTitle": "Go"}
+    )
+    with scene.open_scanner() as scanner:
+        scanner.track_requests = True
+        assert [session.turn_started for session in scanner.scan_sessions()] == [NOW - 100]
