@@ -7,6 +7,7 @@ import pytest
 from sot_tui.agents.report import IDLE
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.git.check import CheckState, TurnEnd, WorkCheck
+from sot_tui.base.git.turn_mark import TurnMark
 from sot_tui.engine.checks.absence import AbsenceTracker
 from sot_tui.engine.checks.merged_tasks import MergedTaskTracker
 from sot_tui.engine.checks.store import CheckRecord, CheckStore
@@ -72,6 +73,7 @@ async def test_absence_survives_a_restart_and_is_not_replaced_by_a_minute_in_whi
         ({}, False, False),
         ({"folder": "/src/other"}, True, False),
         ({"at": format_timestamp(FINISHED - 60)}, True, False),
+        ({"at": format_timestamp(FINISHED - 600), "turn": TurnMark(1, FINISHED)}, True, True),  # the clock was set back
         ({"new": "undone"}, True, False),
     ],
 )

@@ -14,11 +14,14 @@ from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.sessions.turn_numbers import TurnCounter
 from sot_tui.fleet.lifecycle.facts import identify_stop
+from sot_tui.fleet.lifecycle.holds import ListHolds
 from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.lifecycle.records import StartedTask
-from sot_tui.fleet.lifecycle.status import decide_agent_phase, explain_why_mail_must_wait
+from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
+from sot_tui.fleet.planned.task_file import StoredTask
 from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.terminals import ENDED_BY_USER
 from sot_tui.fleet.turns.last_turn import has_gone_on
 from sot_tui.fleet.turns.turn_file import read_turns
 from sot_tui.fleet.turns.values import TurnState
@@ -35,6 +38,7 @@ from tests.unattended.stand_ins import (
     engine,
     make_fleet,
     make_queue,
+    make_task,
     with_numbered_turns,
 )
 
@@ -131,10 +135,17 @@ def test_continue_is_for_one_failed_turn_whatever_the_clock_does():
     assert has_gone_on(later, mark, NOW, NOW)
 
 
-def test_mail_does_not_try_an_expired_login_again():
-    """Its turn would hide the refusal for a moment, in which the rest of the list starts."""
-    fleet = play(OVERLOADED | {"report": {"says": "Please run /login · API Error: 401"}})
-    assert explain_why_mail_must_wait(fleet, get_roster(fleet).find(AGENT), NOW) == "it needs a new login"
+@pytest.mark.parametrize(("activity", "is_held"), [("", True), ("Reading tax.py", False)])
+def test_expired_login_holds_the_list_until_a_new_try_gets_a_reply(activity, is_held):
+    refused = OVERLOADED | {"report": {"says": "Please run /login · API Error: 401"}}
+    fleet = play(refused, RUNS | {"session": NO_TURN | {"turn_started": NOW, "activity": activity}})
+    assert bool(ListHolds(fleet, (), NOW).find_hold(StoredTask(make_task("next")))) is is_held
+
+
+def test_task_that_was_stopped_before_it_got_its_prompt_calls_the_user():
+    fleet = play({"row": EXITED | {"ended": ENDED_BY_USER}, "session": None, "check": None, "queue": make_queue()})
+    status = decide_agent_phase(fleet, get_roster(fleet).find(AGENT), NOW)
+    assert (status.cause, status.is_users_doing) == (Cause.STOPPED_BY_USER, False)
 
 
 async def test_engine_counts_on_while_it_cannot_save_and_saves_later(engine):

@@ -13,13 +13,10 @@ from sot_tui.base.errors import SotError
 from sot_tui.fleet import labels
 from sot_tui.fleet.merges import MergedTask
 from sot_tui.fleet.roster import get_roster
-from sot_tui.work import git
 
 if TYPE_CHECKING:
-    from sot_tui.base.git.check import WorkCheck
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.core import EngineCore
-    from sot_tui.work.merge.records import MergeRecord
 
 MAX_TASKS = 100
 
@@ -79,14 +76,7 @@ def _find_merge_commit(home: CommHome, task: MergedTask) -> str:
     check = task.check
     with suppress(SotError, OSError):
         for merge in reversed(records.read_merge_records(home, check.repository)):
-            if os.path.realpath(merge.folder) == folder and _is_merge_of(check, merge):
+            merged_by = (parse_timestamp(merge.at) or 0) + 1  # it has whole seconds
+            if os.path.realpath(merge.folder) == folder and not check.answer_mark.is_after(merge.turn, merged_by):
                 return merge.new if records.is_merge_in_target_branch(check.repository, merge) else ""
     return ""
-
-
-def _is_merge_of(check: WorkCheck, merge: MergeRecord) -> bool:
-    trees = git.read_output_or_empty(check.repository, "rev-parse", f"{check.commit}^{{tree}}", f"{merge.tip}^{{tree}}")
-    if len(set(trees.split())) == 1:
-        return True
-    # Work can also land before its check, or without some of the checked files.
-    return (parse_timestamp(merge.at) or 0) >= int(check.finished_at)

@@ -195,9 +195,8 @@ class VersionTracker:
         # A turn that has begun meanwhile may have changed the files while they were read.
         agent = get_roster(core.fleet).refresh(agent)
         now = self._clock.now()
-        after: Decision | None = self._add_missing_mark(before, agent)._replace(
-            resolution=self._follow_resolution(agent)
-        )
+        marked = self._add_missing_mark(before, agent)
+        after: Decision | None = marked._replace(resolution=self._follow_resolution(agent))
         if after and snapshot and get_turn(agent, now).mark.stamp == turn.mark.stamp:
             version = snapshot.require_version() if snapshot.tree else ""
             read = after._replace(version=version, read_at=max(began, present.stamp), read_turn=present)

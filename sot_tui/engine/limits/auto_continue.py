@@ -70,9 +70,8 @@ class AutoContinuer:
         rows = await terminals.wait_for_rows()
         await self._prompts.wait_until_running()
         with self._core.listening(self._changed.set), ExitStack() as on_exit:
-            on_exit.callback(
-                self._core.update_fleet, reviewed_stops=None
-            )  # no task may wait for a service that has failed
+            # No task may wait for a service that has failed.
+            on_exit.callback(self._core.update_fleet, reviewed_stops=None)
             while True:
                 self._changed.clear()
                 stops = self._list_stops()

@@ -120,7 +120,9 @@ def _is_users_doing(facts: TaskFacts, cause: Cause) -> bool:
     if cause is Cause.PAUSED_PROMPTS:
         # A planned task's prompts are also paused by a kill at night, and its followers then wait for the user.
         return not facts.is_planned
-    return cause is Cause.STOPPED_BY_USER
+    # If it was stopped before it got its task, no pause tells of that prompt, which waits for a restart.
+    is_task_unsent = facts.has_paused_prompts and not facts.turn_at
+    return cause is Cause.STOPPED_BY_USER and not is_task_unsent
 
 
 def _decide_unfinished(facts: TaskFacts) -> TaskStatus | None:

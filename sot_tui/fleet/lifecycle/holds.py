@@ -105,13 +105,13 @@ class ListHolds:
     def _find_refusal(self, account: UsagePlan) -> TurnMark | None:
         """Return the last turn in which an account's login was refused; None if a later one has succeeded."""
         agents = [agent for agent in get_roster(self._fleet) if find_usage_plan(agent) == account]
-        turns = {agent: get_turn(agent, self._now) for agent in agents}
-        refusals = [turn.mark for agent, turn in turns.items() if agent.status(self._now).is_logged_out]
+        turns = [get_turn(agent, self._now) for agent in agents]
+        refusals = [turn.login_refusal for turn in turns if turn.login_refusal]
         if not refusals:
             return None
         last = max(refusals, key=_get_order)
         # A turn that was already under way may have had its last answer before the login expired.
-        successes = (turn for turn in turns.values() if turn.has_finished and turn.answered_at)
+        successes = (turn for turn in turns if turn.has_finished and turn.answered_at)
         return None if any((turn.began_after or 0) >= _get_order(last) for turn in successes) else last
 
     def _find_same_stop(self, task: PlannedTask) -> Hold | None:

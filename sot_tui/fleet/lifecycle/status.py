@@ -79,8 +79,6 @@ def explain_why_mail_must_wait(fleet: Fleet, agent: AgentView, now: float) -> st
     status = decide_agent_phase(fleet, agent, now)
     if status.phase in {Phase.LANDING, Phase.LANDED, Phase.REJECTED} or status.cause in _FINAL_STOPS:
         return status.reason
-    if agent.status(now).is_logged_out:  # during that turn, nothing would show the refusal and hold the list
-        return "it needs a new login"
     return f"it {Cause.LIMIT.value}" if agent.status(now).state is State.LIMITED else ""
 
 

@@ -9,7 +9,7 @@ from sot_tui.agents.sessions.session import INTERRUPTED
 from sot_tui.base.clock import is_within
 from sot_tui.base.git.turn_mark import TurnMark
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet.evidence import SETTLE_SECS
+from sot_tui.fleet.evidence import NO_REASON, SETTLE_SECS
 from sot_tui.fleet.turns.values import AgentTurn, TurnState
 from sot_tui.fleet.values import MailCountStatus, State
 
@@ -33,7 +33,8 @@ def get_turn(agent: AgentView, now: float) -> AgentTurn:
     if turn.earlier_mail is None and turn.logged_start and (mail.unread or mail.trust is MailCountStatus.COUNTED):
         # The two times are compared only this once, so a later step of the clock hides no new mail.
         turn = turn._replace(earlier_mail=mail.newest_at if int(turn.logged_start) > mail.newest_at else 0.0)
-    return turn
+    refusal = _find_login_refusal(agent, turn, now)
+    return turn if refusal == turn.login_refusal else turn._replace(login_refusal=refusal)
 
 
 def mark_present(fleet: Fleet, agent: AgentView, now: float) -> TurnMark:
@@ -54,6 +55,18 @@ def is_between_turns(agent: AgentView, now: float) -> bool:
     status = agent.status(now)
     is_outcome_due = agent.entry.state is State.WORKING and is_within(now, status.since, TURN_END_SECS)
     return status.state is State.DONE or (status.state is State.IDLE and not is_outcome_due)
+
+
+def _find_login_refusal(agent: AgentView, turn: AgentTurn, now: float) -> TurnMark | None:
+    status = agent.status(now)
+    if status.is_logged_out:
+        return turn.mark
+    # A new try proves no new login until the model has replied, which only a log shows.
+    session = agent.evidence.session
+    if not session.transcript or session.activity or status.is_at_dialog:
+        return None
+    is_open = turn.state is TurnState.RUNNING or status.summary == NO_REASON
+    return agent.recorded_turn.login_refusal if is_open else None
 
 
 def _follow_log(agent: AgentView, session: Session, now: float) -> AgentTurn:

@@ -31,6 +31,8 @@ class AgentTurn(NamedTuple):
     """The number of the machine's last turn that had ended when this one began."""
     earlier_mail: float | None = None
     """`InboxSummary.newest_at` of the unread mail from before the turn. 0 if there was none, None if not known yet."""
+    login_refusal: TurnMark | None = None
+    """The turn in which its login was refused: this one, or the one before while this has had no reply yet."""
 
     @property
     def has_finished(self) -> bool:

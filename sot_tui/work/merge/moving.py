@@ -126,6 +126,7 @@ def _build_record(
         new=new,
         origin=origin,
         earlier_refs=earlier_refs,
+        turn=next((occupant.turn for occupant in task.plan.rows if occupant.turn), None),
         followers=tuple((git_folder, worktrees.format_worktree_origin(item)) for _, git_folder, item in followers),
     )
 

@@ -12,6 +12,7 @@ from contextlib import suppress
 
 from sot_tui.base import log_file, paths
 from sot_tui.base.clock import format_timestamp
+from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
@@ -50,6 +51,8 @@ class MergeRecord(NamedTuple):
     """The git folder and origin file of each worktree that built on it. Its removal gives them another base."""
     start: str = ""
     """The commit on which the landing was built. It is newer than `old` if the target was behind its upstream."""
+    turn: TurnMark | None = None
+    """The last turn before the merge. None if its agent had no terminal of ours, or no engine ran."""
 
 
 _PARSE = stored_as(tuple[MergeRecord, ...], "merges")
