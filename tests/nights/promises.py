@@ -132,6 +132,12 @@ def no_command_crashes(_, event):
     yield f"{' '.join(event.words)} ended with {event.error}"
 
 
+@always(5, "prints")
+def stored_files_stay_readable(_, event):
+    """The user takes a refusal as an answer, so an undo that can never run would otherwise go unnoticed."""
+    yield from (line for line in event.told if ".json" in line and ("damaged" in line or " read" in line))
+
+
 @at_rest(5)
 def nothing_crashes(_, seen):
     if "Traceback" in seen.logs:

@@ -14,6 +14,7 @@ from sot_tui.base import log_file, paths
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
 from sot_tui.base.json_file import JsonFile, stored_as
+from sot_tui.base.json_values import encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.work import git
@@ -70,7 +71,7 @@ def add_merge_records(home: CommHome, common: str, landing: Sequence[MergeRecord
     """
     file = _open_records_file(home, common)
     merges = [*file.read_or_default(_PARSE, ()), *landing][-max(MAX_RECORDS, len(landing)) :]
-    file.write_or_raise_user_error({"merges": [merge._asdict() for merge in merges]}, _PARSE)
+    file.write_or_raise_user_error({"merges": encode_value(merges)}, _PARSE)
 
 
 def is_merge_in_target_branch(folder: str, record: MergeRecord) -> bool:
