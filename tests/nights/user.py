@@ -134,6 +134,7 @@ def prompt(night):
 
 @ACTIONS.add(weight=1)
 def ask_for_doubts(night):
+    night.look()  # an acceptance may be newer than the last look
     for line in _choose(night, "accepted"):
         _prompt(night, line, f" {DOUBTS}")
 

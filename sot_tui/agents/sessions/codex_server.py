@@ -47,7 +47,7 @@ _SEARCHED_TURNS = 10
 _TURN_START_SECS = 10.0
 """How long the server may take to notice that a turn has begun. It usually needs a tenth of a second."""
 _COMMANDS_SECS = 10.0
-"""How often a thread's left-over commands are listed again. Their end is announced only to subscribers."""
+"""How often a thread's left-over servers are listed again. A command's end is announced only to subscribers."""
 _REPORTED_METHODS = frozenset({"initialize", "thread/loaded/list", "thread/read", "thread/resume", "thread/queue/add"})
 _CLOSED_THREAD = r"thread not (?:loaded|found)|no rollout found"
 _STATES = {"idle": IDLE, "active": WORKING, "systemError": ERROR}
@@ -98,6 +98,10 @@ class CodexClient:
         if self._clock.monotonic() >= self._commands_due:
             self._commands_due = self._clock.monotonic() + _COMMANDS_SECS
             self._changed.update(thread_id for thread_id, session in self._threads.items() if session.report.parts)
+        # Any other command is listed at each scan, since its task needs the user for as long as it runs.
+        for thread_id, session in self._threads.items():
+            if any(not part.port for part in session.report.parts):
+                self._changed.add(thread_id)
         # Each call below also receives notifications, which can add more work.
         while self._changed or self._new_requests:
             if not self._changed:

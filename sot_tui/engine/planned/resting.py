@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import custom_agents
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.git.check import TurnEnd
 from sot_tui.engine.checks.service import CheckService
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.planned import leftovers
@@ -21,9 +22,11 @@ from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.interrupting import TurnInterrupter
 from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.engine.service_supervisor import wait_for_next_poll
+from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.fleet.checks.turn_end import read_turn_end
 from sot_tui.fleet.lifecycle.facts import has_readable_conversation
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.roster import get_roster
@@ -76,6 +79,8 @@ class FinishedAgentStopper:
                 self._cleared = {row: self._cleared[row] for row in rows if row in self._cleared}
                 for row in [row for row, due in self._due.items() if due <= mono]:
                     self._due[row] = mono + RETRY_SECS
+                    if await self._has_command_just_ended(row):
+                        continue  # its work is checked again first
                     with self._core.get(CheckService).stopping_agent(make_terminal_agent_id(row)):
                         await self._stop_if_unused(row)
                 mark_healthy()
@@ -104,6 +109,19 @@ class FinishedAgentStopper:
         """Return whether a finished agent still runs from its turn. One that was resumed since is there to be read."""
         turn = get_turn(agent, self._clock.now())
         return agent.row is not None and _is_running(agent) and turn.run_started == agent.row.started
+
+    async def _has_command_just_ended(self, row: str) -> bool:
+        """Look once more at a hanging command, since one that we stop counts as cut off."""
+
+        def is_hanging() -> bool:
+            agent = self._find_unentered_agent(row)
+            return agent is not None and bool(read_turn_end(agent, TurnEnd()).hanging_command)
+
+        if not is_hanging():
+            return False
+        with suppress(TimeoutError):
+            await asyncio.wait_for(self._core.get(create_session_watcher).rescan_and_wait(), GRACE_SECS)
+        return not is_hanging()
 
     async def _may_hold_draft(self, row: str) -> bool:
         """Return whether keys have reached a terminal and may still be in it. Those that answered a dialog are not."""

@@ -1,5 +1,7 @@
 """When the agent of a finished task is put to rest, and the commands that it has left are ended."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from sot_tui.agents.report import WORKING, BackgroundTask
@@ -152,3 +154,13 @@ async def test_variables_of_a_finished_task_are_forgotten_when_its_terminal_is_r
     engine.show(rows={})
     await rest(engine, 1)
     assert [(stored.row, stored.variables) for stored in engine.on_disk.finished] == [("", ())]
+
+
+@pytest.mark.usefixtures("finished")
+async def test_agent_is_not_stopped_for_a_command_that_has_ended_since_the_last_look(engine):
+    async def find_it_ended():
+        engine.show(check=CHECKING)
+
+    engine.show(report={"parts": (SERVER._replace(port=0, since=0.0),)})
+    engine.core.provide(resting.create_session_watcher, SimpleNamespace(rescan_and_wait=find_it_ended))
+    assert await rest(engine) == []
