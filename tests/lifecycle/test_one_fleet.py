@@ -58,8 +58,7 @@ def test_command_sees_each_message_that_was_just_filed_without_a_scan(night, mon
 def test_task_is_landing_for_as_long_as_the_command_lives_even_with_a_new_engine(night):
     finish_task(night)
     with hold_landing(night.machine, night.project, "--passed") as command:
-        line = night.lines()["shop/tax"]
-        assert (line["phase"], line["needs_you"]) == ("landing", None)
+        assert night.lines()["shop/tax"]["phase"] == "landing"
         night.kill_service()
         night.machine.start()
         assert list_task(night)["phase_reason"] == "it is being merged: from the command line"

@@ -120,8 +120,6 @@ def _follow_phase(agent: AgentView, task: TaskStatus, need: AttentionItem | None
     why = need.why if need else None
     if task.phase is Phase.REJECTED or task.cause is Cause.RESUMING:
         return None
-    if task.cause is Cause.MERGE and why is AttentionReason.DONE:  # the user has acted on its result
-        return None
     if task.phase is Phase.WORKING:  # a limit is news even if it passes, and a stuck prompt stays so
         return need if why in {AttentionReason.LIMITED, AttentionReason.UNDELIVERED} else None
     if task.phase is not Phase.NEEDS_YOU or task.is_users_doing:
