@@ -129,7 +129,7 @@ class _SmallNight:
         self._call("landing", "merge @shop/fails --yes")
         # Without a squash, the number of commits would depend on the order in which the tasks finished.
         self._call("landing", "merge --passed --squash --yes")
-        until(lambda: read_tasks(self.machine)["fails"]["check"]["base_moved"], "the daemon sees that main has moved")
+        until(self._has_base_moved, "the daemon sees that main has moved")
         self._wait_for_rest(("fails", "asks", "idles"))
         self._call("landing", "list --json")
 
@@ -147,6 +147,10 @@ class _SmallNight:
             seen["json"] = json.loads(result.stdout)
         self.record[f"{stage}: {line}"] = seen
 
+    def _has_base_moved(self):
+        check = read_tasks(self.machine).get("fails", {}).get("check")
+        return check is not None and check["base_moved"]
+
     def _wait_for_rest(self, names):
         """Wait until only these tasks are listed, each with the result of its check and with its agent stopped."""
 
@@ -158,6 +162,8 @@ class _SmallNight:
 
 
 def _is_resting(task):
+    if "check" not in task:  # It has not started. While it is held, its phase does not say so.
+        return False
     if task["phase"] in {None, "planned", "working", "checking"}:
         return False
     return has_result(task) and task["run"]["phase"] == "ended_no_respawn"
