@@ -117,7 +117,7 @@ class _SmallNight:
         assert self.machine.run_engine_command("save_project_settings", **settings)["good"]
         self._call("evening", "spawn --tasks ../TODO.md --run side-by-side --nested followers --yes")
         self._wait_for_rest(TASKS)
-        self._call("morning", "list --json")
+        self._list("morning")
         self._call("morning", "needs --json")
         self._call("morning", "finished --json")
         self._call("morning", "worktree-status --json")
@@ -131,21 +131,33 @@ class _SmallNight:
         self._call("landing", "merge --passed --squash --yes")
         until(self._has_base_moved, "the daemon sees that main has moved")
         self._wait_for_rest(("fails", "asks", "idles"))
-        self._call("landing", "list --json")
+        self._list("landing")
 
     def undo(self):
         self._call("undo", "merge --undo --yes")
         self._wait_for_rest(TASKS)
-        self._call("undo", "list --json")
+        self._list("undo")
         self._call("undo", "worktree-status --json")
 
     def _call(self, stage, line):
+        self.record[f"{stage}: {line}"] = self._run(line)
+
+    def _list(self, stage):
+        """Record a list from between two writes. Even at rest, the daemon's heartbeats take the registry's lock."""
+
+        def list_if_unlocked():
+            seen = self._run("list --json")
+            return seen if seen["json"]["registry_lock"]["state"] == "free" else None
+
+        self.record[f"{stage}: list --json"] = until(list_if_unlocked, "the registry's lock is free")
+
+    def _run(self, line):
         command = [self.machine.commands / "sot-tui", *line.split()]
         result = subprocess.run(command, cwd=self.machine.project, input=b"", stdout=subprocess.PIPE, check=False)
         seen = {"exit": result.returncode}
         if "--json" in line:
             seen["json"] = json.loads(result.stdout)
-        self.record[f"{stage}: {line}"] = seen
+        return seen
 
     def _has_base_moved(self):
         check = read_tasks(self.machine).get("fails", {}).get("check")
