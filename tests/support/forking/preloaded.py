@@ -11,7 +11,6 @@ reproduce is started normally: another program, other Python or locale variables
 import json
 import os
 import select
-import socket
 import subprocess
 import sys
 import tempfile
@@ -138,10 +137,10 @@ class _ForkedProcess(subprocess.Popen):
 
     def poll(self):
         with self._status_lock:
-            if self.returncode is None:
-                with suppress(BlockingIOError):
-                    self.returncode = int(self._status.recv(32, socket.MSG_DONTWAIT).split()[1])
-                    self._status.close()
+            # A read that does not wait can report the socket's end while its last message is arriving.
+            if self.returncode is None and self._has_status(within_ms=0):
+                self.returncode = int(self._status.recv(32).split()[1])
+                self._status.close()
         return self.returncode
 
     def wait(self, timeout=None):
@@ -150,10 +149,13 @@ class _ForkedProcess(subprocess.Popen):
             if time.monotonic() >= deadline:
                 raise subprocess.TimeoutExpired(self.args, timeout)
             with suppress(ValueError):  # another thread has read the exit code and closed the socket
-                readable = select.poll()
-                readable.register(self._status, select.POLLIN)
-                readable.poll(50)
+                self._has_status(within_ms=50)
         return self.returncode
+
+    def _has_status(self, within_ms):
+        readable = select.poll()
+        readable.register(self._status, select.POLLIN)
+        return bool(readable.poll(within_ms))
 
     def __del__(self):
         if hasattr(self, "_status"):
