@@ -170,7 +170,12 @@ class _SmallNight:
             tasks = read_tasks(self.machine)
             return tasks.keys() == set(names) and all(map(_is_resting, tasks.values()))
 
-        until(is_at_rest, lambda: json.dumps(read_tasks(self.machine)), secs=3 * DEADLINE_SECS)
+        def describe():
+            tasks = read_tasks(self.machine)
+            busy = {name: task.get("phase_reason") for name, task in tasks.items() if not _is_resting(task)}
+            return f"only {names} are listed and at rest. Listed: {list(tasks)}. Not at rest: {busy}"
+
+        until(is_at_rest, describe, secs=3 * DEADLINE_SECS)
 
 
 def _is_resting(task):

@@ -4,22 +4,26 @@ To change a value on purpose, list it in `CORRECTIONS` and under "Upgrading" in 
 
     Correction("*: list --json > json.agents.idles.check.held", "no changes", None, "it is a result to read")
 
-After a release, change `LAST_RELEASE`. The test then names the corrections that are to be deleted.
+The release's night is a recording, because a release can stall on a busy machine and cannot be repaired. After a
+release, or a change to the night, record it again with the release's commands:
+
+    python -m tests.compat.meanings.small_night RELEASE/bin /tmp/night > tests/compat/meanings/last_release.json
+
+The test then names the corrections that are to be deleted.
 """
 
 import json
 import subprocess
 import sys
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
 from tests.compat.meanings.comparison import Correction, find_problems, read_record
-from tests.compat.release import install
 from tests.support.suites import ROOT
 
-LAST_RELEASE = "2d6cb4a"
+RECORDING = Path(__file__).with_name("last_release.json")  # of 2d6cb4a
+RECORDED_IN = "/tmp/night"
 CORRECTIONS: list[Correction] = []
 
 
@@ -44,12 +48,11 @@ def assert_night_went_as_scripted(record):
 
 @pytest.mark.e2e
 @pytest.mark.timeout(600)
-def test_small_night_gives_the_values_and_exit_codes_of_the_last_release(private_folder, tmp_path):
-    with ThreadPoolExecutor() as pool:
-        released = pool.submit(record_night, install(LAST_RELEASE, tmp_path), private_folder / "old")
-        today = pool.submit(record_night, Path(sys.executable).parent, private_folder / "new")
-    assert_night_went_as_scripted(released.result())
-    problems = find_problems(released.result(), today.result(), CORRECTIONS)
+def test_small_night_gives_the_values_and_exit_codes_of_the_last_release(private_folder):
+    released = read_record(RECORDING.read_text(), RECORDED_IN)
+    assert_night_went_as_scripted(released)
+    today = record_night(Path(sys.executable).parent, private_folder / "night")
+    problems = find_problems(released, today, CORRECTIONS)
     assert not problems, "\n".join(problems)
 
 
