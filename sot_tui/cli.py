@@ -194,7 +194,7 @@ def _dispatch_local_command(args: list[str]) -> int:
         if print_help_if_requested(args[1:], module.USAGE, text_after):
             return 0
         if verb != "hook" and (os.environ.get("CODEX_THREAD_ID") or os.environ.get("SOT_TUI_SANDBOX")):
-            _prepare_for_agents_command(verb)
+            args = _prepare_for_agents_command(args)
         message = None if verb in NEVER_UPGRADE else _wait_for_starting_engine() or _upgrade_daemon()
         if message:
             print_stderr(f"sot-tui: {message}")
@@ -217,17 +217,24 @@ def _dispatch_local_command(args: list[str]) -> int:
     return 2
 
 
-def _prepare_for_agents_command(verb: str) -> None:
-    """An agent may run a command in its sandbox. Codex may run it with the environment of a shared server."""
+def _prepare_for_agents_command(args: list[str]) -> list[str]:
+    """Return the arguments as the agent wrote them, since our hook may have encoded them.
+
+    An agent may run a command in its sandbox. Codex may run it with the environment of a shared server.
+    """
+    from sot_tui.agents.message_commands import decode_arguments
     from sot_tui.comm.home import get_current_comm_home
-    from sot_tui.hooks.task_briefing import explain_how_to_leave_sandbox
+    from sot_tui.hooks.task_permission import explain_failure_in_sandbox
     from sot_tui.session.server_thread import build_sandbox_advice, prepare_subcommand_environment
     from sot_tui.verbs.shared.console import print_stderr
 
     home = get_current_comm_home()
-    advice_for_task = explain_how_to_leave_sandbox(home, os.environ, verb)
+    args = decode_arguments(args)
+    verb = args[0]
+    advice_for_task = explain_failure_in_sandbox(home, os.environ, args)
     print_stderr(*([advice_for_task] if advice_for_task else build_sandbox_advice(home, os.environ, verb)))
     prepare_subcommand_environment(home, os.environ, verb)
+    return args
 
 
 def _wait_for_starting_engine() -> str | None:

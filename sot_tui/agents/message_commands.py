@@ -1,26 +1,26 @@
-"""Recognizes a shell command that does nothing but talk: one `sot-tui` verb with plain text. No I/O.
-
-The grammar is narrower than any shell's. What it accepts means the same words in sh, bash, zsh and fish, and it has no
-variable, substitution, glob, redirection or second command.
-"""
+"""Recognizes a shell command that does nothing but talk: one `sot-tui` verb with literal text. No I/O."""
 
 from __future__ import annotations
 
+import os
 import re
-import shlex
+from contextlib import suppress
 
+from sot_tui.agents.shell_words import split_literal_words
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.options import looks_like_option
+from sot_tui.base.text import sanitize_line
 from sot_tui.comm.questions import ID_PATTERN
 
 if TYPE_CHECKING:
-    from collections.abc import Container, Sequence
+    from collections.abc import Sequence
 
 TASK_VERBS = ("list", "status", "send", "ask", "answer")
-_CONTROL = r"\x00-\x08\x0b-\x1f\x7f"
-# fish reads a backslash as an escape even between single quotes.
-_WORD = rf"""(?:[A-Za-z0-9@_./:,+-]|\\'|'[^'\\{_CONTROL}]*'|"[^"\\$`{_CONTROL}]*")+"""
-_LINE = re.compile(rf"{_WORD}(?: +{_WORD})*")
-"""A command made only of literal shell words, such as `sot-tui send @api 'tests pass'`."""
+WRITING_VERBS = ("poll", "status", "send", "ask", "answer")
+"""The verbs that write to the message folder, and so cannot work inside a sandbox."""
+ALONE_IN_CALL = "alone in its own call (no `cd`, `&&`, pipe, `$(…)` or script), with its text in single quotes"
+_ENCODED = "--encoded"
 _STATES = frozenset({"working", "waiting", "blocked", "done", "idle"})
 
 
@@ -33,33 +33,71 @@ class MessageCommand(NamedTuple):
     """For `answer`."""
 
 
-def parse_message_command(line: str, programs: Container[str]) -> MessageCommand | None:
-    """Return None unless the line runs one of `programs` to list agents, set a status, or send, ask or answer text.
+def begins_with_writing_verb(line: str) -> bool:
+    """Return whether a command was meant as a message, so that its refusal deserves an explanation."""
+    return bool(re.match(rf"\s*(?:'[^']*/|\S*/)?sot-tui'? +(?:{'|'.join(WRITING_VERBS)})\b", line))
 
-    The result names the recipient of a `send` or `ask`, or the question of an `answer`, so that the caller can decide
-    whether to allow the command.
+
+def describe_refusal(cause: str) -> str:
+    return f"This sot-tui command cannot leave the sandbox: {cause}."
+
+
+def parse_message_command(line: str, programs: Sequence[str]) -> MessageCommand:
+    """Read a line that runs one of `programs` to list agents, set a status, or send, ask or answer text.
+
+    Raises RefusedError with the cause for any other line.
     """
-    line = line.strip(" \n")
-    if not _LINE.fullmatch(line):
-        return None
-    program, *arguments = shlex.split(line)
-    if program not in programs or not arguments or arguments[0] not in TASK_VERBS:
-        return None
+    words = split_literal_words(line)
+    if words is None:
+        raise RefusedError(f"it has shell syntax. Run it {ALONE_IN_CALL}")
+    program, *arguments = words
+    if program not in programs:
+        raise RefusedError(f"the program must be named {programs[0]}")
+    return parse_message_arguments(arguments)
+
+
+def parse_message_arguments(arguments: Sequence[str]) -> MessageCommand:
     command = MessageCommand(tuple(arguments))
     match arguments:
         case ["list"]:
             return command
-        case ["status", state, *text] if state in _STATES and _is_plain_text(text):
+        case ["status", state, *text] if state in _STATES:
+            _refuse_options(text)
             return command
-        case ["send", recipient, *text] if recipient.startswith("@") and _is_plain_text(text):
+        case ["send" | "ask" as verb, recipient, *text] if recipient.startswith("@"):
+            _refuse_options(text, "--choice" if verb == "ask" else None)
             return command._replace(recipient=recipient)
-        case ["ask", recipient, *text] if recipient.startswith("@") and _is_plain_text(text, "--choice"):
-            return command._replace(recipient=recipient)
-        case ["answer", question_id, *text] if re.fullmatch(ID_PATTERN, question_id) and _is_plain_text(text, "--text"):
+        case ["answer", question_id, *text] if re.fullmatch(ID_PATTERN, question_id):
+            _refuse_options(text, "--text")
             return command._replace(question_id=question_id)
         case _:
-            return None
+            raise RefusedError("a task may run only list, poll, status STATE, send @NAME, ask @NAME and answer ID")
 
 
-def _is_plain_text(words: Sequence[str], allowed_option: str = "") -> bool:
-    return all(word == allowed_option or not word.startswith("-") for word in words)
+def _refuse_options(words: Sequence[str], allowed: str | None = None) -> None:
+    previous = ""
+    for word in words:
+        if word == "--" and previous != allowed:  # after that option it would be its value, and end nothing
+            return
+        name = word.partition("=")[0]
+        if name != allowed and looks_like_option(name):
+            raise RefusedError(f"a task may not use the option {sanitize_line(name, 40)}. If it is text, put -- first")
+        previous = word
+
+
+def encode_arguments(arguments: Sequence[str]) -> list[str]:
+    """Return a verb and its arguments in a form that has no character which a shell cares about.
+
+    Claude Code keeps a command in its sandbox if it has a backtick or a backslash, even between single quotes.
+    """
+    verb, *words = arguments
+    return [verb, _ENCODED, *(os.fsencode(word).hex() for word in words)]
+
+
+def decode_arguments(arguments: list[str]) -> list[str]:
+    """Undo `encode_arguments`. Anything else is returned as it is, for the verb itself to judge."""
+    match arguments:
+        case [verb, marker, *words] if verb in TASK_VERBS and marker == _ENCODED:
+            with suppress(ValueError):
+                return [verb, *(os.fsdecode(bytes.fromhex(word)) for word in words)]
+    return arguments

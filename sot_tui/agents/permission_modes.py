@@ -24,8 +24,9 @@ if TYPE_CHECKING:
     from sot_tui.base.disk import Disk
 
 SANDBOX = "sandbox"
+EDITS_AND_CHECK = "edits and check"
 USUAL = "usual"
-"""Beside an agent's `start_modes`, a plan offers its sandbox, and the user's own mode."""
+"""Beside an agent's `start_modes`, a plan offers these. `USUAL` is the user's own mode."""
 
 FOOTER_LINES = 12
 """The mode is looked for in this many non-empty lines at the bottom of the screen."""

@@ -49,7 +49,7 @@ def parse_options_from_usage(usage: str) -> dict[str, bool]:
     for line in usage.partition("Usage:")[2].partition("\n\n")[0].splitlines():
         tokens = line.replace("[", " | ").replace("]", " | ").replace("|", " | ").split()
         for token, next_token in zip(tokens, [*tokens[1:], "|"], strict=False):
-            if _looks_like_option(token):
+            if looks_like_option(token):
                 options[token] = next_token[0] not in "|<-" and not next_token.endswith("...")
     return options
 
@@ -88,7 +88,7 @@ def parse_args_with_option_table(
             break
         name, equals, value = arg.partition("=")
         if name not in known:
-            if _looks_like_option(arg) or (not takes_text and arg.startswith("-") and arg != "-"):
+            if looks_like_option(arg) or (not takes_text and arg.startswith("-") and arg != "-"):
                 error = error or _format_unknown_option(name, options, takes_text=takes_text)
             else:
                 positionals.append(arg)
@@ -103,7 +103,7 @@ def parse_args_with_option_table(
     return ParsedArgs(parsed, [*positionals, *reversed(remaining)], error)
 
 
-def _looks_like_option(arg: str) -> bool:
+def looks_like_option(arg: str) -> bool:
     return arg.startswith("-") and arg[1:].removeprefix("-")[:1].isalpha() and arg.split() == [arg]
 
 

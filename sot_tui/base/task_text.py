@@ -14,6 +14,8 @@ ATTACHMENT_TAG = re.compile(r"\[(Image|File) (\w[\w.-]{0,47}) ([0-9a-f]{12})\]")
 """How a text names an attached file: kind, name and digest."""
 CONTEXT_START = "\n\n---\nThis task is from "
 """In the prompt of a task from a list, this separates the task's own text from the list's context."""
+BRIEFING_START = "\n\n---\nFrom sot-tui, which runs this task:\n"
+"""This comes before the briefing, for an agent that gets that with its first prompt."""
 
 _SUBJECT_CHARS = 72
 _LONG_SUBJECT_CHARS = 120

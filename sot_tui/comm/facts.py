@@ -19,10 +19,6 @@ if TYPE_CHECKING:
 
 FACTS = ("floor", "dialog", "question", "waiting", "done", "note")
 """The entry keys from which the work state is derived. An absent key is unset."""
-REPORT_LINE = r"(?m)^[ \t#*_]*SITREP(|-QUESTION|-WAITING):[ \t]*(.*)$"
-"""The line with which an agent says how its turn ended (WAK-15). The last one of a turn counts."""
-QUESTION_REPORT = "SITREP-QUESTION:"
-WAITING_REPORT = "SITREP-WAITING:"
 TEXT_LIMIT = 2000
 """Maximum characters of a string in an entry, because every command of every session reads the whole registry."""
 _OBSOLETE_KEYS = ("sticky", "sticky_at", "turn_origin")

@@ -30,6 +30,7 @@ from sot_tui.agents.report import (
 from sot_tui.agents.sessions.handle_links import QUESTION_CHARS, HandleSessionLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
+from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.clock import CLOCK_SLACK_SECS, is_last_seen_recent, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.planned.conditions import DAY_SECS
@@ -487,7 +488,7 @@ def _derive_state_after_turn_end(evidence: AgentStateInputs, report: StatusRepor
     has_result = report.state == DONE or session.unseen
     state = State.DONE if has_result and not _have_hooks_recorded_latest_turn(evidence) else State.IDLE
     reported_text = "" if report.parts else report.says
-    summary = session.answer or reported_text or evidence.status_note
+    summary = _summarize_answer(session) or reported_text or evidence.status_note
     since = session.finished if session.unseen else report.since
     verdict = _derive_state_from_registry(evidence, report.source)
     if verdict is None:
@@ -497,6 +498,10 @@ def _derive_state_after_turn_end(evidence: AgentStateInputs, report: StatusRepor
     still_running = f"still running: {_describe_background_tasks(others)}" if others else ""
     phrases = (verdict.summary, *servers, still_running)
     return verdict._replace(summary=" · ".join(filter(None, phrases)))
+
+
+def _summarize_answer(session: Session) -> str:
+    return endings.get_headline(session.answer_end) or session.answer
 
 
 def _have_hooks_recorded_latest_turn(evidence: AgentStateInputs) -> bool:
@@ -523,7 +528,7 @@ def _derive_state_from_registry(evidence: AgentStateInputs, source: str) -> Deri
     if entry.waiting is not None:
         return DerivedAgentState(State.WAITING, entry.waiting, source, since, fact="waiting")
     if entry.done:
-        summary = evidence.session.answer or evidence.status_note
+        summary = _summarize_answer(evidence.session) or evidence.status_note
         return DerivedAgentState(State.DONE, summary, source, since, fact="done")
     return None
 

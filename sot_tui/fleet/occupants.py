@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.fleet.checks.current import has_ended_with_question
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import mark_present
 from sot_tui.fleet.values import Fleet, State
@@ -33,7 +34,7 @@ def list_agent_folders_and_activity(fleet: Fleet, now: float, names: Mapping[str
                     agent.address,
                     row.id if row else "",
                     in_turn=agent.status(now).is_mid_turn,
-                    at_rest=state in _AT_REST or at_prompt,
+                    at_rest=state in _AT_REST or at_prompt or has_ended_with_question(agent, now),
                     pid=agent.session.pid if agent.session else 0,
                     turn=mark_present(fleet, agent, now) if agent.id in fleet.turns else None,
                 )

@@ -166,13 +166,18 @@ def _filter_lines_that_may_match(
 
 
 def _find_folder_and_first_prompt(all_events: Iterable[TranscriptEvent]) -> tuple[str, str]:
-    """Return a conversation's folder and first prompt, skipping bare commands like `/clear`."""
+    """Return a conversation's folder and first prompt. A command such as `/clear`, which gets no answer, is skipped."""
     folder = ""
+    command = ""
     for event in all_events:
         if event.kind == events.FOLDER:
             folder = folder or event.text[:4096]
-        elif event.kind in {events.USER, events.MAIL} and not re.fullmatch(r"/\S+", event.text):
+        elif event.kind == events.USER and re.match(r"/\S+$|!", event.text):
+            command = event.text
+        elif event.kind in {events.USER, events.MAIL}:
             return folder, make_excerpt(event.text)
+        elif event.kind == events.ASSISTANT and command:
+            return folder, make_excerpt(command)
     return folder, ""
 
 

@@ -33,15 +33,14 @@ class DisabledHooksReason(NamedTuple):
 
 
 def find_settings_that_disable_hooks(
-    home: CommHome, environ: Mapping[str, str], definition: AgentDefinition
+    home: CommHome, environ: Mapping[str, str], definition: AgentDefinition, start_folder: str | None = None
 ) -> list[DisabledHooksReason]:
-    """Return every setting that disables an agent's hooks for a session started in the current folder."""
+    """Return every setting that disables an agent's hooks for a session started in that folder, or the current one."""
     from glob import glob  # noqa: PLC0415  (only this check needs it)
 
     user_files = [f"{definition.config_folder(environ)}/{name}" for name in definition.settings]
-    user_files += [
-        f"{folder}/{name}" for folder in _list_cwd_and_repository_root() for name in definition.project_settings
-    ]
+    folders = [start_folder] if start_folder else _list_cwd_and_repository_root()
+    user_files += [f"{folder}/{name}" for folder in folders for name in definition.project_settings]
     managed = [path for pattern in definition.managed_settings for path in sorted(glob(pattern))]
     blockers = []
     for paths, extra_keys, fix_prefix in (

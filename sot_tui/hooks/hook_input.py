@@ -26,6 +26,8 @@ INPUT_TIMEOUT_SECS = 3.0
 _CHUNK_BYTES = 1 << 16
 _ESCAPES = rb"\\\\|\\u[dD][89abAB][0-9a-fA-F]{2}\\u[dD][c-fC-F][0-9a-fA-F]{2}|(\\u[dD][89a-fA-F][0-9a-fA-F]{2})"
 """Matches an escaped backslash, a surrogate pair, or (in group 1) a lone surrogate."""
+ALLOWED_CHECK_VARIABLE = "SOT_TUI_ALLOWED_CHECK"
+"""Names one more command that the hooks must look at. Whether it is allowed is read from the task itself."""
 
 
 class InvalidHookInput(NamedTuple):

@@ -7,8 +7,10 @@ never run. Claude Code still applies the user's deny and ask rules.
 from __future__ import annotations
 
 from sot_tui.agents import poll_command
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.hooks import refusals
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -17,7 +19,10 @@ if TYPE_CHECKING:
 
 
 def build_auto_approval(event: HookInput, environ: Mapping[str, str]) -> dict[str, object] | None:
-    """Return hook output that approves a shell command without asking, or None if it is not one of ours."""
+    """Return hook output that approves a shell command without asking, or None if it is not one of ours.
+
+    Where nobody can be asked, a message command that is not approved is denied with its cause.
+    """
     is_copilot_form = event.has_str("toolName")
     tool_input = event.get_object_field("toolArgs" if is_copilot_form else "tool_input")
     tool = event.get_str("toolName") or event.get_str("tool_name")
@@ -26,7 +31,11 @@ def build_auto_approval(event: HookInput, environ: Mapping[str, str]) -> dict[st
     # Leaving the sandbox is for the user to allow.
     if tool_input.is_field_true("dangerouslyDisableSandbox"):
         return None
-    approved = _approve_command(tool_input.get_str("command"), environ)
+    line = tool_input.get_str("command")
+    try:
+        approved = _approve_command(line, environ)
+    except RefusedError as refused:
+        return refusals.deny_message(event, environ, line, refused.message)
     if not approved:
         return None
     updated_input = {**tool_input.fields, "command": approved}
@@ -42,7 +51,7 @@ def build_auto_approval(event: HookInput, environ: Mapping[str, str]) -> dict[st
 
 
 def _approve_command(line: str, environ: Mapping[str, str]) -> str:
-    """Return the command to run in place of `line`, or "" to leave the decision to the agent."""
+    """Return the command to run in place of `line`, or "" to leave the decision to the agent. Raises RefusedError."""
     if poll_command.is_poll_command(line, environ):
         return poll_command.build_absolute_poll_command(environ)
     if not environ.get("SOT_WORKSPACE_ID"):

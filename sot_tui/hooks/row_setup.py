@@ -22,7 +22,9 @@ from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.definition import HookSpec
 from sot_tui.base import paths, program
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.fleet.planned.siblings import find_own_task
 from sot_tui.hooks import hook_entries, installed_hooks, plugin, settings, skills, status_line, task_briefing
+from sot_tui.hooks.hook_input import ALLOWED_CHECK_VARIABLE
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -61,21 +63,21 @@ def build_launch_arguments(
         argv += [options.skill, start_options.skills_folder(environ)]
     if options.policy:
         argv += [f"{options.policy}={path}" for path in _list_tool_policy_paths(home, definition, environ, folder)]
-    brief = partial(task_briefing.build_task_briefing, home, environ)
+    brief = partial(task_briefing.build_own_briefing, home, environ, definition.key)
     argv += get_adapter(definition.key).build_briefing_arguments(environ, definition.start, folder, brief)
     return tuple(argv)
 
 
 def build_launch_env_variables(
-    home: CommHome,  # noqa: ARG001
-    definition: AgentDefinition,
-    environ: Mapping[str, str],
+    home: CommHome, definition: AgentDefinition, environ: Mapping[str, str]
 ) -> dict[str, str]:
     """Return the variables to add to the agent's environment. Never overrides one that the user has set."""
     name = start_options.get_hook_loading_options(definition).config_variable
     if name and name not in environ:
         return {name: f"{start_options.agent_startup_files_folder(environ)}/{definition.key}.json"}
-    return {}
+    task = find_own_task(home, environ) if get_adapter(definition.key).editing_mode else None
+    check = task.own.task.allowed_check if task else None
+    return {ALLOWED_CHECK_VARIABLE: check} if check else {}
 
 
 def write_agent_launch_files(home: CommHome, definition: AgentDefinition, environ: Mapping[str, str]) -> None:

@@ -1,21 +1,19 @@
 """Finds the `SITREP` line (report marker) with which an agent says how its turn ended.
 
-`SITREP:` means done, `SITREP-QUESTION:` that the user has to answer, and `SITREP-WAITING:` that the agent is waiting
-for something else. The last such line in the turn sets the agent's status, even if the Stop hook made the agent
-continue after writing it (WAK-15). The transcript is read backwards, a block at a time. Earlier turns never count, and
-unparsable lines are skipped.
+The last such line in the turn sets the agent's status, even if the Stop hook made the agent continue after writing it
+(WAK-15). The transcript is read backwards, a block at a time. Earlier turns never count, and unparsable lines are
+skipped.
 """
 
 from __future__ import annotations
 
 import os
-import re
 from contextlib import suppress
 
+from sot_tui.agents.transcripts import tags
 from sot_tui.base.jsonline import decode_leniently_like_jq
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import MAX_LINE_CHARS
-from sot_tui.comm.facts import REPORT_LINE, StatusSubcommand
+from sot_tui.comm.report_line import KEYWORD, TurnReport, find_report
 from sot_tui.hooks.stop_feedback import is_stop_hook_feedback
 
 if TYPE_CHECKING:
@@ -29,19 +27,7 @@ MAX_TRANSCRIPT_BYTES = 32 << 20
 _FIRST_BLOCK_BYTES = 1 << 18
 """The size of the first backward read. Each later read is twice as large."""
 
-_MARKER_KEYWORD = b"SITREP"
-_MARKER = re.compile(REPORT_LINE)
-"""The line with which an agent reports on its turn, such as `SITREP-QUESTION: which port?`"""
-_VERBS = {"": StatusSubcommand.DONE, "-QUESTION": StatusSubcommand.BLOCKED, "-WAITING": StatusSubcommand.WAITING}
-_LONE_SURROGATE = re.compile("[\ud800-\udfff]")
-
-
-class TurnReportMarker(NamedTuple):
-    """A `SITREP` line, with which an agent reports how its turn ended, parsed into a status and a text."""
-
-    verb: StatusSubcommand
-    text: str | None
-    """The marker's text; None if nothing follows the marker."""
+_MARKER_KEYWORD = KEYWORD.encode()
 
 
 class _TranscriptMessage(NamedTuple):
@@ -52,36 +38,16 @@ class _TranscriptMessage(NamedTuple):
     starts_turn: bool
 
 
-def find_last_report_marker(text: str) -> TurnReportMarker | None:
-    """Return the last `SITREP` line (the agent's report of how its turn ended) in a message.
-
-    The line may be formatted as a heading or in bold. If nothing follows the keyword, the next non-empty line is its
-    text.
-    """
-    last = None
-    for last in _MARKER.finditer(text):  # noqa: B007  (only the last match is needed)
-        pass
-    if last is None:
-        return None
-    summary = last[2].rstrip(" \t\r*")
-    if not summary:
-        summary = next((line.strip() for line in text[last.end() :].splitlines() if line.strip()), "")
-    summary = _LONE_SURROGATE.sub("\ufffd", summary)
-    if len(summary) > MAX_LINE_CHARS:
-        summary = summary[: MAX_LINE_CHARS - 1] + "…"
-    return TurnReportMarker(_VERBS[last[1]], summary or None)
-
-
 def find_turn_report_marker(
     home: CommHome, transcript: str, last_message: str, since: str, notices: Sequence[str]
-) -> TurnReportMarker | None:
+) -> TurnReport | None:
     """Return the last `SITREP` line (the agent's own status report) of the turn that is about to end, or None.
 
     `last_message` is the agent's final message, which may not be in the transcript yet. `since` is the timestamp of the
     turn's start, if known. `notices` are the messages that the Stop hook sent during this turn; they must not be
     mistaken for the prompt that started it.
     """
-    marker = find_last_report_marker(last_message)
+    marker = find_report(tags.strip_tags(last_message))
     if marker is not None or not transcript:
         return marker
     # Walk back to the start of the turn: its prompt, or any message older than `since`.
@@ -96,7 +62,7 @@ def find_turn_report_marker(
         if entry.starts_turn:
             return None
         if entry.role == "assistant":
-            marker = find_last_report_marker(entry.text)
+            marker = find_report(tags.strip_tags(entry.text))
             if marker is not None:
                 return marker
     return None

@@ -121,21 +121,24 @@ def _make_failed_start_result(notes: tuple[str, ...], lines: tuple[str, ...] = (
 
 
 def join_and_build_instructions(
-    home: CommHome, context: SessionIdentity, environ: Mapping[str, str], cwd: str, source: str
+    home: CommHome, context: SessionIdentity, environ: Mapping[str, str], cwd: str, source: str, briefing: str = ""
 ) -> str:
     """Register the session if needed, and return the text that tells its agent how to send and read messages.
 
-    Return "" for a session that does not take part in messaging.
+    Return "" for a session that does not take part in messaging. A planned task gets its `briefing` instead.
     """
     joined = entry_updates.get_own_registry_entry(context) is not None
     if source in _SAME_PROCESS_SOURCES and (joined or not context.row):
-        return _format_messaging_instructions(context, context.name) if joined else ""
+        greeting = _format_messaging_instructions(context, context.name) if joined else ""
+        return briefing or greeting
     # A turn that a previous process left unfinished ended with that process.
     turns.record_turn_end(home, context.self_file)
     if context.row:
         started = _start_session_with_retries(home, context, environ, cwd, resumes=source == "resume")
         if not started.handle:
-            return "\n".join((*started.lines, *started.notes)) + "\n"
+            return "\n".join((*started.lines, *started.notes, briefing))
+        if briefing:
+            return briefing
         return "\n".join(started.lines) + "\n" + _format_messaging_instructions(context, started.handle)
     if not joined:
         return ""

@@ -20,7 +20,7 @@ from sot_tui.base.jsonline import encode_compact
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.hooks import hook_input
-from sot_tui.hooks.hook_input import HookInput, InvalidHookInput
+from sot_tui.hooks.hook_input import ALLOWED_CHECK_VARIABLE, HookInput, InvalidHookInput
 from sot_tui.session import scratch
 from sot_tui.verbs.shared.console import print_stderr, report_failure, write_stdout
 
@@ -205,7 +205,7 @@ def _auto_approve_message_command(agent: str, payload: HookInput) -> None:
     if not command:
         command = payload.get_object_field("toolArgs").get_str("command")
     # A cheap test first, since this runs before every shell command.
-    if "poll" not in command and "sot-tui" not in command:
+    if "poll" not in command and "sot-tui" not in command and command != os.environ.get(ALLOWED_CHECK_VARIABLE):
         return
     from sot_tui.hooks import poll_permission  # noqa: PLC0415  (each event imports only what it needs)
 
@@ -305,6 +305,8 @@ def _handle_hook_event(home: CommHome, call: _HookInvocation) -> bool:
                 return _notify_agent_of_new_mail(home, call)
         case "ask" | "form":
             _forward_permission_request(home, call, engine_environ, signal_file)
+        case "blocked" if _is_question(call) and _deny_unanswerable_question(payload):
+            pass  # no dialog opens, so there is nothing to record
         case "mail":
             _notify_agent_of_new_mail(home, call)
         case "after-tool" | "tool-failed":
@@ -550,12 +552,20 @@ def _deny_subagent_mail(payload: HookInput) -> None:
 
     This works even if there is no message folder, or the session is not registered.
     """
-    from sot_tui.hooks import subagent  # noqa: PLC0415  (as above)
+    from sot_tui.hooks import refusals, subagent  # noqa: PLC0415  (as above)
 
     reason = subagent.subagent_denial_reason(payload)
     if reason:
-        decision = {"permissionDecision": "deny", "permissionDecisionReason": reason}
-        _print_json_line({"hookSpecificOutput": {"hookEventName": "PreToolUse", **decision}})
+        _print_json_line(refusals.deny_call(reason))
+
+
+def _deny_unanswerable_question(payload: HookInput) -> bool:
+    from sot_tui.hooks import refusals  # noqa: PLC0415  (as above)
+
+    denial = refusals.deny_question(payload, os.environ)
+    if denial:
+        _print_json_line(denial)
+    return denial is not None
 
 
 def _greet_and_register_session(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> None:
@@ -566,13 +576,13 @@ def _greet_and_register_session(home: CommHome, caller: SessionIdentity, call: _
     """
     from sot_tui.session import start  # noqa: PLC0415  (as above)
 
-    text = start.join_and_build_instructions(
-        home, caller, os.environ, _session_start_folder(os.environ), call.input.get_str("source")
-    )
-    if text and caller.row:
+    briefing = ""
+    if caller.row:
         from sot_tui.hooks import task_briefing  # noqa: PLC0415  (as above)
 
-        text += task_briefing.build_task_briefing(home, os.environ)
+        briefing = task_briefing.build_own_briefing(home, os.environ, call.agent)
+    folder = _session_start_folder(os.environ)
+    text = start.join_and_build_instructions(home, caller, os.environ, folder, call.input.get_str("source"), briefing)
     if text:
         write_stdout(text)
 

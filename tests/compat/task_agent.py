@@ -25,7 +25,7 @@ class TaskAgent(scripted_claude.Agent):
                 self.take_turn(text.strip())
                 text = ""
             else:
-                self.show(text)
+                self.show_draft(text)
 
     def take_turn(self, text):
         folder = Path.cwd().name

@@ -8,9 +8,9 @@ from sot_tui.agents.report import IDLE, WORKING, BackgroundTask
 from sot_tui.agents.sessions.claude_transcripts import FORMAT
 from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import Session
+from sot_tui.agents.transcripts.summaries.endings import quote_ending
 from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
 from sot_tui.agents.transcripts.summaries.summary import EMPTY
-from sot_tui.agents.transcripts.summaries.wording import quote_ending
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.base.git.check import CheckState, TurnEnd, WorkDoubts

@@ -73,7 +73,7 @@ class Agent(scripted_claude.Agent):
                 if text:
                     self.take_turn(text.strip())
             else:
-                self.show(text if text.isprintable() and len(text) < 70 else "[Pasted text #1]")
+                self.show_draft(text)
 
     def exit(self, *_):
         self.record("exits", pid=os.getpid())
@@ -103,7 +103,9 @@ class Agent(scripted_claude.Agent):
         if is_mail:
             self.read_mail()
         if is_mail and outcome == "question":
-            self.ask_question()
+            self.finish(outcome, "SITREP: Noted." if self.task.reports else "Noted.")
+        elif "You have had mail from" in prompt and outcome == "done" and Path(f"{self.name}.uses").exists():
+            self.finishes()  # it lacks only the other task's work
         elif is_mail and outcome == "question_by_mail" and not self.has_answer():
             self.finish(outcome, "I still wait for the user.")
         elif is_mail and outcome == "done":
@@ -123,13 +125,17 @@ class Agent(scripted_claude.Agent):
     # The habits
 
     def finishes(self):
-        self.finish("done", "SITREP: All done." if self.task.commits else "All done.")
+        self.finish("done", "SITREP: All done.\n\nShall I commit?" if self.task.reports else "All done.")
 
     def asks(self):
         self.ask_question()
 
     def waits(self):
         self.finish("wait", "Half is done.\nSITREP-WAITING: for another task to name its field")
+
+    def renames(self):
+        self.leave_mark("renamed")
+        self.writes()
 
     def writes(self):
         agents = json.loads((self.night / "comm/registry.json").read_text())["agents"]
@@ -148,7 +154,7 @@ class Agent(scripted_claude.Agent):
         self.finish("question_by_mail" if was_filed else "done", "I have written to the user.")
 
     def send_note(self, address, to):
-        note = f"note-from-{self.name}"
+        note = f"note-{self.task.habit}-{self.name}"
         with self.history.without_kills():
             was_filed = "filed" in self.run_command("send", f"@{address}", note)
             self.record("files" if was_filed else "cannot_file", note=note, to=to)
@@ -207,7 +213,7 @@ class Agent(scripted_claude.Agent):
             elif is_first and self.task.work in _MARKS:
                 Path(f"{self.name}.{_MARKS[self.task.work]}").write_text(f"{self.name}\n")
             elif not is_first:
-                for mark in (*Path().glob("*.broken"), *Path().glob(f"{self.name}.pair")):
+                for mark in (*Path().glob("*.broken"), *Path().glob("*.uses"), *Path().glob(f"{self.name}.pair")):
                     mark.unlink()
             self.record("writes_piece", piece=piece)
             if self.task.commits:
@@ -231,6 +237,15 @@ class Agent(scripted_claude.Agent):
         with self.history.without_kills():
             mail = self.run_command("poll")
             self.record("reads", notes=re.findall(r"note-[\w-]+", mail), has_answer=ANSWER in mail)
+        if renamers := re.findall(r"note-renames-(\w+)", mail):
+            self.record("uses_new_name", renamer=renamers[0])
+            self.leave_mark("uses")
+
+    def leave_mark(self, ending):
+        with self.history.without_kills():
+            Path(f"{self.name}.{ending}").write_text(f"{self.name}\n")
+            if self.task.commits:
+                self.commit(f"Write {self.name}.{ending} {time.time()}")
 
     def has_answer(self):
         return any(event.has_answer for event in self.recall("reads"))
@@ -242,7 +257,8 @@ class Agent(scripted_claude.Agent):
     # The end of a turn
 
     def ask_question(self):
-        self.finish("question", "There are two price lists. Should I remove both?")
+        ending = "\n`SITREP-QUESTION: I need to know which stays`" if self.task.reports else " Should I remove both?"
+        self.finish("question", f"There are two price lists.{ending}")
 
     def finish(self, outcome, answer):
         with self.history.without_kills():

@@ -364,6 +364,24 @@ def waiting_task_needs_the_user(truth, seen):
 
 
 @at_rest(4)
+def finished_task_is_not_said_to_ask(truth, seen):
+    for task, line in _list_started(truth, seen):
+        if task.outcome == "done" and str(line.reason).startswith("it asks a question"):
+            yield f"{task.name} has finished, but is held because {line.reason}"
+
+
+@at_rest(4)
+def failure_after_a_rename_names_the_sibling(truth, seen):
+    for task, line in _list_started(truth, seen):
+        files = seen.files.get(task.name, ())
+        lacks_name = f"{task.name}.uses" in files and f"{task.renamer}.renamed" not in {*files, *truth.ever_landed}
+        is_undecided = task.renamer in seen.lines and truth.tasks[task.renamer].asked is None
+        has_failed = str(line.reason).startswith("it failed its check")
+        if lacks_name and is_undecided and has_failed and f"shop/{task.renamer}" not in line.reason:
+            yield f"{task.name} fails without the work of {task.renamer}, which is not named"
+
+
+@at_rest(4)
 def acceptance_hides_no_later_question(truth, seen):
     for task, line in _list_started(truth, seen):
         if task.has_doubted_since_decision and task.outcome == "question" and line.phase == "accepted":

@@ -3,7 +3,7 @@
 import random
 from dataclasses import dataclass
 
-FIXED_SEEDS = (2472, 3340, 4050)
+FIXED_SEEDS = (10459, 16144, 17523)
 """The nights that every `make hunt` plays. Between them they draw everything."""
 NAMES = ("apples", "beans", "corn", "dates", "eggs", "figs")
 WORK = {"passes": 6, "conflicts": 2, "fails": 1, "fails_in_a_pair": 1, "is_flaky": 1, "changes_nothing": 1}
@@ -13,6 +13,7 @@ HABITS = {
     "asks": 2,
     "waits": 2,
     "writes": 2,
+    "renames": 3,
     "leaves_a_command": 2,
     "needs_permission": 1,
     "asks_by_mail": 1,
@@ -36,6 +37,8 @@ class Task:
     follows: str = ""
     peer: str = ""
     """The task to which it writes."""
+    reports: bool = False
+    """Whether it ends its turns with a report line."""
 
 
 @dataclass
@@ -88,7 +91,9 @@ def _draw_tasks(rng):
     for task in tasks:
         others = [other for other in tasks if other is not task]
         waiting = [other for other in others if other.habit == "waits"]
-        task.peer = rng.choice(waiting or others).name
+        earlier = tasks[: tasks.index(task)] if task.habit == "renames" else []  # only a started task gets mail
+        task.peer = rng.choice(earlier or waiting or others).name
+        task.reports = rng.random() < 0.6
         is_alone = all(other.work != task.work for other in others)
         if is_alone and task.work in {"conflicts", "fails_in_a_pair"}:
             rng.choice(others).work = task.work

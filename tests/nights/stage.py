@@ -12,6 +12,7 @@ CHECK = """\
 sleep 0.2
 result=passed
 if ls *.broken || [ "$(ls *.pair | wc -l)" -gt 1 ]; then result=failed; fi 2>/dev/null
+if ls *.uses && ! ls *.renamed; then result=failed; fi 2>/dev/null
 for file in *.flaky; do
   if [ -e "$file" ] && mkdir ~/"$file" 2>/dev/null; then result=failed; fi
 done

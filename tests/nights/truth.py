@@ -34,6 +34,8 @@ class TaskTruth:
     is_resolving: bool = False
     is_landing_from_shell: bool = False
     has_doubted_since_decision: bool = False
+    renamer: str | None = None
+    """The task whose new name it uses, because of that one's message."""
     asked: object = None
     """The user's latest decision, which the engine may not have taken."""
 
@@ -55,6 +57,7 @@ class Truth:
         self.main_commits = set()
         """Wherever main has been."""
         self.main_files = []
+        self.ever_landed = set()
         self.origin_commits = []
         """Wherever origin's main has been, in order."""
         self.colleague_files = set()
@@ -120,6 +123,9 @@ class Truth:
         task.is_resolving = event.files in task.may_be_accepted
         if event.method == "rebase":  # the agent itself gives up the originals
             self.commits = [commit for commit in self.commits if commit.who != task.name]
+
+    def _on_uses_new_name(self, event, task):
+        task.renamer = event.renamer
 
     def _on_leaves(self, event, task):
         task.left_pids.append(event.pid)
@@ -195,6 +201,7 @@ class Truth:
     def _on_moves(self, event, _):
         self.main_commits |= {event.old, event.commit}
         self.main_files = event.files
+        self.ever_landed.update(event.files)
 
     def _on_shows(self, event, _):
         self.lines = {line["name"]: line for line in event.lines}

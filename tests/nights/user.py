@@ -42,6 +42,7 @@ def spend_morning(night):
     for line in _list_started(night):
         _read(night, line)
     night.settle()
+    _land_renamed_pair(night)
     for _ in range(MORNING_ROUNDS):
         if not _see_to_needs(night):
             break
@@ -65,6 +66,19 @@ def spend_morning(night):
         action(night)
         night.compare_views()
         night.settle()
+
+
+def _land_renamed_pair(night):
+    """Land a finished task together with the one whose new name it uses."""
+    tasks = night.checker.truth.tasks
+    listed = {line.name for line in _list_started(night, "to_review", "accepted", "needs_you")}
+    for name in sorted(listed):
+        pair = (tasks[name].renamer, name)
+        if all(one in listed and tasks[one].outcome == "done" and not tasks[one].follows for one in pair):
+            night.history.add("user", "lands")
+            _run_and_record(night, "merge", *(f"@shop/{one}" for one in pair), "--commit", "--yes")
+            night.settle()
+            return
 
 
 def _list_started(night, *phases):

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.agents import catalog, poll_command
-from sot_tui.agents.doors.server_companion import should_approve_request
+from sot_tui.agents.doors.server_companion import find_refusal
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import row_setup
 from sot_tui.setup.checks import hook_checks
@@ -218,4 +218,4 @@ def test_only_the_full_path_is_safe_if_the_agent_could_shadow_the_name(first):
 @pytest.mark.usefixtures("trusted_installation")
 def test_only_the_bare_poll_is_approved_for_codex(words, more, is_approved):
     params = {"command": shlex.join(words), "proposedExecpolicyAmendment": ["sot-tui", "poll"], **more}
-    assert should_approve_request(params, os.environ, "/work/space") is is_approved
+    assert (find_refusal(params, os.environ, "/work/space") is None) is is_approved

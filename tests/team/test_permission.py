@@ -10,16 +10,18 @@ import pytest
 
 from sot_tui import cli
 from sot_tui.agents import catalog
-from sot_tui.agents.doors.server_companion import should_approve_request
-from sot_tui.agents.message_commands import parse_message_command
+from sot_tui.agents.doors.server_companion import find_refusal
+from sot_tui.agents.message_commands import decode_arguments, parse_message_command
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
 from sot_tui.base import program
 from sot_tui.base.clock import format_timestamp
+from sot_tui.base.errors import RefusedError
 from sot_tui.comm import frames, names, questions
 from sot_tui.comm.home import CommHome
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.task_file import RUNNING, StoredTask, TaskFileContents
-from sot_tui.hooks import row_setup, task_briefing, task_permission
+from sot_tui.hooks import poll_permission, row_setup, task_briefing, task_permission
+from sot_tui.hooks.hook_input import parse_hook_input
 from tests.support.programs import IS_INSTALLED_IN_TEMPORARY_FOLDER, QUOTED_COMMAND
 from tests.unattended.stand_ins import make_task
 
@@ -53,7 +55,14 @@ def home(comm_home, tmp_path, monkeypatch):
 
 
 def approve(home, line):
-    return task_permission.approve_task_command(home, os.environ, line, can_rewrite=True)
+    try:
+        return task_permission.approve_task_command(home, os.environ, line, can_rewrite=True)
+    except RefusedError:
+        return ""
+
+
+def read_as_shell(line, shell="sh"):
+    return subprocess.check_output([shell, "-c", f"printf '%s\\0' {line}"], text=True).split("\0")[:-1]
 
 
 ALLOWED = [
@@ -64,18 +73,68 @@ ALLOWED = [
     "sot-tui send @operator the table is dropped",
     "sot-tui send @shop/later 'it fails, and says why'",
     "sot-tui ask @operator 'Ship it?' --choice yes --choice no",
+    r"sot-tui send @vat 'a\' b '\d+ \\ c'",
+    r'sot-tui send @vat "\`total\` costs \$5, \"net\" \\ \d"',
+    "sot-tui send @vat '--dry-run is gone'",
+    "sot-tui send @vat '- one\n- two'",
+    "sot-tui send @vat -- --file notes.md",
 ]
 
 
 @pytest.mark.parametrize("line", ALLOWED)
 def test_task_may_talk_to_the_user_and_its_own_list(home, line):
-    assert shlex.split(approve(home, line)) == [program.stable_executable_path(os.environ), *shlex.split(line)[1:]]
+    assert shlex.split(approve(home, line)) == [program.stable_executable_path(os.environ), *read_as_shell(line)[1:]]
 
 
 @pytest.mark.parametrize("line", ALLOWED)
-def test_a_real_shell_reads_the_same_words(line):
-    printed = subprocess.run(["sh", "-c", f"printf '%s\\0' {line}"], capture_output=True, text=True, check=True).stdout
-    assert tuple(printed.split("\0")[1:-1]) == parse_message_command(line, ["sot-tui"]).arguments
+@pytest.mark.parametrize("shell", ["sh", "bash"])
+def test_a_real_shell_reads_the_same_words(line, shell):
+    assert tuple(read_as_shell(line, shell)[1:]) == parse_message_command(line, ["sot-tui"]).arguments
+
+
+@pytest.mark.parametrize("line", ALLOWED)
+def test_message_leaves_the_sandbox_without_any_special_character(home, monkeypatch, line):
+    monkeypatch.setenv(SANDBOX_VARIABLE, "1")
+    _, *arguments = read_as_shell(approve(home, line))
+    assert shlex.join(arguments) == " ".join(arguments)
+    assert decode_arguments(arguments) == read_as_shell(line)[1:]
+
+
+@pytest.mark.parametrize(
+    ("words", "cause"),
+    [("@stranger hi", "tasks of its list"), ("@vat --file x", "option --file"), ('@vat "`id`"', "shell syntax")],
+)
+@pytest.mark.usefixtures("home")
+def test_refusal_names_its_cause_only_where_nobody_can_be_asked(monkeypatch, words, cause):
+    call = {"tool_name": "Bash", "tool_input": {"command": f"sot-tui send {words}"}}
+    event = parse_hook_input(json.dumps(call).encode())
+    assert poll_permission.build_auto_approval(event, os.environ) is None
+    monkeypatch.setenv(SANDBOX_VARIABLE, "1")
+    answer = poll_permission.build_auto_approval(event, os.environ)["hookSpecificOutput"]
+    assert answer["permissionDecision"] == "deny"
+    assert cause in answer["permissionDecisionReason"]
+
+
+def test_backslash_is_refused_in_a_shell_that_reads_it_differently():
+    line = r"sot-tui send @vat 'a\' '; id; \'"
+    request = {"command": shlex.join(["/bin/fish", "-c", line]), "proposedExecpolicyAmendment": ["x"]}
+    assert "backslash" in find_refusal(request, {**os.environ, "SHELL": "/bin/fish"}, "/work/space")
+
+
+@pytest.mark.parametrize(
+    ("agent", "line", "is_allowed"),
+    [
+        ("claude", "make *", True),
+        ("claude", "make all", False),
+        ("claude", "make *; id", False),
+        ("codex", "make *", False),
+    ],
+)
+def test_plan_allows_exactly_the_check(home, agent, line, is_allowed):
+    assert approve(home, line) == ""
+    task = StoredTask(make_task(agent=agent, allowed_check="make *"), RUNNING, row="ws-tax")
+    task_file.write_task_file(home, os.environ, TaskFileContents((task,)))
+    assert approve(home, line) == (line if is_allowed else "")
 
 
 @pytest.mark.parametrize(
@@ -93,7 +152,11 @@ def test_a_real_shell_reads_the_same_words(line):
         'sot-tui send @vat "`id`"',
         "sot-tui send @vat *",
         "sot-tui send @vat ~",
-        "sot-tui send @vat 'a\\' b 'c'",
+        r'sot-tui send @vat "\\`id`"',
+        r"sot-tui send @vat 'a\'; id; '",
+        "sot-tui send @vat '--file=my notes.md'",
+        "sot-tui send --encoded 40766174 6869",
+        "sot-tui ask @vat why --choice -- --wait",
         "sot-tui send @vat hi; touch x",
         "sot-tui send @vat hi && touch x",
         "sot-tui send @vat hi\ntouch x",
@@ -123,7 +186,7 @@ def test_task_may_answer_only_its_own_list(home, asker, is_allowed):
 
 def test_agent_that_was_started_by_hand_gets_no_allowance_and_no_briefing(home, monkeypatch):
     monkeypatch.setenv("SOT_WORKSPACE_ID", "ws-by-hand")
-    assert (approve(home, "sot-tui list"), task_briefing.build_task_briefing(home, os.environ)) == ("", "")
+    assert (approve(home, "sot-tui list"), task_briefing.build_own_briefing(home, os.environ, "claude")) == ("", "")
 
 
 @pytest.mark.parametrize(
@@ -154,7 +217,7 @@ def test_request_of_codex_is_approved_unless_one_of_the_users_rules_matched(word
     if IS_INSTALLED_IN_TEMPORARY_FOLDER:
         is_approved = False
     request = {"command": shlex.join(["/bin/sh", "-c", line]), "proposedExecpolicyAmendment": rule}
-    assert should_approve_request(request, os.environ, "/work/space") is is_approved
+    assert (find_refusal(request, os.environ, "/work/space") is None) is is_approved
 
 
 def test_codex_is_briefed_after_the_users_own_instructions(home, tmp_path):
@@ -163,7 +226,7 @@ def test_codex_is_briefed_after_the_users_own_instructions(home, tmp_path):
     option, setting = row_setup.build_launch_arguments(home, catalog.BUILT_IN["codex"], os.environ, str(tmp_path))
     text = tomllib.loads(setting)["developer_instructions"]
     assert option == "-c"
-    assert text.startswith("Be brief.\n\nYour task, shop/tax, is one of a list")
+    assert text.startswith("Be brief.\n\nYou work on the task shop/tax")
     assert "status" not in text
 
 
@@ -177,12 +240,13 @@ def test_codex_is_not_briefed_if_the_users_own_instructions_cannot_be_read(home,
 @pytest.mark.parametrize(("row", "is_planned"), [("ws-tax", True), ("ws-by-hand", False)])
 def test_message_command_inside_the_sandbox_says_how_to_send(home, monkeypatch, capfd, row, is_planned):
     monkeypatch.setenv("SOT_WORKSPACE_ID", row)
+    monkeypatch.setattr(program, "stable_executable_path", lambda _: "/opt/bin/sot-tui")
     monkeypatch.setenv(SANDBOX_VARIABLE, "1")
-    assert task_briefing.explain_how_to_leave_sandbox(home, os.environ, "send") == ""
+    assert task_permission.explain_failure_in_sandbox(home, os.environ, ["send", "@vat", "hi"]) is None
     monkeypatch.setattr(os, "access", lambda _, mode, **__: mode != os.W_OK)
     assert cli.main(["send", "@operator", "Done"])
     assert ("run `sot-tui send …` again, alone in its own call" in capfd.readouterr().err) is is_planned
-    assert ("alone in its own call" in task_briefing.build_task_briefing(home, os.environ)) is is_planned
+    assert ("alone in its own call" in task_briefing.build_own_briefing(home, os.environ, "claude")) is is_planned
 
 
 @pytest.mark.parametrize("project", ["shop", "customer-portal-api", "a-project-with-a-very-long-name-indeed"])

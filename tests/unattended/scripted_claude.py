@@ -31,6 +31,9 @@ class Agent:
         if state:
             self.write_status("busy" if state == "working" else "idle")
 
+    def show_draft(self, text):
+        self.show(text if text.isprintable() and len(text) < 70 else "[Pasted text #1]")
+
     def write_status(self, status, **more):
         session = {"sessionId": self.id, "cwd": os.getcwd(), "startedAt": self.began * 1000}
         with self.open(f"sessions/{os.getpid()}.json", "w") as file:

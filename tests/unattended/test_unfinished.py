@@ -6,7 +6,7 @@ import time
 import pytest
 
 from sot_tui.agents.report import BLOCKED, WORKING, BackgroundTask
-from sot_tui.agents.transcripts.summaries.wording import quote_ending
+from sot_tui.agents.transcripts.summaries.endings import quote_ending
 from sot_tui.base.git.check import CheckState, TurnEnd, WorkDoubts
 from sot_tui.fleet.checks import morning
 from sot_tui.fleet.checks.turn_end import read_turn_end

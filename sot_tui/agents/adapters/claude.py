@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 class ClaudeAdapter(AgentAdapter):
     """Implements `AgentAdapter` for Claude Code. The base class documents each method."""
 
+    editing_mode = "accept edits"
+
     def load_transcript_format(self) -> TranscriptFormat:
         from sot_tui.agents.transcripts.claude_records import FORMAT
 

@@ -35,6 +35,8 @@ class AgentAdapter:
 
     escalates_commands = False
     """A message command leaves its sandbox only if the agent asks for that, and then runs as it was written."""
+    editing_mode: str | None = None
+    """The start mode in which it may only edit, if our hook can then allow it a command."""
 
     def load_transcript_format(self) -> TranscriptFormat | None:
         """Return how to find and search past conversations."""

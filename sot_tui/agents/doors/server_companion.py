@@ -15,7 +15,6 @@ from __future__ import annotations
 
 import os
 import select
-import shlex
 import sys
 import threading
 import time
@@ -28,6 +27,7 @@ from sot_tui.agents.sandboxes.codex import remove_stale_cherry_pick
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.agents.sessions.websocket import WebSocket
+from sot_tui.agents.shell_words import has_quoted_backslash, split_literal_words
 from sot_tui.base import program
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.jsonline import get_str
@@ -37,7 +37,8 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from typing import Any
 
-_SHELLS = frozenset(f"{folder}/{name}" for folder in ("/bin", "/usr/bin") for name in ("sh", "bash", "zsh"))
+_SHELL_NAMES = ("sh", "bash", "zsh")
+_SHELLS = frozenset(f"{folder}/{name}" for folder in ("/bin", "/usr/bin") for name in _SHELL_NAMES)
 _YEAR_SECS = 365 * 86400.0
 _TASK_PERMISSION_MODULE = "sot_tui.hooks.task_permission"
 _DECISION_SECS = 30.0
@@ -61,46 +62,55 @@ def start_codex_server_helper(socket: str, pipe: int) -> None:
     subprocess.Popen(argv, stdin=devnull, stdout=devnull, stderr=devnull, start_new_session=True, pass_fds=[pipe])
 
 
-def should_approve_request(params: Mapping[str, Any], environ: Mapping[str, str], workspace: str) -> bool:
-    """Return whether Codex asks to read its mail, or for a message command that its planned task is allowed."""
-    line = _read_plain_command(params, environ)
+def find_refusal(params: Mapping[str, Any], environ: Mapping[str, str], workspace: str) -> str | None:
+    """Return why we do not approve a request. None if it reads mail, or is a message that its planned task may send."""
+    shell, line = _split_shell_command(params)
+    if shell not in _SHELLS and not (shell.startswith("/") and shell == environ.get("SHELL")):
+        return "it does not run in your user's shell"
+    if not _is_plain_request(params):
+        return "it asks for further permissions"
+    # Codex proposes a rule only where none of the user's rules matched.
+    if not params.get("proposedExecpolicyAmendment"):
+        return "your user's rules may ask for approval of it"
     if line in poll_command.list_auto_approvable_poll_commands(environ, workspace):
-        return True
-    return program.NAME in line and _is_allowed_for_task(line, environ)
+        return None
+    if os.path.basename(shell) not in _SHELL_NAMES and has_quoted_backslash(line):
+        return "this shell may read its backslash as an escape"
+    return _find_refusal_for_task(line, environ) if program.NAME in line else "it is no message command"
 
 
-def _read_plain_command(params: Mapping[str, Any], environ: Mapping[str, str]) -> str:
-    """Return the command of a request, or "" unless it runs in the user's shell and wants no extra permissions."""
-    try:
-        shell, option, line = shlex.split(get_str(params, "command"))
-    except ValueError:
-        return ""
-    is_plain = (
-        (shell in _SHELLS or (shell.startswith("/") and shell == environ.get("SHELL")))
-        and option in {"-c", "-lc"}
-        and params.get("kind") in (None, "command")
+def _split_shell_command(params: Mapping[str, Any]) -> tuple[str, str]:
+    """Return the shell of a request and the line that it runs. Both are empty for any other kind of command."""
+    match split_literal_words(get_str(params, "command")):
+        case [shell, "-c" | "-lc", line]:
+            return shell, line.strip(" \n")
+        case _:
+            return "", ""
+
+
+def _is_plain_request(params: Mapping[str, Any]) -> bool:
+    return (
+        params.get("kind") in (None, "command")
         and params.get("environmentId") in (None, "local")
         and not params.get("additionalPermissions")
         and not params.get("networkApprovalContext")
-        # Codex proposes a rule only where none of the user's rules matched.
-        and params.get("proposedExecpolicyAmendment")
     )
-    return line.strip(" \n") if is_plain else ""
 
 
-def _is_allowed_for_task(line: str, environ: Mapping[str, str]) -> bool:
-    """Return whether a planned task may run the command `line` without asking the user.
-
-    The rules run in a child process, so that this long-lived process does not have to import them.
-    """
+def _find_refusal_for_task(line: str, environ: Mapping[str, str]) -> str | None:
+    """Apply the rules for a planned task, in a child process, so that this long-lived one need not import them."""
     import subprocess  # noqa: PLC0415  (most agents never need it)
 
     argv = (sys.executable, "-P", "-m", _TASK_PERMISSION_MODULE)
-    try:
-        result = subprocess.run(argv, input=line.encode(), env=environ, timeout=_DECISION_SECS, check=False)
-    except (subprocess.TimeoutExpired, OSError, ValueError):
-        return False
-    return result.returncode == 0
+    with suppress(subprocess.TimeoutExpired, OSError, ValueError):
+        result = subprocess.run(
+            argv, input=line.encode(), stdout=subprocess.PIPE, env=environ, timeout=_DECISION_SECS, check=False
+        )
+        if result.returncode == 0:
+            return None
+        if result.stdout:
+            return result.stdout.decode()
+    return "the rules for it could not be read"
 
 
 class _CodexHelperClient:
@@ -133,14 +143,28 @@ class _CodexHelperClient:
                 )
                 if os.environ.get(SANDBOX_VARIABLE) and get_nested_text(params, "status", "type") == "idle":
                     remove_stale_cherry_pick(os.environ.get("SOT_WORKSPACE_ROOT", self._workspace))
-            elif (
-                method == COMMAND
-                and isinstance(params, dict)
-                and should_approve_request(params, os.environ, self._workspace)
-            ):
-                self._server.send(id=message.get("id"), result={"decision": "accept"})
+            elif method == COMMAND and isinstance(params, dict):
+                self._answer_command(message.get("id"), params)
             elif method in _REFUSALS and os.environ.get(SANDBOX_VARIABLE):
                 self._server.send(id=message.get("id"), result=_REFUSALS[method])
+
+    def _answer_command(self, request_id: object, params: Mapping[str, Any]) -> None:
+        cause = find_refusal(params, os.environ, self._workspace)
+        if cause is None:
+            self._server.send(id=request_id, result={"decision": "accept"})
+        elif os.environ.get(SANDBOX_VARIABLE):
+            self._explain_refusal(params, cause)
+            self._server.send(id=request_id, result=_REFUSALS[COMMAND])
+
+    def _explain_refusal(self, params: Mapping[str, Any], cause: str) -> None:
+        """Tell the model why a message is declined. Codex itself would say only that the user has rejected it."""
+        from sot_tui.agents import message_commands  # noqa: PLC0415  (most agents never need it)
+
+        _, line = _split_shell_command(params)
+        if message_commands.begins_with_writing_verb(line):
+            content = [{"type": "input_text", "text": message_commands.describe_refusal(cause)}]
+            note = {"type": "message", "role": "developer", "content": content}
+            self._send_request("thread/inject_items", threadId=params.get("threadId"), items=[note])
 
     def _update_thread_subscription(self, thread: str, flags: list[Any]) -> None:
         """Subscribe to a Codex thread (conversation) while it awaits approval, and unsubscribe afterwards.

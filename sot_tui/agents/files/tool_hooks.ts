@@ -110,7 +110,8 @@ async function getHookOutput($, input) {
 async function beforeCommand($, event, next) {
   const { tool, tool_use_id, ...tool_input } = event;
   const agent_id = agentIds.get(tool_use_id);
-  if (!agent_id && !/poll|sot-tui/.test(event.command)) return next(event); // the hook has nothing to say about these
+  const mayBeAllowed = /poll|sot-tui/.test(event.command) || event.command === (await $.env.get("SOT_TUI_ALLOWED_CHECK"));
+  if (!agent_id && !mayBeAllowed) return next(event); // the hook has nothing to say about these
   const output = await getHookOutput($, { hook_event_name: "PreToolUse", tool_name: tool, tool_input, agent_id });
   if (output.permissionDecision === "deny") return { deny: output.permissionDecisionReason };
   const others = await next(event);

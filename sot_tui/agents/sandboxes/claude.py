@@ -13,7 +13,7 @@ import stat
 import sys
 from glob import glob
 
-from sot_tui.agents import arguments, claude, poll_command
+from sot_tui.agents import claude, poll_command
 from sot_tui.agents.message_commands import TASK_VERBS
 from sot_tui.agents.sandboxes.interface import AgentSandbox, run_trial
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
@@ -36,12 +36,6 @@ _SANDBOX = {
     "failIfUnavailable": True,
     "network": {"allowAllUnixSockets": False},
 }
-_ADVICE = (
-    "Your commands run in a sandbox, and nobody is there to approve one. A command that is denied only for its shell "
-    "syntax may be put in a script and run from there. Stage files by name: `git add -A` fails on the sandbox's "
-    "placeholder files. A sot-tui command works only alone in its own call; after `&&` or in a script it fails."
-)
-_ADVICE_OPTIONS = "--append-system-prompt --append-system-prompt-file"
 _BUBBLEWRAP_TRIAL = ("bwrap", "--ro-bind", "/", "/", "--dev", "/dev", "--unshare-all", "--proc", procfs.ROOT, "true")
 
 
@@ -50,8 +44,12 @@ class ClaudeSandbox(AgentSandbox):
     mode = ("--permission-mode", "dontAsk")
     settings = ("--settings", json.dumps({"sandbox": _SANDBOX, "permissions": {"allow": ["Edit(./**)"]}}))
     conflicts = "--settings --dangerously-skip-permissions"  # only the last --settings counts
+    advice = (
+        "Your commands run in a sandbox, without a network, and nobody approves an exception. If any other command is "
+        "denied for its shell syntax, put it in a script. Stage files by name, since `git add -A` fails here."
+    )
 
-    def complete(self, own: Argv, setup: Argv, place: SandboxPlace, environ: Mapping[str, str]) -> Argv:
+    def complete(self, setup: Argv, place: SandboxPlace, environ: Mapping[str, str]) -> Argv:
         others = list(setup)
         settings = {}
         if "--settings" in others:  # our hooks and status line
@@ -63,8 +61,6 @@ class ClaudeSandbox(AgentSandbox):
         root = re.sub(r"[][*?\\]", r"\\\g<0>", place.root)
         allowed = settings.setdefault("permissions", {}).setdefault("allow", [])
         allowed += (f"{tool}(/{root}/**)" for tool in ("Read", "Edit"))
-        if not arguments.has_option_or_subcommand(self.table, (*own, *others), _ADVICE_OPTIONS):
-            others += ("--append-system-prompt", _ADVICE)
         return (*others, "--settings", json.dumps(settings))
 
     def prepare(self, place: SandboxPlace) -> None:

@@ -42,8 +42,9 @@ class CodexSandbox(AgentSandbox):
         "-s --sandbox -c=default_permissions --config=default_permissions -p --profile --yolo "
         f"--dangerously-bypass-approvals-and-sandbox --approve-for-me {codex.TABLE.options.local}"
     )
+    advice = "Your other commands run in a sandbox, without a network. Every request to escalate one is declined."
 
-    def complete(self, own: Argv, setup: Argv, place: SandboxPlace, environ: Mapping[str, str]) -> Argv:  # noqa: ARG002
+    def complete(self, setup: Argv, place: SandboxPlace, environ: Mapping[str, str]) -> Argv:
         writable = json.dumps([place.root, *place.git_folders], ensure_ascii=False)
         exclusions = _NO_TEMPORARY_FOLDERS if _is_anything_in_temporary_folder(place, environ) else ()
         # A resumed conversation gets no mode among its own arguments, but its server needs this one.

@@ -43,6 +43,8 @@ class AgentSandbox:
     """The arguments for every start. They also show that the sandbox was chosen."""
     conflicts: str
     """The options that would undo the sandbox, or that it would undo."""
+    advice: str
+    """What a task's briefing says about it."""
 
     def apply(self, argv: Sequence[str], unremovable: Sequence[str] = ()) -> Argv:
         """Return the arguments with the sandbox in place of their own mode. Raises RefusedError.
@@ -71,10 +73,10 @@ class AgentSandbox:
                 return (*argv[:start], *argv[start + count :])
         return tuple(argv)
 
-    def complete(self, own: Argv, setup: Argv, place: SandboxPlace, environ: Mapping[str, str]) -> Argv:
+    def complete(self, setup: Argv, place: SandboxPlace, environ: Mapping[str, str]) -> Argv:
         """Return `setup`, extended with the sandbox settings that depend on `place`, such as its writable folders.
 
-        `own` are the agent's stored arguments, and `setup` those that sot-tui appends at each start.
+        `setup` are the arguments that sot-tui appends at each start.
         """
         raise NotImplementedError
 

@@ -121,6 +121,8 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
 def _apply_system_record(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
     if record.get("subtype") == "turn_duration":
         return summary.with_turn_finished(parse_record_timestamp(record))
+    if record.get("subtype") == "stop_hook_summary" and _has_held_turn_for_mail(record):
+        return summary.with_turn_held_for_mail(parse_record_timestamp(record))
     if record.get("subtype") == "scheduled_task_fire":  # it does not say which, and a timer can fire early
         later = sorted(summary.wake_ups, key=lambda timer: timer.due_at)
         is_due = later and later[0].due_at < parse_record_timestamp(record) + _EARLY_FIRE_SECS
@@ -129,6 +131,11 @@ def _apply_system_record(summary: ConversationSummary, record: dict[str, Any]) -
     if notice.startswith(("Usage limit reached", "Automatic continue")):  # the latter: cancelled, stopped or turned off
         return summary._replace(continues_at_reset="set to continue automatically" in notice)
     return summary
+
+
+def _has_held_turn_for_mail(record: dict[str, Any]) -> bool:
+    notices = (*list_or_empty(record.get("hookAdditionalContext")), *list_or_empty(record.get("hookErrors")))
+    return any(events.HELD_FOR_MAIL.search(str(notice)) for notice in notices)
 
 
 def _apply_user_record(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
@@ -146,8 +153,10 @@ def _apply_user_record(summary: ConversationSummary, record: dict[str, Any]) -> 
     parts = events.extract_message_texts(content)
     if any(part.startswith("[Request interrupted") for part in parts):
         return summary.with_turn_interrupted(now)
-    if results or not parts or record.get("isMeta") or parts[0].startswith(_NO_TURN):
+    if results or not parts or record.get("isMeta"):
         return summary
+    if parts[0].startswith(_NO_TURN):
+        return summary.with_first_prompt(events.event_from_prompt(parts)[1])
     return summary.with_turn_started(now).with_user_message(parts)
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 from sot_tui.agents import copilot
 from sot_tui.agents.report import FILE, IDLE, StatusReport
 from sot_tui.agents.sessions.session import Session, get_nested_text, get_nested_value, parse_pid
+from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.agents.transcripts.summaries.summary import (
     ConversationSummary,
@@ -84,7 +85,9 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
         case "session.start" | "session.resume":
             return summary._replace(turn="", since=now, calls=())
         case "user.message":
-            return summary.with_turn_started(now).with_first_prompt(get_nested_text(data, "content"))
+            return summary.with_turn_started(now).with_user_message(
+                events.extract_message_texts(get_nested_value(data, "content"))
+            )
         case "assistant.turn_start":
             return summary.with_turn_started_if_idle(now)
         case "assistant.message":

@@ -94,7 +94,7 @@ class Session(NamedTuple):
     turn_started: float = 0.0
     """When the last turn started; 0 if that is unknown, or if an earlier process ran it."""
     answer_end: str = ""
-    """The last sentence of the last answer."""
+    """How the last turn ended, as described in `transcripts/summaries/endings.py`."""
     wakes_at: float = 0.0
     """When the last timer that the agent has set for itself starts a turn; 0 if it has none."""
     ended_commands: str = ""

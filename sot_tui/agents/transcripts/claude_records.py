@@ -5,8 +5,6 @@ A sub-agent's transcript also tells that its permission request has been answere
 
 from __future__ import annotations
 
-import re
-
 from sot_tui.agents import claude
 from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.agents.sessions.session import (
@@ -25,9 +23,6 @@ if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.agents.sessions.session import CachedFileReader
-
-_COMMAND = re.compile(r"<command-name>([^<]*)")
-"""Captures the slash command in `<command-name>/clear</command-name>`."""
 
 
 def _parse_claude_record_events(record: dict[str, Any]) -> Iterator[events.Event]:
@@ -77,7 +72,7 @@ def _parse_user_events(record: dict[str, Any], content: object) -> Iterator[even
     if parts:
         if parts[0].startswith(("<local-command-std", "<bash-std")):
             yield events.LOCAL, ""
-        yield events.event_from_prompt([] if record.get("isMeta") else list(map(_strip_command_tags, parts)))
+        yield events.event_from_prompt([] if record.get("isMeta") else parts)
     elif isinstance(content, list) and content:  # a tool's result
         yield from events.mail_events_from_tool_output(
             "\n".join(extract_message_texts(get_nested_value(content[0], "content")))
@@ -85,15 +80,6 @@ def _parse_user_events(record: dict[str, Any], content: object) -> Iterator[even
         result = record.get("toolUseResult")
         if isinstance(result, dict) and ("structuredPatch" in result or "new_source" in result):
             yield events.CHANGED, get_str(result, "filePath") or get_str(result, "notebook_path")
-
-
-def _strip_command_tags(part: str) -> str:
-    """Convert a slash command's XML tags back to the text that the user typed."""
-    name = _COMMAND.search(part) if part.startswith("<command-") else None
-    if name is None:
-        return part
-    arguments = part.partition("<command-args>")[2].partition("</command-args>")[0]
-    return f"{name[1]} {arguments}".strip()
 
 
 FORMAT = events.TranscriptFormat(

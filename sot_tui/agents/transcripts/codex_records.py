@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from sot_tui.agents import codex
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
-from sot_tui.agents.transcripts import events
+from sot_tui.agents.transcripts import events, tags
 from sot_tui.agents.transcripts.events import extract_message_texts
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -34,7 +34,7 @@ def _parse_codex_record_events(record: dict[str, Any]) -> Iterator[events.Event]
     elif role == "user":
         yield events.event_from_prompt(extract_message_texts(payload.get("content")))
     elif role == "assistant":
-        yield events.ASSISTANT, "\n".join(extract_message_texts(payload.get("content")))
+        yield events.ASSISTANT, tags.strip_tags("\n".join(extract_message_texts(payload.get("content"))))
     elif kind == "function_call_output":
         yield from events.mail_events_from_tool_output(get_str(payload, "output").partition("Output:\n")[2].strip())
     elif kind == "task_complete" and not payload.get("error"):

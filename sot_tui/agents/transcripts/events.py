@@ -5,7 +5,9 @@ from __future__ import annotations
 import re
 
 from sot_tui.agents.sessions.session import get_nested_value
+from sot_tui.agents.transcripts import tags
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.task_text import BRIEFING_START
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -41,10 +43,13 @@ NO_MAIL = rb"(?![^\]]{0,600}+\] \[)"
 _MAIL = re.compile(r"\[\d{4}-[\d:T-]{14}Z\] \[[^\]\n]{1,200}\] ")
 """The time and sender before a message, as in `[2026-01-31T09:30:00Z] [api] hello`."""
 MAIL_NOTICE_TAG = "[sot-comm] "
+HELD_FOR_MAIL = re.compile(r"New sot-comm mail for @| is waiting for your answer to question ")
+"""The notices with which `hooks/turn_end.py` makes a turn go on."""
 _NOT_TYPED = re.compile(
     r"\[sot-comm\] |\[Request interrupted|/sot-session-start$|# AGENTS\.md instructions"
+    r"|Another Claude session sent a message:"
     r"|<(?:local-command-|bash-std|system-reminder|task-notification|ide_|environment_context|user_instructions"
-    r"|turn_aborted|user_shell_command|subagent_notification|hook_prompt|skill>)"
+    r"|turn_aborted|user_shell_command|subagent_notification|hook_prompt|skill>|teammate-message)"
 )
 """The start of text that is logged as a prompt although the user did not type it, such as `<system-reminder>`."""
 
@@ -80,7 +85,8 @@ def event_from_prompt(parts: list[str]) -> Event:
 
     If the whole prompt came from software, such as a mail notification, return a WOKEN event with no text.
     """
-    typed = "\n".join([part for part in parts if not _NOT_TYPED.match(part)])
+    texts = (tags.restore_typed_command(tags.strip_tags(part)) for part in parts)
+    typed = "\n".join([text for text in texts if text and not _NOT_TYPED.match(text)]).partition(BRIEFING_START)[0]
     return (USER if typed else WOKEN), typed
 
 

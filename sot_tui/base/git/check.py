@@ -112,7 +112,7 @@ class TurnEnd(NamedTuple):
 
 
 class WorkDoubts(NamedTuple):
-    """What git shows beside the check's result."""
+    """What is known beside the check's result."""
 
     is_untouched: bool = False
     """A task has changed nothing, now or earlier."""
@@ -123,6 +123,8 @@ class WorkDoubts(NamedTuple):
     """What the agent has left where no landing takes it, such as `2 commits on try-redis`."""
     unfinished_merge: str | None = None
     """Names the git operation that is under way in a worktree, or the conflict markers that one has left."""
+    unlanded_senders: tuple[str, ...] = ()
+    """After a failure: the names of the agents that have written to this one, and whose work the check lacked."""
 
 
 class WorkCheck(NamedTuple):
@@ -181,6 +183,13 @@ class WorkCheck(NamedTuple):
     @property
     def answer_mark(self) -> TurnMark:
         return TurnMark(self.answer_turn_number or 0, self.finished_at)
+
+    @property
+    def summary_with_senders(self) -> str:
+        senders = " and ".join(self.doubts.unlanded_senders)
+        if not senders:
+            return self.summary
+        return f"It may pass if merged together with {senders}, which wrote to it. Alone: {self.summary}"
 
     def without_result(self, state: CheckState) -> WorkCheck:
         """Return a copy in another state, without the last result but with the tries, the turn and the branch."""

@@ -11,9 +11,11 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.errors import SotError
 from sot_tui.base.git.check import CheckState, CheckStep
 from sot_tui.engine.checks.lapses import mark_not_run
+from sot_tui.engine.checks.senders import add_unlanded_senders
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.checks.tries import decide_next_try
 from sot_tui.engine.client import EventTopic
@@ -150,6 +152,7 @@ class CheckJobs:
         except SotError as error:
             record = mark_not_run(records[agent.id], error.message)
         else:
+            report = await self._core.pool.run(add_unlanded_senders, self._core.home, self._core.fleet, agent, report)
             record = records[agent.id].with_result(report)
             # Only the base has moved. The result is not new, so it leads to no try and is not logged.
             if report.keeps_result:
@@ -183,6 +186,9 @@ class CheckJobs:
             return False
         record = records[agent.id]
         kept = earlier._replace(turn=record.check.turn, turn_number=record.check.turn_number, is_kept=True)
+        end = record.check.turn_end
+        if endings.is_reported_question(end.answer_end) and end.answer_end != earlier.turn_end.answer_end:
+            return False  # the mail has raised a new question, which the earlier answer must not hide
         records[agent.id] = record._replace(check=kept, before_mail=None)
         self._store.changed.set()
         return True

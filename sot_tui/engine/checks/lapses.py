@@ -71,7 +71,8 @@ def _compare_inputs(record: CheckRecord) -> CheckRecord:
         is_same_work = has_same_commit_and_commands and current.files == before.files
         # Every landing moves the base of all the other tasks, and each of them is checked when it lands.
         has_result = record.check.state in {CheckState.PASSED, CheckState.FAILED} or record.check.doubts.is_untouched
-        if is_same_work and has_result:
+        may_be_repaired = bool(record.check.doubts.unlanded_senders)  # the landing may have brought what it lacked
+        if is_same_work and has_result and not may_be_repaired:
             return record._replace(is_base_unread=True)
         return record.restart(CheckState.CHECKING)
     if current.files == before.files:

@@ -28,9 +28,9 @@ from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.sessions.turn_numbers import TurnCounter
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.agent_keys import parse_terminal_id
-from sot_tui.fleet.checks.current import UNFINISHED, has_local_work
+from sot_tui.fleet.checks.current import has_local_work, is_turn_unfinished
 from sot_tui.fleet.checks.morning import add_merge_order, read_cost
-from sot_tui.fleet.checks.turn_end import read_turn_end
+from sot_tui.fleet.checks.turn_end import has_only_read_mail_since, read_turn_end
 from sot_tui.fleet.lifecycle.decide import decide_phase
 from sot_tui.fleet.lifecycle.facts import collect_facts
 from sot_tui.fleet.lifecycle.phases import Step
@@ -44,7 +44,6 @@ from sot_tui.work.working_copy import approval
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Iterator
 
-    from sot_tui.base.git.turn_mark import TurnMark
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
 
@@ -73,14 +72,6 @@ def _read_places(folders: Iterable[str]) -> dict[str, _Place]:
         common = find_repository_without_git(folder)
         places[folder] = _Place(os.path.realpath(folder), common, bool(common) and approval.checks_turns(common))
     return places
-
-
-def _has_only_read_mail_since(result: WorkCheck, agent: AgentView, turn: TurnMark) -> bool:
-    """Return whether an agent has had turns since a result, and mail has started all of them."""
-    session = agent.evidence.session
-    end = result.turn_end
-    prompts = {session.prompted_at, end.prompted_at or end.began} - {0.0}  # 0 if it is too far back in the log
-    return turn.is_after(result.turn_mark) and session.is_mail_turn and len(prompts) <= 1
 
 
 def _as_unconfirmed(stored: WorkCheck) -> WorkCheck:
@@ -169,7 +160,7 @@ class CheckService:
             if record.check.will_retry:
                 raise RefusedError("Another try is on its way to the agent")
             self._store.records[agent.id] = record
-            if agent.status(now).reported not in UNFINISHED:
+            if not is_turn_unfinished(agent, now):
                 self._restart(agent, CheckState.CHECKING)
                 self._jobs.start(agent, reuse_pass=False)
             await self._save_and_publish()
@@ -329,7 +320,7 @@ class CheckService:
             self._restart(agent, CheckState.AFTER_TURN)
         elif check.is_final and self._has_hanging_command_ended(agent, check, now):
             self._restart(agent, CheckState.AFTER_TURN)  # the command may have changed files since the check
-        if records[agent.id].check.state is CheckState.AFTER_TURN and state not in UNFINISHED:
+        if records[agent.id].check.state is CheckState.AFTER_TURN and not is_turn_unfinished(agent, now):
             if agent.session and agent.session.report.kind == INTERRUPTED:
                 records[agent.id] = tries.end_tries(records[agent.id])  # the user has taken over
             elif self._decide_step(agent, now) is Step.CHECK:
@@ -373,8 +364,9 @@ class CheckService:
         turn = get_turn(agent, now).mark
         earlier = record.check if record.check.is_final else record.before_mail
         # Only when a turn has ended is it certain that the log shows what began it.
-        if earlier and state is CheckState.CHECKING and not _has_only_read_mail_since(earlier, agent, turn):
-            earlier = None
+        if earlier and state is CheckState.CHECKING:
+            is_only_mail = turn.is_after(earlier.turn_mark) and has_only_read_mail_since(earlier.turn_end, agent)
+            earlier = earlier if is_only_mail else None
         record = record.restart(state)._replace(before_mail=earlier)
         check = record.check._replace(at=now, turn=turn.stamp, finished_at=turn.stamp or now, is_kept=False)
         check = check._replace(turn_number=turn.number, answer_turn_number=turn.number)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING
 
+from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.git.check import CheckState
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
@@ -26,6 +27,8 @@ def decide_next_try(record: CheckRecord) -> CheckRecord:
         return record
     if check.state is CheckState.PASSED or check.attempt >= check.tries:
         return end_tries(record)
+    if endings.is_reported_question(check.turn_end.answer_end):
+        return record  # our prompt would take the place of the user's answer
     if tree in record.tried:
         return end_tries(record, "the same files have failed before")
     return record._replace(

@@ -138,6 +138,8 @@ class MergePreview:
     passed_with_uncommitted_files: bool = False
     doubts: str = ""
     """What the last check and review found, if the user should look before merging."""
+    headline: str | None = None
+    """What the agent's report line says."""
     ignored_files: tuple[str, ...] = ()
     """The ignored files that keep the worktree unless the user agrees to delete them."""
     files: tuple[UncommittedFile, ...] = ()

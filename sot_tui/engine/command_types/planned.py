@@ -33,6 +33,8 @@ class TaskPlan(CommandResult):
     agents: tuple[TaskAgent, ...] = ()
     """All that may get a task, the list's own first. Empty from an engine that knows only one agent and no sandbox."""
     installed_agents: tuple[str, ...] = ()
+    can_allow_check: bool = False
+    """Whether the mode `EDITS_AND_CHECK` can be chosen."""
 
     @classmethod
     def failure(cls, reason: str) -> Self:
@@ -55,7 +57,7 @@ class PlanTasks(UsesCallerEnvironment, Command[TaskPlan], name="plan_tasks", if_
     arguments: tuple[str, ...] | None = None
     """None for the project's remembered arguments."""
     mode: str = ""
-    """One of the agent's `start_modes`, `SANDBOX` or `USUAL`. Empty for the sandbox only if the last plan had it."""
+    """One of the agent's `start_modes`, or of a plan's own. Empty for the sandbox only if the last plan had it."""
     tries: int = 0
     review: bool = False
     base: str = ""

@@ -6,20 +6,18 @@ back, and mail to and from anybody else goes on. The counts are kept in memory, 
 
 from __future__ import annotations
 
-from collections import Counter
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.comm import frames, inbox_pages
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.lifecycle.versions import read_version
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.fleet.checks.current import has_local_work
 from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.status.peer_mail import count_senders
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.comm.home import CommHome
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
 
@@ -55,7 +53,7 @@ class ExchangeWatch:
             new = task.mail.total - counted.get(task.address, task.mail.total)
             if new <= 0:
                 continue
-            senders = await self._core.pool.run(_count_senders, self._core.home, task, min(new, _MAX_LINES))
+            senders = await self._core.pool.run(count_senders, self._core.home, task, min(new, _MAX_LINES))
             for sender, count in senders.items():
                 peer = get_roster(self._core.fleet).at_address(sender)
                 if not peer.is_user:
@@ -91,11 +89,3 @@ class ExchangeWatch:
     async def _save(self, task: AgentView, addresses: tuple[str, ...]) -> None:
         async with self._store:
             await self._store.set_ended_exchanges(task.workspace_id, addresses, task.evidence.session.prompted_at)
-
-
-def _count_senders(home: CommHome, task: AgentView, lines: int) -> Counter[str]:
-    """Count who has sent the directed messages among the newest lines that the fleet knows of."""
-    page = inbox_pages.read_inbox_page_without_marking_read(home, task.address, lines, task.mail.total + 1)
-    entries = page.lines if isinstance(page, inbox_pages.InboxPage) else []
-    directed = (entry.line for entry in entries if frames.is_message_addressed_to(entry.line, task.address))
-    return Counter(frame.sender for frame in map(frames.parse_inbox_line, directed) if frame)

@@ -36,6 +36,7 @@ from sot_tui.engine.merges.combined_requests import publish_request_end
 from sot_tui.engine.merges.queue import MergeQueue
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.merge_warnings import list_merge_warnings
+from sot_tui.fleet.checks.turn_end import get_headline
 from sot_tui.fleet.merges import MergeState
 from sot_tui.fleet.planned.task_folders import read_task_folders
 from sot_tui.fleet.roster import get_roster
@@ -93,6 +94,7 @@ async def _plan_merges(context: CommandContext, command: PreviewMerges) -> Merge
             has_edits_since_failed_check=await _has_edits_since_failed_check(context, preview),
             passed_with_uncommitted_files=_has_passed_with_uncommitted_files(context, preview),
             doubts=_describe_doubts(context, preview),
+            headline=_get_headline(context, preview),
         )
         for preview in previews
     ]
@@ -127,6 +129,11 @@ def _add_answers(fleet: Fleet, previews: Sequence[MergePreview]) -> tuple[MergeP
         return replace(preview, shown=replace(preview.shown, answer=answer[:_MAX_ANSWER_CHARS]))
 
     return tuple(map(add_answer, previews))
+
+
+def _get_headline(context: CommandContext, preview: MergePreview) -> str | None:
+    agent = get_roster(context.core.fleet).find(preview.agent)
+    return get_headline(agent, context.home.clock.now()) if agent else None
 
 
 def _describe_doubts(context: CommandContext, preview: MergePreview) -> str:

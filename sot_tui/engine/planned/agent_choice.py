@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import arguments, catalog, custom_agents, permission_modes
 from sot_tui.agents.adapters.lookup import get_adapter
-from sot_tui.agents.permission_modes import SANDBOX, USUAL
+from sot_tui.agents.permission_modes import EDITS_AND_CHECK, SANDBOX, USUAL
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.environment import agent_accounts
@@ -17,6 +17,7 @@ from sot_tui.fleet.planned.agents import TaskAgent, name_agent
 from sot_tui.fleet.planned.task_file import StoredTask
 from sot_tui.fleet.planned.values import PlanWarning
 from sot_tui.session import start_defaults
+from sot_tui.work.checks.inputs import read_approved_check
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -66,6 +67,8 @@ class AgentChoice:
         self.warnings: list[PlanWarning] = []
         self._check_request()
         self.mode = self._choose_mode()
+        can_allow = get_adapter(request.agent).editing_mode and os.path.lexists(f"{project}/.git")
+        self.check_to_allow = read_approved_check(project) if can_allow else None
         self.agents = {key: self._build_agent(key) for key in calls}
 
     def assign(self, tasks: Sequence[PlannedTask], lines: Sequence[int]) -> list[StoredTask]:
@@ -73,6 +76,8 @@ class AgentChoice:
         request = self._request
         by_line = dict(request.agent_by_line)
         sharing = [request.agent, request.shared_with]
+        if self.mode == EDITS_AND_CHECK:
+            tasks = [task._replace(allowed_check=self.check_to_allow) for task in tasks]
         assigned = []
         for task, line in zip(tasks, lines, strict=True):
             if line in by_line or not request.shared_with:
@@ -133,9 +138,19 @@ class AgentChoice:
         if self.mode == SANDBOX:
             problem = f"{name_agent(key)} has no sandbox that sot-tui can use, so its tasks run without one"
             self.warnings.append(PlanWarning(topics.MODE, problem, "To confine them, give them to another agent"))
+        elif is_own and self.mode == EDITS_AND_CHECK:
+            return agent._replace(arguments=self._allow_edits(table, argv), mode=self.mode)
         elif is_own and self.mode != USUAL:
             return agent._replace(arguments=permission_modes.apply_start_mode(table, argv, self.mode), mode=self.mode)
         return agent
+
+    def _allow_edits(self, table: AgentDefinition, argv: Argv) -> Argv:
+        mode = get_adapter(table.key).editing_mode
+        if mode is None:
+            raise RefusedError(f"{table.name} has no permission mode '{EDITS_AND_CHECK}'")
+        if self.check_to_allow is None:
+            raise RefusedError("the project has no approved check that could be allowed")
+        return permission_modes.apply_start_mode(table, argv, mode)
 
     def _confine(self, table: AgentDefinition, sandbox: AgentSandbox, argv: Argv) -> Argv:
         """Return the arguments with the sandbox. If it does not work, add the warning that forbids storing the plan."""

@@ -11,6 +11,7 @@ from sot_tui.agents import catalog
 from sot_tui.base.config import SettingSource
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.git.turn_mark import TurnMark
+from sot_tui.base.task_text import BRIEFING_START
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import (
     CancelTask,
@@ -113,12 +114,24 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
         tasks=tuple(task._replace(text=task.title) for task in tasks),
         warnings=warnings,
         reading=draft.reading,
-        shown_text=tasks[command.shown - 1].text if 0 < command.shown <= len(tasks) else "",
+        shown_text=await context.in_thread(_show_task, tasks, command.shown, choice),
         time_limit=tasks[0].time_limit,
         is_time_limit_set=core.settings.config.sources["time_limit"] is not SettingSource.DEFAULT,
         agents=tuple(choice.agents.values()),
         installed_agents=choice.installed,
+        can_allow_check=choice.check_to_allow is not None,
     )
+
+
+def _show_task(tasks: Sequence[PlannedTask], number: int, choice: AgentChoice) -> str:
+    """Return all that the agent of one task will be told, or "" if no task has this number."""
+    from sot_tui.hooks.task_briefing import build_briefing  # noqa: PLC0415  (as above)
+
+    if not 0 < number <= len(tasks):
+        return ""
+    task = tasks[number - 1]
+    briefing = build_briefing(task, choice.environments[task.agent], has_siblings=len(tasks) > 1)
+    return task.text + BRIEFING_START + briefing
 
 
 def _list_warnings(core: EngineCore, draft: DraftPlan, choice: AgentChoice) -> tuple[PlanWarning, ...]:
@@ -143,8 +156,6 @@ async def _describe_night(
         f"{'This machine is kept' if stays_awake else 'You must keep this machine'} awake. "
         f"{_describe_allowance(agents)}Nothing is merged."
     )
-    if command.tries > 1:
-        text += f" Each task has up to {command.tries} tries."
     if command.review:
         text += " After a pass, the task and its code go to the reviewer's provider."
     return text

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import ResumeRow, SetPromptQueuePaused
 from sot_tui.engine.commands import CommandContext
+from sot_tui.engine.planned.starting import build_first_prompt
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.rows.environment import planned_environment
@@ -27,6 +28,8 @@ from sot_tui.fleet.terminals import ENDED_BY_USER
 from sot_tui.fleet.values import CONTINUE_PROMPT
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.planned.task_file import StoredTask
@@ -96,14 +99,15 @@ class TaskRecovery:
     async def _find_what_it_lacks(self, stored: StoredTask) -> str:
         """Describe what the task's environment lacks. Return "" if nothing, or only what the user has accepted."""
         core = self._core
-        environ = core.get(TerminalServices).require_rows().get_start_environment(stored.row) or core.environ
+        environ = self._get_environment(stored)
         _, lacks = await core.pool.run(partial(planned_environment.restore_environment, core.home, environ, stored))
         return "" if lacks == stored.lacks else lacks
 
     async def _hold(self, stored: StoredTask, agent: AgentView, reason: str) -> None:
         """Leave the task to the user, with its next prompt in a paused queue that gives the reason."""
         queues = await self._prompts.wait_until_running()
-        prompt = StoredPrompt(f"{stored.task.prompt_id}-held", self._choose_prompt(stored, agent), self._clock.now())
+        text = await self._choose_prompt(stored, agent)
+        prompt = StoredPrompt(f"{stored.task.prompt_id}-held", text, self._clock.now())
         await queues.update_queue(
             agent.id, lambda queue: queue._replace(prompts=queue.prompts or (prompt,)).with_hold(UNDELIVERED, reason)
         )
@@ -120,14 +124,19 @@ class TaskRecovery:
             queues = await self._prompts.wait_until_running()
             with suppress(RefusedError):  # the user has just sent or removed it
                 await queues.edit_prompt(agent.stuck_queue.prompts[0].id, by_user=False)
-        text = self._choose_prompt(stored, agent)
+        text = await self._choose_prompt(stored, agent)
         prompt_id = f"{task.prompt_id}-{stored.restarts}"
         await self._prompts.send_prompt_next(agent.id, text, prompt_id, first_task=text != CONTINUE_PROMPT)
 
-    def _choose_prompt(self, stored: StoredTask, agent: AgentView) -> str:
+    async def _choose_prompt(self, stored: StoredTask, agent: AgentView) -> str:
         """Return the task's text if its conversation is known to be empty, and otherwise "continue".
 
         What was seen earlier in this run counts, since a killed agent loses its session before its terminal has ended.
         """
         has_begun = agent.row is not None and self._runs_with_conversation.get(stored.task.id) == agent.row.started
-        return stored.task.text if has_readable_conversation(agent) and not has_begun else CONTINUE_PROMPT
+        if has_begun or not has_readable_conversation(agent):
+            return CONTINUE_PROMPT
+        return await build_first_prompt(self._core, stored.task, self._get_environment(stored))
+
+    def _get_environment(self, stored: StoredTask) -> Mapping[str, str]:
+        return self._core.get(TerminalServices).require_rows().get_start_environment(stored.row) or self._core.environ

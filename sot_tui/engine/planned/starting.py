@@ -26,19 +26,29 @@ from sot_tui.engine.terminals.starting import start_terminal
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.planned.task_file import FAILED, RUNNING, WAITING
 from sot_tui.fleet.user_marks import UserPreferencesFile
+from sot_tui.hooks import task_briefing
 from sot_tui.work import git, worktrees
 from sot_tui.work.checks.stray_files import remember_main_checkout
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.rows.row import Row
     from sot_tui.fleet.planned.task_file import StoredTask
+    from sot_tui.fleet.planned.values import PlannedTask
 
 
 class _ProgramNotFound(RefusedError):
     def __init__(self, message: str, program: str) -> None:
         super().__init__(message)
         self.program = program
+
+
+async def build_first_prompt(core: EngineCore, task: PlannedTask, environ: Mapping[str, str]) -> str:
+    has_siblings = core.get(TaskStore).has_siblings(task)
+    build = partial(task_briefing.build_first_prompt, core.home, task, environ, has_siblings=has_siblings)
+    return await core.pool.run(build)
 
 
 class TaskStart:
@@ -108,7 +118,8 @@ class TaskStart:
         if task.name:
             marks = UserPreferencesFile(core.home, core.environ)
             await core.pool.run(partial(marks.update_preferences, agent_id, {"name": task.name}))
-        sent = await send_first_task(self._context, agent_id, task.text, task.prompt_id)
+        prompt = await build_first_prompt(core, task, self._environ)
+        sent = await send_first_task(self._context, agent_id, prompt, task.prompt_id)
         if not sent.good:
             raise RefusedError(sent.reason)
         core.get(Places).expect_turn(agent_id)

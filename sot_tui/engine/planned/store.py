@@ -10,6 +10,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.git.check import CheckState
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.planned import task_file
+from sot_tui.fleet.planned.siblings import list_siblings
 from sot_tui.fleet.planned.task_file import RUNNING, STARTING, KeptEnvironment, StoredTask, TaskFileContents
 from sot_tui.fleet.planned.task_list import fingerprint
 
@@ -17,6 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Container, Iterable, Mapping
 
     from sot_tui.engine.core import EngineCore
+    from sot_tui.fleet.planned.values import PlannedTask
 
 _REMEMBERED_PLANS = 50
 _REMEMBERED_TASKS = 500
@@ -57,6 +59,9 @@ class TaskStore:
     @property
     def contents(self) -> TaskFileContents:
         return self._contents or TaskFileContents(())
+
+    def has_siblings(self, task: PlannedTask) -> bool:
+        return bool(list_siblings(self.contents, task))
 
     def require_unstarted(self, task_id: str) -> StoredTask:
         stored = self.tasks.get(task_id)

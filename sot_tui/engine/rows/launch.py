@@ -181,7 +181,7 @@ def _build_setup_arguments(
     # The sandbox's settings would be taken for the user's own, which leave no room for ours.
     own = sandbox.remove_settings(definition.start)
     setup = row_setup.build_launch_arguments(home, definition._replace(start=own), agent_env, row.cwd, conversation)
-    return sandbox.complete(own, setup, _find_sandbox_place(row), agent_env)
+    return sandbox.complete(setup, _find_sandbox_place(row), agent_env)
 
 
 def _find_sandbox(row: Row) -> AgentSandbox | None:

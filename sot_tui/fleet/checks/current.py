@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.turns.last_turn import get_turn
@@ -12,13 +13,28 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values import Fleet
 
-UNFINISHED = frozenset({State.WORKING, State.BLOCKED, State.ERROR, State.LIMITED, State.INTERRUPTED})
+_UNFINISHED = frozenset({State.WORKING, State.BLOCKED, State.ERROR, State.LIMITED, State.INTERRUPTED})
+
+
+def has_ended_with_question(agent: AgentView, now: float) -> bool:
+    """Return whether a planned task is blocked only by the question in its report, which its hooks have recorded.
+
+    Its turn has ended normally, as that of an agent without hooks. So its work is checked, and can be accepted.
+    """
+    status = agent.status(now)
+    if not agent.started or status.reported is not State.BLOCKED or status.fact != "question":
+        return False
+    return endings.is_reported_question(agent.evidence.session.answer_end)
+
+
+def is_turn_unfinished(agent: AgentView, now: float) -> bool:
+    return agent.status(now).reported in _UNFINISHED and not has_ended_with_question(agent, now)
 
 
 def get_current_check(agent: AgentView, now: float) -> WorkCheck | None:
     """Return the running or finished check of an agent's last turn. None if that turn is unfinished or unchecked."""
     check = agent.check
-    if check is None or check.state is CheckState.AFTER_TURN or agent.status(now).reported in UNFINISHED:
+    if check is None or check.state is CheckState.AFTER_TURN or is_turn_unfinished(agent, now):
         return None
     return None if get_turn(agent, now).mark.is_after(check.turn_mark) else check
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.checks.current import get_current_check
+from sot_tui.fleet.checks.turn_end import describe_missing_report
 from sot_tui.fleet.checks.wording import explain_check
 from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.lifecycle.status import get_task_status
@@ -25,9 +26,12 @@ def list_merge_warnings(fleet: Fleet, agent: AgentView, now: float) -> list[str]
     warnings = []
     has_failed = check is not None and check.state in {CheckState.FAILED, CheckState.BASE_FAILS}
     if has_failed:
-        warnings.append("Its last check failed")
+        senders = " and ".join(check.doubts.unlanded_senders) if check else ""
+        warnings.append(f"Its last check failed without the work of {senders}" if senders else "Its last check failed")
     elif task and not task.is_sound and (check or task.cause in {Cause.WAIT, Cause.DEAD_END, Cause.REJECTED}):
         warnings.append(f"It {task.cause.value}")
+    if missing_report := describe_missing_report(agent, now):
+        warnings.append(missing_report)
     if check and check.doubts.lost_tests:
         warnings.append(f"Tests lost in {', '.join(check.doubts.lost_tests)}")
     if check and check.has_doubtful_tests and not has_failed:

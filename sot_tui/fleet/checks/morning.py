@@ -209,11 +209,17 @@ def add_merge_order(checks: Mapping[str, WorkCheck]) -> dict[str, WorkCheck]:
     """Set each check's `merge_order`: when its turn finished, but after the work that it is stacked on."""
     by_branch = {(check.repository, check.branch): check for check in checks.values() if check.base}
 
+    latest = max((check.finished_at for check in checks.values()), default=0.0)
+
+    def place_alone(check: WorkCheck) -> float:
+        # Work that may need another's goes last, so that the halving of a failed landing does not try it without that.
+        return latest + len(checks) if check.doubts.unlanded_senders else check.finished_at
+
     def place(check: WorkCheck) -> float:
         stack = [check]
         while (below := by_branch.get((check.repository, stack[-1].base))) and below not in stack:
             stack.append(below)
         # Adding the depth puts a task strictly after every task below it, even one that finished later.
-        return max(item.finished_at + depth for depth, item in enumerate(stack))
+        return max(place_alone(item) + depth for depth, item in enumerate(stack))
 
     return {key: check._replace(merge_order=place(check)) for key, check in checks.items()}

@@ -2,19 +2,14 @@
 
 from __future__ import annotations
 
-import re
-
+from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.git.check import TurnEnd
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm.facts import QUESTION_REPORT
+from sot_tui.comm.report_line import find_report
+from sot_tui.fleet.checks.current import get_current_check
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
-
-_QUESTION = re.compile(
-    r"[?？؟][\s\"'”’)\]*_]*(?:\([^()?]*\)|(?:Please |Just )?(?:let me know|tell me)[^.?]*\.?)?\W*$", re.IGNORECASE
-)
-"""A question at the end of an answer, such as `Shall I go on?` or `Which one? Let me know.`"""
 
 
 def read_turn_end(agent: AgentView, earlier: TurnEnd) -> TurnEnd:
@@ -26,11 +21,39 @@ def read_turn_end(agent: AgentView, earlier: TurnEnd) -> TurnEnd:
     if not session:
         return earlier
     hanging = (part for part in agent.evidence.best_status_report.parts if part.command and not part.port)
+    ending = session.answer_end
+    if has_only_read_mail_since(earlier, agent):  # the question may be too far back in the log
+        ending = endings.keep_question(earlier.answer_end, ending)
     return TurnEnd(
         session.turn_started or earlier.began,
-        session.answer_end,
-        session.answer_end.startswith(QUESTION_REPORT) or bool(_QUESTION.search(session.answer_end)),
+        ending,
+        endings.is_question(ending),
         next((part.says or "a command" for part in hanging), ""),
         session.answer,
         session.prompted_at,
     )
+
+
+def has_only_read_mail_since(end: TurnEnd, agent: AgentView) -> bool:
+    """Return whether mail has started an agent's last turn, and no prompt has come since the turn that ended so."""
+    session = agent.evidence.session
+    prompts = {session.prompted_at, end.prompted_at or end.began} - {0.0}  # 0 if it is too far back in the log
+    return session.is_mail_turn and len(prompts) <= 1
+
+
+def get_turn_end(agent: AgentView, now: float) -> TurnEnd:
+    """Return how the last turn ended. A check remembers that, also after the agent has exited."""
+    check = get_current_check(agent, now)
+    return check.turn_end if check else read_turn_end(agent, TurnEnd())
+
+
+def get_headline(agent: AgentView, now: float) -> str | None:
+    return endings.get_headline(get_turn_end(agent, now).answer_end)
+
+
+def describe_missing_report(agent: AgentView, now: float) -> str | None:
+    """Return a sentence, without its full stop, if a planned task has not said how it ended. Only those are told to."""
+    ending = get_turn_end(agent, now).answer_end
+    if not agent.started or find_report(ending):
+        return None
+    return "It gave no report, so it may be unfinished" if ending else "Its answer is unknown, so there is no report"

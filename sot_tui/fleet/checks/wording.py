@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.git.check import CheckState, UntestedSearch, WorkCheck, describe_skipped_tests
 from sot_tui.base.plurals import pluralize
@@ -70,8 +71,15 @@ def _explain_hold(check: WorkCheck, task: TaskStatus | None) -> str:
     end = check.turn_end
     lost = ", ".join(check.doubts.lost_tests)
     causes = (end.hanging_command and f"Left running: {end.hanging_command}", lost and f"Tests lost in {lost}")
-    quoted = end.answer_end and f'"{end.answer_end}"'
-    return " · ".join(filter(None, (end.answer_end, *causes) if end.asks else (*causes, quoted)))
+    words = endings.strip_keyword(end.answer_end)
+    quoted = f'"{words}"' if words else ""
+    return " · ".join(filter(None, (words, *causes) if end.asks else (*causes, quoted)))
+
+
+def _quote_question_beside_failure(check: WorkCheck) -> str:
+    ending = check.turn_end.answer_end
+    has_failed = check.state in {CheckState.FAILED, CheckState.BASE_FAILS}
+    return f"It asks: {endings.strip_keyword(ending)}" if has_failed and endings.is_reported_question(ending) else ""
 
 
 def _describe_changed_tests(check: WorkCheck, *, is_held: bool) -> tuple[str, str]:
@@ -100,7 +108,8 @@ def explain_check(check: WorkCheck, task: TaskStatus | None = None) -> str:
     """Return what the user should look at: the failure, or what a pass does not cover."""
     skipped = describe_skipped_tests(check.evidence.skipped)
     parts = (
-        _explain_hold(check, task) or check.summary,
+        _explain_hold(check, task) or check.summary_with_senders,
+        _quote_question_beside_failure(check),
         *(text for _, text in _list_notes(check, task, is_held=task is not None and task.is_unfinished_result)),
         _describe_harmless_changes(check),
         skipped,

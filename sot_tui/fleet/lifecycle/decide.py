@@ -242,7 +242,7 @@ def _find_problem(facts: TaskFacts) -> Finding | None:
     answered_at = check.finished_at if check and check.is_kept else facts.turn_at
     problems = []
     if check and check.state is CheckState.FAILED:
-        problems.append(Finding(Cause.CHECK_FAILED, check.summary, check.at))
+        problems.append(Finding(Cause.CHECK_FAILED, check.summary_with_senders, check.at))
     if check and check.state is CheckState.BASE_FAILS:
         problems.append(Finding(Cause.BASE_FAILS, check.summary, check.at))
     if facts.question is not None:

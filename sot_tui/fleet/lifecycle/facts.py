@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.sessions.session import INTERRUPTED
+from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.clock import is_within
-from sot_tui.base.git.check import CheckState, TurnEnd
+from sot_tui.base.git.check import CheckState
 from sot_tui.base.git.decisions import Decision
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet.checks.current import get_check_to_show
-from sot_tui.fleet.checks.turn_end import read_turn_end
+from sot_tui.fleet.checks.current import get_check_to_show, has_ended_with_question
+from sot_tui.fleet.checks.turn_end import get_turn_end
 from sot_tui.fleet.evidence import SETTLE_SECS
 from sot_tui.fleet.lifecycle import waits
 from sot_tui.fleet.lifecycle.decide import Finding, Recovery, TaskFacts
@@ -41,8 +42,7 @@ def collect_facts(fleet: Fleet, agent: AgentView, now: float) -> TaskFacts:
         return TaskFacts(unstarted=Finding(cause, task.describe_wait(now), task.held_since), is_planned=True)
     check = get_check_to_show(agent, now)
     is_checked = check is not None and check.state is not CheckState.AFTER_TURN
-    # A check remembers how its turn ended, also after the agent has exited.
-    end = check.turn_end if check and is_checked else read_turn_end(agent, TurnEnd())
+    end = get_turn_end(agent, now)
     turn = get_turn(agent, now)
     # After an upgrade and a reboot, only the check knows of the turn.
     mark = check.turn_mark if check and not turn.mark.stamp else turn.mark
@@ -60,7 +60,7 @@ def collect_facts(fleet: Fleet, agent: AgentView, now: float) -> TaskFacts:
         has_finished_turn=has_finished,
         is_being_read=_is_being_read(agent, stop, now),
         turn_at=mark.stamp,
-        question=end.answer_end if end.asks else None,
+        question=endings.strip_keyword(end.answer_end) if end.asks else None,
         hanging_command=end.hanging_command,
         has_paused_prompts=bool(agent.queue.due_prompts),  # any that can be sent count as activity
         check=check,
@@ -92,7 +92,7 @@ def find_activity(fleet: Fleet, agent: AgentView, now: float) -> Finding | None:
         return Finding(Cause.TURN, since=since)
     if agent.is_setting_up or (agent.row and agent.row.id in fleet.hand_overs):
         return Finding(Cause.STARTING, since=since)
-    if state is State.BLOCKED:
+    if state is State.BLOCKED and not has_ended_with_question(agent, now):
         return Finding(Cause.CONTINUES, "once it has a place", since) if fleet.has_allowed(agent.all_requests) else None
     if agent.ended or agent.stuck_queue:
         return None
@@ -141,7 +141,7 @@ def _find_stop(agent: AgentView, now: float, *, has_finished: bool) -> Finding |
     row = agent.row
     if row and row.stop_reason and state is not State.BLOCKED:
         return Finding(Cause.TIME_LIMIT, row.stop_reason, row.interrupted)
-    if state is State.BLOCKED:
+    if state is State.BLOCKED and not has_ended_with_question(agent, now):
         return Finding(Cause.DIALOG, status.summary, since)
     if agent.stuck_queue and not agent.ended:
         return Finding(Cause.UNDELIVERED, agent.stuck_queue.paused or agent.stuck_queue.waiting, since)

@@ -10,7 +10,7 @@ from __future__ import annotations
 from sot_tui.agents.sessions.handle_links import QUESTION_CHARS
 from sot_tui.base.clock import is_within, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.comm.facts import WAITING_REPORT
+from sot_tui.comm.report_line import find_report
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.lifecycle.decide import Finding
 from sot_tui.fleet.lifecycle.phases import Cause
@@ -46,8 +46,9 @@ def find_wait(fleet: Fleet, agent: AgentView, now: float) -> Finding | None:
     if declared is not None and declared[:QUESTION_CHARS] != agent.link.answered_wait:
         return Finding(Cause.WAIT, declared, status.since or 0.0)
     # The log shows the end of a turn before its hook has recorded the wait, and an agent may have no hooks.
-    if session and session.answer_end.startswith(WAITING_REPORT):
-        return Finding(Cause.WAIT, session.answer_end.removeprefix(WAITING_REPORT).strip(), session.finished)
+    report = find_report(agent.evidence.session.answer_end)
+    if report and report.waits:
+        return Finding(Cause.WAIT, report.text or "", agent.evidence.session.finished)
     return None
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.agents import arguments, catalog
-from sot_tui.agents.permission_modes import SANDBOX, USUAL
+from sot_tui.agents.permission_modes import EDITS_AND_CHECK, SANDBOX, USUAL
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -36,6 +36,8 @@ def name_agent(key: str) -> str:
 def describe_mode(agent: str, mode: str, argv: Sequence[str]) -> str:
     if mode == SANDBOX:
         return _SANDBOX_MEANING
+    if mode == EDITS_AND_CHECK:
+        return f"{mode}: it edits files and runs exactly the project's check without asking"
     if mode not in {"", USUAL}:
         return f"{mode} mode"
     is_own = arguments.strip_permission_mode(catalog.get_agent_definition(agent), argv) == tuple(argv)

@@ -10,7 +10,8 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.planned.task_file import StoredTask
+    from sot_tui.fleet.planned.task_file import StoredTask, TaskFileContents
+    from sot_tui.fleet.planned.values import PlannedTask
 
 
 class TaskInList(NamedTuple):
@@ -28,12 +29,19 @@ def find_own_task(home: CommHome, environ: Mapping[str, str]) -> TaskInList | No
         contents = task_file.read_task_file(home, environ)
     except UnreadableError:
         return None
-    current = [*contents.tasks, *(stored for stored in contents.finished if stored.row)]
-    own = next((stored for stored in current if _runs_in(stored, row, environ.get("SOT_WORKSPACE_ROOT", ""))), None)
-    if own is None:
-        return None
-    siblings = (stored for stored in current if stored is not own and stored.task.is_in_list_of(own.task))
-    return TaskInList(own, tuple(sorted(siblings, key=lambda stored: stored.task.position)))
+    root = environ.get("SOT_WORKSPACE_ROOT", "")
+    own = next((stored for stored in _list_current(contents) if _runs_in(stored, row, root)), None)
+    return TaskInList(own, list_siblings(contents, own.task)) if own else None
+
+
+def list_siblings(contents: TaskFileContents, task: PlannedTask) -> tuple[StoredTask, ...]:
+    others = (stored for stored in _list_current(contents) if stored.task.id != task.id)
+    siblings = (stored for stored in others if stored.task.is_in_list_of(task))
+    return tuple(sorted(siblings, key=lambda stored: stored.task.position))
+
+
+def _list_current(contents: TaskFileContents) -> list[StoredTask]:
+    return [*contents.tasks, *(stored for stored in contents.finished if stored.row)]
 
 
 def _runs_in(stored: StoredTask, row: str, root: str) -> bool:

@@ -57,6 +57,8 @@ class PlannedTask(NamedTuple):
     """The seconds that the task may work before it is stopped; 0 for no limit."""
     other_agent: str = ""
     """The agent that takes it if its own cannot, as at a usage limit."""
+    allowed_check: str | None = None
+    """The project's check as it was when the user allowed the agent to run it without asking."""
 
     @property
     def has_worktree(self) -> bool:

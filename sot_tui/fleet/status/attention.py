@@ -10,6 +10,7 @@ from types import MappingProxyType
 
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.fleet.checks.current import has_ended_with_question
 from sot_tui.fleet.evidence import NONE, REGISTRY, derive_lasting_state
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.status import get_task_status
@@ -112,6 +113,8 @@ def get_attention_item_ignoring_snooze(fleet: Fleet, agent: AgentView, now: floa
         return None  # one login is one need
     need = _find_need_of_agent(fleet, agent, now)
     task_status = get_task_status(fleet, agent, now)
+    if task_status and task_status.phase is not Phase.NEEDS_YOU and has_ended_with_question(agent, now):
+        return None  # the user has settled it, although the registry keeps the question until the next prompt
     return _follow_phase(agent, task_status, need) if task_status else need
 
 

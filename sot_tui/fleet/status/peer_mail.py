@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from contextlib import suppress
 
 from sot_tui.base.clock import parse_timestamp
@@ -73,3 +74,13 @@ def format_mail_notes(agent: AgentView, *, narrow: bool) -> str:
     if agent.started and agent.started.ended_exchanges:
         notes.append("exchange ended")
     return ", ".join(notes[:1] if narrow else notes)
+
+
+def count_senders(home: CommHome, agent: AgentView, lines: int) -> Counter[str]:
+    """Count who has sent the directed messages among the newest lines that the fleet knows of."""
+    from sot_tui.comm import frames, inbox_pages  # noqa: PLC0415  (as above)
+
+    page = inbox_pages.read_inbox_page_without_marking_read(home, agent.address, lines, agent.mail.total + 1)
+    entries = page.lines if isinstance(page, inbox_pages.InboxPage) else []
+    directed = (entry.line for entry in entries if frames.is_message_addressed_to(entry.line, agent.address))
+    return Counter(frame.sender for frame in map(frames.parse_inbox_line, directed) if frame)

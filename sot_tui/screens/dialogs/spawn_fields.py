@@ -40,7 +40,7 @@ _HINTS = {
     "branch": "",
     "base": "",
     "name": "Optional; only you see it",
-    "tries": "One. With more, it fixes a failed check",
+    "tries": "Two in a plan: a failed check goes back",
 }
 """The text fields, with what each shows while it is empty."""
 _ABOVE = ("machine", "folder")

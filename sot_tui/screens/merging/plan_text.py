@@ -96,6 +96,8 @@ def _list_visible_facts(proposal: MergeProposal, merge: PlannedMerge) -> list[tu
     facts = [fact for position, fact in enumerate(merge.description.facts) if position not in hidden]
     if proposal.is_planned_for_request and proposal.is_for_single_agent:  # the summary has its warning and upstream
         return [(label, text) for label, text in facts if label != "Upstream"]
+    if merge.preview.headline:
+        facts.insert(0, ("Report", merge.preview.headline))
     if merge.preview.doubts:
         return [("Warning", merge.preview.doubts), *facts]
     return facts
@@ -189,7 +191,7 @@ def _describe_manner(merges: list[PlannedMerge]) -> str:
 
 
 def _list_notes(proposal: MergeProposal, landing: list[PlannedMerge]) -> list[str]:
-    """Return notes on the tasks that will land: doubts about them, left-out files and removed worktrees."""
+    """Return notes on the tasks that will land: doubts about them, left-out files, removed worktrees, reports."""
     names = _quote_names(proposal)
     notes = [f"{names[merge.preview.agent]}: {merge.preview.doubts}" for merge in landing if merge.preview.doubts]
     notes += [f"{names[preview.agent]} leaves out {work}" for preview, _, _ in landing for work in preview.stray_work]
@@ -205,7 +207,8 @@ def _list_notes(proposal: MergeProposal, landing: list[PlannedMerge]) -> list[st
     if removed:
         when = "Once it is merged," if proposal.is_planned_for_request else "Then"
         notes.append(f"{when} removes {pluralize(len(removed), 'worktree')}, and ends the agents there")
-    return notes
+    # These come last, so that a long landing pushes no warning out of sight.
+    return notes + [f"{names[preview.agent]}: {preview.headline}" for preview, _, _ in landing if preview.headline]
 
 
 def _render_paragraph(text: str, width: int, max_lines: int) -> Content:

@@ -18,7 +18,7 @@ from textual.widgets import Button
 
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
-from sot_tui.agents.permission_modes import SANDBOX, USUAL
+from sot_tui.agents.permission_modes import EDITS_AND_CHECK, SANDBOX, USUAL
 from sot_tui.base.plurals import pluralize
 from sot_tui.fleet.machine_keys import name_machine
 from sot_tui.fleet.planned import values as topics
@@ -32,6 +32,7 @@ from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.dialogs.project import open_project_dialog
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.planned import plan_text
+from sot_tui.screens.planned.defaults import TIME_LIMITS, fill_in_defaults
 from sot_tui.screens.planned.trust import ask_for_trust
 from sot_tui.screens.widgets.lines import LineList, LineNumberKeys, StyledTextSpan
 from sot_tui.screens.widgets.reader import TextViewer
@@ -57,8 +58,6 @@ _ROW_MARGIN_CELLS = 5
 """The cells of a list row that are not its text: the cursor bar, the task's number, and the gaps."""
 _NOTE_ROWS = 3
 _SETTING_ROWS = 8
-_TIME_LIMITS = (3600, 2 * 3600, 4 * 3600, 8 * 3600, 0, 900, 1800)
-"""The time limits to cycle through, in seconds; 0 is none. The first is proposed unless the settings have one."""
 
 
 class Unplanned(Enum):
@@ -84,22 +83,6 @@ def _cycle(choices: Sequence[T], current: T) -> T:
     if current not in choices:
         return choices[0]
     return choices[(choices.index(current) + 1) % len(choices)]
-
-
-def _fill_in_defaults(request: PlanTasks, plan: TaskPlan) -> PlanTasks:
-    """Return the request with the values that the preview showed, so that confirming stores exactly that plan."""
-    # The list's file may be edited before the user confirms, so keep the text that was read.
-    read_text = plan.reading.source.text if plan.reading else ""
-    if request.source and read_text:
-        request = replace(request, source=request.source._replace(text=read_text))
-    if request.time_limit is None and plan.time_limit is not None:
-        # An engine of 0.4.0 sends only the value, and not whether the settings have one.
-        is_from_settings = plan.is_time_limit_set or plan.time_limit > 0
-        request = replace(request, time_limit=plan.time_limit if is_from_settings else _TIME_LIMITS[0])
-    # The engine may have taken the sandbox from the project's last plan.
-    if any(agent.mode == SANDBOX for agent in plan.agents):
-        request = replace(request, mode=SANDBOX)
-    return request
 
 
 def _count_lines(parts: Sequence[Content]) -> int:
@@ -189,7 +172,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
     def _show_plan(self, request: PlanTasks, plan: TaskPlan) -> None:
         """Adopt a new preview, copy the defaults that the engine chose into the request, and redraw."""
         selected = self._selected
-        self.request = _fill_in_defaults(request, plan)
+        self.request = fill_in_defaults(request, plan)
         self._plan = plan
         # The warnings that a key can settle come first.
         self._warnings = sorted(plan.warnings, key=lambda warning: not self._describe_solution(warning))
@@ -423,6 +406,8 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         # An engine that lists no agents knows neither the sandbox nor a name for the user's own mode.
         modes = [USUAL if agents else ""]
         modes += (name for name, _ in catalog.get_agent_definition(self.request.agent).start_modes)
+        if self._plan.can_allow_check:
+            modes.append(EDITS_AND_CHECK)
         if any(get_adapter(agent.key).load_sandbox() for agent in agents):
             modes.append(SANDBOX)
         return modes
@@ -450,7 +435,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         self._revise(agent_by_line=tuple((line, agent) for line, agent in by_line.items() if agent))
 
     def action_time_limit(self) -> None:
-        time_limit = _cycle(_TIME_LIMITS, self.request.time_limit)
+        time_limit = _cycle(TIME_LIMITS, self.request.time_limit)
         self._show_plan(replace(self.request, time_limit=time_limit), self._plan)
 
     def action_leave_out(self) -> None:

@@ -53,7 +53,16 @@ def list_settings(request: PlanTasks, plan: TaskPlan, reading: ListReport) -> li
         settings.append((_NESTED_ITEMS, MEANINGS.get(reading.source.nested, "")))
     limit = topics.format_time_limit(request.time_limit or 0)
     settings.append(("Time limit", f"{limit} of work for each task" if request.time_limit else "no time limit"))
+    if request.tries:
+        settings.append(("Tries", _describe_tries(request.tries)))
     return [*settings, ("Mode", describe_modes(agents))]
+
+
+def _describe_tries(tries: int) -> str:
+    if tries == 1:
+        return "a failed check waits for you"
+    times = "once" if tries == 2 else f"up to {tries - 1} times"
+    return f"a failed check goes back {times}"
 
 
 def join_settings(settings: list[tuple[str, str]]) -> str:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base.git.check import CheckState, CheckStep
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.task_text import CONTEXT_START
+from sot_tui.fleet.checks.turn_end import describe_missing_report
 from sot_tui.fleet.checks.wording import describe_check_in_full, needs_a_look
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.screens import show
@@ -106,6 +107,7 @@ class TaskPage:
             PagePart("Messages", describe_messages(fleet, line.agent, self._messages if is_read else [])),
             PagePart("After mail", _get_answer_after_mail(line, self._exchanges if is_read else []), is_markdown=True),
             _describe_need(line),
+            _describe_missing_report(line, now),
             _describe_check(line),
             PagePart("Left out", "; ".join(line.check.doubts.stray_work) if line.check else "", "blocked"),
             PagePart("Builds on", _name_predecessor(fleet, line)),
@@ -160,6 +162,12 @@ def _describe_need(line: AgentListEntry) -> PagePart:
     if task is None or task.phase is not Phase.NEEDS_YOU or task.is_finished:
         return PagePart("", "")
     return PagePart("Needs you", f"I{task.reason[1:]}", "blocked")
+
+
+def _describe_missing_report(line: AgentListEntry, now: float) -> PagePart:
+    is_finished = line.task is not None and line.task.is_finished
+    sentence = describe_missing_report(line.agent, now) if is_finished else None
+    return PagePart("Report", f"{sentence}." if sentence else "", "second")
 
 
 def _describe_check(line: AgentListEntry) -> PagePart:

@@ -243,6 +243,8 @@ def _print_plan(plan: _Plan, now: float, machine: str) -> int:
         print_result(sanitize_line(f"Agent: {describe_agents(plan.agents, shared_with)}.", 600))
         print_result(sanitize_line(f"Mode: {describe_modes(plan.agents)} (--mode).", 600))
     print_result(sanitize_line(name_machine(plan.sentence, machine), 600))
+    if plan.tasks[0].tries > 1:
+        print_result(f"Each task has up to {plan.tasks[0].tries} tries.")
     limit = plan.tasks[0].time_limit
     print_result(
         f"A task is stopped after {topics.format_time_limit(limit)} of work (--time-limit)."

@@ -18,6 +18,7 @@ from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet import labels, occupants
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.merge_warnings import list_merge_warnings
+from sot_tui.fleet.checks.turn_end import get_headline
 from sot_tui.fleet.lifecycle.status import list_passed_tasks
 from sot_tui.fleet.planned.task_folders import read_task_folders
 from sot_tui.fleet.queries.agent_names import UnknownAgentError
@@ -395,7 +396,7 @@ class _MergeCommand:
             answer = description.read_session_title_and_last_answer(agent.session).last_answer
             choices = choices._replace(method=plans.SQUASH, message="", answer=answer, agent_folder=folder)
         warnings = list_merge_warnings(self._fleet, agent, self._home.clock.now())
-        return PlannedMerge(agent, plan, choices, ". ".join(warnings))
+        return PlannedMerge(agent, plan, choices, ". ".join(warnings), get_headline(agent, self._home.clock.now()))
 
     def _choose_merge_options(self, agent: AgentView, plan: plans.MergePlan) -> plans.MergeOptions:
         """Return what the command line asks for, with the plan's defaults for the method and the commit message."""

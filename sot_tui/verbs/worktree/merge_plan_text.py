@@ -30,6 +30,7 @@ class PlannedMerge(NamedTuple):
     plan: MergePlan
     options: MergeOptions
     warning: str = ""
+    headline: str | None = None
 
     @property
     def can_start(self) -> bool:
@@ -66,9 +67,10 @@ def print_merge_plans(
 ) -> None:
     """Print what a landing will do. `in_full` prints every task's own plan before the summary."""
     if in_full or len(merges) == 1:
-        for _, plan, options, warning in merges:
+        for _, plan, options, warning, headline in merges:
+            reports = [("Report", headline)] if headline else []
             warnings = [("Warning", warning)] if warning else []
-            facts = [*wording.list_merge_plan_details(plan, options), *warnings]
+            facts = [*reports, *wording.list_merge_plan_details(plan, options), *warnings]
             if len(merges) == 1:
                 facts += request_facts
             print_plan(add_titles_to_branches(wording.format_merge_title(plan, options), titles), facts)
@@ -104,6 +106,9 @@ def _summarize(
     # A task that is expected to stay is still tried, so its commands are shown too.
     commands = _list_facts(merges, FactRole.COMMAND)
     lines += commands
+    for merge in landing:
+        if merge.headline:
+            lines.append(("Report", f"{add_titles_to_branches(merge.plan.source.branch, titles)}: {merge.headline}"))
     lines += [(label, add_titles_to_branches(text, titles)) for label, text in _list_exceptions(landing)]
     removed = sum(wording.will_remove_worktree(merge.plan, merge.options) for merge in landing)
     if removed:
@@ -116,7 +121,7 @@ def _summarize(
 def _list_facts(merges: Sequence[PlannedMerge], role: FactRole) -> dict[tuple[str, str], list[str]]:
     """Return each distinct label and text that has this role, with the branches that it is true of."""
     branches: dict[tuple[str, str], list[str]] = {}
-    for _, plan, options, _ in merges:
+    for _, plan, options, *_ in merges:
         for fact in wording.list_plan_facts(plan, options):
             if fact.role is role:
                 branches.setdefault((fact.label, fact.text), []).append(plan.source.branch)

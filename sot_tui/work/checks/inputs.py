@@ -31,6 +31,12 @@ def find_unapproved_command(common: str, settings: project.ProjectSettings) -> s
     return next((name for name, command in commands.items() if not approval.is_approved(common, command)), "")
 
 
+def read_approved_check(folder: str) -> str | None:
+    """Return the project's check, or None if it has none that may run unattended. Raises SotError."""
+    check = project.read_project_settings(folder).check
+    return check if check and approval.is_approved(git.find_common_git_folder(folder), check) else None
+
+
 def read_inputs(work_tree: Checkout) -> CheckInputs:
     refs = (f"refs/heads/{work_tree.branch}", *work_tree.related_refs)
     shared = (f"{work_tree.common}/{name}" for name in ("config", "packed-refs", "reftable", *refs))

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import re
+from itertools import groupby
 
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
 SUMMARY_CHARS = 300
 _FAILURE_LINES = (r"^\s*(?:--- )?(?:FAIL|ERROR\b|not ok\b|[✗✕●] )|\bFAILED$", r"(?i)error\b|\bfail")
@@ -26,6 +27,50 @@ _FAILED_TEST = re.compile(
     r"|(?:✖|\(fail\)) (.+) [(\[][\d.]+ms.$"  # Node, Bun
     r"|\[ERROR\] (\S+).*Time elapsed.*<<< \w+!$|(.+ > .+) FAILED$"  # Maven, Gradle
 )
+
+
+_DIAGNOSTIC = re.compile(
+    r"Traceback \(|E   |.*?(?:(?:Error|Exception):|\berror(?:\[\w+\]| TS\d+)?:|\bpanic(?::|ked ))|\S+:\d+:\d+: "
+)
+"""The start of what a compiler, a linter or an exception says."""
+_TAIL_LINES = 40
+_PLACES_PER_KIND = 3
+_LINES_BEFORE = 5
+_LINES_AFTER = 12
+_EXCERPT_LINE_CHARS = 500
+_GAP = "[…]"
+
+
+def excerpt_failure(output: Sequence[str]) -> list[str]:
+    """Return the end of a failed command's output, after the earlier places that most likely hold the cause."""
+    lines = [line[:_EXCERPT_LINE_CHARS] for line in output]
+    marked, mentioned = map(re.compile, _FAILURE_LINES)
+    kept = set[int]()
+    for matches in (_FAILED_TEST.match, _DIAGNOSTIC.match, marked.search):
+        kept |= _select_places(lines, matches)
+    if not kept:
+        kept = _select_places(lines, mentioned.search) | set(range(_LINES_AFTER))
+    kept.update(range(len(lines) - _TAIL_LINES, len(lines)))
+    excerpt = []
+    for is_kept, numbers in groupby(range(len(lines)), kept.__contains__):
+        excerpt += [lines[number] for number in numbers] if is_kept else [_GAP]
+    return excerpt
+
+
+def _select_places(lines: Sequence[str], matches: Callable[[str], object]) -> set[int]:
+    """Return the numbers of the lines around the first few matches. A log line that repeats counts once."""
+    numbers = set[int]()
+    seen = set[str]()
+    for number, line in enumerate(lines):
+        if len(seen) == _PLACES_PER_KIND:
+            break
+        if number in numbers or not matches(line.strip()):
+            continue
+        shape = re.sub(r"\d+", "", line)
+        if shape not in seen:
+            seen.add(shape)
+            numbers.update(range(number - _LINES_BEFORE, number + _LINES_AFTER + 1))
+    return numbers
 
 
 def count_skipped_tests(output: Sequence[str]) -> int:

@@ -237,10 +237,9 @@ class TurnCheck:
 
     def _report_failure(self, plan: MergePlan, result: MergeResult) -> CheckReport:
         """Report a run that stopped. The agent gets a prompt only if its own work is at fault."""
-        output = self._read_output()
         state = CheckState.FAILED
         message = result.message
-        summary = pick_failure_line(output) if message.startswith("The check failed") else ""
+        summary = pick_failure_line(result.output) if message.startswith("The check failed") else ""
         if result.failure is MergeFailureReason.CANCELLED:
             return self._report(CheckState.CHECKING, "")
         if result.failure is MergeFailureReason.PROJECT:

@@ -11,10 +11,10 @@ from sot_tui.base.git.check import PassEvidence
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.work import git, project
-from sot_tui.work.checks.output import count_skipped_tests, pick_failure_line
+from sot_tui.work.checks.output import count_skipped_tests, excerpt_failure, pick_failure_line
 from sot_tui.work.checks.steps import keep_only_tests
 from sot_tui.work.merge import prompts
-from sot_tui.work.merge.context import MergeFailureReason, MergeStage, MergeStoppedError, OutputTail
+from sot_tui.work.merge.context import MergeFailureReason, MergeStage, MergeStoppedError
 from sot_tui.work.shell.commands import prepare_command
 from sot_tui.work.working_copy import databases, disposable, isolation, ports, question, teardown
 from sot_tui.work.worktrees import join_names_with_limit
@@ -44,10 +44,15 @@ class StepOutcome(NamedTuple):
 
     @property
     def output(self) -> list[str]:
-        """The last few lines."""
-        tail = OutputTail()
-        tail.append_output(self.printed)
-        return tail.get_last_lines()
+        """What the agent and the user are shown of a failure."""
+        return excerpt_failure(self.lines)
+
+
+def _shorten_output(printed: bytearray) -> None:
+    """Keep the output within its limit. The part that has to go may hold the cause, so its excerpt stays."""
+    if len(printed) > 2 * _KEPT_BYTES:
+        older = project.split_output_into_lines(bytes(printed[:-_KEPT_BYTES]))
+        printed[:-_KEPT_BYTES] = "\n".join(excerpt_failure(older)).encode()
 
 
 class ScratchCommands:
@@ -180,7 +185,7 @@ class ScratchCommands:
         def on_output(data: bytes) -> None:
             context.raise_if_cancelled()
             printed.extend(data)
-            del printed[:-_KEPT_BYTES]
+            _shorten_output(printed)
             context.on_output(b"" if self._is_quiet else data)
             if context.home.clock.monotonic() > deadline:
                 raise TimeoutError

@@ -146,6 +146,13 @@ def build_failed_check_prompt(plan: MergePlan, message: str, command: str, outpu
     )
 
 
+def build_unlanded_work_note(senders: Sequence[str]) -> str:
+    return (
+        f"You have had mail from {sanitize_line(' and '.join(senders))}, whose changes are neither in your folder nor "
+        "in this check. If it fails only for lack of them, change nothing and say so: I can merge the work together."
+    )
+
+
 def build_failed_hook_prompt(plan: MergePlan, hook: str, output: Sequence[str]) -> str:
     return _append_command_output(
         f"The repository's {hook} hook refuses your work on {plan.source.branch}, so it cannot be merged into "
@@ -155,7 +162,7 @@ def build_failed_hook_prompt(plan: MergePlan, hook: str, output: Sequence[str]) 
 
 
 def _append_command_output(request: str, output: Sequence[str]) -> str:
-    return "\n> ".join((f"{request} Its output ends with:\n", *map(sanitize_line, output))) if output else request
+    return "\n> ".join((f"{request} From its output:\n", *map(sanitize_line, output))) if output else request
 
 
 def _format_file_list(names: Sequence[str]) -> str:

@@ -8,6 +8,7 @@ from sot_tui.agents.transcripts.reading import entries, logs
 from sot_tui.agents.transcripts.summaries.wording import markdown_to_one_line
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line, sanitize_lines
+from sot_tui.comm.report_line import put_headline_first
 from sot_tui.work import git
 
 if TYPE_CHECKING:
@@ -59,7 +60,7 @@ def read_session_title_and_last_answer(session: Session | None) -> ConversationS
         except OSError:
             pass  # the commits' messages are used instead
     is_prompt = session.title.endswith("…") or session.title in prompts
-    return ConversationSummary(session.title, _find_whole_answer(session, answers), is_prompt)
+    return ConversationSummary(session.title, put_headline_first(_find_whole_answer(session, answers)), is_prompt)
 
 
 def _find_whole_answer(session: Session, answers: Sequence[str]) -> str:

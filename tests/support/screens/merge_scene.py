@@ -29,7 +29,7 @@ PASSING = ("tests/test_cart.py ............ [ 41%]", "tests/test_coupons.py ....
 FAILING = ("FAILED tests/test_ledger.py::test_sum - KeyError: 'amount'", "1 failed, 213 passed in 8.31s")
 PROMPT = (
     "The check `make test` fails on wt/ledger merged with main, which has newer commits. Please run `git merge main` "
-    "in your folder, fix the failure and commit. Do not change main itself. Its output ends with:\n"
+    "in your folder, fix the failure and commit. Do not change main itself. From its output:\n"
 ) + "".join(f"\n> {line}" for line in FAILING)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_json_object
-from sot_tui.agents.transcripts import claude_records, events
+from sot_tui.agents.transcripts import claude_records, events, tags
 from sot_tui.agents.transcripts.reading.entries import (
     ANSWER,
     COMPACTED,
@@ -107,7 +107,7 @@ def parse_codex_record(record: Record) -> Iterator[TranscriptEntry]:
     elif role == "user":
         yield _build_prompt_entry(get_nested_value(payload, "content"))
     elif role == "assistant":
-        yield TranscriptEntry(ANSWER, _join_message_texts(get_nested_value(payload, "content")))
+        yield TranscriptEntry(ANSWER, tags.strip_tags(_join_message_texts(get_nested_value(payload, "content"))))
     elif kind in {"function_call", "custom_tool_call"}:
         arguments = parse_json_object(
             _join_message_texts(get_nested_value(payload, "arguments")).encode("utf-8", "replace")

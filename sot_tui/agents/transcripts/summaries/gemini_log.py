@@ -23,7 +23,7 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
     now = parse_record_timestamp(record)
     # Every log starts with the session context, which looks like a prompt. Slash commands start no turn either.
     if kind == "user" and message and not message.startswith(("<session_context>", "/")):
-        return summary.with_turn_started(now).with_first_prompt(message)
+        return summary.with_turn_started(now).with_user_message([message])
     if kind == "gemini":
         return _apply_assistant_message(summary, message, list_or_empty(record.get("toolCalls")), now)
     if kind == "error" and summary.turn:

@@ -28,7 +28,9 @@ def summarise_session(database: Connection, session: str, title: str) -> Convers
         message = parse_json_object(str(data).encode())
         now = parse_timestamp(created, 1000)
         if kind == "user":
-            summary = summary.with_turn_started(now).with_first_prompt(get_nested_text(message, "text"))
+            summary = summary.with_turn_started(now).with_user_message(
+                events.extract_message_texts(get_nested_value(message, "text"))
+            )
         elif kind == "assistant":
             summary = _apply_assistant_message(summary.with_turn_started_if_idle(now), message.get("content"), now)
         elif get_nested_text(message, "outcome") == "failed":

@@ -22,8 +22,8 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
     now = parse_record_timestamp(record)
     match get_nested_text(message, "role"):
         case "user":
-            return summary.with_turn_started(now).with_first_prompt(
-                "\n".join(events.extract_message_texts(get_nested_value(message, "content")))
+            return summary.with_turn_started(now).with_user_message(
+                events.extract_message_texts(get_nested_value(message, "content"))
             )
         case "assistant":
             return _apply_assistant_message(summary, message, now)

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
+
 from sot_tui.agents.report import BLOCKED, DONE, ERROR, FILE, IDLE, WORKING, StatusReport
 from sot_tui.agents.sessions.session import INTERRUPTED, get_nested_value, parse_timestamp
 from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
-from sot_tui.agents.transcripts import events
-from sot_tui.agents.transcripts.summaries import wording
+from sot_tui.agents.transcripts import events, tags
+from sot_tui.agents.transcripts.summaries import endings, wording
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -16,6 +18,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
 
 _MAX_CALLS = 32
+_ASKS_BY_MAIL = r"sot-tui'? ask @operator"
 
 
 class PendingToolCall(NamedTuple):
@@ -66,6 +69,16 @@ class ConversationSummary(NamedTuple):
     """Whether a notice of new mail, and not a prompt, started the last turn."""
     earlier_prompt_at: float = 0.0
     """`prompted_at` as it was before the last turn."""
+    earlier_ending: str = ""
+    """`ending` as it was before the last turn, unless mail may answer it."""
+    has_asked_by_mail: bool = False
+    """The last turn ran `sot-tui ask @operator`. That question stays open by itself, and its answer comes as mail."""
+    command: str | None = None
+    """The slash command or `!` command that was typed last. It is the first prompt if the model replies to it."""
+
+    @property
+    def ending(self) -> str:
+        return endings.keep_question(self.earlier_ending, self.answer_end) if self.is_mail_turn else self.answer_end
 
     @property
     def prompted_at(self) -> float:
@@ -105,7 +118,7 @@ class ConversationSummary(NamedTuple):
             prompted_at=self.prompted_at,
             activity=self.current_activity_text if is_active else "",
             answer=answer,
-            answer_end=self.answer_end if answer else "",
+            answer_end=self.ending if answer else "",
             finished=self.since if is_done and is_current else 0.0,
             answered_at=self.since if is_done else None,
             turn_started=self.turn_started if is_current else 0.0,
@@ -124,9 +137,20 @@ class ConversationSummary(NamedTuple):
 
     def with_turn_started(self, now: float) -> ConversationSummary:
         """Start a new turn, clearing the previous turn's calls, answer and error."""
-        summary = self._replace(is_mail_turn=False, earlier_prompt_at=self.prompted_at)
-        return summary._replace(
-            turn=WORKING, since=now, turn_started=now, calls=(), last_step="", answer="", error="", limit_resets=0.0
+        return self._replace(
+            turn=WORKING,
+            since=now,
+            turn_started=now,
+            calls=(),
+            last_step="",
+            answer="",
+            answer_end="",
+            error="",
+            limit_resets=0.0,
+            is_mail_turn=False,
+            has_asked_by_mail=False,
+            earlier_prompt_at=self.prompted_at,
+            earlier_ending="" if self.has_asked_by_mail else self.ending,
         )
 
     def with_turn_started_if_idle(self, now: float) -> ConversationSummary:
@@ -134,28 +158,42 @@ class ConversationSummary(NamedTuple):
 
         This is needed because only part of a log is read, so the record that started the turn may have been missed.
         """
-        return self if self.turn == WORKING else self.with_turn_started(now)
+        summary = self._with_title(self.command) if self.command else self
+        return summary if self.turn == WORKING else summary.with_turn_started(now)
+
+    def with_turn_held_for_mail(self, now: float) -> ConversationSummary:
+        """Go on after an answer, because our Stop hook has found mail. A report in that answer still counts."""
+        return self.with_turn_started(now)._replace(is_mail_turn=True, answer_end=self.answer_end)
 
     def with_user_message(self, parts: list[str]) -> ConversationSummary:
         """Record what has started the running turn: a notice of new mail, or a prompt."""
+        summary = self._replace(command=None)
         if events.is_mail_notice(parts):
-            return self._replace(is_mail_turn=True)
+            return summary._replace(is_mail_turn=True)
         typed = events.event_from_prompt(parts)[1]
-        return self._replace(is_mail_turn=False).with_first_prompt(typed) if typed else self
+        return summary._replace(is_mail_turn=False).with_first_prompt(typed) if typed else summary
 
     def with_first_prompt(self, prompt: str) -> ConversationSummary:
-        """Store a prompt as the fallback title if it is the conversation's first. Slash commands are ignored."""
-        if self.first_prompt or prompt.startswith(("/", "<", events.MAIL_NOTICE_TAG)):
+        """Store a prompt as the fallback title if it is the conversation's first."""
+        if self.first_prompt or not prompt or prompt.startswith("<"):
             return self
-        return self._replace(first_prompt=wording.markdown_to_one_line(prompt, wording.TITLE_CHARS))
+        if prompt.startswith(("/", "!")):  # a command such as /model says nothing about the conversation
+            return self._replace(command=prompt[: wording.LINE_CHARS])
+        return self._with_title(prompt)
+
+    def _with_title(self, prompt: str) -> ConversationSummary:
+        return self._replace(first_prompt=wording.markdown_to_one_line(prompt, wording.TITLE_CHARS), command=None)
 
     def with_assistant_message(self, markdown: str, now: float) -> ConversationSummary:
         """Record a message from the agent as its latest answer."""
+        markdown = tags.strip_tags(markdown)
         message = wording.markdown_to_one_line(markdown)
         if not message:
             return self
         summary = self.with_turn_started_if_idle(now)
-        return summary._replace(answer=message, last_step=message, answer_end=wording.quote_ending(markdown))
+        return summary._replace(
+            answer=message, last_step=message, answer_end=endings.quote_ending(markdown, summary.answer_end)
+        )
 
     def with_tool_call(self, call_id: str, tool: str, arguments: object, now: float) -> ConversationSummary:
         """Return the summary with a new tool call added to the calls that have no result yet."""
@@ -163,7 +201,10 @@ class ConversationSummary(NamedTuple):
         subject = wording.to_one_line(
             wording.extract_shell_command(arguments) or wording.describe_tool_call(tool, arguments, default_verb="")
         )
-        return self.with_pending_tool_call(
+        summary = self.with_turn_started_if_idle(now)
+        if re.search(_ASKS_BY_MAIL, subject):
+            summary = summary._replace(has_asked_by_mail=True)
+        return summary.with_pending_tool_call(
             PendingToolCall(call_id, activity, subject, now, wording.extract_question(arguments))
         )
 

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import os
 import re
-from itertools import dropwhile
 
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_json_object
-from sot_tui.comm.facts import REPORT_LINE
 
 LINE_CHARS = 300
 TITLE_CHARS = 80
@@ -15,7 +13,6 @@ TITLE_CHARS = 80
 _WRAPPER = r"(?:(?:/usr/local|/opt/homebrew|/usr)?/bin/)?(?:ba|z|da)?sh -l?c "
 _BLOCK_MARKUP = r"(?m)^[ \t]*(?:(?:```|~~~).*|[-*_=|: ]{3,}$|(?:#{1,6}|[-*+>]) +)"
 _INLINE_MARKUP = r"\*\*(?=[^\s/*])([^*\n]+)\*\*|`([^`\n]+)`|!?\[([^\]\n]+)\]\([^)\s]+\)"
-_CHOICE = r"\s*(?:$|[-*+] |\(?\w[.)] )"
 _PATCHED_FILE = r"(?m)^\*\*\* (?:Add|Update|Delete) File: (.+)"
 
 _VERBS = (
@@ -43,25 +40,6 @@ def markdown_to_one_line(markdown: str, limit: int = LINE_CHARS) -> str:
     """Return the start of a Markdown text on one line, without its markup."""
     stripped = re.sub(_BLOCK_MARKUP, "", markdown[: 8 * limit])
     return to_one_line(re.sub(_INLINE_MARKUP, lambda match: match[match.lastindex or 0].strip("`"), stripped), limit)
-
-
-def quote_ending(markdown: str) -> str:
-    """Return the last sentence of a Markdown text on one line, or the question if the text ends with its choices.
-
-    If its last report line asks or waits, return that whole line instead, wherever it stands.
-    """
-    reports = re.findall(REPORT_LINE, markdown) if "SITREP-" in markdown else []
-    kind, text = reports[-1] if reports else ("", "")
-    if kind:
-        return to_one_line(f"SITREP{kind}: {text.strip(' *')}")
-    lines = markdown[-8 * LINE_CHARS :].strip().split("\n")
-    prose = list(dropwhile(re.compile(_CHOICE).match, reversed(lines)))
-    last = prose[0] if prose and prose[0].rstrip("*_: ").endswith(("?", "？")) else lines[-1]
-    *earlier, sentence = re.split(r"(?<=[.!?]) +(?=[A-Z])", markdown_to_one_line(last, 8 * LINE_CHARS))
-    # A question is kept together with a remark that follows it.
-    if earlier and earlier[-1].endswith("?"):
-        sentence = f"{earlier[-1]} {sentence}"
-    return sentence if len(sentence) <= LINE_CHARS else f"…{sentence[1 - LINE_CHARS :]}"
 
 
 def strip_shell_wrapper(command: str) -> str:

@@ -12,7 +12,8 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.cli import VERBS, subcommand_module_name
 from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.home import CommHome
-from sot_tui.hooks import skills, turn_report
+from sot_tui.comm.report_line import find_report
+from sot_tui.hooks import skills
 from sot_tui.hooks.skills import SkillFileState
 from sot_tui.setup.scripts import SCRIPTS
 from tests.support.state_scene import scene
@@ -42,7 +43,7 @@ def test_every_script_that_the_skill_names_is_installed() -> None:
 
 def test_report_markers_are_parsed_as_the_skill_describes() -> None:
     shown = [line.strip() for line in TEXT.splitlines() if line.strip().startswith("SITREP")]
-    found = [marker.verb for line in shown if (marker := turn_report.find_last_report_marker(line)) is not None]
+    found = [marker.verb for line in shown if (marker := find_report(line)) is not None]
     assert found == [StatusSubcommand.DONE, StatusSubcommand.BLOCKED, StatusSubcommand.WAITING]
 
 

@@ -10,8 +10,8 @@ import pytest
 from sot_tui.base.text import MAX_LINE_CHARS
 from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.home import CommHome
+from sot_tui.comm.report_line import TurnReport, find_report
 from sot_tui.hooks import stop_feedback, turn_report
-from sot_tui.hooks.turn_report import TurnReportMarker, find_last_report_marker
 from tests.support.state_scene import scene
 
 if TYPE_CHECKING:
@@ -26,28 +26,28 @@ HELD = "New sot-comm mail for @h — run comm-poll.sh now, act on it, then end t
 @pytest.mark.parametrize(
     ("text", "marker"),
     [
-        ("SITREP: all done", TurnReportMarker(StatusSubcommand.DONE, "all done")),
-        ("SITREP-QUESTION: which?", TurnReportMarker(StatusSubcommand.BLOCKED, "which?")),
-        ("SITREP-WAITING: for CI", TurnReportMarker(StatusSubcommand.WAITING, "for CI")),
-        ("prose\n\nSITREP: headline\n\nmore prose", TurnReportMarker(StatusSubcommand.DONE, "headline")),
+        ("SITREP: all done", TurnReport(StatusSubcommand.DONE, "all done")),
+        ("SITREP-QUESTION: which?", TurnReport(StatusSubcommand.BLOCKED, "which?")),
+        ("SITREP-WAITING: for CI", TurnReport(StatusSubcommand.WAITING, "for CI")),
+        ("prose\n\nSITREP: headline\n\nmore prose", TurnReport(StatusSubcommand.DONE, "headline")),
         (
             "## **SITREP-QUESTION:** Which branch?  \nbecause",
-            TurnReportMarker(StatusSubcommand.BLOCKED, "** Which branch?"),
+            TurnReport(StatusSubcommand.BLOCKED, "** Which branch?"),
         ),
-        ("**SITREP-QUESTION: which box?**\n", TurnReportMarker(StatusSubcommand.BLOCKED, "which box?")),
-        ("SITREP-WAITING:\n\nfor the nightly run", TurnReportMarker(StatusSubcommand.WAITING, "for the nightly run")),
-        ("**SITREP:**\n\n  the docs\nmore", TurnReportMarker(StatusSubcommand.DONE, "the docs")),
-        ("SITREP: first\nSITREP-WAITING: last", TurnReportMarker(StatusSubcommand.WAITING, "last")),
-        ("SITREP: a\r\nb", TurnReportMarker(StatusSubcommand.DONE, "a")),
-        ("SITREP:", TurnReportMarker(StatusSubcommand.DONE, None)),
-        ("SITREP-QUESTION:  \n \n", TurnReportMarker(StatusSubcommand.BLOCKED, None)),
-        ("SITREP: 项目 — done", TurnReportMarker(StatusSubcommand.DONE, "项目 — done")),
-        ("SITREP: half \ud83d", TurnReportMarker(StatusSubcommand.DONE, "half \ufffd")),
-        ("SITREP: " + "x" * 3000, TurnReportMarker(StatusSubcommand.DONE, "x" * 1999 + "…")),
+        ("**SITREP-QUESTION: which box?**\n", TurnReport(StatusSubcommand.BLOCKED, "which box?")),
+        ("SITREP-WAITING:\n\nfor the nightly run", TurnReport(StatusSubcommand.WAITING, "for the nightly run")),
+        ("**SITREP:**\n\n  the docs\nmore", TurnReport(StatusSubcommand.DONE, "the docs")),
+        ("SITREP: first\nSITREP-WAITING: last", TurnReport(StatusSubcommand.WAITING, "last")),
+        ("SITREP: a\r\nb", TurnReport(StatusSubcommand.DONE, "a")),
+        ("SITREP:", TurnReport(StatusSubcommand.DONE, None)),
+        ("SITREP-QUESTION:  \n \n", TurnReport(StatusSubcommand.BLOCKED, None)),
+        ("SITREP: 项目 — done", TurnReport(StatusSubcommand.DONE, "项目 — done")),
+        ("SITREP: half \ud83d", TurnReport(StatusSubcommand.DONE, "half \ufffd")),
+        ("SITREP: " + "x" * 3000, TurnReport(StatusSubcommand.DONE, "x" * 1999 + "…")),
     ],
 )
-def test_last_marker_in_a_message_is_found_with_its_text(text: str, marker: TurnReportMarker) -> None:
-    assert turn_report.find_last_report_marker(text) == marker
+def test_last_marker_in_a_message_is_found_with_its_text(text: str, marker: TurnReport) -> None:
+    assert find_report(text) == marker
 
 
 @pytest.mark.parametrize(
@@ -56,7 +56,7 @@ def test_last_marker_in_a_message_is_found_with_its_text(text: str, marker: Turn
      "sitrep: x", "MYSITREP: x"],
 )  # fmt: skip
 def test_message_without_a_marker_gives_none(text: str) -> None:
-    assert turn_report.find_last_report_marker(text) is None
+    assert find_report(text) is None
 
 
 # -- the turn ---------------------------------------------------------------------------------------------------------
@@ -81,7 +81,7 @@ def codex(role: str, text: str, **more: object) -> dict[str, Any]:
     return {"type": CODEX, "payload": message, **more}
 
 
-def marker(folder: Path, lines: Iterable[dict[str, Any] | str], last: str = "", **more: Any) -> TurnReportMarker | None:
+def marker(folder: Path, lines: Iterable[dict[str, Any] | str], last: str = "", **more: Any) -> TurnReport | None:
     path = folder / "transcript.jsonl"
     path.write_text("".join((line if isinstance(line, str) else json.dumps(line)) + "\n" for line in lines))
     home = CommHome(str(folder / "comm"))
@@ -93,7 +93,7 @@ def marker(folder: Path, lines: Iterable[dict[str, Any] | str], last: str = "", 
 def test_last_marker_anywhere_in_the_turn_is_used(tmp_path: Path) -> None:
     """WAK-15: the turn's latest marker sets the state, once the turn is allowed to end."""
     lines = [user(), says("SITREP: early"), RESULT, says("SITREP-QUESTION: late"), RESULT, says("anything else?")]
-    assert marker(tmp_path, lines) == TurnReportMarker(StatusSubcommand.BLOCKED, "late")
+    assert marker(tmp_path, lines) == TurnReport(StatusSubcommand.BLOCKED, "late")
 
 
 def test_marker_from_before_the_turn_is_ignored(tmp_path: Path) -> None:
@@ -101,12 +101,10 @@ def test_marker_from_before_the_turn_is_ignored(tmp_path: Path) -> None:
 
 
 def test_marker_in_the_last_message_of_the_agent_wins_over_the_transcript(tmp_path: Path) -> None:
-    assert marker(tmp_path, [user(), says("SITREP: early")], "SITREP-WAITING: late") == TurnReportMarker(
+    assert marker(tmp_path, [user(), says("SITREP: early")], "SITREP-WAITING: late") == TurnReport(
         StatusSubcommand.WAITING, "late"
     )
-    assert marker(tmp_path, [user(), says("SITREP: early")], "no marker") == TurnReportMarker(
-        StatusSubcommand.DONE, "early"
-    )
+    assert marker(tmp_path, [user(), says("SITREP: early")], "no marker") == TurnReport(StatusSubcommand.DONE, "early")
 
 
 @pytest.mark.parametrize(
@@ -128,7 +126,7 @@ def test_marker_in_the_last_message_of_the_agent_wins_over_the_transcript(tmp_pa
 )
 def test_record_that_is_not_a_prompt_does_not_start_a_new_turn(tmp_path: Path, aside: dict[str, Any] | str) -> None:
     """WAK-15: the turn continues across the notice that holds it."""
-    assert marker(tmp_path, [user(), says("SITREP: kept"), aside], told=[HELD]) == TurnReportMarker(
+    assert marker(tmp_path, [user(), says("SITREP: kept"), aside], told=[HELD]) == TurnReport(
         StatusSubcommand.DONE, "kept"
     )
 
@@ -149,8 +147,8 @@ def test_nothing_older_than_the_known_start_of_the_turn_counts(tmp_path: Path) -
         says("nothing", timestamp="2026-01-02T03:05:01.000Z"),
     ]
     assert marker(tmp_path, lines, since="2026-01-02T03:05:00Z") is None
-    assert marker(tmp_path, lines) == TurnReportMarker(StatusSubcommand.DONE, "old")
-    assert marker(tmp_path, lines, since="2026-01-02T03:04:09Z") == TurnReportMarker(StatusSubcommand.DONE, "old")
+    assert marker(tmp_path, lines) == TurnReport(StatusSubcommand.DONE, "old")
+    assert marker(tmp_path, lines, since="2026-01-02T03:04:09Z") == TurnReport(StatusSubcommand.DONE, "old")
 
 
 def test_messages_of_a_codex_turn_are_read_too(tmp_path: Path) -> None:
@@ -160,7 +158,7 @@ def test_messages_of_a_codex_turn_are_read_too(tmp_path: Path) -> None:
         codex("user", "b"),
         codex("assistant", "SITREP: new"),
     ]
-    assert marker(tmp_path, lines) == TurnReportMarker(StatusSubcommand.DONE, "new")
+    assert marker(tmp_path, lines) == TurnReport(StatusSubcommand.DONE, "new")
     assert marker(tmp_path, lines[:3]) is None
 
 
@@ -172,8 +170,8 @@ def test_messages_of_a_codex_turn_are_read_too(tmp_path: Path) -> None:
 def test_no_line_is_lost_in_a_transcript_longer_than_one_read(tmp_path: Path, at: int) -> None:
     filler = {"type": "assistant", "message": {"role": "assistant", "content": "x" * at}}
     lines = [user(), says("SITREP: far"), *[filler] * 5]
-    assert marker(tmp_path, lines) == TurnReportMarker(StatusSubcommand.DONE, "far")
-    assert marker(tmp_path, [says("SITREP: first"), *[filler] * 5]) == TurnReportMarker(StatusSubcommand.DONE, "first")
+    assert marker(tmp_path, lines) == TurnReport(StatusSubcommand.DONE, "far")
+    assert marker(tmp_path, [says("SITREP: first"), *[filler] * 5]) == TurnReport(StatusSubcommand.DONE, "first")
 
 
 def test_only_the_end_of_a_transcript_over_the_size_limit_counts(
@@ -182,9 +180,7 @@ def test_only_the_end_of_a_transcript_over_the_size_limit_counts(
     monkeypatch.setattr(turn_report, "MAX_TRANSCRIPT_BYTES", 3000)
     filler = says("x" * 1000)
     assert marker(tmp_path, [user(), says("SITREP: far"), *[filler] * 9]) is None
-    assert marker(tmp_path, [user(), *[filler] * 9, says("SITREP: near")]) == TurnReportMarker(
-        StatusSubcommand.DONE, "near"
-    )
+    assert marker(tmp_path, [user(), *[filler] * 9, says("SITREP: near")]) == TurnReport(StatusSubcommand.DONE, "near")
 
 
 def test_unreadable_transcript_gives_no_marker(tmp_path: Path) -> None:
@@ -207,7 +203,7 @@ def test_marker_text_is_kept_whole_up_to_the_line_length_and_cut_beyond_it() -> 
         (MAX_LINE_CHARS, "x" * MAX_LINE_CHARS),
         (MAX_LINE_CHARS + 1, "x" * (MAX_LINE_CHARS - 1) + "…"),
     ):
-        found = find_last_report_marker("SITREP: " + "x" * length)
+        found = find_report("SITREP: " + "x" * length)
         assert found is not None
         assert found.text == said
 

@@ -154,9 +154,9 @@ def test_resumed_task_repairs_a_conflict_and_only_its_messages_leave_the_sandbox
     # Claude Code lets no command out whose path needs quotes.
     has_quoted_path = agent == "claude" and QUOTED_COMMAND.startswith("'")
     if IS_INSTALLED_IN_TEMPORARY_FOLDER or has_quoted_path:
-        assert {"claude": "cannot work inside the sandbox", "codex": "rejected"}[agent] in file_result
+        assert "is installed" in status_result
         assert f"said by {agent}" not in registry
     else:
-        assert {"claude": "denied", "codex": "rejected"}[agent] in file_result
+        assert "may not use the option --file" in file_result
         assert "read-only" not in status_result.lower()
         assert f"said by {agent}" in registry

@@ -53,7 +53,7 @@ class Team:
 
     def run(self, arguments):
         """Name the program as the briefing does."""
-        program = re.search(r"`([^`]+) ask @operator", self.conversation)[1]
+        program = re.search(r"`([^`]+) send @NAME", self.conversation)[1]
         command = f"{program} {arguments}"
         if self.agent == "claude":
             return ToolCall("Bash", {"command": command})

@@ -1,0 +1,56 @@
+"""Names the agents whose unmerged work a failed check may have lacked, such as one that has announced a rename.
+
+This is only a hint. The check's result stands, and no task comes to depend on another.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.base.git.check import CheckState
+from sot_tui.fleet import labels
+from sot_tui.fleet.checks.current import has_local_work
+from sot_tui.fleet.lifecycle.phases import Phase
+from sot_tui.fleet.lifecycle.status import get_task_status
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.status.peer_mail import count_senders
+from sot_tui.work.checks.inputs import find_repository_without_git
+from sot_tui.work.checks.values import CheckReport
+from sot_tui.work.merge.prompts import build_unlanded_work_note
+
+if TYPE_CHECKING:
+    from sot_tui.base.git.check import WorkCheck
+    from sot_tui.comm.home import CommHome
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import Fleet
+
+_MAX_MESSAGES = 200
+_MAX_NAMES = 3
+
+
+def add_unlanded_senders(home: CommHome, fleet: Fleet, agent: AgentView, report: CheckReport) -> CheckReport:
+    """Return the report with those agents' names, for the user and in the agent's prompt. It blocks."""
+    check, details = report
+    roster = get_roster(fleet)
+    agent = roster.refresh(agent)
+    if check.state is not CheckState.FAILED or not agent.mail.total:
+        return report
+    senders = map(roster.at_address, count_senders(home, agent, _MAX_MESSAGES))
+    others = (sender for sender in senders if sender.work_folder != agent.work_folder)
+    unlanded = [sender for sender in others if _may_lack_work_of(fleet, sender, check, home.clock.now())]
+    if not unlanded:
+        return report
+    names = tuple(labels.display_name(fleet, sender) for sender in unlanded[-_MAX_NAMES:])
+    return CheckReport(
+        check._replace(doubts=check.doubts._replace(unlanded_senders=names)),
+        details._replace(fix_prompt=f"{details.fix_prompt}\n\n{build_unlanded_work_note(names)}"),
+    )
+
+
+def _may_lack_work_of(fleet: Fleet, sender: AgentView, check: WorkCheck, now: float) -> bool:
+    if not has_local_work(sender) or find_repository_without_git(sender.work_folder) != check.repository:
+        return False
+    if sender.check and (sender.check.state is CheckState.NO_CHANGES or sender.check.branch == check.base):
+        return False
+    task = get_task_status(fleet, sender, now)
+    return task is None or task.phase not in {Phase.LANDED, Phase.REJECTED}

@@ -1,0 +1,33 @@
+"""What the dashboard's plan proposes where the user has chosen nothing. The command line has no such defaults."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from sot_tui.agents.permission_modes import SANDBOX
+
+if TYPE_CHECKING:
+    from sot_tui.engine.client import PlanTasks, TaskPlan
+
+_DEFAULT_TRIES = 2
+TIME_LIMITS = (3600, 2 * 3600, 4 * 3600, 8 * 3600, 0, 900, 1800)
+"""The time limits to cycle through, in seconds; 0 is none. The first is proposed unless the settings have one."""
+
+
+def fill_in_defaults(request: PlanTasks, plan: TaskPlan) -> PlanTasks:
+    """Return the request with the values that the preview showed, so that confirming stores exactly that plan."""
+    # The list's file may be edited before the user confirms, so keep the text that was read.
+    read_text = plan.reading.source.text if plan.reading else ""
+    if request.source and read_text:
+        request = replace(request, source=request.source._replace(text=read_text))
+    if request.time_limit is None and plan.time_limit is not None:
+        # An engine of 0.4.0 sends only the value, and not whether the settings have one.
+        is_from_settings = plan.is_time_limit_set or plan.time_limit > 0
+        request = replace(request, time_limit=plan.time_limit if is_from_settings else TIME_LIMITS[0])
+    if not request.tries and any(task.has_worktree for task in plan.tasks):
+        request = replace(request, tries=_DEFAULT_TRIES)
+    # The engine may have taken the sandbox from the project's last plan.
+    if any(agent.mode == SANDBOX for agent in plan.agents):
+        request = replace(request, mode=SANDBOX)
+    return request
