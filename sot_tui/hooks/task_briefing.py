@@ -96,4 +96,4 @@ def _describe_check(task: PlannedTask) -> str:
         return "The project's check could not be read, so test your work yourself."
     if check is None:
         return "No check runs after you, so test your work yourself."
-    return f"Afterwards your work is checked with `{check}`. If you run that yourself, write it exactly so."
+    return f"Afterwards your work is checked with `{check}`. To run that yourself, write it exactly so and alone."

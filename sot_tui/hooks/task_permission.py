@@ -52,11 +52,12 @@ def approve_task_command(home: CommHome, environ: Mapping[str, str], line: str, 
     task = find_own_task(home, environ)
     if task is None:
         raise RefusedError("no planned task is known to run in this terminal")
-    is_in_editing_mode = can_rewrite and get_adapter(task.own.task.agent).editing_mode is not None
+    can_allow_check = can_rewrite and get_adapter(task.own.task.agent).editing_mode is not None
     # Any other agent that asks for the check would run it outside its sandbox.
-    if is_in_editing_mode and line == task.own.task.allowed_check:
+    if can_allow_check and line == task.own.task.allowed_check:
         _check_users_rules(environ, task.own.task, [line])
-        return line
+        # Under the shell's name it matches none of the commands that the user's settings let out of the sandbox.
+        return shlex.join(("/bin/sh", "-c", line)) if environ.get(SANDBOX_VARIABLE) else line
     command = parse_message_command(line, programs)
     rewritten = shlex.join((own_path, *command.arguments))
     spellings = (line.strip(), rewritten, " ".join((program.NAME, *command.arguments)))

@@ -117,7 +117,7 @@ def test_log_tells_a_turn_for_mail_from_a_prompt(rules, turn):
 
 @pytest.mark.parametrize("title", [WAKE_LINE, NOTICE, "Check mail with comm-poll.sh"])
 def test_agent_is_never_titled_with_the_wake_line(title):
-    summary = EMPTY.with_first_prompt(WAKE_LINE).with_conversation_name(title)
+    summary = EMPTY.with_user_message([WAKE_LINE]).with_conversation_name(title)
     assert summary.fill_session_from_summary(Session("codex", "s1", title=title), 0).title == ""
 
 

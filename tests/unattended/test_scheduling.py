@@ -169,6 +169,7 @@ async def test_resumed_task_is_continued_or_given_again(engine, monkeypatch, tit
     fleet = make_fleet("o Idle", {"title": title}, interrupted=NOW - 300, started=NOW - 100)
     monkeypatch.setattr(PromptDispatcher, "send_prompt_next", send)
     monkeypatch.setattr(recovery.TaskRecovery, "_find_what_it_lacks", lambda *_: asyncio.sleep(0, ""))
+    monkeypatch.setattr(recovery.TaskRecovery, "_get_environment", lambda *_: engine.core.environ)
     await engine.store(fleet, StoredTask(make_task("tax"), RUNNING, row=ROW, run_started=NOW - 900))
     await engine.schedule(rounds=3)
     assert sent == [prompt]

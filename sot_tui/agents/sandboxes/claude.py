@@ -45,8 +45,9 @@ class ClaudeSandbox(AgentSandbox):
     settings = ("--settings", json.dumps({"sandbox": _SANDBOX, "permissions": {"allow": ["Edit(./**)"]}}))
     conflicts = "--settings --dangerously-skip-permissions"  # only the last --settings counts
     advice = (
-        "Your commands run in a sandbox, without a network, and nobody approves an exception. If any other command is "
-        "denied for its shell syntax, put it in a script. Stage files by name, since `git add -A` fails here."
+        "Your commands run in a sandbox, without a network, and nobody approves an exception. Syntax such as "
+        "`NAME=value command`, a loop or a `sed` script may be denied; you may then run it from a script file. "
+        "Stage files by name, since `git add -A` fails here."
     )
 
     def complete(self, setup: Argv, place: SandboxPlace, environ: Mapping[str, str]) -> Argv:

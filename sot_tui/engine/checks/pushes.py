@@ -8,6 +8,7 @@ from sot_tui.fleet import labels
 from sot_tui.fleet.checks import morning
 from sot_tui.fleet.checks.current import get_current_check, is_pushed_with_check
 from sot_tui.fleet.checks.morning import TaskOutcome
+from sot_tui.fleet.checks.turn_end import get_headline
 from sot_tui.fleet.checks.wording import describe_check, explain_check
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.roster import get_roster
@@ -18,6 +19,8 @@ from sot_tui.notify.engine_pushes import FINISHED, QueuedPush
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
+    from sot_tui.base.git.check import WorkCheck
+    from sot_tui.fleet.lifecycle.phases import TaskStatus
     from sot_tui.fleet.user_marks import UserMarks
     from sot_tui.fleet.values import Fleet
     from sot_tui.notify.engine_pushes import PushQueueState
@@ -58,9 +61,7 @@ class CheckPushes:
                 and now - check.finished_at < LONGEST_WAIT_SECS
                 and get_reason_agent_needs_user(fleet, agent, now)
             ):
-                verdict = describe_check(check, task)
-                parts = (verdict.capitalize(), explain_check(check, task) if verdict else "")
-                body = ". ".join(filter(None, (*parts, text.strip_markdown(agent.status(now).summary)))) or "Finished"
+                body = _describe_result(check, task, get_headline(agent, now) or agent.status(now).summary)
                 title = text.strip_markdown(labels.build_agent_label(fleet, agent, marks()).name_and_title)
                 state = self._add(state, key, title, body, now)
         return self._queue_summary(state, fleet, now) if fleet.away and not fleet.absence.until else state
@@ -91,6 +92,15 @@ class CheckPushes:
         return engine_pushes.queue_pushes_for_waiting_agents(
             state, [QueuedPush(key, FINISHED, title, body, now)], set()
         )
+
+
+def _describe_result(check: WorkCheck, task: TaskStatus, summary: str) -> str:
+    verdict = describe_check(check, task)
+    explanation = explain_check(check, task) if verdict else ""
+    parts = [verdict.capitalize(), explanation]
+    if summary not in explanation:  # that already quotes a question
+        parts.append(text.strip_markdown(summary))
+    return ". ".join(filter(None, parts)) or "Finished"
 
 
 def _mark_as_pushed(state: PushQueueState, keys: Iterable[str]) -> PushQueueState:

@@ -67,8 +67,8 @@ class AgentChoice:
         self.warnings: list[PlanWarning] = []
         self._check_request()
         self.mode = self._choose_mode()
-        can_allow = get_adapter(request.agent).editing_mode and os.path.lexists(f"{project}/.git")
-        self.check_to_allow = read_approved_check(project) if can_allow else None
+        self._check = read_approved_check(project) if os.path.lexists(f"{project}/.git") else None
+        self.can_allow_check = bool(self._check and get_adapter(request.agent).editing_mode)
         self.agents = {key: self._build_agent(key) for key in calls}
 
     def assign(self, tasks: Sequence[PlannedTask], lines: Sequence[int]) -> list[StoredTask]:
@@ -76,8 +76,9 @@ class AgentChoice:
         request = self._request
         by_line = dict(request.agent_by_line)
         sharing = [request.agent, request.shared_with]
-        if self.mode == EDITS_AND_CHECK:
-            tasks = [task._replace(allowed_check=self.check_to_allow) for task in tasks]
+        # Claude Code's sandbox would deny a check such as `CI=1 make test` for its syntax.
+        if self.mode in {EDITS_AND_CHECK, SANDBOX}:
+            tasks = [task._replace(allowed_check=self._check) for task in tasks]
         assigned = []
         for task, line in zip(tasks, lines, strict=True):
             if line in by_line or not request.shared_with:
@@ -148,7 +149,7 @@ class AgentChoice:
         mode = get_adapter(table.key).editing_mode
         if mode is None:
             raise RefusedError(f"{table.name} has no permission mode '{EDITS_AND_CHECK}'")
-        if self.check_to_allow is None:
+        if self._check is None:
             raise RefusedError("the project has no approved check that could be allowed")
         return permission_modes.apply_start_mode(table, argv, mode)
 

@@ -119,7 +119,7 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
         is_time_limit_set=core.settings.config.sources["time_limit"] is not SettingSource.DEFAULT,
         agents=tuple(choice.agents.values()),
         installed_agents=choice.installed,
-        can_allow_check=choice.check_to_allow is not None,
+        can_allow_check=choice.can_allow_check,
     )
 
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.git.check import CheckState, CheckStep
 from sot_tui.fleet.checks.current import get_check_to_show, get_current_check
+from sot_tui.fleet.checks.turn_end import get_headline
 from sot_tui.fleet.checks.wording import describe_check, explain_check, needs_a_look
 from sot_tui.fleet.identity_cache import cache_last_result
 from sot_tui.fleet.lifecycle.phases import RESULT_PROBLEMS, Cause, Phase
@@ -90,11 +91,17 @@ def _waits_unchecked(line: AgentListEntry) -> bool:
 
 
 def is_told_by_check(line: AgentListEntry, now: float) -> bool:
-    """Return whether a line needs no summary: its state says how its check went, and its page has the rest."""
+    """Return whether a line omits the answer: its state says how its check went, and its page has the rest."""
     check = get_current_check(line.agent, now) if line.has_result else None
     if check is None or line.task is None or line.agent.pull_request.pull:
         return False
     return line.task.phase in {Phase.CHECKING, Phase.TO_REVIEW, Phase.ACCEPTED, Phase.REJECTED}
+
+
+def format_headline(line: AgentListEntry, now: float) -> str:
+    """Return what a task has reported, until the user has decided on it. Otherwise return ""."""
+    is_undecided = line.task is not None and line.task.phase in {Phase.CHECKING, Phase.TO_REVIEW}
+    return (get_headline(line.agent, now) or "") if is_undecided else ""
 
 
 def prefers_pull_request(line: AgentListEntry, now: float) -> bool:

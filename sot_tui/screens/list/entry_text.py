@@ -12,7 +12,7 @@ from sot_tui.fleet.status.peer_mail import format_mail_notes
 from sot_tui.fleet.values import Fleet, MailCountStatus, State
 from sot_tui.screens import show
 from sot_tui.screens.changes import status_text
-from sot_tui.screens.checks.line_text import format_check_badge, format_check_summary, is_told_by_check
+from sot_tui.screens.checks.line_text import format_check_badge, format_check_summary, format_headline, is_told_by_check
 from sot_tui.screens.list import wording
 from sot_tui.screens.merging import obstacle_text, progress_text
 from sot_tui.screens.prompts.bar import format_queued_prompt_count
@@ -80,7 +80,9 @@ def collect_entry_text(machine: WindowState, line: AgentListEntry) -> EntryText:
     merge = progress_text.format_merge_summary_for_agent_list(fleet, line, now)
     obstacle = obstacle_text.describe_obstacle(fleet, line)
     summary = obstacle or merge
-    if not summary and not is_told_by_check(line, now):
+    if not summary and is_told_by_check(line, now):
+        summary = format_headline(line, now)
+    elif not summary:
         summary = format_check_summary(line, now) or wording.format_agent_summary(fleet, line, now, answered=answered)
     summary = show.sanitize(summary)
     git = status_text.find_git_status(fleet, line)

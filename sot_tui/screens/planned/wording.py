@@ -42,8 +42,8 @@ def format_planned_task(task: PlannedTask, now: float) -> Content:
         choices += ("sandbox", shlex.join(sandbox.remove_all(task.arguments)))
     else:
         choices.append(shlex.join(task.arguments))
-    if task.allowed_check:
-        choices.append("may run the check")
+        if task.allowed_check and get_adapter(task.agent).editing_mode:
+            choices.append("may run the check")
     if task.tries:
         choices.append(f"up to {task.tries} tries")
     if task.review:

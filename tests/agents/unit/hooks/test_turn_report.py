@@ -52,7 +52,7 @@ def test_last_marker_in_a_message_is_found_with_its_text(text: str, marker: Turn
 
 @pytest.mark.parametrize(
     "text",
-    ["", "no marker", "a SITREP: in the line", "> SITREP: quoted", "`SITREP: code`", "SITREP", "SITREP-DONE: x",
+    ["", "no marker", "a SITREP: in the line", "> SITREP: quoted", "`SITREP: x`\nBye", "SITREP", "SITREP-DONE: x",
      "sitrep: x", "MYSITREP: x"],
 )  # fmt: skip
 def test_message_without_a_marker_gives_none(text: str) -> None:

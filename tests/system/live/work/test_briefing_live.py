@@ -133,3 +133,18 @@ def test_task_that_may_only_edit_runs_exactly_the_check(machine, subscribe, shap
     until(lambda: night.lines()["shop/job0"].get("state") == "blocked", night.describe, 120)
     assert api.count_in_last_turn("42042")
     assert not api.script
+
+
+@pytest.mark.parametrize("check", ["PYTHONPATH=src python3 count.py", "python3 count.py"])
+def test_sandboxed_task_runs_its_check_whatever_the_syntax_and_stays_inside(machine, subscribe, check):
+    night, apis = prepare(machine, subscribe)
+    question.save_answer(str(night.project), ProjectRecipe("", "", check))
+    settings = json.loads((machine.home / ".claude/settings.json").read_text())
+    machine.write(".claude/settings.json", settings | {"sandbox": {"excludedCommands": ["python3 *"]}})
+    script = f"import os; print(6 * 7 * 1001, os.access({str(night.project)!r}, os.W_OK))"
+    api = apis["claude"]
+    api.script = [ToolCall("Write", {"file_path": "count.py", "content": script}), run_in("claude", check)]
+    machine.start()
+    night.plan_list("- job0", "--mode", "sandbox")
+    wait_for_phase(night, "to_review")
+    assert api.count_in_last_turn("42042 False") == 1
