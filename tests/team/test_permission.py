@@ -137,6 +137,13 @@ def test_plan_allows_exactly_the_check(home, agent, line, is_allowed):
     assert approve(home, line) == (line if is_allowed else "")
 
 
+def test_check_of_a_sandboxed_task_runs_under_the_name_of_a_shell(home, monkeypatch):
+    monkeypatch.setenv(SANDBOX_VARIABLE, "1")
+    task = StoredTask(make_task(allowed_check="CI=1 make"), RUNNING, row="ws-tax")
+    task_file.write_task_file(home, os.environ, TaskFileContents((task,)))
+    assert approve(home, "CI=1 make") == "/bin/sh -c 'CI=1 make'"
+
+
 @pytest.mark.parametrize(
     "line",
     [

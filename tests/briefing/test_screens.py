@@ -1,0 +1,74 @@
+"""Where the user reads a task's report, and what the dashboard's plan proposes."""
+
+from dataclasses import replace
+
+import pytest
+
+from sot_tui.agents.permission_modes import EDITS_AND_CHECK
+from sot_tui.agents.report import DONE
+from sot_tui.base.git.check import TurnEnd
+from sot_tui.engine.client import MergePreviews, PreviewMerges
+from sot_tui.fleet.lifecycle.records import StartedTask
+from sot_tui.screens.planned.plan_dialog import PlanDialog
+from tests.briefing.test_reports import QUESTION, finish_with
+from tests.checks.test_check_pushes import push
+from tests.support.screens.merge_scene import MergeScene, preview
+from tests.support.screens.pilot import patient_pilot
+from tests.support.screens.scenes import open_scene, press
+from tests.unattended.stand_ins import NOW
+from tests.unattended.test_task_dialogs import AGENT, PLAN, REQUEST, make_scene
+
+__all__ = ["patient_pilot"]
+
+
+def make_result(ending):
+    scene = make_scene("+ I have looked at the cart.")
+    check = scene.fleet.checks[AGENT]._replace(turn_end=TurnEnd(answer_end=ending))
+    scene.show(scene.fleet._replace(checks={AGENT: check}, started_tasks={AGENT: StartedTask("task:tax", "list")}))
+    return scene
+
+
+@pytest.mark.parametrize("has_reported", [True, False])
+async def test_line_shows_the_headline_or_else_the_page_says_that_there_is_none(has_reported):
+    async with open_scene(make_result("SITREP: " * has_reported + "cents are kept")) as opened:
+        await opened.until(lambda: "I have looked at the cart." in opened.screen_text())
+        assert ("cents are kept" in opened.screen_text()) is has_reported
+        assert ("It gave no report" in opened.screen_text()) is not has_reported
+
+
+@pytest.mark.parametrize(
+    ("report", "body"),
+    [("SITREP: cents are kept", "Check passed. cents are kept"), (QUESTION, "Asks a question. I need the key")],
+)
+def test_push_gives_the_headline_once(report, body):
+    assert push((finish_with(f"I have looked at the cart.\n{report}", state=DONE, agents={}), NOW)) == [body]
+
+
+@pytest.mark.parametrize(("chosen", "tries", "words"), [(0, 2, "goes back once"), (1, 1, "waits for you")])
+async def test_plan_sends_a_failure_back_once_unless_the_user_has_chosen(chosen, tries, words):
+    async with open_scene(make_scene()) as opened:
+        dialog = PlanDialog(opened.app.window_state, replace(REQUEST, tries=chosen), PLAN, may_be_one=False)
+        await opened.app.push_screen(dialog)
+        await opened.until(lambda: words in opened.screen_text())
+        assert dialog.request.tries == tries
+
+
+@pytest.mark.parametrize("can_allow", [True, False])
+async def test_plan_offers_the_check_only_if_the_engine_can_allow_it(can_allow):
+    plan = replace(PLAN, can_allow_check=can_allow)
+    async with open_scene(make_scene()) as opened:
+        await opened.app.push_screen(dialog := PlanDialog(opened.app.window_state, REQUEST, plan, may_be_one=False))
+        await press(opened)
+        assert (EDITS_AND_CHECK in dialog._list_modes()) is can_allow
+
+
+@pytest.mark.parametrize("keys", [("M",), ("plus", "down", "plus", "M")])
+async def test_merge_plan_shows_the_headline(keys):
+    async def plan(command):
+        return MergePreviews(tuple(replace(preview(key), headline="cents are kept") for key in command.agents))
+
+    scene = MergeScene()
+    scene.answers[PreviewMerges] = plan
+    async with open_scene(scene) as opened:
+        await press(opened, *keys)
+        await opened.until(lambda: "cents are kept" in opened.screen_text())
