@@ -76,7 +76,9 @@ def find_refusal(params: Mapping[str, Any], environ: Mapping[str, str], workspac
         return None
     if os.path.basename(shell) not in _SHELL_NAMES and has_quoted_backslash(line):
         return "this shell may read its backslash as an escape"
-    return _find_refusal_for_task(line, environ) if program.NAME in line else "it is no message command"
+    if program.NAME not in line and line != poll_command.SCRIPT:
+        return "it is no message command"
+    return _find_refusal_for_task(line, environ)
 
 
 def _split_shell_command(params: Mapping[str, Any]) -> tuple[str, str]:
@@ -152,19 +154,22 @@ class _CodexHelperClient:
         cause = find_refusal(params, os.environ, self._workspace)
         if cause is None:
             self._server.send(id=request_id, result={"decision": "accept"})
-        elif os.environ.get(SANDBOX_VARIABLE):
-            self._explain_refusal(params, cause)
-            self._server.send(id=request_id, result=_REFUSALS[COMMAND])
-
-    def _explain_refusal(self, params: Mapping[str, Any], cause: str) -> None:
-        """Tell the model why a message is declined. Codex itself would say only that the user has rejected it."""
+            return
         from sot_tui.agents import message_commands  # noqa: PLC0415  (most agents never need it)
 
         _, line = _split_shell_command(params)
-        if message_commands.begins_with_writing_verb(line):
-            content = [{"type": "input_text", "text": message_commands.describe_refusal(cause)}]
-            note = {"type": "message", "role": "developer", "content": content}
-            self._send_request("thread/inject_items", threadId=params.get("threadId"), items=[note])
+        # Our notice of mail uses the short name. A task that obeys it should try again, and not wait for its user.
+        can_try_again = message_commands.lacks_full_path(line, cause)
+        if not (can_try_again or os.environ.get(SANDBOX_VARIABLE)):
+            return
+        if can_try_again or message_commands.begins_with_writing_verb(line):
+            # Codex itself would say only that the user has rejected it.
+            self._tell_model(params.get("threadId"), message_commands.describe_refusal(cause))
+        self._server.send(id=request_id, result=_REFUSALS[COMMAND])
+
+    def _tell_model(self, thread: object, text: str) -> None:
+        note = {"type": "message", "role": "developer", "content": [{"type": "input_text", "text": text}]}
+        self._send_request("thread/inject_items", threadId=thread, items=[note])
 
     def _update_thread_subscription(self, thread: str, flags: list[Any]) -> None:
         """Subscribe to a Codex thread (conversation) while it awaits approval, and unsubscribe afterwards.

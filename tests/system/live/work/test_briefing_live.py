@@ -14,6 +14,7 @@ from tests.support.polling import until
 from tests.support.programs import IS_INSTALLED_IN_TEMPORARY_FOLDER, QUOTED_COMMAND, QUOTED_PYTHON
 from tests.system.live.fake_api import ToolCall
 from tests.system.live.work.test_sandboxes_live import TESTS, prepare, run_in
+from tests.unattended.night import git
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(600), pytest.mark.shorten(resting, GRACE_SECS=1, RETRY_SECS=1)]
 both_agents = pytest.mark.parametrize("agent", ["claude", "codex"])
@@ -148,3 +149,20 @@ def test_sandboxed_task_runs_its_check_whatever_the_syntax_and_stays_inside(mach
     night.plan_list("- job0", "--mode", "sandbox")
     wait_for_phase(night, "to_review")
     assert api.count_in_last_turn("42042 False") == 1
+
+
+@pytest.mark.skipif(IS_INSTALLED_IN_TEMPORARY_FOLDER, reason="a program that the agent can replace is never let out")
+def test_codex_in_a_python_project_is_told_the_full_path_and_does_not_wait(machine, subscribe):
+    """There the worktree's own `.venv/bin` comes first on PATH, so a short name cannot be approved."""
+    night, apis = prepare(machine, subscribe)
+    settings = machine.home / ".codex/config.toml"
+    settings.write_text(settings.read_text().replace("danger-full-access", "workspace-write"))
+    (night.project / "pyproject.toml").touch()
+    git(night.project, "add", ".")
+    git(night.project, "commit", "-qm", "Make it a Python project")
+    api = apis["codex"]
+    api.script = [run_in("codex", line, outside=True) for line in ("comm-poll.sh", "sot-tui poll", "sot-tui list")]
+    machine.start()
+    night.plan_list("- job0", "--agent", "codex")
+    wait_for_phase(night, "to_review")
+    assert api.count_in_last_turn("the program must be named /") == 3
