@@ -15,7 +15,7 @@ from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.base.git.decisions import Decision
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import labels
-from sot_tui.fleet.checks.current import get_current_check
+from sot_tui.fleet.checks.current import get_current_check, has_ended_with_question
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, TaskStatus
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
@@ -271,6 +271,9 @@ def build_agent_list_entry(
     phase = task.phase if task else None
     need = get_reason_agent_needs_user(fleet, decided, now)
     why = need.why if need else None
+    if has_ended_with_question(agent, now):  # it is listed like the same result of an agent without hooks
+        state = State.DONE if why else State.IDLE
+        why = AttentionReason.DONE if why else None
     if why is AttentionReason.DONE and phase is Phase.CHECKING:
         why = None  # it is the user's move once the check has a result
     # An agent that the user has marked as unseen is listed as finished again.

@@ -92,9 +92,8 @@ def explain_failure_in_sandbox(home: CommHome, environ: Mapping[str, str], argum
 
 
 def name_program(task: PlannedTask, environ: Mapping[str, str]) -> str:
-    # An escalated command is approved as it is written, so its name must not lead to a program of the agent's.
-    is_escalated = get_adapter(task.agent).escalates_commands
-    if is_escalated and program.NAME not in poll_command.list_trusted_programs(environ, task.folder):
+    # An escalated command is approved as it is written, and a worktree's own tools come first on PATH.
+    if get_adapter(task.agent).escalates_commands:
         return program.shell_quote(program.stable_executable_path(environ))
     return program.NAME
 

@@ -123,6 +123,7 @@ def test_question_that_hooks_have_recorded_is_a_result_which_can_be_accepted():
     fleet = finish_with(QUESTION, agents=agents, decisions=decided(accepted="v1"))
     agent, task = read(fleet)
     assert (task.phase, get_reason_agent_needs_user(fleet, agent, NOW)) == (Phase.ACCEPTED, None)
+    assert list_merge_warnings(fleet, agent, NOW) == ["It asks a question"]
 
 
 @pytest.mark.parametrize(("answer", "goes_back"), [("SITREP: done", True), (QUESTION, False)])

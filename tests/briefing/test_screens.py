@@ -9,9 +9,12 @@ from sot_tui.agents.report import DONE
 from sot_tui.base.git.check import TurnEnd
 from sot_tui.engine.client import MergePreviews, PreviewMerges
 from sot_tui.fleet.lifecycle.records import StartedTask
+from sot_tui.fleet.values import State
 from sot_tui.screens.planned.plan_dialog import PlanDialog
+from sot_tui.screens.window_state import WindowState
 from tests.briefing.test_reports import QUESTION, finish_with
 from tests.checks.test_check_pushes import push
+from tests.lifecycle.test_waits import ENTRY, read
 from tests.support.screens.merge_scene import MergeScene, preview
 from tests.support.screens.pilot import patient_pilot
 from tests.support.screens.scenes import open_scene, press
@@ -72,3 +75,11 @@ async def test_merge_plan_shows_the_headline(keys):
     async with open_scene(scene) as opened:
         await press(opened, *keys)
         await opened.until(lambda: "cents are kept" in opened.screen_text())
+
+
+def test_question_that_hooks_have_recorded_is_listed_as_a_result():
+    agents = {"tax": ENTRY._replace(state=State.BLOCKED, question="I need the key", fact="question")}
+    scene = make_scene()
+    scene.show(finish_with(QUESTION, agents=agents))
+    line = WindowState(scene).find_agent_list_entry(read(scene.fleet)[0].id)
+    assert (line.has_result, line.awaits_decision) == (True, True)

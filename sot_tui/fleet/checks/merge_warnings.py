@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 def list_merge_warnings(fleet: Fleet, agent: AgentView, now: float) -> list[str]:
     """Return the warnings about a task, as sentences without their full stops.
 
-    The warnings about tests are given even if the user has accepted the task.
+    The warnings about tests and an open question are given even if the user has accepted the task.
     """
     check = get_current_check(agent, now)
     task = get_task_status(fleet, agent, now)
@@ -30,6 +30,8 @@ def list_merge_warnings(fleet: Fleet, agent: AgentView, now: float) -> list[str]
         warnings.append(f"Its last check failed without the work of {senders}" if senders else "Its last check failed")
     elif task and not task.is_sound and (check or task.cause in {Cause.WAIT, Cause.DEAD_END, Cause.REJECTED}):
         warnings.append(f"It {task.cause.value}")
+    elif check and check.turn_end.asks:  # the user has accepted it without an answer
+        warnings.append(f"It {Cause.QUESTION.value}")
     if missing_report := describe_missing_report(agent, now):
         warnings.append(missing_report)
     if check and check.doubts.lost_tests:

@@ -40,7 +40,7 @@ _HINTS = {
     "branch": "",
     "base": "",
     "name": "Optional; only you see it",
-    "tries": "Two in a plan: a failed check goes back",
+    "tries": "At passing the check; a plan gives two",
 }
 """The text fields, with what each shows while it is empty."""
 _ABOVE = ("machine", "folder")

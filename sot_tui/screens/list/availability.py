@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.comm.names import is_valid_handle
-from sot_tui.fleet.checks.current import get_current_check, has_ended_with_question
+from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.wording import needs_a_look
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.planned.permissions import list_identical_requests
@@ -117,8 +117,7 @@ class ActionAvailability:
         machine = selection.selected_agent_machine_state
         if line is None or selection.marked_entries or self._pane.is_entered or not machine.fleet.keeps_decisions:
             return None
-        is_at_dialog = line.state is State.BLOCKED and not has_ended_with_question(line.agent, machine.now())
-        is_waiting = line.awaits_decision and not is_at_dialog
+        is_waiting = line.awaits_decision and line.state is not State.BLOCKED
         is_sent = line.task is not None and line.task.cause is Cause.PULL_REQUEST
         return line if line.agent.started and (is_waiting or is_sent) else None
 

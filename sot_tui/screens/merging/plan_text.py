@@ -208,7 +208,8 @@ def _list_notes(proposal: MergeProposal, landing: list[PlannedMerge]) -> list[st
         when = "Once it is merged," if proposal.is_planned_for_request else "Then"
         notes.append(f"{when} removes {pluralize(len(removed), 'worktree')}, and ends the agents there")
     # These come last, so that a long landing pushes no warning out of sight.
-    return notes + [f"{names[preview.agent]}: {preview.headline}" for preview, _, _ in landing if preview.headline]
+    reported = (merge.preview for merge in landing if merge.preview.headline)
+    return notes + [f"{names[preview.agent]} reports: {preview.headline}" for preview in reported]
 
 
 def _render_paragraph(text: str, width: int, max_lines: int) -> Content:

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 from sot_tui.base.git.check import CheckState
 from sot_tui.base.git.landing import NO_COMMITS, NOT_PUSHED
 from sot_tui.engine.client import CommandOutcome
-from sot_tui.fleet.checks.current import has_ended_with_question
 from sot_tui.fleet.lifecycle.facts import is_landing_from_shell
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.merges import MergeState, find_unresolved_merge
@@ -72,8 +71,7 @@ def format_merge_summary_for_agent_list(fleet: Fleet, line: AgentListEntry, now:
     if is_landing_from_shell(fleet, line.agent):
         return "Being merged from the command line"
     merge = _find_unresolved_merge_of_agent(fleet, line)
-    is_in_turn = line.state in {State.WORKING, State.BLOCKED} and not has_ended_with_question(line.agent, now)
-    if merge is None or line.why not in {None, AttentionReason.DONE} or is_in_turn:
+    if merge is None or line.why not in {None, AttentionReason.DONE} or line.state in {State.WORKING, State.BLOCKED}:
         return ""
     has_moved_on = (build_display_status(fleet, line.agent, now).since or 0.0) > merge.since
     return "" if has_moved_on and not merge.is_pending else omit_own_title(merge)

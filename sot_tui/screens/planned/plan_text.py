@@ -60,9 +60,9 @@ def list_settings(request: PlanTasks, plan: TaskPlan, reading: ListReport) -> li
 
 def _describe_tries(tries: int) -> str:
     if tries == 1:
-        return "a failed check waits for you"
+        return "1 try, so a failed check waits for you"
     times = "once" if tries == 2 else f"up to {tries - 1} times"
-    return f"a failed check goes back {times}"
+    return f"{tries} tries, so a failed check goes back {times}"
 
 
 def join_settings(settings: list[tuple[str, str]]) -> str:
