@@ -6,7 +6,7 @@ import os
 import re
 from contextlib import suppress
 
-from sot_tui.agents import poll_command
+from sot_tui.agents.message_verbs import MISNAMED, TASK_VERBS
 from sot_tui.agents.shell_words import split_literal_words
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -17,11 +17,7 @@ from sot_tui.comm.questions import ID_PATTERN
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-TASK_VERBS = ("list", "status", "send", "ask", "answer")
-WRITING_VERBS = ("poll", "status", "send", "ask", "answer")
-"""The verbs that write to the message folder, and so cannot work inside a sandbox."""
 ALONE_IN_CALL = "alone in its own call (no `cd`, `&&`, pipe, `$(…)` or script), with its text in single quotes"
-_MISNAMED = "the program must be named"
 _ENCODED = "--encoded"
 _STATES = frozenset({"working", "waiting", "blocked", "done", "idle"})
 
@@ -35,21 +31,6 @@ class MessageCommand(NamedTuple):
     """For `answer`."""
 
 
-def begins_with_writing_verb(line: str) -> bool:
-    """Return whether a command was meant as a message, so that its refusal deserves an explanation."""
-    return bool(re.match(rf"\s*(?:'[^']*/|\S*/)?sot-tui'? +(?:{'|'.join(WRITING_VERBS)})\b", line))
-
-
-def lacks_full_path(line: str, cause: str) -> bool:
-    """Return whether a message command was refused because its short name could lead to another program."""
-    is_message = line in poll_command.BY_NAME or line.split()[:2] in [["sot-tui", verb] for verb in TASK_VERBS]
-    return is_message and cause.startswith(_MISNAMED)
-
-
-def describe_refusal(cause: str) -> str:
-    return f"This sot-tui command cannot leave the sandbox: {cause}."
-
-
 def parse_message_command(line: str, programs: Sequence[str]) -> MessageCommand:
     """Read a line that runs one of `programs` to list agents, set a status, or send, ask or answer text.
 
@@ -60,7 +41,7 @@ def parse_message_command(line: str, programs: Sequence[str]) -> MessageCommand:
         raise RefusedError(f"it has shell syntax. Run it {ALONE_IN_CALL}")
     program, *arguments = words
     if program not in programs:
-        raise RefusedError(f"{_MISNAMED} {programs[0]}")
+        raise RefusedError(f"{MISNAMED} {programs[0]}")
     return parse_message_arguments(arguments)
 
 

@@ -28,10 +28,10 @@ def deny_question(event: HookInput, environ: Mapping[str, str]) -> dict[str, obj
 
 
 def deny_message(event: HookInput, environ: Mapping[str, str], line: str, cause: str) -> dict[str, object] | None:
-    from sot_tui.agents import message_commands  # noqa: PLC0415  (hooks must start fast)
+    from sot_tui.agents import message_verbs  # noqa: PLC0415  (hooks must start fast)
 
-    if _is_nobody_asked(event, environ) and message_commands.begins_with_writing_verb(line):
-        return deny_call(message_commands.describe_refusal(cause))
+    if _is_nobody_asked(event, environ) and message_verbs.begins_with_writing_verb(line):
+        return deny_call(message_verbs.describe_refusal(cause))
     return None
 
 

@@ -18,13 +18,12 @@ from sot_tui.agents import poll_command
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.message_commands import (
     ALONE_IN_CALL,
-    WRITING_VERBS,
     MessageCommand,
-    describe_refusal,
     encode_arguments,
     parse_message_arguments,
     parse_message_command,
 )
+from sot_tui.agents.message_verbs import WRITING_VERBS, describe_refusal
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
 from sot_tui.base import program
 from sot_tui.base.errors import RefusedError, SotError, describe_error

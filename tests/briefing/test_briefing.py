@@ -67,8 +67,8 @@ def test_start_hook_prints_what_the_plan_has_shown_and_nothing_else(night, machi
     machine.start()
     text = "echo {} | sot-tui hook session-start > ~/new; mv ~/new ~/told"
     request = {"root": str(night.project), "tasks": [{"text": text}], "worktree": "tax"}
-    shown = machine.run_engine_command("plan_tasks", **request, preview=True, shown=1)["shown_text"]
+    shown = machine.run_engine_command("plan_tasks", **request, preview=True, shown=1)["shown_briefing"]
     night.plan("tax", text)
     told = machine.home / "told"
     until(told.exists, night.describe)
-    assert shown == text + BRIEFING_START + told.read_text()
+    assert shown == told.read_text()

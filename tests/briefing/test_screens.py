@@ -7,7 +7,7 @@ import pytest
 from sot_tui.agents.permission_modes import EDITS_AND_CHECK
 from sot_tui.agents.report import DONE
 from sot_tui.base.git.check import TurnEnd
-from sot_tui.engine.client import MergePreviews, PreviewMerges
+from sot_tui.engine.client import MergePreviews, PlanTasks, PreviewMerges
 from sot_tui.fleet.lifecycle.records import StartedTask
 from sot_tui.fleet.values import State
 from sot_tui.screens.planned.plan_dialog import PlanDialog
@@ -83,3 +83,12 @@ def test_question_that_hooks_have_recorded_is_listed_as_a_result():
     scene.show(finish_with(QUESTION, agents=agents))
     line = WindowState(scene).find_agent_list_entry(read(scene.fleet)[0].id)
     assert (line.has_result, line.awaits_decision) == (True, True)
+
+
+async def test_plan_shows_the_briefing_after_the_text():
+    scene = make_scene()
+    scene.answers[PlanTasks] = replace(PLAN, shown_text="Round tax", shown_briefing="Your user is away")
+    async with open_scene(scene) as opened:
+        await opened.app.push_screen(PlanDialog(opened.app.window_state, REQUEST, PLAN, may_be_one=False))
+        await press(opened, "t")
+        await opened.until(lambda: "Your user is away" in opened.screen_text())

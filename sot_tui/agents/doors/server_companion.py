@@ -20,7 +20,7 @@ import threading
 import time
 from contextlib import suppress
 
-from sot_tui.agents import codex, poll_command, start_options
+from sot_tui.agents import codex, message_verbs, poll_command, start_options
 from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.agents.channels.server_forms import COMMAND, EDIT, RIGHTS
 from sot_tui.agents.sandboxes.codex import remove_stale_cherry_pick
@@ -155,16 +155,14 @@ class _CodexHelperClient:
         if cause is None:
             self._server.send(id=request_id, result={"decision": "accept"})
             return
-        from sot_tui.agents import message_commands  # noqa: PLC0415  (most agents never need it)
-
         _, line = _split_shell_command(params)
         # Our notice of mail uses the short name. A task that obeys it should try again, and not wait for its user.
-        can_try_again = message_commands.lacks_full_path(line, cause)
+        can_try_again = message_verbs.lacks_full_path(line, cause)
         if not (can_try_again or os.environ.get(SANDBOX_VARIABLE)):
             return
-        if can_try_again or message_commands.begins_with_writing_verb(line):
+        if can_try_again or message_verbs.begins_with_writing_verb(line):
             # Codex itself would say only that the user has rejected it.
-            self._tell_model(params.get("threadId"), message_commands.describe_refusal(cause))
+            self._tell_model(params.get("threadId"), message_verbs.describe_refusal(cause))
         self._server.send(id=request_id, result=_REFUSALS[COMMAND])
 
     def _tell_model(self, thread: object, text: str) -> None:

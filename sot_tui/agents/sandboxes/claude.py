@@ -14,7 +14,7 @@ import sys
 from glob import glob
 
 from sot_tui.agents import claude, poll_command
-from sot_tui.agents.message_commands import TASK_VERBS
+from sot_tui.agents.message_verbs import TASK_VERBS
 from sot_tui.agents.sandboxes.interface import AgentSandbox, run_trial
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.base import program as own_program

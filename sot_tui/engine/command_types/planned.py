@@ -33,6 +33,8 @@ class TaskPlan(CommandResult):
     agents: tuple[TaskAgent, ...] = ()
     """All that may get a task, the list's own first. Empty from an engine that knows only one agent and no sandbox."""
     installed_agents: tuple[str, ...] = ()
+    shown_briefing: str | None = None
+    """What the agent is told besides `shown_text`."""
     can_allow_check: bool = False
     """Whether the mode `EDITS_AND_CHECK` can be chosen."""
 

@@ -11,7 +11,6 @@ from sot_tui.agents import catalog
 from sot_tui.base.config import SettingSource
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.git.turn_mark import TurnMark
-from sot_tui.base.task_text import BRIEFING_START
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import (
     CancelTask,
@@ -108,13 +107,15 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
                 await store.save(*kept, plan=command.id)
             core.apply_event(LogOnlyEvent(EventTopic.ROW, f"planned {len(stored)} in {project}"))
     tasks = [one.task for one in stored]
+    shown = tasks[command.shown - 1] if 0 < command.shown <= len(tasks) else None
     return TaskPlan(
         good=True,
         sentence=await _describe_night(context, command, warnings, list(choice.agents)),
         tasks=tuple(task._replace(text=task.title) for task in tasks),
         warnings=warnings,
         reading=draft.reading,
-        shown_text=await context.in_thread(_show_task, tasks, command.shown, choice),
+        shown_text=shown.text if shown else "",
+        shown_briefing=await context.in_thread(_build_briefing, shown, tasks, choice) if shown else None,
         time_limit=tasks[0].time_limit,
         is_time_limit_set=core.settings.config.sources["time_limit"] is not SettingSource.DEFAULT,
         agents=tuple(choice.agents.values()),
@@ -123,15 +124,10 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
     )
 
 
-def _show_task(tasks: Sequence[PlannedTask], number: int, choice: AgentChoice) -> str:
-    """Return all that the agent of one task will be told, or "" if no task has this number."""
+def _build_briefing(task: PlannedTask, tasks: Sequence[PlannedTask], choice: AgentChoice) -> str:
     from sot_tui.hooks.task_briefing import build_briefing  # noqa: PLC0415  (as above)
 
-    if not 0 < number <= len(tasks):
-        return ""
-    task = tasks[number - 1]
-    briefing = build_briefing(task, choice.environments[task.agent], has_siblings=len(tasks) > 1)
-    return task.text + BRIEFING_START + briefing
+    return build_briefing(task, choice.environments[task.agent], has_siblings=len(tasks) > 1)
 
 
 def _list_warnings(core: EngineCore, draft: DraftPlan, choice: AgentChoice) -> tuple[PlanWarning, ...]:

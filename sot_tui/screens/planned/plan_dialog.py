@@ -20,6 +20,7 @@ from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.permission_modes import EDITS_AND_CHECK, SANDBOX, USUAL
 from sot_tui.base.plurals import pluralize
+from sot_tui.base.task_text import BRIEFING_START
 from sot_tui.fleet.machine_keys import name_machine
 from sot_tui.fleet.planned import values as topics
 from sot_tui.fleet.planned.agents import name_agent
@@ -388,7 +389,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         if not self.is_open:
             return
         if plan.good:
-            self._show_text(plan.shown_text)
+            self._show_text(BRIEFING_START.join(filter(None, (plan.shown_text, plan.shown_briefing))))
             # `shown` asks for one task's text. It is cleared, so that the next preview returns to the list.
             self._show_plan(replace(request, shown=0), plan)
         else:
