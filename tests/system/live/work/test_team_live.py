@@ -118,7 +118,7 @@ def run_night(machine, set_up, agent):
     team.wait_until(lambda: "I have asked" in str((team.line("Purge").get("session") or {}).get("answer")))
     until(lambda: team.line("Purge")["phase"] == "needs_you", lambda: team.seen["Job 3 of 3"][-1500:])
     assert MESSAGE in team.seen["Job 1 of 3"]
-    assert "is one of a list" in team.seen["Job 2 of 3"]
+    assert "do the rest of the list" in team.seen["Job 2 of 3"]
     assert "changed: remind.py" in team.seen["Job 2 of 3"]
     return team
 
