@@ -60,8 +60,10 @@ def _depends_on_other_agents(entry: overview.AgentListEntry, marks: UserMarks, n
     Name clashes between agents are handled separately and do not count.
     """
     terminal = entry.agent.row
+    lacks_terminal = terminal is None and entry.agent.is_local and bool(entry.agent.workspace_id)
     return (
         bool(terminal and terminal.beside)  # a side shell is named after its agent
+        or lacks_terminal  # its phase is unknown if a started task has that terminal
         or entry.identity in marks.by_key  # the marks may follow a conversation to another agent
         or entry.agent.status(now).reported is State.LIMITED  # only the first needs the user
         or entry.agent.status(now).is_logged_out  # likewise
