@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.fleet import labels, overview
 from sot_tui.fleet.lifecycle.phases import Cause
+from sot_tui.fleet.lifecycle.status import is_phase_unknown
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
 from sot_tui.fleet.roster import JOINED_FIELDS, get_roster
 from sot_tui.fleet.status.unmerged import get_git_facts_of_task
@@ -60,10 +61,8 @@ def _depends_on_other_agents(entry: overview.AgentListEntry, marks: UserMarks, n
     Name clashes between agents are handled separately and do not count.
     """
     terminal = entry.agent.row
-    lacks_terminal = terminal is None and entry.agent.is_local and bool(entry.agent.workspace_id)
     return (
         bool(terminal and terminal.beside)  # a side shell is named after its agent
-        or lacks_terminal  # its phase is unknown if a started task has that terminal
         or entry.identity in marks.by_key  # the marks may follow a conversation to another agent
         or entry.agent.status(now).reported is State.LIMITED  # only the first needs the user
         or entry.agent.status(now).is_logged_out  # likewise
@@ -89,14 +88,18 @@ class OverviewCache:
         second = int(now)
         if fleet is self._fleet and marks is self._marks and second in self._valid_seconds:
             return self._overview
-        has_new_git_or_marks = fleet.git is not self._fleet.git or marks is not self._marks
+        has_new_inputs = (
+            fleet.git is not self._fleet.git
+            or fleet.started_tasks is not self._fleet.started_tasks
+            or marks is not self._marks
+        )
         self._fleet = fleet
         self._marks = marks
         previous = self._roster
         self._roster = get_roster(fleet)
         shared_inputs = _get_data_shared_by_all_entries(fleet)
         has_clock_gone_back = second < self._valid_seconds.start
-        has_dropped_entries = has_new_git_or_marks and self._drop_entries_with_new_inputs()
+        has_dropped_entries = has_new_inputs and self._drop_entries_with_new_inputs()
         if shared_inputs != self._shared_inputs or has_clock_gone_back:
             self._shared_inputs = shared_inputs
             self._entries = {}
@@ -118,16 +121,17 @@ class OverviewCache:
         return self._entries.get(agent_id) or object()
 
     def _get_own_inputs(self, agent: AgentView) -> tuple[object, ...]:
-        """Return what an agent's entry reads of the user's marks and of git."""
+        """Return what an agent's entry reads of the user's marks, of git and of the started tasks."""
         fleet = self._fleet
         mark = labels.get_user_marks(fleet, agent, self._marks, self._machine)
         has_marks = prefix_key_with_machine(self._machine, agent.id) in self._marks.by_key
         git = fleet.git.get(agent.work_folder)
         versions = (git.work_version, git.work) if git and mark.accepted else None
-        return mark, has_marks, get_git_facts_of_task(fleet, agent.work_folder), versions
+        git_facts = get_git_facts_of_task(fleet, agent.work_folder)
+        return mark, has_marks, git_facts, versions, is_phase_unknown(fleet, agent)
 
     def _drop_entries_with_new_inputs(self) -> bool:
-        """Drop the entries whose marks or git status have changed, and return whether there are any."""
+        """Drop the entries whose own inputs have changed, and return whether there are any."""
         changed = [
             cached for cached in self._entries.values() if cached.own_inputs != self._get_own_inputs(cached.agent)
         ]

@@ -190,3 +190,17 @@ def test_marks_and_git_status_rebuild_only_the_entry_that_they_are_about():
     scene.show(scene.fleet._replace(git={**scene.fleet.git, folder: merged}))
     assert window.find_agent_list_entry("row:shop-wt-tax").task.phase is Phase.LANDED
     assert window.find_agent_list_entry("row:shop-wt-cart") is other
+
+
+def test_entry_loses_its_phase_when_its_unseen_terminal_turns_out_to_have_a_task():
+    git = GitStatus(NOW, "/src/api", "/src/.git", "api", base="/src/shop", version="v1")
+    git = git._replace(totals=ChangedFileAndLineCounts(1, 1, 0), can_merge=True)
+    agent = Agent("api-box", "box", "ws-1", root="/src/api", state=State.DONE, last_seen=format_timestamp(NOW))
+    client = FakeClient(Fleet(host="box", agents={"api-box": agent}, git={"/src/api": git}))
+    client.moment = NOW
+    window = WindowState(client)
+    (entry,) = window.agents_on_this_machine.entries.values()
+    assert entry.task
+    client.fleet = client.fleet._replace(started_tasks={make_terminal_agent_id("ws-1"): StartedTask("task:3")})
+    (entry,) = window.agents_on_this_machine.entries.values()
+    assert entry.task is None
