@@ -7,6 +7,7 @@ git as unknown.
 from __future__ import annotations
 
 import os
+import time
 
 from sot_tui.base import processes, runner
 from sot_tui.base.errors import RefusedError, UnreadableError
@@ -29,6 +30,14 @@ WRITE_TIMEOUT_S = 900
 """The timeout for commands that write files. A large tree takes minutes, so this only stops a hang."""
 TERMINATE_GRACE_S = 10
 """Seconds that git gets to remove its lock files after SIGTERM."""
+_RACE_ERRORS = (
+    "fatal: failed to read ",
+    "fatal: Invalid path ",
+    "fatal: bad object ",
+    "fatal: could not create directory ",
+)
+"""How git gives up on the files of a worktree that another git is creating or removing."""
+_RACE_PAUSES_S = (0.02, 0.1, 0.4, 1.5)
 
 PLACEHOLDER_IDENTITY = {
     f"GIT_{role}_{field}": value
@@ -79,6 +88,25 @@ def run(
 
     `detached` starts it in a new session, so it has no terminal and finishes even if this process is killed.
     """
+    for pause in _RACE_PAUSES_S:
+        result = _run_once(folder, args, timeout, stdin_data, extra_env, detached=detached)
+        # Many commands read the files of every worktree without a lock. They do so before they change a ref or a file.
+        has_lost_race = not result.ok and result.error.startswith(_RACE_ERRORS) and "worktrees/" in result.error
+        if not has_lost_race:
+            return result
+        time.sleep(pause)
+    return _run_once(folder, args, timeout, stdin_data, extra_env, detached=detached)
+
+
+def _run_once(
+    folder: str,
+    args: tuple[str, ...],
+    timeout: float,
+    stdin_data: bytes | int,
+    extra_env: Mapping[str, str] | None,
+    *,
+    detached: bool,
+) -> GitResult:
     import signal  # noqa: PLC0415  (slow to import)
     import subprocess  # noqa: PLC0415  (slow to import, and few verbs start a process)
 
@@ -157,11 +185,7 @@ def join_with_nul(entries: Iterable[str]) -> bytes:
 
 def find_repository(cwd: str) -> Repository:
     """Return the repository that contains `cwd`, with its worktrees. Raises RefusedError if there is none."""
-    listing = ("worktree", "list", "--porcelain", "-z")
-    result = run(cwd, *listing)
-    # Git gives up if another git removes a worktree's file, such as `locked`, while it lists them.
-    if not result.ok and "worktrees/" in result.error:
-        result = run(cwd, *listing)
+    result = run(cwd, "worktree", "list", "--porcelain", "-z")
     trees = worktrees.parse_worktree_list(result.out)
     if not result.ok and "unknown switch" in result.error:  # -z came with git 2.36
         result = run(cwd, "worktree", "list", "--porcelain")
