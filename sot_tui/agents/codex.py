@@ -84,6 +84,7 @@ TABLE = AgentDefinition(
     "from sot-tui or ask it to run sot-tui join",
     without_hooks="it learns of messages only once it is idle",
     trial=("--sandbox", "read-only", "--ask-for-approval", "on-request"),
+    no_update_arguments=("-c", "check_for_update_on_startup=false"),
     restart_advice="Codex needs no restart to be answered or prompted.",
     after_install="When Codex asks to review the new hooks, trust them.",
 )

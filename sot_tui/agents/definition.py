@@ -236,6 +236,9 @@ class AgentDefinition(NamedTuple):
     """What the user loses in other terminals if the hooks are not installed, as shown by `doctor`."""
     trial: Argv = ()
     """Arguments that `doctor --try` uses to trigger a permission request."""
+    no_update_variables: tuple[tuple[str, str], ...] = ()
+    no_update_arguments: Argv = ()
+    """These two keep an offer to update from stopping a planned task."""
     prompts_by: str = "keys"
     """How prompts are delivered: by our `plugin`, by the agent's `server`, or as `keys` in one of our terminals."""
     woken: bool = False

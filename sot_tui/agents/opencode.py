@@ -6,6 +6,7 @@ TABLE = AgentDefinition(
     key="opencode",
     name="opencode",
     program="opencode",
+    no_update_variables=(("OPENCODE_DISABLE_AUTOUPDATE", "1"),),
     search=("~/.local/bin", "~/.opencode/bin"),
     resume=("--session", "{id}"),
     fork=("--session", "{id}", "--fork"),

@@ -20,6 +20,7 @@ from sot_tui.base import paths, preload
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine import event_log
+from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.client import ReadEventLog
 from sot_tui.engine.control import listener
 from sot_tui.engine.executors import SingleThreadExecutor
@@ -170,13 +171,18 @@ async def _stop_when_lock_lost(hosting: EngineWriteLock, stop: asyncio.Event) ->
 async def stop_when_idle(engine: Engine, stop: asyncio.Event, idle_secs: float = IDLE_EXIT_SECS) -> None:
     """Set `stop` once the daemon has not been needed for `idle_secs`.
 
-    It is needed while an agent depends on it, a dashboard is open, a merge is queued or away mode is on.
+    It is needed while an agent depends on it, a dashboard is open, a merge or a check runs or away mode is on.
     """
     clock = asyncio.get_running_loop().time
     last_needed = clock()
     while clock() - last_needed < idle_secs:
         await asyncio.sleep(idle_secs / 10)
-        if engine.windows or is_daemon_needed_after_exit(engine.fleet, engine.core.home.clock.now()):
+        is_checking_base = engine.core.get(BaseTrials).is_running
+        if (
+            engine.windows
+            or is_checking_base
+            or is_daemon_needed_after_exit(engine.fleet, engine.core.home.clock.now())
+        ):
             last_needed = clock()
     stop.set()
 

@@ -65,6 +65,8 @@ def build_launch_arguments(
         argv += [f"{options.policy}={path}" for path in _list_tool_policy_paths(home, definition, environ, folder)]
     brief = partial(task_briefing.build_own_briefing, home, environ, definition.key)
     argv += get_adapter(definition.key).build_briefing_arguments(environ, definition.start, folder, brief)
+    if definition.no_update_arguments and find_own_task(home, environ):
+        argv += definition.no_update_arguments
     return tuple(argv)
 
 
@@ -72,12 +74,17 @@ def build_launch_env_variables(
     home: CommHome, definition: AgentDefinition, environ: Mapping[str, str]
 ) -> dict[str, str]:
     """Return the variables to add to the agent's environment. Never overrides one that the user has set."""
-    name = start_options.get_hook_loading_options(definition).config_variable
-    if name and name not in environ:
-        return {name: f"{start_options.agent_startup_files_folder(environ)}/{definition.key}.json"}
-    task = find_own_task(home, environ) if get_adapter(definition.key).editing_mode else None
-    check = task.own.task.allowed_check if task else None
-    return {ALLOWED_CHECK_VARIABLE: check} if check else {}
+    options = start_options.get_hook_loading_options(definition)
+    variables = {}
+    if options.config_variable and options.config_variable not in environ:
+        folder = start_options.agent_startup_files_folder(environ)
+        variables[options.config_variable] = f"{folder}/{definition.key}.json"
+    task = find_own_task(home, environ)
+    if task is None:
+        return variables
+    if task.own.task.allowed_check and get_adapter(definition.key).editing_mode:
+        variables[ALLOWED_CHECK_VARIABLE] = task.own.task.allowed_check
+    return variables | {name: value for name, value in definition.no_update_variables if name not in environ}
 
 
 def write_agent_launch_files(home: CommHome, definition: AgentDefinition, environ: Mapping[str, str]) -> None:

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 _OPENING = "You work on the task {name}. Your user is away, and will read your answer and your changes later."
 _CHOICES = "Make the choices that are easy to change yourself, and mention them."
-_PLACE = "Stay in this folder and on its branch. You need not commit."
+_PLACE = "Stay in this folder and on its branch. You need not commit, so leave it if a hook or signing fails."
 _REPORT = (
     "End every turn with one line of report. If the whole task is done: `SITREP: what you did, in a few words`. "
     "If it is not, or only your user can decide: `SITREP-QUESTION: what is missing, and what you need`. "
@@ -96,4 +96,5 @@ def _describe_check(task: PlannedTask) -> str:
         return "The project's check could not be read, so test your work yourself."
     if check is None:
         return "No check runs after you, so test your work yourself."
-    return f"Afterwards your work is checked with `{check}`. To run that yourself, write it exactly so and alone."
+    command = task.format_check(check)
+    return f"Afterwards your work is checked with `{command}`. To run that yourself, write it exactly so and alone."

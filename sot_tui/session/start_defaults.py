@@ -35,6 +35,8 @@ class LastUsedAgentAndArguments(NamedTuple):
     """Whether the start form last made a new worktree."""
     sandbox: bool = False
     """Whether the user chose the agents' sandboxes for the last plan. No other start uses this."""
+    passed_trials: tuple[str, ...] = ()
+    """The agents and modes that have run the project's check in a trial."""
 
 
 def read_start_defaults(home: CommHome, environ: Mapping[str, str], root: str) -> LastUsedAgentAndArguments:
@@ -75,6 +77,11 @@ def save_sandbox_choice(home: CommHome, environ: Mapping[str, str], root: str, *
         _change_project_defaults(home, environ, root, lambda old: old._replace(sandbox=is_chosen))
 
 
+def save_passed_trial(home: CommHome, environ: Mapping[str, str], root: str, trial: str) -> None:
+    """Raises SotError."""
+    _change_project_defaults(home, environ, root, lambda old: old._replace(passed_trials=(*old.passed_trials, trial)))
+
+
 def _change_project_defaults(
     home: CommHome,
     environ: Mapping[str, str],
@@ -91,6 +98,8 @@ def _change_project_defaults(
             entry["worktree"] = True
         if defaults.sandbox:
             entry["sandbox"] = True
+        if defaults.passed_trials:
+            entry["passed_trials"] = sorted(set(defaults.passed_trials))
         projects[key] = entry
         recent = dict(list(projects.items())[-MAX_PROJECTS:])
         _open_file(home, environ).write_or_raise_user_error({"projects": recent})
@@ -108,7 +117,11 @@ def _parse_project_defaults(entry: object) -> LastUsedAgentAndArguments:
     decoded = {agent: decode_stored_or_none(tuple[str, ...], args) for agent, args in stored.items()}
     by_agent = {agent: args for agent, args in decoded.items() if args is not None}
     return LastUsedAgentAndArguments(
-        jsonline.get_str(fields, "agent"), by_agent, fields.get("worktree") is True, fields.get("sandbox") is True
+        jsonline.get_str(fields, "agent"),
+        by_agent,
+        fields.get("worktree") is True,
+        fields.get("sandbox") is True,
+        decode_stored_or_none(tuple[str, ...], fields.get("passed_trials")) or (),
     )
 
 

@@ -34,6 +34,8 @@ _SPACE_TICKS = re.compile(r"\bspace (?:to )?(?:toggle|select)", re.IGNORECASE)
 """The hint of a dialog with checkboxes, such as `Space to toggle`."""
 _MARK = re.compile(r"^( *)[❯›●] ")
 """Captures the indent of the selected option, as in `  ❯ Yes`."""
+_PLAIN_MARK = re.compile(r"^> (?=[1-9]\. )")
+"""The selected option on Codex's first screens."""
 _MAX_OPTIONS = 9
 
 
@@ -129,13 +131,25 @@ def parse_dialog(screen: ScreenSnapshot) -> ParsedDialog | None:
     )
 
 
+def detect_start_up_menu(screen: ScreenSnapshot) -> dialog.OpenDialog | None:
+    """Return any menu, whatever it asks. Only for an agent that has yet to take its task, so no user opened it."""
+    menu = parse_dialog(screen)
+    if menu is None or len(menu.labels) < 2:
+        return None
+    return dialog.OpenDialog(dialog.DialogKind.OTHER, dialog.join_last_paragraph(menu.body) or menu.labels[0])
+
+
 def _find_unframed_menu(texts: Sequence[str], columns: int) -> dialog.DialogLines | None:
     """Find a numbered menu at the bottom of the screen, including the text above it up to a horizontal rule."""
     lines = dialog.strip_trailing_blank_lines(texts)
+    mark = "❯"
+    if dialog.ends_with_codex_hint(lines):
+        mark = "›"
+        lines = [_PLAIN_MARK.sub("› ", line) for line in lines]
     matches = enumerate(map(dialog.OPTION.match, lines))
     options = [(row, match) for row, match in matches if match]
     first = max((row for row, match in options if match["number"] == "1"), default=len(lines))
-    if dialog.has_input_box(lines, columns) or not any(match["mark"] == "❯" for row, match in options if row >= first):
+    if dialog.has_input_box(lines, columns) or not any(match["mark"] == mark for row, match in options if row >= first):
         return None
     top = max((row + 1 for row in range(first) if re.fullmatch("─{3,}", lines[row])), default=0)
     # Without a rule above it, a menu that fills the screen may have lost its beginning.

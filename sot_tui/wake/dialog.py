@@ -172,6 +172,10 @@ def is_codex_approval_dialog(lines: Sequence[str]) -> bool:
     return bool(lines) and lines[-1].strip().startswith(APPROVAL)
 
 
+def ends_with_codex_hint(lines: Sequence[str]) -> bool:
+    return _CODEX_ENDS.search(join_last_paragraph(lines)) is not None
+
+
 def strip_trailing_blank_lines(lines: Sequence[str]) -> Sequence[str]:
     return lines[: max((row for row, line in enumerate(lines) if line.strip()), default=-1) + 1]
 
@@ -310,7 +314,7 @@ def _is_question_line(text: str) -> bool:
 def _find_dialog_below_transcript(lines: Sequence[str]) -> DialogLines | None:
     """Find an unframed dialog below the transcript, whose entries start at the left edge (Codex)."""
     marked = next((row for row in reversed(range(len(lines))) if _CODEX_MARKED.match(lines[row])), None)
-    if marked is None or not _CODEX_ENDS.search(join_last_paragraph(lines)):
+    if marked is None or not ends_with_codex_hint(lines):
         return None
     below = max((row + 1 for row in range(marked) if lines[row].startswith(("•", "›"))), default=0)
     # Use the first possible heading, because a later one could be a line of the command to approve.

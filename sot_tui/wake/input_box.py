@@ -37,6 +37,7 @@ _BAR = "┃"
 _BAR_END = "╹"
 _STATUS_LINES = 6
 """How many lines above the box may show that the agent is working."""
+_QUOTED_WORDS = 30
 _PADDING = 2
 """Maximum spaces between an empty box's prompt symbol and the cursor."""
 
@@ -79,6 +80,12 @@ def why_not_ready_for_prompt(screen: ScreenSnapshot, style: InputBoxStyle) -> st
     if not _is_input_box_empty(screen, style, box):
         return DRAFT
     return STARTING if box.is_loading else ""
+
+
+def quote_screen(screen: ScreenSnapshot) -> str:
+    """Return the last words on a screen as one line, without borders and logos."""
+    words = re.findall(r"\S*\w\S*", " ".join(read_screen_lines(screen)))
+    return " ".join(words[-_QUOTED_WORDS:])
 
 
 def is_agent_working(screen: ScreenSnapshot, style: InputBoxStyle, box: InputBox) -> bool:

@@ -42,12 +42,12 @@ def list_files_to_copy(source: str, patterns: Sequence[str]) -> list[str]:
         return []
     options = [f"--exclude={pattern}" for pattern in patterns]
     # `.env` must not match inside installed packages, and searching them is slow.
-    skipped = [f":(exclude,glob)**/{name}/**" for name in _DEPENDENCY_FOLDERS if all(map(_is_env_file, patterns))]
+    skipped = [f":(exclude,glob)**/{name}/**" for name in _DEPENDENCY_FOLDERS if all(map(_is_own_file, patterns))]
     return git.read_nul_separated_output(source, "ls-files", "-z", "--others", "--ignored", *options, "--", *skipped)
 
 
-def _is_env_file(pattern: str) -> bool:
-    return ".env" in pattern and not any(name in pattern for name in _DEPENDENCY_FOLDERS)
+def _is_own_file(pattern: str) -> bool:
+    return (".env" in pattern or pattern.endswith(".md")) and not any(name in pattern for name in _DEPENDENCY_FOLDERS)
 
 
 def _read_include_file(source: str) -> list[str]:

@@ -13,7 +13,7 @@ from sot_tui.base.errors import RefusedError, describe_error
 from sot_tui.base.git.shell_landings import read_landing_folders
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import registry
-from sot_tui.work import discard_worktree, git, remove_worktree, worktrees
+from sot_tui.work import discard_worktree, git, remove_worktree, side_folders, worktrees
 from sot_tui.work.remove_worktree import NO_CONSENT, RemovalConsent
 from sot_tui.work.working_copy import teardown
 
@@ -91,8 +91,11 @@ def remove(
         before_teardown()
         remove_worktree.tear_down(clock, state.tree.path, terms.consent.teardown)
     if terms.discards:
-        return RemovalResult(*discard_worktree.save_work_and_remove_worktree(repo, state))
-    return RemovalResult("", remove_worktree.remove_worktree_and_branch(repo, state.tree))
+        result = RemovalResult(*discard_worktree.save_work_and_remove_worktree(repo, state))
+    else:
+        result = RemovalResult("", remove_worktree.remove_worktree_and_branch(repo, state.tree))
+    side_folders.delete_orphans(side_folders.CACHES)
+    return result
 
 
 def _find_running_landing(tree: Worktree) -> str:
@@ -154,3 +157,11 @@ def discard_worktree_of_removed_agent(home: CommHome, folder: str, consent: Remo
     project = paths.abbreviate_home(repo.main.path, os.path.expanduser("~"))
     hint = f". To get it back, run in {project}: {restore}" if restore else ""
     return f"Discarded {tree.branch or tree.path}{hint}"
+
+
+def discard_throwaway_worktree(home: CommHome, folder: str) -> None:
+    """Discard a worktree of our own with its ignored files, if it exists. Raises SotError if it stays."""
+    if os.path.lexists(folder):
+        remove_worktree.wait_until_folder_is_unused(home.clock, folder, ignore_setup=True)
+        repo, state = _read_worktree(home, folder)
+        remove(home.clock, repo, state, RemovalTerms(discards=True, deletes_ignored=True, ending_addresses=state.live))

@@ -18,7 +18,7 @@ from contextlib import contextmanager, suppress
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.work import git, worktrees
+from sot_tui.work import git, side_folders, worktrees
 from sot_tui.work.working_copy.disposable import find_files_blocking_removal
 
 if TYPE_CHECKING:
@@ -158,7 +158,7 @@ class WorktreeJournal:
             raise RefusedError(f"the worktree's {entry.operation} was interrupted, but process {pid} works in it")
         for folder in (self.folder, self._find_git_folder()):
             if folder and os.path.lexists(folder):
-                _delete_folder(folder)
+                side_folders.delete_path(folder)
         if git.run(self._top, "rev-parse", "-q", "--verify", git.to_full_ref_name(entry.branch)).ok:
             reason = self._find_reason_to_keep_branch(entry)
             if reason:
@@ -279,13 +279,3 @@ def delete_branch(top: str, branch: str, commit: str) -> None:
     if not deletion.ok:
         raise RefusedError(deletion.error)
     git.run(top, "config", "--local", "--remove-section", f"branch.{branch}", detached=True)  # it rarely has any
-
-
-def _delete_folder(folder: str) -> None:
-    import shutil  # noqa: PLC0415  (slow to import)
-
-    for parent, subfolders, _ in os.walk(folder):  # some tools make their caches read-only
-        for path in (f"{parent}/{name}" for name in subfolders):
-            if not os.path.islink(path) and not os.access(path, os.R_OK | os.W_OK | os.X_OK):
-                os.chmod(path, 0o700)
-    shutil.rmtree(folder)

@@ -185,7 +185,7 @@ async def test_stopping_the_service_ends_its_checks_and_trials(engine, checks):
     trials.start("/src/other", 0)
     running = asyncio.create_task(engine.core.get(CheckService).run(lambda: None))
     await settle()
-    assert (trials.results["/src/shop"][0], len(checks.running)) == (False, 2)
+    assert (trials.latest["/src/shop"].result.has_passed, len(checks.running)) == (False, 2)
     running.cancel()
     await settle()
     left = checks.running

@@ -9,6 +9,7 @@ import pytest
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.git.check import BaseTestResult, CheckState, PassEvidence
 from sot_tui.work.checks import inputs, output, run
+from sot_tui.work.checks.base import try_base
 from sot_tui.work.checks.output import pick_failure_line
 from sot_tui.work.checks.steps import keep_only_tests
 from sot_tui.work.checks.stray_files import list_main_checkout_changes
@@ -158,6 +159,7 @@ def test_changed_tests_after_a_failure_are_neither_its_own_nor_those_that_the_ba
         (["E  AssertionError", "FAILED tests/test_tax.py::test_half", "1 failed", "make: *** [test] Error 1"], 1),
         (["ok  shop/a", "--- FAIL: TestTax (0.00s)", "FAIL"], 1),
         (["test errors::a ... ok", "test tax ... FAILED", "error: test failed"], 1),
+        (["  ✔ calls the error handler", "TypeError: port is null", "at listen"], 1),
         (["> tsc", "a.ts(1,1): error TS2304", "npm error code 2"], 1),
         (["npm warn deprecated a@1", "npm error code E404"], 1),
         (["npm error code E404", "npm error 404 Not Found", "npm error", "npm error A complete log"], 1),
@@ -315,8 +317,8 @@ def test_result_depends_on_the_commands_their_approval_and_the_works_own_commit(
 def test_trial_on_the_base_reports_a_failure_and_runs_only_approved_commands(work, monkeypatch):
     monkeypatch.setattr(run.workbench, "Workbench", lambda _: nullcontext(SimpleNamespace(check=work.run_check)))
     work.results.append(stop())
-    assert not run.try_base(work.context, str(work.main))[0]
+    assert not try_base(work.context, str(work.main))[0]
     git(work.main, "config", "sot-tui.check", "make other")
     with pytest.raises(RefusedError, match="not approved"):
-        run.try_base(work.context, str(work.main))
+        try_base(work.context, str(work.main))
     assert work.runs == 1

@@ -4,6 +4,7 @@ import os
 import signal
 import subprocess
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 from sot_tui.base import paths
@@ -20,6 +21,10 @@ GATE = "sh ~/gate"
 
 def git(folder, *args):
     return subprocess.run(["git", *args], cwd=folder, check=True, capture_output=True, text=True).stdout
+
+
+def find_trial_warning(plan):
+    return next((warning for warning in plan["warnings"] if warning["topic"] == "trial"), None)
 
 
 class Night:
@@ -74,6 +79,22 @@ class Night:
         )
         assert outcome["good"], outcome
         return outcome["tasks"] and outcome["tasks"][0]["id"]
+
+    def set_check(self, check):
+        question.save_answer(str(self.project), ProjectRecipe(".env", "touch installed", check))
+
+    def preview(self, **fields):
+        request = {"root": str(self.project), "tasks": [{"text": "Round prices"}], "preview": True}
+        plan = self.machine.run_engine_command("plan_tasks", **request, **fields)
+        assert plan["good"], plan
+        return plan
+
+    def try_plan(self, *, try_base=False, try_agent="", **fields):
+        """Begin these trials, and return the preview once none runs."""
+        self.preview(try_base=try_base, try_agent=try_agent, **fields)
+        count = partial(self.machine.run_engine_command, "count_trials", project=str(self.project))
+        until(lambda: count()["running"] == 0, self.describe, 180)
+        return self.preview(**fields)
 
     def lines(self):
         listed = self.machine.ask("tui.fleet")

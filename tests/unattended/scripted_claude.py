@@ -52,7 +52,8 @@ class Agent:
         self.log("user", text)
         self.show(state="working")
         null = subprocess.DEVNULL
-        command = subprocess.Popen(["sh", "-c", text], stdin=null, stdout=null, stderr=null, process_group=0)
+        line = text.rpartition("Please run: ")[2]  # as a trial asks
+        command = subprocess.Popen(["sh", "-c", line], stdin=null, stdout=null, stderr=null, process_group=0)
         while command.poll() is None:
             if select.select([0], [], [], 0.05)[0] and os.read(0, 64) == b"\x1b":
                 os.killpg(command.pid, signal.SIGKILL)
@@ -82,7 +83,7 @@ class Agent:
                 text = ""
             else:
                 text += keys.replace("\033[200~", "").replace("\033[201~", "")
-                self.show(text)
+                self.show_draft(text)
 
 
 if __name__ == "__main__":

@@ -117,7 +117,7 @@ def test_placeholders_of_a_killed_sandbox_are_removed_and_nothing_else(worktree)
         (".env", "A", 0o444),
     ):
         write(worktree / name, text).chmod(mode)
-    CLAUDE.prepare(sandboxing.find_sandbox_place(make_row("claude", worktree, ())))
+    CLAUDE.prepare(sandboxing.find_sandbox_place(make_row("claude", worktree, ())), {})
     assert git(worktree, "status", "--porcelain", "-uall").split() == ["??", ".env", "??", ".keep"]
 
 

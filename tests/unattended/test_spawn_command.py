@@ -16,7 +16,7 @@ from sot_tui.fleet.planned.task_list import ListLine, ListReport, TaskList
 from sot_tui.fleet.planned.values import NESTING, TRUST, PlanWarning
 from sot_tui.session.spawning import SpawnRequest
 from sot_tui.verbs import despawn, spawn
-from sot_tui.verbs.shared import planning
+from sot_tui.verbs.shared.planning import command as planning, connection, question as asking
 from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
 from tests.support.in_process_commands import engine, run
 from tests.unattended.stand_ins import make_task
@@ -57,9 +57,9 @@ class Engine:
 @pytest.fixture
 def daemon(monkeypatch):
     made = Engine()
-    monkeypatch.setattr(planning, "LocalEngineClient", lambda *_: made)
+    monkeypatch.setattr(connection, "LocalEngineClient", lambda *_: made)
     monkeypatch.setattr(despawn, "LocalEngineClient", lambda *_: made)
-    monkeypatch.setattr(planning, "_ask", lambda _: made.answers.pop(0))
+    monkeypatch.setattr(asking, "_read_answer", lambda: "y" if made.answers.pop(0) else "n")
     monkeypatch.setattr(os, "isatty", lambda number: number == 0)
     return made
 
@@ -120,7 +120,7 @@ def test_spawn_fails_if_the_plan_cannot_be_read(daemon):
 
 def test_spawn_plans_nothing_if_the_daemon_cannot_start(daemon, monkeypatch):
     daemon.endpoint = ""
-    monkeypatch.setattr(planning.services, "find_sotd_executable", lambda: "false")
+    monkeypatch.setattr(connection.services, "find_sotd_executable", lambda: "false")
     with pytest.raises(RefusedError):
         daemon.spawn("--yes")
     assert daemon.writes == []

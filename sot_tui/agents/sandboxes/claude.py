@@ -9,12 +9,14 @@ from __future__ import annotations
 import json
 import os
 import re
+import shlex
 import stat
 import sys
 from glob import glob
 
 from sot_tui.agents import claude, poll_command
 from sot_tui.agents.message_verbs import TASK_VERBS
+from sot_tui.agents.sandboxes.caches import build_cache_variables
 from sot_tui.agents.sandboxes.interface import AgentSandbox, run_trial
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.base import program as own_program
@@ -36,7 +38,13 @@ _SANDBOX = {
     "failIfUnavailable": True,
     "network": {"allowAllUnixSockets": False},
 }
-_BUBBLEWRAP_TRIAL = ("bwrap", "--ro-bind", "/", "/", "--dev", "/dev", "--unshare-all", "--proc", procfs.ROOT, "true")
+_BUBBLEWRAP = ("bwrap", "--ro-bind", "/", "/", "--dev", "/dev", "--unshare-all", "--proc", procfs.ROOT)
+_INNER_NAMESPACE = ("unshare", "--user", "--map-root-user", "--pid", "--mount", "--fork")
+_NO_NAMESPACES = "it needs nested user namespaces, which Ubuntu's AppArmor rules and many containers forbid"
+_SCRIPT_VARIABLE = "CLAUDE_ENV_FILE"
+"""Names a script that is read before each shell command, and by nothing else."""
+_PLAN_TOOLS = ("EnterPlanMode", "ExitPlanMode")
+"""A plan waits for the user's approval even in the mode `dontAsk`."""
 
 
 class ClaudeSandbox(AgentSandbox):
@@ -48,6 +56,10 @@ class ClaudeSandbox(AgentSandbox):
         "Your commands run in a sandbox, without a network, and nobody approves an exception. Syntax such as "
         "`NAME=value command`, a loop or a `sed` script may be denied; you may then run it from a script file. "
         "Stage files by name, since `git add -A` fails here."
+    )
+    way_out = (
+        "Its sandbox allows no download, Unix socket or write to your home. Choose the mode edits and check, or go "
+        "ahead with two tries, since our own check runs outside"
     )
 
     def complete(self, setup: Argv, place: SandboxPlace, environ: Mapping[str, str]) -> Argv:
@@ -62,22 +74,16 @@ class ClaudeSandbox(AgentSandbox):
         root = re.sub(r"[][*?\\]", r"\\\g<0>", place.root)
         allowed = settings.setdefault("permissions", {}).setdefault("allow", [])
         allowed += (f"{tool}(/{root}/**)" for tool in ("Read", "Edit"))
+        settings["permissions"]["deny"] = _PLAN_TOOLS
+        if place.cache:
+            settings["sandbox"]["filesystem"] = _build_file_rules(place)
+            settings.setdefault("env", {})[_SCRIPT_VARIABLE] = f"{place.cache}.sh"
         return (*others, "--settings", json.dumps(settings))
 
-    def prepare(self, place: SandboxPlace) -> None:
-        """Remove the placeholders that a killed sandbox has left, which would otherwise land with the work.
-
-        They are empty and read-only, and git checks out no such file.
-        """
-        if not place.git_folders:
-            return  # in the user's own checkout, they may be the user's
-        for folder in {place.root, place.cwd}:
-            for name in (*glob(".*", root_dir=folder), *glob(".claude/*", root_dir=folder)):
-                path = f"{folder}/{name}"
-                status = os.lstat(path)
-                is_placeholder = status.st_mode == stat.S_IFREG | 0o444 and not status.st_size
-                if is_placeholder and not os.path.islink(os.path.dirname(path)):
-                    os.unlink(path)
+    def prepare(self, place: SandboxPlace, environ: Mapping[str, str]) -> None:
+        _remove_placeholders(place)
+        if place.cache:
+            _write_variables_script(place.cache, environ.get(_SCRIPT_VARIABLE))
 
     def try_out(self, program: str, environ: Mapping[str, str], project: str) -> None:  # noqa: ARG002
         # A version without this command would take its name for a prompt.
@@ -93,7 +99,17 @@ class ClaudeSandbox(AgentSandbox):
         if not is_on or get_nested_text(status, "filesystemPolicy") not in {"", "strict"}:
             raise RefusedError("your or your administrator's settings switch off a part of it")
         if sys.platform == "linux":  # the status does not show whether the system lets bubblewrap run
-            run_trial(_BUBBLEWRAP_TRIAL, environ)
+            _try_bubblewrap(environ)
+
+
+def _build_file_rules(place: SandboxPlace) -> dict[str, object]:
+    if place.cwd == place.root or not place.git_folders:
+        return {"allowWrite": [place.cache]}
+    # Claude Code finds the git folder only from the top of a worktree. The files that locate git's settings stay
+    # closed, as they do there.
+    own = place.git_folders[0]
+    closed = [f"{place.root}/.git", f"{own}/commondir", f"{own}/gitdir", f"{own}/config.worktree"]
+    return {"allowWrite": [place.cache, *place.git_folders], "denyWrite": closed}
 
 
 def _list_message_commands(environ: Mapping[str, str], root: str) -> list[str]:
@@ -102,3 +118,34 @@ def _list_message_commands(environ: Mapping[str, str], root: str) -> list[str]:
         return []  # the agent could replace our program
     path = own_program.shell_quote(own_program.stable_executable_path(environ))
     return [f"{path} {verb}{rest}" for verb in ("poll", *TASK_VERBS) for rest in ("", " *")]
+
+
+def _remove_placeholders(place: SandboxPlace) -> None:
+    """Remove the placeholders that a killed sandbox has left, which would otherwise land with the work.
+
+    They are empty and read-only, and git checks out no such file.
+    """
+    if not place.git_folders:
+        return  # in the user's own checkout, they may be the user's
+    for folder in {place.root, place.cwd}:
+        for name in (*glob(".*", root_dir=folder), *glob(".claude/*", root_dir=folder)):
+            path = f"{folder}/{name}"
+            status = os.lstat(path)
+            is_placeholder = status.st_mode == stat.S_IFREG | 0o444 and not status.st_size
+            if is_placeholder and not os.path.islink(os.path.dirname(path)):
+                os.unlink(path)
+
+
+def _write_variables_script(cache: str, users_script: str | None) -> None:
+    lines = [f". {shlex.quote(users_script)}"] if users_script else []
+    lines += (f"export {name}={shlex.quote(value)}" for name, value in build_cache_variables(cache).items())
+    with open(f"{cache}.sh", "wb") as file:
+        file.write(os.fsencode("\n".join(lines)))
+
+
+def _try_bubblewrap(environ: Mapping[str, str]) -> None:
+    """Claude Code runs each command in a second user namespace, inside that of bubblewrap."""
+    try:
+        run_trial((*_BUBBLEWRAP, *_INNER_NAMESPACE, "true"), environ)
+    except RefusedError as error:
+        raise RefusedError(f"{_NO_NAMESPACES} ({error.message})") from error

@@ -12,6 +12,7 @@ from contextlib import suppress
 
 from sot_tui.agents import codex
 from sot_tui.agents.adapters import permissions
+from sot_tui.agents.sandboxes.caches import build_cache_variables
 from sot_tui.agents.sandboxes.interface import AgentSandbox, run_trial
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
@@ -43,16 +44,21 @@ class CodexSandbox(AgentSandbox):
         f"--dangerously-bypass-approvals-and-sandbox --approve-for-me {codex.TABLE.options.local}"
     )
     advice = "Your other commands run in a sandbox, without a network. Every request to escalate one is declined."
+    way_out = (
+        "Its sandbox allows no port, socket or download. Try Claude Code, or go ahead with two tries, since our own "
+        "check runs outside"
+    )
 
     def complete(self, setup: Argv, place: SandboxPlace, environ: Mapping[str, str]) -> Argv:
-        writable = json.dumps([place.root, *place.git_folders], ensure_ascii=False)
+        folders = [place.root, *place.git_folders]
+        if place.cache:
+            folders.append(place.cache)
+            for name, value in build_cache_variables(place.cache).items():
+                setup += ("-c", f"shell_environment_policy.set.{name}={json.dumps(value, ensure_ascii=False)}")
+        writable = json.dumps(folders, ensure_ascii=False)
         exclusions = _NO_TEMPORARY_FOLDERS if _is_anything_in_temporary_folder(place, environ) else ()
         # A resumed conversation gets no mode among its own arguments, but its server needs this one.
         return (*setup, *_WORKSPACE_WRITE, *exclusions, "-c", f"{_SECTION}.writable_roots={writable}")
-
-    def prepare(self, place: SandboxPlace) -> None:
-        for folder in place.git_folders:  # git removes a folder of branches once it has packed them
-            os.makedirs(folder, exist_ok=True)
 
     def try_out(self, program: str, environ: Mapping[str, str], project: str) -> None:
         from tempfile import TemporaryDirectory  # noqa: PLC0415  (the server's helper does not need it)

@@ -30,7 +30,12 @@ class SandboxPlace(NamedTuple):
     """The top of its checkout."""
     cwd: str
     git_folders: tuple[str, ...] = ()
-    """The folders outside the checkout that `git commit` writes to. Empty unless sot-tui made the worktree."""
+    """The folders outside the checkout that `git commit` writes to, beginning with the worktree's own.
+
+    Empty unless sot-tui made the worktree.
+    """
+    cache: str | None = None
+    """A folder for its tools. The folder above it is ours, and the agent cannot write there."""
 
 
 class AgentSandbox:
@@ -45,6 +50,8 @@ class AgentSandbox:
     """The options that would undo the sandbox, or that it would undo."""
     advice: str
     """What a task's briefing says about it."""
+    way_out: str
+    """What the user can do if the project's check fails only in this sandbox."""
 
     def apply(self, argv: Sequence[str], unremovable: Sequence[str] = ()) -> Argv:
         """Return the arguments with the sandbox in place of their own mode. Raises RefusedError.
@@ -80,9 +87,8 @@ class AgentSandbox:
         """
         raise NotImplementedError
 
-    def prepare(self, place: SandboxPlace) -> None:
+    def prepare(self, place: SandboxPlace, environ: Mapping[str, str]) -> None:
         """Prepare the file system before the agent starts in `place`. Raises OSError."""
-        raise NotImplementedError
 
     def try_out(self, program: str, environ: Mapping[str, str], project: str) -> None:
         """Raise RefusedError with the cause unless the sandbox works on this machine. No model is asked."""

@@ -1,9 +1,10 @@
-"""Tries a project's first check on its base, so that a wrong proposal shows before any work depends on it."""
+"""Tries a project's check on its base, so that a wrong command or a broken base shows before any work depends on it."""
 
 from __future__ import annotations
 
 import asyncio
 import os
+from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -12,37 +13,55 @@ from sot_tui.engine.checks.jobs import WORKER_MODULE
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.jobs.runner import JobRunner
 from sot_tui.engine.jobs.worker_process import WorkerLauncher
+from sot_tui.work.checks.values import BaseResult
 
 if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
 
 
+@dataclass(slots=True)
+class BaseTrial:
+    subject: object
+    """Identifies the commit and the commands that a plan asked about. None if no plan did."""
+    began: float
+    result: BaseResult | None = None
+    """None while it runs."""
+    is_announced: bool = False
+    """Its plan is no longer being read, so a failure is told to every dashboard."""
+
+
 class BaseTrials:
-    """Runs the trials in the background, and keeps each project's last result in memory."""
+    """Runs the trials in the background, and keeps each project's last one in memory."""
 
     def __init__(self, core: EngineCore) -> None:
         self._core = core
         self._runner = JobRunner()
-        self.results: dict[str, tuple[bool, str] | None] = {}
-        """By main checkout: whether the check passed and a sentence for the user, or None while the trial runs."""
+        self.latest: dict[str, BaseTrial] = {}
+        """By main checkout."""
 
-    def start(self, folder: str, caller_pid: int) -> None:
-        self.results[folder] = None
-        self._runner.submit(os.urandom(8).hex(), partial(self._run, folder, caller_pid))
+    @property
+    def is_running(self) -> bool:
+        return any(trial.result is None for trial in self.latest.values())
+
+    def start(self, folder: str, caller_pid: int, base: str | None = None, subject: object = None) -> BaseTrial:
+        trial = BaseTrial(subject, self._core.home.clock.now())
+        self.latest[folder] = trial
+        self._runner.submit(os.urandom(8).hex(), partial(self._run, trial, folder, base, caller_pid), lane=folder)
+        return trial
 
     async def close(self) -> None:
         self._runner.cancel_all()
-        self.results.clear()
+        self.latest.clear()
         await self._runner.wait_for_all()
 
-    async def _run(self, folder: str, caller_pid: int) -> None:
+    async def _run(self, trial: BaseTrial, folder: str, base: str | None, caller_pid: int) -> None:
         workers = WorkerLauncher(self._core, WORKER_MODULE)
         try:
             environ = await workers.read_environment(caller_pid)
-            task = {"base": folder}
-            good, text = await workers.run(tuple[bool, str], environ, task, progress=lambda _: asyncio.sleep(0))
+            task = {"project": folder, "branch": base}
+            result = await workers.run(BaseResult, environ, task, progress=lambda _: asyncio.sleep(0))
         except SotError as error:
-            good = False
-            text = f"The check could not be tried: {error.message}"
-        self.results[folder] = good, text
-        self._core.log_event(EventTopic.MERGE, f"{folder}: {text}", good)
+            result = BaseResult(has_passed=False, sentence=f"The check could not be tried: {error.message}")
+        trial.result = result
+        topic = EventTopic.NOTICE if trial.is_announced and not result.has_passed else EventTopic.MERGE
+        self._core.log_event(topic, f"{folder}: {result.sentence}", result.has_passed)

@@ -9,7 +9,8 @@ from typing import Any
 from sot_tui.base.json_values import decode_value
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.jobs.worker_main import ProgressReporter, WorkerConnection, receive_and_run_one_task
-from sot_tui.work.checks.run import TurnCheck, try_base
+from sot_tui.work.checks.base import try_base
+from sot_tui.work.checks.run import TurnCheck
 from sot_tui.work.checks.untested import advance_search
 from sot_tui.work.checks.values import CheckDetails
 from sot_tui.work.merge.context import MergeContext
@@ -30,8 +31,8 @@ def _run_check(engine: WorkerConnection, task: dict[str, Any]) -> object:
         on_stage=reporter.set_stage,
         is_cancelled=reporter.is_cancelled,
     )
-    if "base" in task:
-        return try_base(context, task["base"])
+    if "project" in task:
+        return try_base(context, task["project"], task["branch"])
     earlier = decode_value(CheckDetails, task["earlier"], lenient=True)
     if task.get("search"):
         return advance_search(context._replace(time_limit=task["time_limit"]), earlier)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Self
 
 from sot_tui.agents import catalog
-from sot_tui.engine.command_types.command import Command, CommandOutcome, CommandResult
+from sot_tui.engine.command_types.command import READS, Command, CommandOutcome, CommandResult
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.rows import UsesCallerEnvironment
 from sot_tui.fleet.planned.agents import TaskAgent  # noqa: TC001  (decoding uses it)
@@ -37,6 +37,10 @@ class TaskPlan(CommandResult):
     """What the agent is told besides `shown_text`."""
     can_allow_check: bool = False
     """Whether the mode `EDITS_AND_CHECK` can be chosen."""
+    base: str | None = None
+    """Describes what the tasks start from. None without a worktree, and from an engine that tries nothing."""
+    running_trials: int = 0
+    """Once `CountTrials` gives another number, a new preview has more to say."""
 
     @classmethod
     def failure(cls, reason: str) -> Self:
@@ -82,6 +86,27 @@ class PlanTasks(UsesCallerEnvironment, Command[TaskPlan], name="plan_tasks", if_
     """A second agent, which takes every other task, and any that the first cannot."""
     agent_by_line: tuple[tuple[int, str], ...] = ()
     """The tasks that go to one agent only, by their line in the list."""
+    try_base: bool = False
+    """Begin the check of the base, although this is a preview."""
+    try_agent: str = ""
+    """Begin the trial of this agent of the plan, although this is a preview. It costs one short turn."""
+
+
+@frozen
+class TrialCount(CommandResult):
+    running: int | None = None
+    """None if it is unknown."""
+
+    @classmethod
+    def failure(cls, reason: str) -> Self:  # noqa: ARG003
+        return cls()
+
+
+@frozen
+class CountTrials(Command[TrialCount], name="count_trials", access=READS):
+    """Count the trials of a project's base and agents that have no result yet. It is far cheaper than a preview."""
+
+    project: str
 
 
 @frozen

@@ -104,9 +104,10 @@ async def _read_project_question(context: CommandContext, command: ReadProjectQu
         asked = await context.in_thread(read)
     except (SotError, OSError) as error:
         return command.build_failure(describe_error(error))
-    # None means that the trial is running, and () that there was none.
-    trial = context.get(BaseTrials).results.get(asked.folder, ())
-    return ProjectQuestionResult(asked, is_on_trial=trial is None, trial=CommandOutcome(*trial) if trial else None)
+    trial = context.get(BaseTrials).latest.get(asked.folder)
+    if trial is None or trial.result is None:
+        return ProjectQuestionResult(asked, is_on_trial=trial is not None)
+    return ProjectQuestionResult(asked, trial=CommandOutcome(trial.result.has_passed, trial.result.sentence))
 
 
 @command_handler(AnswerProjectQuestion, log=EventTopic.MERGE, rescan=False)

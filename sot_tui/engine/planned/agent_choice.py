@@ -69,6 +69,9 @@ class AgentChoice:
         self.mode = self._choose_mode()
         self._check = read_approved_check(project) if os.path.lexists(f"{project}/.git") else None
         self.can_allow_check = bool(self._check and get_adapter(request.agent).editing_mode)
+        # Claude Code's sandbox would deny a check such as `CI=1 make test` for its syntax.
+        self.allows_check = self.mode in {EDITS_AND_CHECK, SANDBOX}
+        self.passed_trials = self._defaults.passed_trials
         self.agents = {key: self._build_agent(key) for key in calls}
 
     def assign(self, tasks: Sequence[PlannedTask], lines: Sequence[int]) -> list[StoredTask]:
@@ -76,9 +79,8 @@ class AgentChoice:
         request = self._request
         by_line = dict(request.agent_by_line)
         sharing = [request.agent, request.shared_with]
-        # Claude Code's sandbox would deny a check such as `CI=1 make test` for its syntax.
-        if self.mode in {EDITS_AND_CHECK, SANDBOX}:
-            tasks = [task._replace(allowed_check=self._check) for task in tasks]
+        if self._check and self.allows_check:
+            tasks = [task._replace(allowed_check=task.format_check(self._check)) for task in tasks]
         assigned = []
         for task, line in zip(tasks, lines, strict=True):
             if line in by_line or not request.shared_with:

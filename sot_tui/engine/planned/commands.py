@@ -12,15 +12,18 @@ from sot_tui.base.config import SettingSource
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.git.turn_mark import TurnMark
 from sot_tui.base.text import sanitize_line
+from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.client import (
     CancelTask,
     ChangeTask,
     CommandOutcome,
+    CountTrials,
     EnterTask,
     EventTopic,
     PlanTasks,
     ResumeRow,
     TaskPlan,
+    TrialCount,
 )
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.conditions.judge import ConditionJudge
@@ -45,7 +48,7 @@ from sot_tui.fleet.planned.values import (
 from sot_tui.fleet.usage import UsagePlan
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Sequence
+    from collections.abc import AsyncIterator, Callable, Container, Sequence
 
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.planned.agent_choice import AgentChoice
@@ -69,8 +72,10 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
     A warning that needs the user's decision refuses a real plan, and is only shown in a preview.
     """
     from sot_tui.engine.planned import agent_choice, planning  # noqa: PLC0415  (not needed to draw the first list)
+    from sot_tui.engine.planned.trials import agents, base  # noqa: PLC0415  (as above)
 
     core = context.core
+    trials = context.get(agents.AgentTrials)
     read_shell = partial(context.get(CallerEnvironmentResolver).read_shell, command.asker, command.root)
     shells = {
         key: await read_shell(key, preview=command.preview) for key in agent_choice.list_requested_agents(command)
@@ -98,14 +103,24 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
         warnings = await context.in_thread(partial(_list_warnings, core, draft, choice))
         warnings += tuple(PlanWarning("shell", note, "Otherwise the tasks go without") for note in shell.notes)
         if not command.preview:
-            if refusal := next((warning for warning in warnings if warning.topic in {*DOUBTS, SANDBOX}), None):
-                raise RefusedError(refusal.problem)
+            _refuse_for(warnings, {*DOUBTS, SANDBOX})
+        report = await base.examine_base(context, command, draft.tasks[0])
+        if not command.preview:
             stored = [one._replace(size=command.size, keys=keys) for one, keys in zip(stored, draft.keys, strict=True)]
             stored = [one._replace(planned_after=TurnMark(core.fleet.last_turn_number)) for one in stored]
             await context.in_thread(choice.remember_mode)
             with planned_environment.keep_environment(core.environ, shell.variables, stored) as kept:
                 await store.save(*kept, plan=command.id)
             core.apply_event(LogOnlyEvent(EventTopic.ROW, f"planned {len(stored)} in {project}"))
+        elif command.try_agent in choice.agents:
+            _refuse_for(warnings, {SANDBOX})
+            if trial := await context.in_thread(trials.draft_task, command, choice):
+                with planned_environment.keep_environment(core.environ, shell.variables, [trial]) as kept:
+                    await store.save(*kept)
+        if draft.tasks[0].has_worktree:
+            trials.retire_old_failures(project, report.subject)
+            warnings = (*report.warnings, *warnings, *trials.list_warnings(project, choice))
+        running_trials = len(trials.list_running(project)) + report.is_on_trial
     tasks = [one.task for one in stored]
     shown = tasks[command.shown - 1] if 0 < command.shown <= len(tasks) else None
     return TaskPlan(
@@ -121,7 +136,24 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
         agents=tuple(choice.agents.values()),
         installed_agents=choice.installed,
         can_allow_check=choice.can_allow_check,
+        base=report.description,
+        running_trials=running_trials,
     )
+
+
+def _refuse_for(warnings: Sequence[PlanWarning], topics: Container[str]) -> None:
+    for warning in warnings:
+        if warning.topic in topics:
+            raise RefusedError(warning.problem)
+
+
+@command_handler(CountTrials, rescan=False)
+async def _count_trials(context: CommandContext, command: CountTrials) -> TrialCount:
+    from sot_tui.engine.planned.trials.agents import AgentTrials  # noqa: PLC0415  (as above)
+
+    base = context.get(BaseTrials).latest.get(command.project)
+    is_base_on_trial = base is not None and base.result is None
+    return TrialCount(len(context.get(AgentTrials).list_running(command.project)) + is_base_on_trial)
 
 
 def _build_briefing(task: PlannedTask, tasks: Sequence[PlannedTask], choice: AgentChoice) -> str:

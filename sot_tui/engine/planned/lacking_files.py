@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet.planned.values import FILES, SETUP, PlanWarning
 from sot_tui.work import git, ignored_files
+from sot_tui.work.working_copy.instruction_files import list_untracked_instructions
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -21,8 +22,12 @@ _REQUIREMENT = re.compile(r"Requirements:? \d")
 """Kiro cites by number from the `requirements.md` beside its list."""
 
 
+def _join(names: set[str]) -> str:
+    return sanitize_line(", ".join(sorted(names)), 200)
+
+
 class LackingFiles:
-    """The files that a list's tasks mention and that exist here, but that a new worktree would not have.
+    """The files that tasks mention, and the user's instructions to agents, that a new worktree would not have.
 
     They are either not committed, or ignored by git and not copied by the project's settings. `top` is the checkout in
     which the user plans, and `list_path` is the list's own file.
@@ -34,7 +39,8 @@ class LackingFiles:
         # A name may be relative to the list's folder, to the checkout, or to the folder in which the task starts.
         folders = {os.path.dirname(os.path.join(top, list_path)), top, first.root.replace(first.project, top, 1)}
         self._by_task = {task.id: self._find_references(task.text, folders) - {list_path} for task in tasks}
-        names = sorted(set[str]().union(*self._by_task.values())) if first.has_worktree else []
+        self._instructions = set(list_untracked_instructions(top) if first.has_worktree else ())
+        names = sorted(self._instructions.union(*self._by_task.values())) if first.has_worktree else []
 
         def list_names(*command: str) -> set[str]:
             return set(git.read_nul_separated_output(top, *command, "-z", "--", *names)) if names else set()
@@ -59,10 +65,13 @@ class LackingFiles:
         }
 
     def list_warnings(self, *, are_attached: bool) -> Iterator[PlanWarning]:
-        for topic, why, names in ((FILES, "not committed", self._uncommitted), (SETUP, "ignored", self._ignored)):
+        for topic, why, lacking in ((FILES, "not committed", self._uncommitted), (SETUP, "ignored", self._ignored)):
+            if instructions := lacking & self._instructions:
+                problem = f"The tasks will lack your instructions in {_join(instructions)} ({why})"
+                yield PlanWarning(topic, problem, "Commit it first" if topic == FILES else "")
+            names = lacking - self._instructions
             if names and not (are_attached and topic == FILES):
-                listed = sanitize_line(", ".join(sorted(names)), 200)
-                yield PlanWarning(topic, f"The worktrees will lack what the tasks refer to: {listed} ({why})")
+                yield PlanWarning(topic, f"The worktrees will lack what the tasks refer to: {_join(names)} ({why})")
 
     def attach(self, task: PlannedTask, store: AttachmentStore) -> PlannedTask:
         """Give a task copies of the files that it refers to and that are not committed."""

@@ -16,7 +16,7 @@ from sot_tui.fleet.planned.values import CHECK, MACHINE, MODE, REFUSAL, SETUP, T
 from sot_tui.fleet.terminals import ACTIVE_PHASES
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.setup import services
-from sot_tui.work.working_copy import isolation, question
+from sot_tui.work.working_copy import question
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 def list_obstacles(core: EngineCore, task: PlannedTask) -> tuple[PlanWarning, ...]:
     """List what would stop a task whatever its agent."""
     return (
-        *_examine_project(task, paths.home_folder(core.environ)),
+        *_examine_project(task),
         *_examine_machine(core),
         *_list_refusals(core, task),
     )
@@ -59,36 +59,26 @@ def list_questions(agent: TaskAgent, environ: Mapping[str, str], project: str) -
     adapter = get_adapter(agent.key)
     name = name_agent(agent.key)
     remedy = f"Run {table.program} in {project} once, and answer"
-    is_trusted = adapter.trusts_folder(environ, project)
-    if is_trusted is False:
+    if adapter.trusts_folder(environ, project) is False:
         problem = f"{name} will ask whether you trust {os.path.basename(project)}"
         yield PlanWarning(TRUST, problem, remedy, agent=agent.key)
     elif first := adapter.find_first_question(environ, project):
         yield PlanWarning(TRUST, f"{name} may first ask {first}", remedy, agent=agent.key)
     stops = "" if agent.mode == SANDBOX else adapter.describe_stops(environ, project, agent.arguments)
-    unknown = f"It is not known whether {name} will stop to ask you"
-    watch = "To find out, start one task now and watch it"
-    if stops != "":
+    has_sandbox = adapter.load_sandbox() is not None
+    if stops is None and has_sandbox:
+        stops = "may stop to ask you"
+    if stops:
         # Without a remedy, the dashboard and the command each offer the sandbox.
-        if adapter.load_sandbox():
-            remedy = ""
-        elif stops:
-            remedy = "Allow the commands in its own settings, or choose an agent that has a sandbox"
-        else:
-            remedy = watch
-        yield PlanWarning(MODE, f"{name} {stops}" if stops else unknown, remedy, agent=agent.key)
-    elif is_trusted is None:
-        yield PlanWarning(MODE, unknown, watch, agent=agent.key)
+        remedy = "" if has_sandbox else "Allow the commands in its own settings, or choose an agent that has a sandbox"
+        yield PlanWarning(MODE, f"{name} {stops}", remedy, agent=agent.key)
 
 
-def _examine_project(task: PlannedTask, home: str) -> Iterator[PlanWarning]:
+def _examine_project(task: PlannedTask) -> Iterator[PlanWarning]:
     if not task.has_worktree:
         yield PlanWarning(CHECK, "Work outside a worktree is not checked", "Check it yourself")
         return
     asked = question.read_question(task.root, only_if_due=True)
-    refusal = isolation.predict_refusal(asked.folder, asked.current.setup, asked.current.check, home)
-    if refusal:
-        yield PlanWarning(CHECK, refusal)
     if not asked.is_setup_approved:
         yield PlanWarning(SETUP, "The set-up command is not approved, so every task will ask")
     elif asked.proposed.setup != asked.current.setup or asked.proposed.copy != asked.current.copy:

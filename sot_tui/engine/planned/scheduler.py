@@ -12,16 +12,19 @@ from typing import TYPE_CHECKING
 from sot_tui.base import paths
 from sot_tui.engine.conditions.judge import POLL_SECS, ConditionJudge
 from sot_tui.engine.home.home_scan import MessageFolderScanner
+from sot_tui.engine.jobs.runner import JobRunner
 from sot_tui.engine.planned import resources
 from sot_tui.engine.planned.missing_programs import MissingPrograms
 from sot_tui.engine.planned.recovery import TaskRecovery
 from sot_tui.engine.planned.starting import TaskStart
 from sot_tui.engine.planned.store import TaskStore
+from sot_tui.engine.planned.trials.agents import AgentTrials
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_next_poll
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.places import Places
 from sot_tui.engine.terminals.services import TerminalServices
+from sot_tui.fleet.lifecycle.first_starts import FirstStarts
 from sot_tui.fleet.lifecycle.holds import ListHolds
 from sot_tui.fleet.lifecycle.start import Hold, StartFacts, decide_start
 from sot_tui.fleet.planned.conditions import ConditionVerdict
@@ -55,6 +58,7 @@ class TaskScheduler:
         self._changed = asyncio.Event()
         self._jobs: dict[str, asyncio.Task[None]] = {}
         """The starts that are under way, by task."""
+        self._trials = JobRunner()
         self._shortages: dict[str, str] = {}
         """What is short for a task, by project."""
         self._measured_at = float("-inf")
@@ -82,8 +86,7 @@ class TaskScheduler:
                 async with self._store:
                     for task_id in [key for key, job in self._jobs.items() if job.done()]:
                         self._jobs.pop(task_id).result()
-                    for stored in self._list_tasks(RUNNING):
-                        await recovery.look_after(stored)
+                    await self._look_after_started_tasks(recovery)
                     await self._start_due_tasks()
                 mark_healthy()
                 await asyncio.sleep(_PAUSE_SECS)
@@ -94,10 +97,22 @@ class TaskScheduler:
             raise
         finally:
             unsubscribe()
+            self._trials.cancel_all()
             await cancel_and_wait(*self._jobs.values())
+            await self._trials.wait_for_all()
 
     def _list_tasks(self, stage: str) -> list[StoredTask]:
         return [stored for stored in self._store.tasks.values() if stored.stage == stage]
+
+    async def _look_after_started_tasks(self, recovery: TaskRecovery) -> None:
+        for stored in self._list_tasks(RUNNING):
+            if not stored.trial:
+                await recovery.look_after(stored)
+        for stored in (*self._list_tasks(RUNNING), *self._list_tasks(FAILED)):
+            if stored.trial and stored.task.id not in self._trials:
+                self._trials.submit(
+                    stored.task.id, partial(self._core.get(AgentTrials).see_through, stored), stored.task.id
+                )
 
     async def _start_due_tasks(self) -> None:
         waiting = self._list_tasks(WAITING)
@@ -131,6 +146,7 @@ class TaskScheduler:
         unstarted = {task.folder for task in fleet.planned.values()}
         judge = cache(self._judge.judge_time_or_predecessor)
         holds = ListHolds(fleet, (*self._list_tasks(RUNNING), *self._store.contents.finished), now)
+        first_starts = FirstStarts(fleet, (*self._store.contents.tasks, *self._store.contents.finished))
         changed = []
         for listed in waiting:
             stored = self._choose_agent(listed, holds)
@@ -138,13 +154,14 @@ class TaskScheduler:
             condition = ConditionVerdict() if task.when.folder in unstarted else judge(task.when)
             if condition.is_met:
                 condition = self._programs.judge(task) or condition
-            facts = StartFacts(condition, free_places=free)
+            facts = StartFacts(condition, free_places=free, follows_first_start=first_starts.must_wait(task))
             if condition.is_met:
                 facts = facts._replace(hold=holds.find_hold(stored) or self._find_shortage(task.project))
             decision = decide_start(task, facts, now)
             if decision.wants_place:
                 free -= 1
             if decision.starts:
+                first_starts.add(task)
                 changed.append(stored._replace(task=decision.task, stage=STARTING, verdict=condition))
             elif decision.task != listed.task:
                 changed.append(stored._replace(task=decision.task))

@@ -17,6 +17,7 @@ from sot_tui.engine.git.reviewers import ReviewerService
 from sot_tui.engine.limits.auto_continue import AutoContinuer
 from sot_tui.engine.planned.missing_programs import MissingProgram, MissingPrograms
 from sot_tui.engine.planned.store import TaskStore
+from sot_tui.engine.planned.trials import script
 from sot_tui.engine.rows import new_row
 from sot_tui.engine.rows.environment import planned_environment
 from sot_tui.engine.rows.row import FINAL_PHASES, TerminalPhase, TerminalRequestRefused
@@ -27,7 +28,8 @@ from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.planned.task_file import FAILED, RUNNING, WAITING
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.hooks import task_briefing
-from sot_tui.work import git, worktrees
+from sot_tui.work import git, side_folders, worktrees
+from sot_tui.work.checks.inputs import read_approved_check
 from sot_tui.work.checks.stray_files import remember_main_checkout
 
 if TYPE_CHECKING:
@@ -147,10 +149,7 @@ class TaskStart:
             await core.pool.run(remember_main_checkout, task.folder)
             for warning in warnings:
                 self._log(warning, good=False)
-            try:
-                await core.get(CheckStore).request_checks(task.folder, task.tries)
-            except RefusedError as error:
-                self._log(f"it will not be checked: {error.message}", good=False)
+            await self._arrange_check()
         if task.review:
             await core.get(ReviewerService).request(task.folder, after_check=True)
         request = replace(request, size=self._stored.size, title=task.list_title)
@@ -161,19 +160,31 @@ class TaskStart:
             raise RefusedError(result.sentence)
         return result.row
 
+    async def _arrange_check(self) -> None:
+        core = self._core
+        task = self._task
+        if self._stored.trial:
+            check = await core.pool.run(read_approved_check, task.project)
+            await core.pool.run(script.write_script, task.folder, task.start_folder, check)
+            return
+        try:
+            await core.get(CheckStore).request_checks(task.folder, task.tries)
+        except RefusedError as error:
+            self._log(f"it will not be checked: {error.message}", good=False)
+
     def _find_or_create_worktree(self, request: CreateRow) -> tuple[str, tuple[str, ...]]:
         """Return the folder to start in, and any warnings."""
         task = self._task
         verdict = self._stored.verdict
         if task.folder in worktrees.list_created_worktrees(task.folder):  # it is listed only once it is complete
-            inner = task.folder + task.root.removeprefix(task.project)
-            return inner if os.path.isdir(inner) else task.folder, ()
+            return task.start_folder if os.path.isdir(task.start_folder) else task.folder, ()
         # A follower builds on its predecessor's work only if both are in one repository.
         is_same_repository = verdict.repository and os.path.samefile(
             verdict.repository, git.find_common_git_folder(task.root)
         )
         request = replace(request, worktree=task.short_name, base=verdict.base if is_same_repository else task.base)
         stack_on = verdict.stack_on if is_same_repository else ""
+        side_folders.delete_orphans(side_folders.CACHES)  # one of this name may have been deleted by hand
         created = new_row.create_worktree(self._core.home, self._core.environ, request, stack_on)
         if isinstance(created, TerminalRequestRefused):
             raise RefusedError(created.sentence)

@@ -77,7 +77,8 @@ class TaskStore:
         """
         tasks = {**self.tasks, **{stored.task.id: stored for stored in changed}}
         ran = [stored for stored in map(tasks.pop, removed) if stored.stage == RUNNING and stored.task.has_worktree]
-        finished = (*self.contents.finished, *map(self._summarize, ran))[-_REMEMBERED_TASKS:]
+        summaries = (self._summarize(stored) for stored in ran if not stored.trial)
+        finished = (*self.contents.finished, *summaries)[-_REMEMBERED_TASKS:]
         plans = (*self.contents.plans, plan)[-_REMEMBERED_PLANS:] if plan else self.contents.plans
         ordered = tuple(sorted(tasks.values(), key=lambda stored: stored.task.position))
         await self._write(TaskFileContents(ordered, plans, finished))

@@ -97,8 +97,11 @@ class TypingRoute:
         if self.plugin:
             return replace(await self.plugin.check_readiness(), obstacle=obstacle, needs_typing=False)
         snapshot = await self.rows.screens.read_screen(self.row)
+        unknown_screen = None
         stop = ""
         if not isinstance(snapshot, TerminalRequestRefused):
+            if obstacle == input_box.NO_BOX:
+                unknown_screen = input_box.quote_screen(snapshot.screen)
             stop = input_box.detect_why_turn_stopped(snapshot.screen, self.agent)
         if not stop and self.report.kind == INTERRUPTED:
             stop = "esc"
@@ -106,6 +109,7 @@ class TypingRoute:
             obstacle=obstacle,
             stop=_ROUTE_STOPS.get(stop, ""),
             needs_user=obstacle in input_boxes.OTHER_SCREENS,
+            unknown_screen=unknown_screen,
         )
 
     async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:

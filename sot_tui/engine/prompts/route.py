@@ -34,6 +34,8 @@ class PromptReadiness:
     """The obstacle will not pass unless the user acts."""
     needs_typing: bool = False
     """The obstacle is that, after Esc, the agent takes its next prompt only in its own terminal."""
+    unknown_screen: str | None = None
+    """The last words of a screen that has neither an input box nor a menu."""
 
 
 class DeliveryStatus(Enum):

@@ -182,9 +182,10 @@ class PromptQueueWorker:
         if delay:
             await self._publish_waiting_reason(delay, agent, passes=True)
             return TICK_SECS
-        await self._publish_waiting_reason(
-            readiness.obstacle, agent, needs_user=prompt.first_task and readiness.needs_user
-        )
+        obstacle = readiness.obstacle
+        if prompt.first_task and readiness.unknown_screen:
+            obstacle = f"its screen says: {readiness.unknown_screen}"
+        await self._publish_waiting_reason(obstacle, agent, needs_user=prompt.first_task and readiness.needs_user)
         if readiness.busy:
             return TICK_SECS
         if readiness.obstacle:

@@ -308,7 +308,9 @@ def prepare_launch(
     scripts.write_scripts_to_private_folder(home, get_helper_scripts_folder(environ))
     row_setup.write_agent_launch_files(home, catalog.get_agent_definition(row.agent), launch.environ)
     if sandbox := _find_sandbox(row):
-        sandbox.prepare(_find_sandbox_place(row))
+        place = _find_sandbox_place(row)
+        sandboxing.create_writable_folders(place)
+        sandbox.prepare(place, launch.environ)
     if row.account:
         install_targets.install_hooks_for_new_account(
             home, catalog.get_agent_definition(row.agent), environ, row.account

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents.sandboxes.interface import SandboxPlace
 from sot_tui.base import paths
-from sot_tui.work import git, worktrees
+from sot_tui.work import git, side_folders, worktrees
 
 if TYPE_CHECKING:
     from sot_tui.engine.rows.row import Row
@@ -31,6 +31,7 @@ def find_sandbox_place(row: Row) -> SandboxPlace:
     repository = find_repository_of_own_worktree(place.root)
     if not repository:
         return place
+    place = place._replace(cache=f"{side_folders.get_path(side_folders.CACHES, place.root)}/tools")
     # The agent can write to its worktree's git folder, so nothing in there may choose what else it gets.
     common = git.find_common_git_folder(repository)
     own = os.path.realpath(worktrees.read_gitdir_from_dot_git_file(place.root))
@@ -41,3 +42,11 @@ def find_sandbox_place(row: Row) -> SandboxPlace:
         branches = f"refs/heads/{worktrees.BRANCH_PREFIX}".rstrip("/")
         names += (branches, f"logs/{branches}")
     return place._replace(git_folders=(own, *(f"{common}/{name}" for name in names)))
+
+
+def create_writable_folders(place: SandboxPlace) -> None:
+    for folder in place.git_folders:  # git removes a folder of branches once it has packed them
+        os.makedirs(folder, exist_ok=True)
+    if place.cache:
+        side_folders.create(side_folders.CACHES, place.root)
+        os.makedirs(place.cache, exist_ok=True)

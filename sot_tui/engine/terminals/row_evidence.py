@@ -16,14 +16,14 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, custom_agents, terminal_status
-from sot_tui.agents.report import NO_REPORT, REPORT, SCREEN, WORKING, StatusReport
+from sot_tui.agents.report import DONE, NO_REPORT, REPORT, SCREEN, WORKING, StatusReport
 from sot_tui.agents.terminal_status import ANY_AGENT, NO_TERMINAL_STATUS, TerminalStatus
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.engine.rows.row import RUNNING_PHASES, Row, TerminalPhase
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.engine.terminals.unfinished_turns import UnfinishedTurnStore
 from sot_tui.fleet.values import RowSnapshot
-from sot_tui.wake import dialog
+from sot_tui.wake import choices, dialog
 from sot_tui.wake.screen_lines import read_screen_lines
 
 if TYPE_CHECKING:
@@ -46,6 +46,8 @@ class _TrackedAgentProcess:
     """The latest terminal signals and screen state of one agent process."""
 
     id: str
+    awaits_task: bool = False
+    """It was started with a task, and no turn has been seen yet."""
     definition: AgentDefinition = ANY_AGENT
     signs: TerminalStatus = NO_TERMINAL_STATUS
     running: str | None = None
@@ -154,7 +156,7 @@ class TerminalStateTracker:
 
     def _start_tracking_terminal(self, row_id: str, capsule: CapsuleClient) -> None:
         row = self._rows.find_terminal(row_id)
-        run = _TrackedAgentProcess(row.run if row else "")
+        run = _TrackedAgentProcess(row.run, awaits_task=bool(row.task)) if row else _TrackedAgentProcess("")
         self._runs[row_id] = run
         task = asyncio.create_task(self._track_agent_process(row_id, capsule, run), name=f"sot-evidence-{row_id}")
         self._tasks.add(task)
@@ -207,6 +209,8 @@ class TerminalStateTracker:
         report = terminal_status.terminal_status_to_status_report(signs, definition or ANY_AGENT)
         if report.source != REPORT and report.state == run.report.state:  # a spinner in the title is not a change
             report = report._replace(since=run.report.since)
+        if report.state in {WORKING, DONE}:
+            run.awaits_task = False
         running: str | None
         if signs.at_prompt:
             running = ""
@@ -237,6 +241,8 @@ class TerminalStateTracker:
         """Update an agent's tracked state from a screen snapshot. Return whether the screen must be read again soon."""
         if not (snapshot.lag or snapshot.synchronizing):
             open_dialog = dialog.detect_dialog(snapshot.screen)
+            if open_dialog is None and run.awaits_task:
+                open_dialog = choices.detect_start_up_menu(snapshot.screen)
             now = self._home.clock.now()
             if run.report.is_blocked:  # the agent's own report confirms the dialog, so one read is enough
                 run.dialog_reads = dialog.DialogDebouncer(settled=open_dialog, last=open_dialog)
@@ -248,6 +254,8 @@ class TerminalStateTracker:
                     if open_dialog
                     else _read_screen_hints(snapshot, run.definition, now)
                 )
+                if shown.state == WORKING:
+                    run.awaits_task = False
                 if shown._replace(since=0.0) != run.screen._replace(since=0.0):
                     run.screen = shown
                     self._changed()

@@ -56,3 +56,14 @@ def has_local_work(agent: AgentView) -> bool:
 def is_pushed_with_check(fleet: Fleet, agent: AgentView) -> bool:
     """Return whether the push for an agent's finished turn is left to the engine, which waits for the check."""
     return agent.check is not None and all(fault.duty != "checks" for fault in fleet.faults)
+
+
+def list_held_by_same_cause(fleet: Fleet, check: WorkCheck | None) -> list[str]:
+    """List all agents whose checks have met this one's fault of the project, such as a failing base."""
+    if check is None or check.state not in {CheckState.BASE_FAILS, CheckState.NOT_RUN}:
+        return []
+    cause = (check.state, check.repository, check.base)
+    alike = {key: other for key, other in fleet.checks.items() if (other.state, other.repository, other.base) == cause}
+    return [
+        key for key, other in alike.items() if check.state is CheckState.BASE_FAILS or other.summary == check.summary
+    ]

@@ -144,7 +144,8 @@ def _find_stop(agent: AgentView, now: float, *, has_finished: bool) -> Finding |
     if state is State.BLOCKED and not has_ended_with_question(agent, now):
         return Finding(Cause.DIALOG, status.summary, since)
     if agent.stuck_queue and not agent.ended:
-        return Finding(Cause.UNDELIVERED, agent.stuck_queue.paused or agent.stuck_queue.waiting, since)
+        obstacle = agent.stuck_queue.paused.removeprefix("a prompt was not delivered: ")  # the cause says so
+        return Finding(Cause.UNDELIVERED, obstacle or agent.stuck_queue.waiting, since)
     if state in _STOPS:
         return Finding(_STOPS[state], status.summary, since)
     if row and agent.ended and row.interrupted:

@@ -12,10 +12,12 @@ from operator import attrgetter
 
 from sot_tui.agents.channels.request_form import PERMISSION
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.fleet.lifecycle.first_starts import is_starting_up
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.start import Hold
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.planned import readiness
+from sot_tui.fleet.planned.agents import name_agent
 from sot_tui.fleet.planned.permissions import find_command_request
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.stopped_agents import find_usage_plan
@@ -65,6 +67,8 @@ class _Peers(NamedTuple):
     """The stopped tasks, by the key from `_identify_cause`."""
     finished_at: float
     """When a task that has not stopped in this way last finished."""
+    is_at_start_up_screen: bool
+    """One of them waits for the user before its first prompt, as the next one would."""
 
 
 _get_kind = attrgetter("agent", "project", "arguments")
@@ -117,6 +121,8 @@ class ListHolds:
     def _find_same_stop(self, task: PlannedTask) -> Hold | None:
         """Return a hold if enough tasks of the same kind have stopped for one cause. See `IN_A_ROW`, `SAME_COMMAND`."""
         peers = self._get_peers(_get_kind(task))
+        if peers.is_at_start_up_screen:
+            return Hold(f"{name_agent(task.agent)} waits for you at its start")
         for (wording, _), stops in peers.stops.items():
             # An open dialog is still true. An older failure may have been fixed before this task was planned.
             current = [stop for stop in stops if stop.is_open or stop.since > task.planned_at]
@@ -129,11 +135,13 @@ class ListHolds:
     def _find_peers(self, kind: tuple[object, ...]) -> _Peers:
         stops = defaultdict(list)
         finished_at = 0.0
+        is_at_start_up_screen = False
         roster = get_roster(self._fleet)
         agents = (roster.find_in_terminal(stored.row) for stored in self._started if _get_kind(stored.task) == kind)
         for agent in filter(None, agents):
             status = decide_agent_phase(self._fleet, agent, self._now)
             if status.phase is Phase.NEEDS_YOU and status.cause in _SHARED_STOPS:
+                is_at_start_up_screen |= is_starting_up(agent)
                 request = find_command_request(agent)
                 stop = _Stop(
                     status.since or self._now, status.cause is Cause.DIALOG, request.command if request else ""
@@ -141,7 +149,7 @@ class ListHolds:
                 stops[_identify_cause(agent, status)].append(stop)
             elif agent.check:
                 finished_at = max(finished_at, agent.check.finished_at)
-        return _Peers(stops, finished_at)
+        return _Peers(stops, finished_at, is_at_start_up_screen)
 
 
 def _get_order(mark: TurnMark) -> float:

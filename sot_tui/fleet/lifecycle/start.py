@@ -29,6 +29,8 @@ class StartFacts(NamedTuple):
     """What would stop any task like it, such as a usage limit or a full disk. It is reported elsewhere."""
     free_places: int = 0
     """Below zero if tasks ahead of it already wait for a place."""
+    follows_first_start: bool = False
+    """Another task of its list is still finding out whether their agent starts."""
 
 
 class StartDecision(NamedTuple):
@@ -62,7 +64,7 @@ def decide_start(task: PlannedTask, facts: StartFacts, now: float) -> StartDecis
     if facts.hold:
         return StartDecision(_hold(free, facts.hold.reason))
     if facts.free_places > 0:
-        note = STARTING_NOTE
+        note = "once the first has started" if facts.follows_first_start else STARTING_NOTE
     elif facts.free_places == 0:
         note = "next"
     else:

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.planned.values import PlannedTask
 
 _SANDBOX_MEANING = (
-    "sandbox: any command runs unasked, but offline, and writes only to its own folder, git and /tmp. "
+    "sandbox: it never asks. Its commands are offline, and write only to its folder, git and temporary files. "
     "The set-up and the check still run with your rights"
 )
 

@@ -78,6 +78,8 @@ class StoredTask(NamedTuple):
     """How to start `task.other_agent`."""
     planned_after: TurnMark | None = None
     """The last turn on this machine before it was planned."""
+    trial: str | None = None
+    """The agent and mode that it tries, if it is only a trial (`engine/planned/trials/agents.py`)."""
 
     def give_to(self, agent: TaskAgent, other: TaskAgent | None = None) -> StoredTask:
         task = self.task._replace(

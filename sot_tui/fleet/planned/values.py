@@ -8,6 +8,7 @@ from sot_tui.base.clock import format_duration
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.git.check import MAX_TRIES
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.program import shell_quote
 from sot_tui.base.user_input import parse_seconds
 from sot_tui.fleet.planned.conditions import NOW, StartCondition, format_condition
 
@@ -65,6 +66,10 @@ class PlannedTask(NamedTuple):
         return self.folder != self.project
 
     @property
+    def start_folder(self) -> str:
+        return self.folder + self.root.removeprefix(self.project)
+
+    @property
     def listed_as(self) -> str:
         return f"{os.path.basename(self.project)}/{self.short_name}"
 
@@ -75,6 +80,10 @@ class PlannedTask(NamedTuple):
     @property
     def prompt_id(self) -> str:
         return self.id.replace(":", "-")
+
+    def format_check(self, check: str) -> str:
+        """Return the project's check as its agent must write it, since that runs at the top of the checkout."""
+        return check if self.root == self.project else f"cd {shell_quote(self.folder)} && {check}"
 
     def is_in_list_of(self, other: PlannedTask) -> bool:
         return (self.project, self.planned_at) == (other.project, other.planned_at)
@@ -96,6 +105,12 @@ class PlanWarning(NamedTuple):
     """The line of the list that it is about."""
     agent: str = ""
     """The agent that it is about."""
+    output: tuple[str, ...] = ()
+    """What a failed command printed."""
+
+    @property
+    def is_failed_trial(self) -> bool:
+        return self.topic == TRIAL and bool(self.remedy)
 
 
 TRUST = "trust"
@@ -113,6 +128,10 @@ DEPENDENCY = "dependency"
 TABLE = "table"
 COMMAND = "command"
 FILES = "files"
+BASE_FAILS = "base fails"
+BASE_LACKS = "base lacks"
+TRIAL = "trial"
+ON_TRIAL = "on trial"
 """The values of `PlanWarning.topic`."""
 DOUBTS = frozenset({NESTING, PROSE})
 """A list with one of these warnings is planned only once the user has said how to read it."""

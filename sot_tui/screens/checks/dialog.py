@@ -8,8 +8,8 @@ from textual import work
 from textual.containers import Vertical
 
 from sot_tui.base.git.check import CheckState
-from sot_tui.engine.client import CheckOutput, ReadCheckOutput, RunCheck, StopTries
-from sot_tui.fleet.checks.current import get_check_to_show
+from sot_tui.engine.client import CheckOutput, CommandOutcome, ReadCheckOutput, RunCheck, StopTries
+from sot_tui.fleet.checks.current import get_check_to_show, list_held_by_same_cause
 from sot_tui.fleet.checks.wording import describe_check, explain_check
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -94,7 +94,11 @@ class CheckDialog(Dialog[bool]):
             state += f" in try {check.attempt} of {check.tries}"
         name = show.make_sanitized_content(line.caption if line else "It is no longer in the list", "b")
         self.set_widget_text("check-title", name + show.make_sanitized_content(f"  {state}", "$second"))
-        self.set_widget_text("check-facts", show.make_sanitized_content(_describe_result(check, task, output)))
+        facts = _describe_result(check, task, output)
+        if (count := len(self._list_held_tasks())) > 1:
+            key = key_label_for("reload", KeyContext.CHECK)
+            facts = f"One cause holds {count} tasks, and {key} checks them all again. {facts}"
+        self.set_widget_text("check-facts", show.make_sanitized_content(facts))
         is_running = check is not None and check.state is CheckState.CHECKING
         command_line = [f"$ {output.command}"] if output.command else []
         text = "\n".join((*command_line, *output.lines))
@@ -127,7 +131,20 @@ class CheckDialog(Dialog[bool]):
             self.dismiss(result=True)
 
     def action_reload(self) -> None:
-        self._send(RunCheck)
+        held = self._list_held_tasks()
+        if len(held) > 1:
+            self._check_again(held)
+        else:
+            self._send(RunCheck)
+
+    def _list_held_tasks(self) -> list[str]:
+        return list_held_by_same_cause(self.window_state.fleet, self._check)
+
+    @work(group=OPENING, exit_on_error=False)
+    async def _check_again(self, agents: list[str]) -> None:
+        outcomes = [await self.window_state.client.run_command(RunCheck(agent)) for agent in agents]
+        begun = CommandOutcome(good=True, sentence=f"Checking {len(agents)} tasks again")
+        self.window_state.show_command_result(next((outcome for outcome in outcomes if not outcome.good), begun))
 
     def action_untested(self) -> None:
         self._send(lambda agent: RunCheck(agent, find_untested=True))

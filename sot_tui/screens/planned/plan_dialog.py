@@ -24,16 +24,16 @@ from sot_tui.base.task_text import BRIEFING_START
 from sot_tui.fleet.machine_keys import name_machine
 from sot_tui.fleet.planned import values as topics
 from sot_tui.fleet.planned.agents import name_agent
-from sot_tui.fleet.planned.conditions import format_condition_in_plan
 from sot_tui.fleet.planned.task_list import BY_USER, IN_ORDER, NESTINGS, PHASES, RUNS, ListLine, ListReport, TaskList
 from sot_tui.fleet.planned.values import PlanWarning
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.dialogs.project import open_project_dialog
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.planned import plan_text
 from sot_tui.screens.planned.defaults import TIME_LIMITS, fill_in_defaults
+from sot_tui.screens.planned.trials import follow_trials
 from sot_tui.screens.planned.trust import ask_for_trust
 from sot_tui.screens.widgets.lines import LineList, LineNumberKeys, StyledTextSpan
 from sot_tui.screens.widgets.reader import TextViewer
@@ -93,7 +93,7 @@ def _count_lines(parts: Sequence[Content]) -> int:
 class PlanDialog(YesNoDialog[str | Unplanned]):
     """Lists a plan's tasks and warnings, with keys to correct the plan before it is stored.
 
-    `request` holds the user's corrections, and `_plan` is the engine's latest preview of it. To "settle" a warning is
+    `request` holds the user's corrections, and `plan` is the engine's latest preview of it. To "settle" a warning is
     to apply its remedy. The dialog's result is the id of the agent list entry to select, or an `Unplanned` value.
     """
 
@@ -110,7 +110,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
     def __init__(self, window_state: WindowState, request: PlanTasks, plan: TaskPlan, *, may_be_one: bool) -> None:
         super().__init__(window_state)
         self.request = request
-        self._plan = plan
+        self.plan = plan
         self._may_be_one = may_be_one
         self._rows: list[ListLine | PlanWarning | str] = []
         """The list's rows: the task list's lines, the warnings and, as strings, remarks that do not fit below."""
@@ -140,17 +140,18 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
             yield KeyHintLine(self.KEY_CONTEXT)
 
     def on_mount(self) -> None:
-        self._show_plan(self.request, self._plan)
+        self.show_plan(self.request, self.plan)
+        self.run_worker(follow_trials(self.window_state, self), group="trials", exit_on_error=False)
 
     # -- drawing -------------------------------------------------------------------------------------------------------
 
     @property
     def _reading(self) -> ListReport:
         """How the engine read the task list. A plan without a list gets one line for each task."""
-        if self._plan.reading:
-            return self._plan.reading
+        if self.plan.reading:
+            return self.plan.reading
         # Line numbers start at 1, so 0 marks a task that is on no line of a list.
-        lines = tuple(ListLine(line=0, title=task.title) for task in self._plan.tasks)
+        lines = tuple(ListLine(line=0, title=task.title) for task in self.plan.tasks)
         return ListReport(TaskList(), lines)
 
     @property
@@ -170,15 +171,14 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         row = self._selected
         return row if isinstance(row, PlanWarning) else next(iter(self._warnings), None)
 
-    def _show_plan(self, request: PlanTasks, plan: TaskPlan) -> None:
+    def show_plan(self, request: PlanTasks, plan: TaskPlan) -> None:
         """Adopt a new preview, copy the defaults that the engine chose into the request, and redraw."""
         selected = self._selected
         self.request = fill_in_defaults(request, plan)
-        self._plan = plan
-        # The warnings that a key can settle come first.
-        self._warnings = sorted(plan.warnings, key=lambda warning: not self._describe_solution(warning))
+        self.plan = plan
+        self._warnings = plan_text.sort_warnings(self.request, plan)
         self._error = ""
-        self._waits = self._describe_waits()
+        self._waits = plan_text.describe_waits(plan, self._reading, self.window_state.now())
         all_tasks_wait = all(self._waits.values())
         self.get_cached_child("plan-confirm", ConfirmationButton).set_text("Plan" if all_tasks_wait else "Start")
         self._agent_names = {}
@@ -188,19 +188,8 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         self._redraw()
         if isinstance(selected, ListLine):
             self._select_nearest_row(selected.line)
-
-    def _describe_waits(self) -> dict[ListLine, str]:
-        """Return what each task waits for, by its line of the list."""
-        tasks = self._plan.tasks
-        number_by_folder = {task.folder: str(number) for number, task in enumerate(tasks, 1)}
-        task_lines = [line for line in self._reading.lines if line.is_task]
-        now = self.window_state.now()
-        waits = {}
-        for line, task in zip(task_lines, tasks, strict=False):
-            # A task that waits for another one of this plan names it by its number.
-            name = number_by_folder.get(task.when.folder, task.when.name)
-            waits[line] = format_condition_in_plan(task.when._replace(name=name), now)
-        return waits
+        elif selected in self._rows:  # a trial's result may have put another warning in its place
+            self._lines.select_key(str(self._rows.index(selected) + 1))
 
     def _select_nearest_row(self, line_number: int) -> None:
         """Move the cursor to the row for this line of the task list, or else to the last one above it."""
@@ -213,7 +202,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
     def _redraw(self) -> None:
         """Lay out the dialog. If the tasks would not fit, the settings lose their labels and the remarks scroll."""
         width = self.usable_width(self.MAX_WIDTH)
-        plan = self._plan
+        plan = self.plan
         settings = plan_text.list_settings(self.request, plan, self._reading)
         head = [
             show.format_with_hanging_indent(label, value, width, _LABEL_CELLS, _SETTING_ROWS)
@@ -243,7 +232,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
 
     def _wrap_remarks(self, width: int) -> list[str]:
         """Return the lines of the engine's remarks on how it read the list and how the tasks will run."""
-        paragraphs = (self._reading.note, name_machine(self._plan.sentence, self.window_state.machine))
+        paragraphs = (self._reading.note, name_machine(self.plan.sentence, self.window_state.machine))
         lines: list[str] = []
         for paragraph in paragraphs:
             if paragraph:
@@ -251,7 +240,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         return lines
 
     def _format_title(self, width: int) -> Content:
-        tasks = self._plan.tasks
+        tasks = self.plan.tasks
         project = os.path.basename(tasks[0].project if tasks else self.request.root)
         title = self.window_state.prefix_title_with_machine(f"Plan {pluralize(len(tasks), 'task')} in {project}?")
         if self._warnings:
@@ -263,7 +252,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         note = self._error
         warning = self._warning
         if warning and not note:
-            note = f"! {warning.problem}. {self._describe_remedy(warning)}."
+            note = plan_text.fit_warning(warning.problem, self._describe_remedy(warning), width, _NOTE_ROWS)
         lines = show.wrap_text(show.shorten_to_lines(show.sanitize(note), width, _NOTE_ROWS), width)
         padding = [""] * _NOTE_ROWS
         style = "b $error" if self._error else ""
@@ -271,16 +260,10 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
 
     def _describe_solution(self, warning: PlanWarning) -> str:
         """Return what the settle key would do about a warning, or "" if the user must apply the remedy themselves."""
-        return plan_text.describe_solution(warning, self.request, self._plan)
+        return plan_text.describe_solution(warning, self.request, self.plan)
 
     def _describe_remedy(self, warning: PlanWarning) -> str:
-        solution = self._describe_solution(warning)
-        if not solution:
-            return name_machine(warning.remedy, self.window_state.machine) or "Check its own settings"
-        remedy = f"Press {key_label_for('settle', self.KEY_CONTEXT)} to {solution}"
-        if warning.topic == topics.SANDBOX:
-            remedy += f", or {key_label_for('mode', self.KEY_CONTEXT)} for another mode"
-        return remedy
+        return plan_text.describe_remedy(warning, self._describe_solution(warning), self.window_state.machine)
 
     def _paint(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         row = self._describe_row(self._get_row(key))
@@ -314,13 +297,13 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
 
     def explain_why_action_unavailable(self, name: str) -> str:
         row = self._selected
-        has_several_agents = len(self._plan.installed_agents) > 1
+        has_several_agents = len(self.plan.installed_agents) > 1
         is_possible = {
-            "confirm": bool(self._plan.tasks),
+            "confirm": bool(self.plan.tasks),
             "run": self.request.source is not None,
             "details": bool(self._reading.first_nested),
             "leave_out": isinstance(row, ListLine) and row.line != 0,
-            "text": isinstance(row, ListLine) and (row.is_task or row.is_step),
+            "text": (row.is_task or row.is_step) if isinstance(row, ListLine) else isinstance(row, PlanWarning),
             "settle": self._warning is not None,
             "agent": row in self._waits and has_several_agents,
             "share": has_several_agents,
@@ -354,7 +337,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         self.dismiss(Unplanned.ONE_TASK)
 
     def action_text(self) -> None:
-        """Show the whole text of the selected task in place of the list, or return to the list."""
+        """Show the whole text of the selected task or warning in place of the list, or return to the list."""
         if self._viewer.display:
             self._show_text("")
             return
@@ -363,6 +346,8 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
             # A step belongs to the task above it, so count the tasks up to this line.
             tasks_so_far = [task for task in self._waits if task.line <= row.line]
             self._revise(shown=len(tasks_so_far))
+        elif isinstance(row, PlanWarning):
+            self._show_text("\n".join((f"{row.problem}.", f"{self._describe_remedy(row)}.", "", *row.output)))
 
     def _show_text(self, text: str) -> None:
         """Show `text` in place of the list, or the list if it is empty."""
@@ -390,8 +375,8 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
             return
         if plan.good:
             self._show_text(BRIEFING_START.join(filter(None, (plan.shown_text, plan.shown_briefing))))
-            # `shown` asks for one task's text. It is cleared, so that the next preview returns to the list.
-            self._show_plan(replace(request, shown=0), plan)
+            # These ask for something once, so the next preview must not repeat them.
+            self.show_plan(replace(request, shown=0, try_base=False, try_agent=""), plan)
         else:
             self._error = plan.sentence
             self._redraw()
@@ -403,11 +388,11 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         self._revise_list(nested=_cycle(NESTINGS, self._reading.source.nested))
 
     def _list_modes(self) -> list[str]:
-        agents = self._plan.agents
+        agents = self.plan.agents
         # An engine that lists no agents knows neither the sandbox nor a name for the user's own mode.
         modes = [USUAL if agents else ""]
         modes += (name for name, _ in catalog.get_agent_definition(self.request.agent).start_modes)
-        if self._plan.can_allow_check:
+        if self.plan.can_allow_check:
             modes.append(EDITS_AND_CHECK)
         if any(get_adapter(agent.key).load_sandbox() for agent in agents):
             modes.append(SANDBOX)
@@ -418,7 +403,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         self._revise(mode=_cycle(modes, self.request.mode or modes[0]))
 
     def _list_other_agents(self) -> list[str]:
-        return [agent for agent in self._plan.installed_agents if agent != self.request.agent]
+        return [agent for agent in self.plan.installed_agents if agent != self.request.agent]
 
     def action_share(self) -> None:
         self._revise(shared_with=_cycle(["", *self._list_other_agents()], self.request.shared_with))
@@ -437,7 +422,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
 
     def action_time_limit(self) -> None:
         time_limit = _cycle(TIME_LIMITS, self.request.time_limit)
-        self._show_plan(replace(self.request, time_limit=time_limit), self._plan)
+        self.show_plan(replace(self.request, time_limit=time_limit), self.plan)
 
     def action_leave_out(self) -> None:
         row = self._selected
@@ -464,7 +449,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
             self._revise()
             return
         match warning.topic:
-            case topics.MODE if self._plan.agents:
+            case topics.MODE if self.plan.agents:
                 self._revise(mode=SANDBOX)
             case topics.MODE:
                 self.action_mode()
@@ -480,22 +465,25 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
                 self._revise(commands=True)
             case topics.FILES:
                 self._revise(attach_files=True)
+            case topics.TRIAL:
+                self._revise(try_agent=warning.agent)
             case _:
                 self._run_job(self._settle_in_other_dialog(warning))
 
     async def _settle_in_other_dialog(self, warning: PlanWarning) -> None:
         """Settle a warning in another dialog, if it has one, and preview the plan again."""
-        if warning.topic in {topics.SETUP, topics.CHECK}:
+        is_about_project = warning.topic in {topics.SETUP, topics.CHECK, topics.BASE_FAILS}
+        if is_about_project:
             await open_project_dialog(self, self.window_state, self.request.root)
         elif warning.topic == topics.TRUST:
             self._asked_agents.add(warning.agent)
             self._set_border_subtitle("Waiting for the agent …")
-            terminal = await ask_for_trust(self, self.request, self._plan.tasks[0].project, warning.agent)
+            terminal = await ask_for_trust(self, self.request, self.plan.tasks[0].project, warning.agent)
             self._set_border_subtitle("")
             if terminal and self.is_open:
                 self.dismiss(terminal)
                 return
-        await self._preview(self.request)
+        await self._preview(replace(self.request, try_base=is_about_project and bool(self.plan.base)))
 
     def action_confirm(self) -> None:
         """Store the plan. If an agent would ask whether to trust the project, show that question first, once."""

@@ -5,20 +5,27 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
+from sot_tui.fleet.machine_keys import name_machine
 from sot_tui.fleet.planned import values as topics
 from sot_tui.fleet.planned.agents import TaskAgent, describe_agents, describe_modes
+from sot_tui.fleet.planned.conditions import format_condition_in_plan
 from sot_tui.fleet.planned.task_list import MEANINGS
+from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext, key_label_for
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import PlanTasks, TaskPlan
-    from sot_tui.fleet.planned.task_list import ListReport
+    from sot_tui.fleet.planned.task_list import ListLine, ListReport
     from sot_tui.fleet.planned.values import PlanWarning
 
 _NESTED_ITEMS = "Nested items"
+_BASE = "Base"
 _SOLUTIONS = {
     topics.TRUST: "show its question",
     topics.DEPENDENCY: "run the list in order",
     topics.SANDBOX: "try again",
+    topics.BASE_FAILS: "look at its commands and check again",
+    topics.TRIAL: "try it, which costs one short turn",
 }
 """What the key for solving does about a warning, even if that has a remedy for the command line."""
 _SOLUTIONS_WITHOUT_REMEDY = {
@@ -43,10 +50,53 @@ def describe_solution(warning: PlanWarning, request: PlanTasks, plan: TaskPlan) 
     return "" if warning.remedy else _SOLUTIONS_WITHOUT_REMEDY.get(warning.topic, "")
 
 
+def describe_remedy(warning: PlanWarning, solution: str, machine: str) -> str:
+    if not solution:
+        return name_machine(warning.remedy, machine) or "Check its own settings"
+    press = f"Press {key_label_for('settle', KeyContext.PLAN)} to"
+    if warning.is_failed_trial:
+        return f"{warning.remedy}. {press} try again"
+    if warning.topic == topics.SANDBOX:
+        return f"{press} {solution}, or {key_label_for('mode', KeyContext.PLAN)} for another mode"
+    return f"{press} {solution}"
+
+
+def fit_warning(problem: str, remedy: str, width: int, rows: int) -> str:
+    """Return a warning for the note under the list. If it is too long, say how to read all of it."""
+    whole = show.sanitize(f"! {problem}. {remedy}.")
+    if len(list(show.wrap_text(whole, width))) <= rows:
+        return whole
+    start = show.shorten_to_lines(whole, width, rows - 1)
+    return f"{start} Select it and press {key_label_for('text', KeyContext.PLAN)} to read on."
+
+
+def sort_warnings(request: PlanTasks, plan: TaskPlan) -> list[PlanWarning]:
+    """Put first those that a key can solve. A trial that runs keeps the place of its offer."""
+
+    def is_left_to_user(warning: PlanWarning) -> bool:
+        return warning.topic != topics.ON_TRIAL and not describe_solution(warning, request, plan)
+
+    return sorted(plan.warnings, key=is_left_to_user)
+
+
+def describe_waits(plan: TaskPlan, reading: ListReport, now: float) -> dict[ListLine, str]:
+    """Return what each task waits for, by its line of the list."""
+    number_by_folder = {task.folder: str(number) for number, task in enumerate(plan.tasks, 1)}
+    task_lines = [line for line in reading.lines if line.is_task]
+    waits = {}
+    for line, task in zip(task_lines, plan.tasks, strict=False):
+        # A task that waits for another one of this plan names it by its number.
+        name = number_by_folder.get(task.when.folder, task.when.name)
+        waits[line] = format_condition_in_plan(task.when._replace(name=name), now)
+    return waits
+
+
 def list_settings(request: PlanTasks, plan: TaskPlan, reading: ListReport) -> list[tuple[str, str]]:
     """Return the label and the description of each setting that applies to this plan."""
     agents = plan.agents or (TaskAgent(request.agent, arguments=request.arguments or (), mode=request.mode),)
     settings = [("Agent", describe_agents(agents, request.shared_with))]
+    if plan.base:
+        settings.append((_BASE, plan.base))
     if request.source:
         settings.append(("Run", MEANINGS.get(reading.source.run, "")))
     if reading.first_nested:
@@ -67,4 +117,6 @@ def _describe_tries(tries: int) -> str:
 
 def join_settings(settings: list[tuple[str, str]]) -> str:
     """Return the settings as one paragraph, with a label only where the description makes no sense without it."""
-    return " · ".join(f"{label.lower()}: {text}" if label == _NESTED_ITEMS else text for label, text in settings)
+    return " · ".join(
+        f"{label.lower()}: {text}" if label in {_NESTED_ITEMS, _BASE} else text for label, text in settings
+    )

@@ -36,7 +36,7 @@ class BranchStartPoint(NamedTuple):
     warnings: tuple[str, ...] = ()
 
 
-def choose_start_point(folder: str, requested: str) -> BranchStartPoint:
+def choose_start_point(folder: str, requested: str, *, may_fetch: bool = True) -> BranchStartPoint:
     """Return the point from which a new worktree's branch starts. Raises SotError.
 
     `requested` is a local branch, a remote one such as `origin/main`, or a full commit id. If a local branch is only
@@ -65,7 +65,7 @@ def choose_start_point(folder: str, requested: str) -> BranchStartPoint:
     # Bring the remote branch up to date.
     remote_name = remote_ref.removeprefix(refs.REMOTES)
     remote = find_remote(remotes, remote_ref)
-    fetch = fetch_branch(folder, remote, remote_ref) if remote else None
+    fetch = fetch_branch(folder, remote, remote_ref) if remote and may_fetch else None
     fetched = ""
     if remote_ref:
         fetched = git.read_output_or_empty(folder, "rev-parse", "-q", "--verify", f"{remote_ref}^{{commit}}")

@@ -8,7 +8,7 @@ from __future__ import annotations
 from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.git.check import CheckState, PassEvidence, WorkCheck, WorkDoubts, describe_skipped_tests
+from sot_tui.base.git.check import CheckState, PassEvidence, WorkCheck, WorkDoubts
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.work import changes, checkout, git, project
@@ -32,28 +32,6 @@ if TYPE_CHECKING:
     from sot_tui.work.checks.values import CheckDetails
     from sot_tui.work.merge.context import MergeContext, MergeResult
     from sot_tui.work.merge.plan import MergePlan
-
-
-def try_base(context: MergeContext, folder: str) -> tuple[bool, str]:
-    """Run the set-up and the check on a checkout's commit. Return whether it passed, and a sentence."""
-    work_tree = checkout.find_checkout(folder)
-    common = work_tree.common
-    branch = work_tree.branch
-    # It starts again each time that it has given way to a merge.
-    while True:
-        try:
-            with locking.lock_repository(context, common, gives_way=True):
-                plan = planning.plan_merge_of_committed_work(work_tree._replace(base=branch), ())
-                name = inputs.find_unapproved_command(common, plan.settings)
-                if name:
-                    raise RefusedError(f"its {name} command is not approved")
-                with workbench.Workbench(locking.give_way_to_merges(context, common)) as bench:
-                    skipped = describe_skipped_tests(bench.check(plan, plan.onto, "", None).skipped)
-            return True, f"The check passes on {branch}, with {skipped or 'no tests reported as skipped'}"
-        except MergeStoppedError as stopped:
-            context.raise_if_cancelled()
-            if stopped.result.failure is not MergeFailureReason.CANCELLED:
-                return False, f"On {branch} alone: {stopped.message}. {pick_failure_line(stopped.result.output)}"
 
 
 class TurnCheck:

@@ -8,6 +8,8 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+FRESH_SECS = 3600.0
+"""An older result on a base is not relied on for a night, since tools and services change outside the tree."""
 _MAX_UNREACHED = 20
 
 
@@ -74,3 +76,10 @@ class CheckReport(NamedTuple):
     def keeps_result(self) -> bool:
         """Whether the earlier result stands: no command ran, and only the relation to the base was read again."""
         return self.check.state is CheckState.AFTER_TURN
+
+
+class BaseResult(NamedTuple):
+    has_passed: bool
+    sentence: str
+    output: tuple[str, ...] = ()
+    """What a failure printed."""

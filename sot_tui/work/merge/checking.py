@@ -17,6 +17,7 @@ from sot_tui.work.merge import prompts
 from sot_tui.work.merge.context import MergeFailureReason, MergeStage, MergeStoppedError
 from sot_tui.work.shell.commands import prepare_command
 from sot_tui.work.working_copy import databases, disposable, isolation, ports, question, teardown
+from sot_tui.work.working_copy.instruction_files import is_for_agents
 from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
@@ -263,7 +264,7 @@ class ScratchCommands:
         """Return sentences to append about uncopied files and uninstalled tools, each starting with ". ", or ""."""
         text = ""
         plan = self._scratch.plan
-        files = [name for name in missing if not disposable.is_cache(plan.checkout, name)]
+        files = [name for name in missing if not (disposable.is_cache(plan.checkout, name) or is_for_agents(name))]
         if files:
             text += f". Ignored files that were not copied for it: {join_names_with_limit(files, 4)}"
         installed = [name for name in missing if name.endswith(("node_modules/", "venv/"))]

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 _DURATION = "duration"
 KEEP_DAYS = 7
 """Tools and dependencies change outside the tree."""
+_KEEP_SECS = KEEP_DAYS * 86400
 
 
 def _get_path(plan: MergePlan, tree: str) -> str:
@@ -28,15 +29,15 @@ def _get_path(plan: MergePlan, tree: str) -> str:
     return f"{paths.tui_state_folder(os.environ)}/passed/{digest}"
 
 
-def _is_recent(path: str) -> bool:
+def _is_recent(path: str, secs: float = _KEEP_SECS) -> bool:
     try:
-        return time.time() - os.stat(path).st_mtime < KEEP_DAYS * 86400
+        return time.time() - os.stat(path).st_mtime < secs
     except OSError:
         return False
 
 
-def has_passed(plan: MergePlan, tree: str) -> bool:
-    return _is_recent(_get_path(plan, tree))
+def has_passed(plan: MergePlan, tree: str, within_secs: float = _KEEP_SECS) -> bool:
+    return _is_recent(_get_path(plan, tree), within_secs)
 
 
 def record_pass(plan: MergePlan, tree: str) -> None:

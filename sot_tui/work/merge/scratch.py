@@ -18,9 +18,10 @@ from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.work import git, ignored_files, project
+from sot_tui.work import git, ignored_files, project, side_folders
 from sot_tui.work.merge import hooks, inspection, locking
 from sot_tui.work.merge.context import run_cancellable_command
+from sot_tui.work.side_folders import delete_path
 from sot_tui.work.working_copy import disposable
 from sot_tui.work.working_copy.environment import describe_working_copy
 
@@ -33,8 +34,6 @@ if TYPE_CHECKING:
 _KEPT_GIT_FILES = frozenset({"index", "objects", "modules"})
 _SHARED_GIT_FILES = ("info/attributes", "info/exclude", "info/grafts", "rr-cache", "lfs")
 _COPIED_REFS = ("refs/heads", "refs/tags", "refs/remotes", "refs/notes", "refs/replace")
-_OWNER_FILE = "repository"
-"""A link beside each scratch worktree to the git folder that it serves."""
 _CONFIG = """\
 [core]
 repositoryformatversion = {version}
@@ -68,15 +67,12 @@ class ScratchWorktree:
 
     def __init__(self, context: MergeContext, plan: MergePlan, others: Sequence[MergePlan] = ()) -> None:
         """Work out the paths, without creating anything. `others` are the plans that land together with `plan`."""
-        import hashlib  # noqa: PLC0415  (slow to import)
-
         self._context = context
         self.plan = plan
-        self._git_folder = f"{locking.get_merge_state_folder(plan.common)}/scratch.git"
-        self.hooks_folder = f"{self._git_folder}/merge-hooks"
         # Outside the project, or tools would find the main checkout's node_modules and settings in a parent folder.
-        digest = hashlib.sha256(os.fsencode(plan.common)).hexdigest()[:16]
-        self._parent = os.path.realpath(f"{paths.tui_state_folder(os.environ)}/scratch/{digest}")
+        self._parent = side_folders.get_path(side_folders.SCRATCH, plan.common)
+        self._git_folder = f"{self._parent}/scratch.git"
+        self.hooks_folder = f"{self._git_folder}/merge-hooks"
         self.path = f"{self._parent}/work/{os.path.basename(plan.repo.project_path) or 'project'}"
         self.working_copy = describe_working_copy(plan.repo, self.path, self._git_folder)
         self._environ = _remove_agent_variables(project.environ_without_git_repo_variables())
@@ -106,7 +102,7 @@ class ScratchWorktree:
             # It holds no user data, so any damage is repaired by starting again.
             self.recreate()
         for name in set(os.listdir(f"{self._git_folder}/objects")) - {"info"}:  # of results that did not land
-            _delete_path(f"{self._git_folder}/objects/{name}")
+            delete_path(f"{self._git_folder}/objects/{name}")
 
     def continue_with(self, plan: MergePlan) -> None:
         """Check out the commit that another plan builds on. Untracked files, such as the set-up's, stay."""
@@ -120,8 +116,7 @@ class ScratchWorktree:
 
     def recreate(self) -> None:
         """Delete the scratch worktree and create it again, with the target branch checked out."""
-        _delete_path(self._parent)
-        _delete_path(self._git_folder)
+        delete_path(self._parent)
         self.is_new = True
         self._recreate_git_folder()
         self.restore_files()
@@ -217,8 +212,8 @@ class ScratchWorktree:
                 clone = inspection.find_submodule_clone(checkout, path, name)
                 places = (f"--git-dir={clone}", f"--work-tree={clone}")
                 if clone and git.run(checkout, *places, "cat-file", "-e", commit).ok:
-                    _delete_path(f"{self.path}/{path}")
-                    _delete_path(f"{self._git_folder}/modules/{name}")
+                    delete_path(f"{self.path}/{path}")
+                    delete_path(f"{self._git_folder}/modules/{name}")
                     settings = ("protocol.file.allow=always", f"submodule.{name}.url={clone}")
                     options = [word for setting in settings for word in ("-c", setting)]
                     update = ("submodule", "--quiet", "update", "--init", "--checkout", "--no-recommend-shallow")
@@ -251,7 +246,7 @@ class ScratchWorktree:
         for path in self._list_submodule_commits():
             folder = f"{self.path}/{path}"
             if os.path.realpath(folder) == folder and os.path.isdir(folder):
-                _delete_path(folder)
+                delete_path(folder)
                 os.mkdir(folder)
 
     def _recreate_git_folder(self) -> None:
@@ -261,16 +256,19 @@ class ScratchWorktree:
         if os.path.realpath(self.path) != self.path:
             raise RefusedError(f"{self.path} is a symbolic link")
         if not os.path.isdir(self.path):
-            _delete_orphaned_scratch_worktrees(os.path.dirname(self._parent))
-            _delete_path(self._parent)
+            side_folders.delete_orphans(side_folders.SCRATCH)
+            delete_path(self._parent)
+            side_folders.create(side_folders.SCRATCH, plan.common)
             paths.make_folder(self._context.home.disk, self.path)
-            os.symlink(plan.common, f"{self._parent}/{_OWNER_FILE}")
+        delete_path(f"{locking.get_merge_state_folder(plan.common)}/scratch.git")  # where releases up to 0.5 have it
         os.makedirs(f"{folder}/objects/info", exist_ok=True)
         for name in set(os.listdir(folder)) - _KEPT_GIT_FILES:
-            _delete_path(f"{folder}/{name}")
+            delete_path(f"{folder}/{name}")
         os.makedirs(f"{folder}/refs/heads")
-        shared = "../../.." if "\n" in plan.common else plan.common  # Git LFS follows no relative path
-        _write_file(f"{folder}/objects/info/alternates", f"{shared}/objects\n")
+        objects = f"{plan.common}/objects"
+        if "\n" in objects:
+            objects = _quote_config_value(objects)
+        _write_file(f"{folder}/objects/info/alternates", f"{objects}\n")
         _write_file(f"{folder}/HEAD", f"ref: refs/heads/{plan.target}\n")
         _write_file(f"{folder}/packed-refs", self._format_packed_refs())
         if plan.uses_rerere:
@@ -284,7 +282,7 @@ class ScratchWorktree:
         with suppress(FileNotFoundError), open(f"{plan.common}/shallow", encoding="ascii") as shallow:
             _write_file(f"{folder}/shallow", shallow.read())
         hooks.write_hook_wrappers(self.hooks_folder, plan.hooks)
-        _delete_path(f"{self.path}/.git")
+        delete_path(f"{self.path}/.git")
         _write_file(f"{self.path}/.git", f"gitdir: {folder}\n")
         self._write_config([])
         missing = self._list_missing_config_files()
@@ -332,10 +330,14 @@ class ScratchWorktree:
         plan = self.plan
         if not any(key.startswith(("includeif.gitdir", "extensions.worktreeconfig")) for key in plan.config):
             return []
-        if not plan.target_folder and any(key.startswith("includeif.onbranch") for key in plan.config):
-            return []  # the checkout has the settings of another branch
         here = _list_config_files(self.path)
-        return [path for path in _list_config_files(plan.checkout) if path not in here]
+        missing = [path for path in _list_config_files(plan.checkout) if path not in here]
+        if plan.target_folder:
+            return missing
+        # The checkout has the settings of another branch.
+        by_branch = (path for key, path in plan.config.items() if key.startswith("includeif.onbranch"))
+        names = set(map(os.path.basename, by_branch))
+        return [path for path in missing if os.path.basename(path) not in names]
 
 
 def _list_config_files(folder: str) -> list[str]:
@@ -353,26 +355,6 @@ def _remove_agent_variables(environ: dict[str, str]) -> dict[str, str]:
         for name, value in environ.items()
         if name not in agent_variables and not name.startswith(_SESSION_PREFIXES)
     }
-
-
-def _delete_orphaned_scratch_worktrees(root: str) -> None:
-    """Delete the scratch worktrees of repositories that have been deleted or moved."""
-    with suppress(OSError):
-        for name in os.listdir(root):
-            link = f"{root}/{name}/{_OWNER_FILE}"
-            if os.path.islink(link) and not os.path.exists(link):
-                _delete_path(f"{root}/{name}")
-
-
-def _delete_path(path: str) -> None:
-    """Delete a file or a folder, even a read-only one. Links are never followed."""
-    if os.path.isdir(path) and not os.path.islink(path):
-        os.chmod(path, 0o700)
-        for name in os.listdir(path):
-            _delete_path(f"{path}/{name}")
-        os.rmdir(path)
-    elif os.path.lexists(path):
-        os.unlink(path)
 
 
 def _write_file(path: str, text: str) -> None:

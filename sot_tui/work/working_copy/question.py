@@ -10,6 +10,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.work import git, ignored_files, project, worktrees
 from sot_tui.work.working_copy import approval, databases, disposable, setup_command
+from sot_tui.work.working_copy.instruction_files import list_untracked_instructions
 from sot_tui.work.working_copy.proposal import propose_commands
 from sot_tui.work.working_copy.scripts import list_scripts
 from sot_tui.work.working_copy.toolchains import ProjectFolder, read_project_folder
@@ -90,7 +91,11 @@ def _list_commands(recipe: ProjectRecipe) -> tuple[str, ...]:
 def _propose_files(top: str) -> str:
     if os.path.lexists(f"{top}/{ignored_files.INCLUDE_FILE}") or not os.path.lexists(f"{top}/.git"):
         return ""
-    names = [name for name in disposable.list_ignored_paths(top) if is_local_settings_file(name) and name.isprintable()]
+    ignored = disposable.list_ignored_paths(top)
+    folders = tuple(name for name in ignored if name.endswith("/"))
+    names = list(filter(is_local_settings_file, ignored))
+    names += (name for name in list_untracked_instructions(top) if name in ignored or name.startswith(folders))
+    names = list(filter(str.isprintable, names))
     return shlex.join(re.sub(r"[][*?\\!#]", r"\\\g<0>", name) for name in names[:_MAX_PROPOSED_FILES])
 
 

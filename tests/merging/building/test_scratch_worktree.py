@@ -333,7 +333,7 @@ def check_out(repo, plan=None):
 @pytest.mark.guard
 def test_reused_scratch_worktree_keeps_only_the_build_cache_of_the_last_merge(repo):
     _, top = check_out(repo)
-    git_folder = repo.git_folder / "sot-tui/scratch.git"
+    git_folder = top.parents[1] / "scratch.git"
     repo.write(top, {"one": "edited\n", "left": "", "out/cache": "", ".git": None})
     repo.write(git_folder, {"MERGE_HEAD": repo.base, "objects/ab/cd": ""})
     (top / ".git").symlink_to(repo.main / "two")
@@ -388,7 +388,7 @@ def test_originals_of_copied_files_stay_if_a_command_has_linked_their_folder(rep
     top = Path(scratch.path)
     repo.write(top, {".env": ""})
     (top / "keys").symlink_to(repo.main)
-    repo.write(repo.git_folder / "sot-tui/scratch.git", {disposable.RECORD_FILE: "x .env\0x keys/one\0"})
+    repo.write(top.parents[1] / "scratch.git", {disposable.RECORD_FILE: "x .env\0x keys/one\0"})
     scratch.delete_copied_files()
     assert ((top / ".env").exists(), (repo.main / "one").exists()) == (False, True)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from contextlib import ExitStack
+from datetime import UTC, datetime
 
 import pytest
 
@@ -73,11 +74,17 @@ def claude(machine, url, trusted):
     return {"ANTHROPIC_BASE_URL": url, "ANTHROPIC_API_KEY": KEY, **quiet}
 
 
+def tell_codex_of_version(machine, version):
+    """Its check for updates stays on. With a fresh answer, it asks no outside host."""
+    machine.write(".codex/version.json", {"latest_version": version, "last_checked_at": datetime.now(UTC).isoformat()})
+
+
 def codex(machine, url, trusted):
+    tell_codex_of_version(machine, "0.0.1")
     machine.write(
         ".codex/config.toml",
         'model = "stand-in"\nmodel_provider = "here"\napproval_policy = "on-request"\n'
-        'sandbox_mode = "workspace-write"\ncheck_for_update_on_startup = false\nanalytics.enabled = false\n'
+        'sandbox_mode = "workspace-write"\nanalytics.enabled = false\n'
         "features.default_mode_request_user_input = true\n"
         f'[model_providers.here]\nname = "here"\nbase_url = "{url}/v1"\nwire_api = "responses"\n'
         + (f'[projects."{machine.project}"]\ntrust_level = "trusted"\n' if trusted else ""),

@@ -54,7 +54,7 @@ def prepare(machine, subscribe):
         require_program("socat")
     night = Night(machine)
     project = night.project
-    apis = {"claude": subscribe("claude", permissions={"disableAutoMode": "disable"}), "codex": subscribe("codex")}
+    apis = {"claude": subscribe("claude"), "codex": subscribe("codex")}
     if source := os.environ.get("SANDBOXED_PROJECT"):
         shutil.copytree(source, project, dirs_exist_ok=True, ignore=shutil.ignore_patterns(".git"))
     (project / "test_sums.py").write_text("def test_sum():\n    assert sum([2, 3]) == 5\n")

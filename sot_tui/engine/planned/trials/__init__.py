@@ -1,0 +1,1 @@
+"""Tries a plan before the night does: its base, and its agents."""

@@ -1,0 +1,170 @@
+"""Tries whether an agent can run a project's check.
+
+A trial is a planned task, so it starts exactly as one, and the next engine ends it if this one is killed. Once it has a
+result, its terminal and its worktree are removed. A success is stored, and a failure is kept in memory for the plan.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from sot_tui.agents.permission_modes import USUAL
+from sot_tui.base.errors import SotError, describe_error
+from sot_tui.engine.checks.base_trial import BaseTrials
+from sot_tui.engine.client import EventTopic, RemovePrompt, StopAgentTerminal
+from sot_tui.engine.commands import CommandContext
+from sot_tui.engine.planned import leftovers, planning
+from sot_tui.engine.planned.store import TaskStore
+from sot_tui.engine.planned.trials import failures, script
+from sot_tui.fleet.lifecycle.first_starts import awaits_first_prompt
+from sot_tui.fleet.lifecycle.phases import Cause, Phase, Step
+from sot_tui.fleet.lifecycle.status import decide_agent_phase
+from sot_tui.fleet.planned.agents import name_agent
+from sot_tui.fleet.planned.conditions import NOW
+from sot_tui.fleet.planned.task_file import FAILED, StoredTask
+from sot_tui.fleet.planned.task_list import ListedTask
+from sot_tui.fleet.planned.values import ON_TRIAL, TRIAL, PlanWarning
+from sot_tui.fleet.roster import get_roster
+from sot_tui.session import start_defaults
+from sot_tui.work import removal
+from sot_tui.work.checks.inputs import read_approved_check
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from sot_tui.engine.client import PlanTasks
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.planned.agent_choice import AgentChoice
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.planned.agents import TaskAgent
+    from sot_tui.fleet.planned.values import PlannedTask
+    from sot_tui.work.checks.values import BaseResult
+
+POLL_SECS = 0.5
+SETTLE_SECS = 5.0
+"""How long an agent must stay stopped. Our hook or its server's helper may still answer for the user."""
+
+
+def _identify(agent: TaskAgent) -> str:
+    return f"{agent.key} {agent.mode or USUAL}"
+
+
+class AgentTrials:
+    def __init__(self, core: EngineCore) -> None:
+        self._core = core
+        self._clock = core.home.clock
+        self._store = core.get(TaskStore)
+        self._failures: dict[tuple[str, str | None], PlanWarning] = {}
+        """By project and `StoredTask.trial`."""
+        self._subjects: dict[str, object] = {}
+        """By project, the `BaseReport.subject` of its latest plan."""
+
+    def retire_old_failures(self, project: str, subject: object) -> None:
+        """Stop quoting a project's failures once its base or its commands have changed."""
+        previous = self._subjects.get(project, subject)
+        self._subjects[project] = subject
+        if subject == previous:
+            return
+        for (failed_project, trial), failure in self._failures.items():
+            if failed_project == project:
+                problem = f"{name_agent(failure.agent)} failed its trial, but the project has changed since"
+                self._failures[project, trial] = PlanWarning(TRIAL, problem, agent=failure.agent)
+
+    def list_running(self, project: str) -> list[str]:
+        return [one.trial for one in self._store.tasks.values() if one.trial and one.task.project == project]
+
+    def list_warnings(self, project: str, choice: AgentChoice) -> Iterator[PlanWarning]:
+        for agent in choice.agents.values():
+            name = name_agent(agent.key)
+            trial = _identify(agent)
+            if trial in self.list_running(project):
+                yield PlanWarning(ON_TRIAL, f"{name} is being tried", "Its result will appear here", agent=agent.key)
+            elif trial not in choice.passed_trials:
+                offer = PlanWarning(TRIAL, f"{name} has not been tried in this project and mode", agent=agent.key)
+                yield self._failures.get((project, trial), offer)
+
+    def draft_task(self, request: PlanTasks, choice: AgentChoice) -> StoredTask | None:
+        """Return the task that tries `request.try_agent`, unless one runs already. It runs git."""
+        agent = choice.agents[request.try_agent]
+        title = f"Trial of {name_agent(agent.key)}"
+        time_limit = int(2 * self._core.settings.config.get_seconds("check_secs"))  # for the set-up and the check
+        single = replace(request, source=None, tasks=(ListedTask(title),), when=NOW, time_limit=time_limit)
+        single = replace(single, tries=0, review=False, in_place=False, worktree="", name="", attach_files=False)
+        (task,) = planning.draft_plan(self._core, choice.environments[agent.key], single, self._store.contents).tasks
+        if _identify(agent) in self.list_running(task.project):
+            return None
+        allowed = script.COMMAND if choice.allows_check else None
+        task = task._replace(text=script.PROMPT, list_title=title, allowed_check=allowed)
+        return StoredTask(task, size=request.size, trial=_identify(agent)).give_to(agent)
+
+    async def see_through(self, stored: StoredTask) -> None:
+        """Wait for the result of a trial that has started or could not, record it, and leave nothing behind."""
+        core = self._core
+        task = stored.task
+        try:
+            failure = await self._wait_for_failure(stored)
+            if stored.trial and not failure:
+                await core.pool.run(
+                    start_defaults.save_passed_trial, core.home, core.environ, task.project, stored.trial
+                )
+        except (SotError, OSError) as error:
+            problem = f"The trial's result is unknown: {describe_error(error)}"
+            failure = PlanWarning(TRIAL, problem, "Fix that first", agent=task.agent)
+        if failure:
+            self._failures[task.project, stored.trial] = failure
+        try:
+            await self._remove(stored)
+        except (SotError, OSError) as error:
+            core.log_event(EventTopic.NOTICE, f"{task.folder} was not removed: {describe_error(error)}", good=False)
+        async with self._store:
+            await self._store.save(removed={task.id} & self._store.tasks.keys())
+        sentence = failure.problem if failure else f"{name_agent(task.agent)} has passed its trial"
+        core.log_event(EventTopic.NOTICE, f"{os.path.basename(task.project)}: {sentence}", good=not failure)
+
+    async def _wait_for_failure(self, stored: StoredTask) -> PlanWarning | None:
+        """Return None once the check has passed."""
+        task = stored.task
+        if stored.stage == FAILED:
+            return failures.describe_no_run(task, task.note)
+        active_at = self._clock.monotonic()
+        while agent := self._find_agent(stored):
+            run = await self._core.pool.run(script.read_run, task.start_folder)
+            status = decide_agent_phase(self._core.fleet, agent, self._clock.now())
+            now = self._clock.monotonic()
+            # A task would wait for the end of a limit or be restarted, but the user waits for this result.
+            if status.phase is Phase.WORKING and status.step is Step.NONE and status.cause is not Cause.CONTINUES:
+                active_at = now
+            has_stopped = now > active_at + SETTLE_SECS
+            if run is None and has_stopped:
+                status = status._replace(detail=status.detail or agent.status(self._clock.now()).summary)
+                answer = agent.evidence.session.answer
+                return failures.describe_stop(task, status, answer, has_prompt=not awaits_first_prompt(agent))
+            if run and run.exit_code == 0:
+                return None
+            if run and (run.exit_code or has_stopped):
+                check = await self._core.pool.run(read_approved_check, task.project)
+                base = self._get_base_result(task)
+                return failures.describe_failed_check(task, check, run, base_fails=bool(base and not base.has_passed))
+            await asyncio.sleep(POLL_SECS)
+        return failures.describe_no_run(task, "its terminal was removed", "Leave it open next time")
+
+    def _get_base_result(self, task: PlannedTask) -> BaseResult | None:
+        trial = self._core.get(BaseTrials).latest.get(task.project)
+        return trial.result if trial else None
+
+    def _find_agent(self, stored: StoredTask) -> AgentView | None:
+        return get_roster(self._core.fleet).find_in_terminal(stored.row) if stored.row else None
+
+    async def _remove(self, stored: StoredTask) -> None:
+        core = self._core
+        run_command = CommandContext(core).run_command
+        if agent := self._find_agent(stored):
+            if awaits_first_prompt(agent):  # or it would be kept as a draft
+                await run_command(RemovePrompt(stored.task.prompt_id))
+            await run_command(StopAgentTerminal(stored.row, remove=True))
+            await core.pool.run(leftovers.end_detached_commands, core.home, stored.row, stored.task.folder)
+        if stored.owns_folder:
+            await core.pool.run(removal.discard_throwaway_worktree, core.home, stored.task.folder)

@@ -1,0 +1,122 @@
+"""Tells a plan about its base: what that lacks, and whether it passes the project's check."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+from sot_tui.base.clock import is_within
+from sot_tui.base.plurals import pluralize
+from sot_tui.engine.checks.base_trial import BaseTrials
+from sot_tui.fleet.lifecycle.phases import Cause, Phase
+from sot_tui.fleet.lifecycle.status import get_task_status
+from sot_tui.fleet.planned.values import BASE_FAILS, BASE_LACKS, PlanWarning
+from sot_tui.fleet.roster import get_roster
+from sot_tui.work import git, project
+from sot_tui.work.branches import start_point
+from sot_tui.work.checks.inputs import find_unapproved_command
+from sot_tui.work.checks.values import FRESH_SECS
+from sot_tui.work.worktrees import join_names_with_limit
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from sot_tui.engine.checks.base_trial import BaseTrial
+    from sot_tui.engine.client import PlanTasks
+    from sot_tui.engine.commands import CommandContext
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.planned.values import PlannedTask
+    from sot_tui.fleet.values import Fleet
+
+
+class BaseReport(NamedTuple):
+    description: str | None = None
+    warnings: tuple[PlanWarning, ...] = ()
+    subject: object = None
+    """As in `BaseTrial`."""
+    is_on_trial: bool = False
+
+
+class _Base(NamedTuple):
+    start: start_point.BranchStartPoint
+    repository: str
+    subject: object
+    """As in `BaseTrial`. None if the project has no check that may run."""
+
+
+async def examine_base(context: CommandContext, request: PlanTasks, task: PlannedTask) -> BaseReport:
+    """Report what is known now. The check is begun if the request asks for it or stores its tasks, and not awaited."""
+    if not task.has_worktree:
+        return BaseReport()
+    base = await context.in_thread(_read_base, task)
+    trial = _find_or_start_trial(context, request, task, base) if base.subject else None
+    name = base.start.name
+    warnings = tuple(_list_lacking_work(context.core.fleet, base, context.home.clock.now()))
+    if trial is None:
+        return BaseReport(name, warnings, base.subject)
+    if trial.result is None:
+        return BaseReport(f"{name}, whose check is running", warnings, base.subject, is_on_trial=True)
+    if trial.result.has_passed:
+        return BaseReport(f"{name}, which passes its check", warnings, base.subject)
+    remedy = "Fix that first, or no task will pass"
+    failure = PlanWarning(BASE_FAILS, trial.result.sentence.rstrip("."), remedy, output=trial.result.output)
+    return BaseReport(f"{name}, which has not passed its check", (failure, *warnings), base.subject)
+
+
+def _read_base(task: PlannedTask) -> _Base:
+    start = start_point.choose_start_point(task.project, task.base, may_fetch=False)
+    repository = git.find_common_git_folder(task.project)
+    settings = project.read_project_settings(task.project)
+    if not settings.check or find_unapproved_command(repository, settings):
+        return _Base(start, repository, None)
+    # The local commit, since the trial's own fetch may move the one from which tasks start.
+    commit = git.read_output_or_empty(task.project, "rev-parse", "-q", "--verify", git.to_full_ref_name(task.base))
+    return _Base(start, repository, (task.base, commit, settings.check_recipe))
+
+
+def _find_or_start_trial(
+    context: CommandContext, request: PlanTasks, task: PlannedTask, base: _Base
+) -> BaseTrial | None:
+    trials = context.get(BaseTrials)
+    trial = trials.latest.get(task.project)
+    if trial and not (trial.subject == base.subject and is_within(context.home.clock.now(), trial.began, FRESH_SECS)):
+        trial = None
+    is_running = trial is not None and trial.result is None
+    is_stored_untried = trial is None and not request.preview
+    if is_stored_untried or (request.try_base and not is_running):
+        trial = trials.start(task.project, context.origin.pid, task.base, base.subject)
+    if trial and not request.preview:
+        trial.is_announced = True
+    return trial
+
+
+def _list_lacking_work(fleet: Fleet, base: _Base, now: float) -> Iterator[PlanWarning]:
+    start = base.start
+    for warning in start.warnings:
+        yield PlanWarning(BASE_LACKS, warning, "Pull first if the tasks need those commits")
+    requests = set[str]()
+    unmerged = 0
+    for agent in get_roster(fleet):
+        if _get_base_of(fleet, agent) != (base.repository, start.base):
+            continue
+        task = get_task_status(fleet, agent, now)
+        if task and task.cause is Cause.PULL_REQUEST:
+            requests.add(task.detail)
+        elif task and task.phase in {Phase.TO_REVIEW, Phase.ACCEPTED} and task.cause is not Cause.NO_CHANGES:
+            unmerged += 1
+    lacking = []
+    if requests:
+        lacking.append(
+            f"{pluralize(len(requests), 'open pull request')} ({join_names_with_limit(sorted(requests), 3)})"
+        )
+    if unmerged:
+        lacking.append(pluralize(unmerged, "finished task"))
+    if lacking:
+        problem = f"{start.name} lacks the work of {' and '.join(lacking)}"
+        yield PlanWarning(BASE_LACKS, problem, "Merge that first if the new tasks need it")
+
+
+def _get_base_of(fleet: Fleet, agent: AgentView) -> tuple[str, str] | None:
+    """Return the repository and the branch that an agent's work is for. Git is read only while someone looks."""
+    if status := fleet.git.get(agent.work_folder):
+        return status.common, status.base
+    return (agent.check.repository, agent.check.base) if agent.check else None

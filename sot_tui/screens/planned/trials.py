@@ -1,0 +1,46 @@
+"""Keeps an open plan up to date with the trials of its base and its agents. No key waits for it."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import replace
+from typing import TYPE_CHECKING, Protocol
+
+from sot_tui.engine.client import CountTrials
+
+if TYPE_CHECKING:
+    from sot_tui.engine.client import PlanTasks, TaskPlan
+    from sot_tui.screens.window_state import WindowState
+
+POLL_SECS = 1.0
+
+
+class OpenPlan(Protocol):
+    request: PlanTasks
+    plan: TaskPlan
+
+    def show_plan(self, request: PlanTasks, plan: TaskPlan) -> None: ...
+
+
+async def follow_trials(machine: WindowState, dialog: OpenPlan) -> None:
+    """Begin the check of the base, and then preview again whenever a trial ends. It runs until it is cancelled."""
+    has_begun = False
+    is_outdated = True
+    while True:
+        shown = dialog.plan
+        if shown.base and (is_outdated or await _has_trial_ended(machine, shown)):
+            request = dialog.request
+            plan = await machine.client.run_command(replace(request, preview=True, try_base=not has_begun))
+            has_begun = True
+            # A correction that the user has made meanwhile must not be undone.
+            is_outdated = dialog.request is not request or dialog.plan is not shown
+            if plan.good and not is_outdated:
+                dialog.show_plan(request, plan)
+        await asyncio.sleep(POLL_SECS)
+
+
+async def _has_trial_ended(machine: WindowState, plan: TaskPlan) -> bool:
+    if not plan.running_trials:
+        return False
+    count = await machine.client.run_command(CountTrials(plan.tasks[0].project))
+    return count.running not in {None, plan.running_trials}

@@ -1,0 +1,1 @@
+"""The part of `sot-tui spawn` that plans tasks."""

@@ -1,0 +1,165 @@
+"""Plans tasks for `sot-tui spawn --when` and `--tasks`, here or on another machine."""
+
+from __future__ import annotations
+
+import os
+from contextlib import closing
+
+from sot_tui.agents.prompting.prompt_file import read_prompt_file
+from sot_tui.agents.sessions.session import get_nested_value
+from sot_tui.base.errors import ExitCode, RefusedError, UsageError
+from sot_tui.base.json_values import decode_stored_or_none, encode_value
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize_line, sanitize_lines
+from sot_tui.fleet.machine_keys import name_machine
+from sot_tui.fleet.planned import values as topics
+from sot_tui.fleet.planned.conditions import parse_condition
+from sot_tui.fleet.planned.task_list import NESTINGS, RUNS, ListedTask, TaskList
+from sot_tui.fleet.planned.values import PlannedTask, parse_tries
+from sot_tui.verbs.machines import remote_spawn
+from sot_tui.verbs.shared.console import print_result, print_stderr
+from sot_tui.verbs.shared.planning.connection import PlanConnection
+from sot_tui.verbs.shared.planning.plan_text import print_plan
+from sot_tui.verbs.shared.planning.question import ask, confirm_plan
+from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
+from sot_tui.work.working_copy.values import ProjectQuestion
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+    from typing import Any
+
+    from sot_tui.base.options import ParsedArgs
+    from sot_tui.comm.home import CommHome
+    from sot_tui.session.spawning import SpawnRequest
+    from sot_tui.wire.machines.stored import RemoteMachine
+
+
+def plan_tasks(home: CommHome, args: ParsedArgs, request: SpawnRequest, machine: RemoteMachine | None) -> ExitCode:
+    """Show the plan, ask in a terminal if it has several tasks, and store it. Raises SotError."""
+    values = args.values_by_option_name
+    now = home.clock.now()
+    if request.label or request.name or request.endpoint:
+        raise UsageError("a planned task takes no --label, --name or --endpoint")
+    if machine and not request.folder:
+        raise UsageError(f"say which folder on {machine.name}, as in: sot-tui spawn {machine.name}:src/api")
+    if bool(request.task.strip()) == ("--tasks" in values):
+        raise UsageError("give either --task or --tasks")
+    machine_name = machine.name if machine else ""
+    fields = _build_command_fields(args, request, now, is_local=machine is None)
+    with closing(PlanConnection(home, machine)) as connection:
+        fields["root"] = os.path.abspath(request.folder)
+        if isinstance(connection.engine, RemoteDaemonSession):
+            fields["root"] = remote_spawn.resolve_remote_folder_and_args(connection.engine, request)[0]
+        if "--show" in values:
+            return _show_text(connection, fields, values["--show"])
+        may_ask = os.isatty(0) and not args.has_option("--yes", "--dry-run")
+        if may_ask:
+            _settle_project(connection, fields["root"])
+        plan = connection.plan(fields, preview=True)
+        will_ask = may_ask and len(plan.tasks) > 1
+        print_plan(plan, now, machine_name, will_ask=will_ask)
+        if args.has_option("--dry-run"):
+            return ExitCode.OK
+        if will_ask:
+            if not confirm_plan(connection, fields, plan, machine_name):
+                raise RefusedError("nothing was planned")
+            connection.renew()
+        planned = connection.plan(fields, id=os.urandom(12).hex()).tasks
+    _print_confirmation(planned, len(plan.tasks), machine_name)
+    return ExitCode.OK
+
+
+def _build_command_fields(args: ParsedArgs, request: SpawnRequest, now: float, *, is_local: bool) -> dict[str, Any]:
+    values = args.values_by_option_name
+    source = _read_list(args, is_local=is_local)
+    fields = {
+        "tasks": [] if source else [encode_value(ListedTask(request.task))],
+        "when": encode_value(parse_condition(values.get("--when", ""), now)),
+        "tries": parse_tries(values.get("--tries", "")),
+        "review": args.has_option("--review"),
+        "agent": request.agent,
+        "account": request.account,
+        "arguments": request.arguments,
+    }
+    # The remaining fields are sent only when used, because an older engine refuses a field that it does not know.
+    if source:
+        fields["source"] = encode_value(source)
+    if args.has_option("--commands"):
+        fields["commands"] = True
+    if "--mode" in values:
+        fields["mode"] = values["--mode"]
+    if "--share-with" in values:
+        fields["shared_with"] = values["--share-with"]
+    if "--time-limit" in values:
+        fields["time_limit"] = topics.parse_time_limit(values["--time-limit"])
+    return fields
+
+
+def _print_confirmation(planned: tuple[PlannedTask, ...], count: int, machine: str) -> None:
+    cancel = planned[-1].listed_as if planned else "NAME"
+    tasks = "task"
+    if count > 1:
+        cancel += " --list"
+        tasks = "tasks"
+    where = f" on {machine}" if machine else ""
+    message = f"Planned {count} {tasks}{where}. To cancel: sot-tui despawn {cancel}"
+    print_result(sanitize_line(name_machine(message, machine)))
+
+
+def _read_list(args: ParsedArgs, *, is_local: bool) -> TaskList | None:
+    values = args.values_by_option_name
+    path = values.get("--tasks")
+    if path is None:
+        return None
+    for option, choices in (("--run", RUNS), ("--nested", NESTINGS)):
+        if values.get(option, choices[0]) not in choices:
+            raise UsageError(f"{option} takes {' or '.join(choices)}")
+    skip, keep = (
+        _parse_lines(value for name, value in args.options if name == option) for option in ("--skip", "--keep")
+    )
+    is_lasting_file = is_local and os.path.isfile(path) and not path.startswith("/dev/")
+    known_as = os.path.abspath(path) if is_lasting_file else ""
+    return TaskList(
+        text=read_prompt_file(path) or "\n",
+        path=known_as,
+        run=values.get("--run", ""),
+        nested=values.get("--nested", ""),
+        skip=skip,
+        keep=keep,
+    )
+
+
+def _parse_lines(values: Iterable[str]) -> tuple[int, ...]:
+    try:
+        return tuple(int(word) for value in values for word in value.replace(",", " ").split())
+    except ValueError:
+        raise UsageError("give lines by their numbers, as in: --skip 4,12") from None
+
+
+def _show_text(connection: PlanConnection, fields: Mapping[str, object], line: str) -> ExitCode:
+    reading = connection.plan(fields, preview=True).reading
+    lines = [str(entry.line) for entry in reading.lines if entry.is_task] if reading else []
+    if line not in lines:
+        raise UsageError(f"no task of the plan begins on line {sanitize_line(line, 20)}")
+    text = connection.plan(fields, preview=True, shown=lines.index(line) + 1).shown_text
+    print_result(sanitize_lines(text, len(text)))
+    return ExitCode.OK
+
+
+def _settle_project(connection: PlanConnection, folder: str) -> None:
+    """Ask the project's question if it is open. Its commands are approved exactly as they are printed."""
+    reply = connection.engine.send_request(
+        "tui.do", command="read_project_settings", fields={"folder": folder, "only_if_due": True}
+    )
+    question = decode_stored_or_none(ProjectQuestion, get_nested_value(reply, "outcome", "question"))
+    if question and (question.is_new or not (question.is_setup_approved and question.is_check_approved)):
+        settings = question.proposed._asdict().items()
+        print_stderr(*(f"  {name:<9} {sanitize_line(value, len(value) + 1)}" for name, value in settings if value))
+        for note in question.list_notes_for_terminal():
+            print_stderr(sanitize_line(note, 600))
+        is_accepted = ask("Use these settings in this project's worktrees?")
+        connection.renew()
+        if is_accepted:
+            connection.engine.run_command(
+                "save_project_settings", folder=folder, answer=encode_value(question.proposed)
+            )

@@ -1,0 +1,94 @@
+"""The command's connection to the engine that makes its plan, here or on another machine."""
+
+from __future__ import annotations
+
+import os
+from contextlib import ExitStack
+
+from sot_tui.agents.sessions.session import get_nested_value
+from sot_tui.base import runner
+from sot_tui.base.clock import is_within
+from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.json_values import JsonDecodingError, decode_value
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.fleet.planned.agents import TaskAgent  # noqa: TC001  (decoding uses it)
+from sot_tui.fleet.planned.task_list import ListReport  # noqa: TC001  (decoding uses it)
+from sot_tui.fleet.planned.values import PlannedTask, PlanWarning  # noqa: TC001  (decoding uses it)
+from sot_tui.setup import services
+from sot_tui.verbs.machines import remote_agents
+from sot_tui.wire.local_engine import LocalEngineClient
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
+    from sot_tui.wire.machines.stored import RemoteMachine
+
+_DAEMON_START_SECS = 90.0
+_FRESH_SECS = 20.0
+"""A daemon without work exits after a minute, and the user may read a plan for longer."""
+
+
+class Plan(NamedTuple):
+    """The fields of the engine's `TaskPlan` that the command line uses."""
+
+    sentence: str
+    tasks: tuple[PlannedTask, ...] = ()
+    warnings: tuple[PlanWarning, ...] = ()
+    reading: ListReport | None = None
+    shown_text: str = ""
+    agents: tuple[TaskAgent, ...] = ()
+    base: str | None = None
+    running_trials: int = 0
+
+
+class PlanConnection:
+    """Its methods raise SotError. Always call `close`."""
+
+    def __init__(self, home: CommHome, machine: RemoteMachine | None) -> None:
+        self._home = home
+        self._machine = machine
+        self._sessions = ExitStack()
+        self.engine = self._connect()
+        self._connected_at = home.clock.now()
+
+    def renew(self) -> None:
+        """Connect again if the daemon may have exited. Call it after each question to the user."""
+        now = self._home.clock.now()
+        if self._machine is None or not is_within(now, self._connected_at, _FRESH_SECS):
+            self.close()
+            self.engine = self._connect()
+            self._connected_at = now
+
+    def close(self) -> None:
+        self._sessions.close()
+
+    def plan(self, fields: Mapping[str, object], **more: object) -> Plan:
+        reply = self.engine.run_command("plan_tasks", **fields, **more)
+        try:
+            plan: Plan = decode_value(Plan, reply, lenient=True)
+        except JsonDecodingError as error:
+            raise SotError(f"the plan could not be read: {error}") from error
+        return plan
+
+    def has_trial_ended(self, plan: Plan) -> bool:
+        reply = self.engine.send_request("tui.do", command="count_trials", fields={"project": plan.tasks[0].project})
+        return bool(get_nested_value(reply, "outcome", "running") != plan.running_trials)
+
+    def _connect(self) -> LocalEngineClient | RemoteDaemonSession:
+        if self._machine:
+            return self._sessions.enter_context(remote_agents.open_remote_daemon_session(self._home, self._machine))
+        return _connect_or_start_daemon(self._home)
+
+
+def _connect_or_start_daemon(home: CommHome) -> LocalEngineClient:
+    sotd = "" if LocalEngineClient(home, os.environ).endpoint else services.find_sotd_executable()
+    if sotd:
+        try:
+            started = runner.run_program([sotd, "stdio-bridge", "--start"], _DAEMON_START_SECS)
+        except OSError as error:
+            raise RefusedError(f"the daemon could not be started: {describe_error(error)}") from error
+        if started.code:
+            raise RefusedError(started.stderr.decode(errors="replace").strip().removeprefix("sotd: "))
+    return LocalEngineClient(home, os.environ)

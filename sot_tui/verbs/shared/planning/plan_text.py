@@ -1,0 +1,139 @@
+"""Prints a plan and its warnings."""
+
+from __future__ import annotations
+
+from sot_tui.agents import catalog
+from sot_tui.base.errors import UsageError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize_line
+from sot_tui.fleet.machine_keys import name_machine
+from sot_tui.fleet.planned import values as topics
+from sot_tui.fleet.planned.agents import describe_agents, describe_modes, name_agent
+from sot_tui.fleet.planned.conditions import format_condition_in_plan
+from sot_tui.fleet.planned.task_list import MEANINGS, RUNS, ListLine
+from sot_tui.verbs.shared.console import print_result, print_stderr
+from sot_tui.work.working_copy.approval import HOW_TO_ANSWER
+
+if TYPE_CHECKING:
+    from sot_tui.fleet.planned.values import PlanWarning
+    from sot_tui.verbs.shared.planning.connection import Plan
+
+_OUTPUT_LINES = 12
+_REMEDIES = {
+    topics.NESTING: "Say which: --nested details, or --nested followers",
+    topics.PROSE: f"To go on, give --run with {' or '.join(RUNS)}; --skip {{}} leaves it out",
+    topics.OUTWARD: "To leave it out: --skip {}",
+    topics.RED_TEST: "To give one agent the whole phase: --run phases",
+    topics.COMMAND: "To send it as a command: --commands",
+    topics.FILES: "Commit it first",
+    topics.DEPENDENCY: "To keep the order of the list: --run in-order",
+    topics.SANDBOX: "Fix that, or plan with --mode usual",
+}
+
+
+def print_plan(plan: Plan, now: float, machine: str, *, will_ask: bool) -> None:
+    """Print a plan with its warnings.
+
+    Raises UsageError if there is no task, or if the user must first say how the list is to be read.
+    """
+    reading = plan.reading
+    if machine:
+        print_result(f"On {machine}:")
+    _print_list_lines(plan, now)
+    if reading and reading.note:
+        print_result(sanitize_line(reading.note))
+    if not plan.tasks:
+        hint = "; --keep LINE plans one that is left out" if reading and reading.lines else ""
+        raise UsageError(sanitize_line(plan.sentence) + hint)
+    if reading:
+        text = f"To be run: {MEANINGS.get(reading.source.run)} (--run)."
+        if reading.first_nested:
+            meaning = MEANINGS.get(reading.source.nested)
+            text += f" Nested items, as on line {reading.first_nested}, are {meaning} (--nested)."
+        print_result(text)
+    if plan.base:
+        _print_base(plan.base)
+    if plan.agents:
+        shared_with = plan.agents[1].key if plan.agents[1:] else ""
+        print_result(sanitize_line(f"Agent: {describe_agents(plan.agents, shared_with)}.", 600))
+        print_result(sanitize_line(f"Mode: {describe_modes(plan.agents)} (--mode).", 600))
+    print_result(sanitize_line(name_machine(plan.sentence, machine), 600))
+    if plan.tasks[0].tries > 1:
+        print_result(f"Each task has up to {plan.tasks[0].tries} tries.")
+    limit = plan.tasks[0].time_limit
+    print_result(
+        f"A task is stopped after {topics.format_time_limit(limit)} of work (--time-limit)."
+        if limit
+        else "There is no time limit, so a task that loops keeps its place (--time-limit 1h)."
+    )
+    # Doubts come last, because the first one ends the command.
+    for warning in sorted(plan.warnings, key=lambda warning: warning.topic in topics.DOUBTS):
+        _print_warning(plan, warning, machine, will_ask=will_ask)
+
+
+def print_news(shown: Plan, plan: Plan, machine: str) -> None:
+    """Print what the trials have found since a plan was shown."""
+    if plan.base and plan.base != shown.base:
+        _print_base(plan.base)
+    unproved = {warning.agent for warning in plan.warnings if warning.topic in {topics.TRIAL, topics.ON_TRIAL}}
+    for warning in shown.warnings:
+        if warning.topic == topics.ON_TRIAL and warning.agent not in unproved:
+            print_result(sanitize_line(f"{name_agent(warning.agent)} has passed its trial."))
+    for warning in plan.warnings:
+        if warning in shown.warnings:
+            continue
+        if warning.topic == topics.ON_TRIAL:
+            print_result(sanitize_line(f"{warning.problem}. {warning.remedy}."))
+        else:
+            _print_warning(plan, warning, machine, will_ask=True)
+
+
+def _print_base(base: str) -> None:
+    print_result(sanitize_line(f"Base: {base}."))
+
+
+def _print_warning(plan: Plan, warning: PlanWarning, machine: str, *, will_ask: bool) -> None:
+    remedy = _describe_remedy(warning, plan.tasks[0].agent, will_ask=will_ask)
+    text = f"{sanitize_line(warning.problem, 600)}. {sanitize_line(remedy, 600)}"
+    if warning.topic in topics.DOUBTS:
+        raise UsageError(text)
+    where = f" on {machine}" if machine else ""
+    quoted = (sanitize_line(f"  > {line}", 200) for line in warning.output[-_OUTPUT_LINES:])
+    print_stderr(f"warning{where}: {name_machine(text, machine)}", *quoted)
+
+
+def _print_list_lines(plan: Plan, now: float) -> None:
+    tasks = iter(plan.tasks)
+    lines = plan.reading.lines if plan.reading else [ListLine(0, "")] * len(plan.tasks)
+    for line in lines:
+        task = next(tasks, None) if line.is_task else None
+        if task:
+            wait = format_condition_in_plan(task.when, now)
+            text = f"{task.listed_as}, {wait}: {task.title}" if wait else f"{task.listed_as}: {task.title}"
+        elif line.left_out:
+            text = f"left out, {line.left_out}: {line.title}"
+        else:
+            text = line.title
+        number = f"line {line.line:<4}" if line.line else " "
+        indent = "  " if line.is_step else ""
+        print_result(sanitize_line(f"{number} {indent}{text}", 240))
+
+
+def _describe_remedy(warning: PlanWarning, agent: str, *, will_ask: bool) -> str:
+    if warning.topic == topics.TRIAL:
+        how = "answer s" if will_ask else "press s in the dashboard's plan"
+        if warning.remedy:
+            return f"{warning.remedy}. To try again, {how}"
+        return f"To try it, which costs one short turn, {how}"
+    if warning.topic in _REMEDIES:
+        return _REMEDIES[warning.topic].format(warning.line)
+    if warning.topic != topics.MODE:
+        other_way = "" if will_ask else ", or plan in a terminal without --yes"
+        return warning.remedy or f"To set it up, {HOW_TO_ANSWER}{other_way}"
+    if warning.agent:  # only an engine that knows the sandbox names it
+        return warning.remedy or "To use its sandbox, in which it never asks: --mode sandbox"
+    modes = catalog.get_agent_definition(agent).start_modes
+    if not modes:
+        return "Check its own settings"
+    _, mode_arguments = modes[0]
+    return f"To choose a mode, end the command with, say: -- {mode_arguments}"

@@ -1,0 +1,58 @@
+"""Asks whether to go ahead with a plan, and prints what its trials find while the user reads."""
+
+from __future__ import annotations
+
+import os
+import select
+
+from sot_tui.base import user_input
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.fleet.planned.values import TRIAL
+from sot_tui.verbs.shared.planning.plan_text import print_news
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.verbs.shared.planning.connection import Plan, PlanConnection
+
+_POLL_SECS = 1.0
+
+
+def ask(question: str) -> bool:
+    _print_question(question)
+    return bool(user_input.parse_bool(_read_answer()))
+
+
+def confirm_plan(connection: PlanConnection, fields: Mapping[str, object], shown: Plan, machine: str) -> bool:
+    plan = connection.plan(fields, preview=True, try_base=True) if shown.base else shown
+    while True:
+        print_news(shown, plan, machine)
+        shown = plan
+        _print_question("Go ahead?")
+        answer = _wait_for_answer(connection, plan)
+        untried = [warning.agent for warning in plan.warnings if warning.topic == TRIAL]
+        if answer is None:
+            os.write(2, b"\n")
+            plan = connection.plan(fields, preview=True)
+        elif answer.lower() == "s":
+            connection.renew()
+            for agent in untried:
+                plan = connection.plan(fields, preview=True, try_agent=agent)
+        else:
+            return bool(user_input.parse_bool(answer))
+
+
+def _wait_for_answer(connection: PlanConnection, plan: Plan) -> str | None:
+    """Return None if a trial ends first."""
+    while plan.running_trials and not select.select([0], [], [], _POLL_SECS)[0]:
+        if connection.has_trial_ended(plan):
+            return None
+    return _read_answer()
+
+
+def _print_question(question: str) -> None:
+    os.write(2, f"{question} [y/N] ".encode())
+
+
+def _read_answer() -> str:
+    return os.fsdecode(os.read(0, 1024)).strip()

@@ -1,0 +1,56 @@
+"""Runs a project's set-up and check on the commit from which new tasks would start."""
+
+from __future__ import annotations
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.git.check import describe_skipped_tests
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.work import checkout, git
+from sot_tui.work.branches import start_point
+from sot_tui.work.checks import inputs
+from sot_tui.work.checks.output import pick_failure_line
+from sot_tui.work.checks.values import FRESH_SECS, BaseResult
+from sot_tui.work.merge import locking, passed_trees, planning, workbench
+from sot_tui.work.merge.context import MergeFailureReason, MergeStoppedError
+
+if TYPE_CHECKING:
+    from sot_tui.work.merge.context import MergeContext
+    from sot_tui.work.merge.plan import MergePlan
+
+
+def try_base(context: MergeContext, folder: str, base: str | None = None) -> BaseResult:
+    """Fetch `base` and check it, unless it has just passed. None is the checkout's commit. Raises SotError."""
+    work_tree = checkout.find_checkout(folder)
+    start = start_point.choose_start_point(folder, base or work_tree.head)
+    name = start.name if base else work_tree.branch
+    # A base that is a commit or only a remote branch is checked out under the name of the user's branch.
+    branch = start.base if start.base and not start.missing_base_ref else work_tree.branch
+    work_tree = work_tree._replace(base=branch, branch=branch, head=start.commit)
+    # It starts again each time that it has given way to a merge.
+    while True:
+        try:
+            with locking.lock_repository(context, work_tree.common, gives_way=True):
+                plan = planning.plan_merge_of_committed_work(work_tree, (), start.commit)
+                sentence = _check(context, plan, name)
+            return BaseResult(has_passed=True, sentence=sentence)
+        except MergeStoppedError as stopped:
+            context.raise_if_cancelled()
+            if stopped.result.failure is not MergeFailureReason.CANCELLED:
+                output = tuple(stopped.result.output)
+                parts = (f"On {name} alone: {stopped.message}", pick_failure_line(output))
+                return BaseResult(has_passed=False, sentence=". ".join(filter(None, parts)), output=output)
+
+
+def _check(context: MergeContext, plan: MergePlan, name: str) -> str:
+    """Return the sentence for a pass. A failure raises MergeStoppedError."""
+    unapproved = inputs.find_unapproved_command(plan.common, plan.settings)
+    if unapproved:
+        raise RefusedError(f"its {unapproved} command is not approved")
+    tree = git.read_output(plan.source.path, "rev-parse", f"{plan.onto}^{{tree}}")
+    if passed_trees.has_passed(plan, tree, FRESH_SECS):
+        return f"The check has just passed on {name}"
+    passed_trees.forget_pass(plan, tree)
+    with workbench.Workbench(locking.give_way_to_merges(context, plan.common)) as bench:
+        skipped = describe_skipped_tests(bench.check(plan, plan.onto, "", None).skipped)
+    passed_trees.record_pass(plan, tree)
+    return f"The check passes on {name}, with {skipped or 'no tests reported as skipped'}"

@@ -1,0 +1,56 @@
+"""Folders outside a project that serve one repository or worktree, and are deleted once that is gone.
+
+They hold nothing of the user's. They do not lie in `.git`, where Claude Code's sandbox takes a new link for an attack.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from sot_tui.base import paths
+from sot_tui.base.disk import Disk
+
+SCRATCH = "scratch"
+"""The kind of side folder that holds a repository's scratch worktree."""
+CACHES = "caches"
+"""The kind that holds what one worktree's tools have stored."""
+_OWNER_LINK = "repository"
+
+
+def get_path(kind: str, owner: str) -> str:
+    import hashlib  # noqa: PLC0415  (slow to import)
+
+    digest = hashlib.sha256(os.fsencode(owner)).hexdigest()[:16]
+    return os.path.realpath(f"{paths.tui_state_folder(os.environ)}/{kind}/{digest}")
+
+
+def create(kind: str, owner: str) -> str:
+    """Return the side folder of the folder `owner`, which is created unless it exists. Raises OSError."""
+    path = get_path(kind, owner)
+    paths.make_folder(Disk(), path)
+    with suppress(FileExistsError):
+        os.symlink(owner, f"{path}/{_OWNER_LINK}")
+    return path
+
+
+def delete_orphans(kind: str) -> None:
+    """Delete the side folders whose owners have been deleted or moved. What cannot go now is tried next time."""
+    root = f"{paths.tui_state_folder(os.environ)}/{kind}"
+    with suppress(OSError):
+        for name in os.listdir(root):
+            link = f"{root}/{name}/{_OWNER_LINK}"
+            if os.path.islink(link) and not os.path.exists(link):
+                with suppress(OSError):
+                    delete_path(f"{root}/{name}")
+
+
+def delete_path(path: str) -> None:
+    """Delete a file or a folder, even a read-only one. Links are never followed."""
+    if os.path.isdir(path) and not os.path.islink(path):
+        os.chmod(path, 0o700)
+        for name in os.listdir(path):
+            delete_path(f"{path}/{name}")
+        os.rmdir(path)
+    elif os.path.lexists(path):
+        os.unlink(path)
