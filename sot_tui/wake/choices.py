@@ -143,7 +143,8 @@ def _find_unframed_menu(texts: Sequence[str], columns: int) -> dialog.DialogLine
     """Find a numbered menu at the bottom of the screen, including the text above it up to a horizontal rule."""
     lines = dialog.strip_trailing_blank_lines(texts)
     mark = "❯"
-    if dialog.ends_with_codex_hint(lines):
+    # Codex's first screens have nothing to go back to, unlike a menu that the user has opened.
+    if dialog.ends_with_codex_hint(lines) and "go back" not in dialog.join_last_paragraph(lines):
         mark = "›"
         lines = [_PLAIN_MARK.sub("› ", line) for line in lines]
     matches = enumerate(map(dialog.OPTION.match, lines))

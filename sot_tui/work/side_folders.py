@@ -48,9 +48,18 @@ def delete_orphans(kind: str) -> None:
 def delete_path(path: str) -> None:
     """Delete a file or a folder, even a read-only one. Links are never followed."""
     if os.path.isdir(path) and not os.path.islink(path):
-        os.chmod(path, 0o700)
-        for name in os.listdir(path):
-            delete_path(f"{path}/{name}")
-        os.rmdir(path)
+        import shutil  # noqa: PLC0415  (slow to import)
+
+        _unlock_folder(path)
+        for parent, subfolders, _ in os.walk(path):
+            for name in subfolders:
+                _unlock_folder(f"{parent}/{name}")
+        shutil.rmtree(path)
     elif os.path.lexists(path):
         os.unlink(path)
+
+
+def _unlock_folder(path: str) -> None:
+    """Some tools make their caches read-only."""
+    if not os.path.islink(path) and not os.access(path, os.R_OK | os.W_OK | os.X_OK):
+        os.chmod(path, 0o700)

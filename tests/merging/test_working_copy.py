@@ -14,8 +14,8 @@ pytestmark = pytest.mark.e2e
 
 @pytest.mark.parametrize("step", ["setup", "check"])
 def test_failure_that_the_base_shares_names_the_missing_file_and_blames_nobody(project, step):
-    project.save(project.work, {".gitignore": ".env\n__pycache__/\n"})
-    project.write(project.work, {"api/.env": "KEY=1", "__pycache__/x.pyc": ""})
+    project.save(project.work, {".gitignore": ".env\n__pycache__/\nCLAUDE.local.md\n"})
+    project.write(project.work, {"api/.env": "KEY=1", "__pycache__/x.pyc": "", "CLAUDE.local.md": ""})
     project.agent("a")
     project.git("config", "sot-tui.check", "true")
     project.git("config", f"sot-tui.{step}", "cat api/.env")

@@ -230,7 +230,7 @@ def test_request_of_codex_is_approved_unless_one_of_the_users_rules_matched(word
 def test_codex_is_briefed_after_the_users_own_instructions(home, tmp_path):
     (tmp_path / "codex").mkdir()
     (tmp_path / "codex/config.toml").write_text('developer_instructions = "Be brief."')
-    option, setting = row_setup.build_launch_arguments(home, catalog.BUILT_IN["codex"], os.environ, str(tmp_path))
+    option, setting, *_ = row_setup.build_launch_arguments(home, catalog.BUILT_IN["codex"], os.environ, str(tmp_path))
     text = tomllib.loads(setting)["developer_instructions"]
     assert option == "-c"
     assert text.startswith("Be brief.\n\nYou work on the task shop/tax")
@@ -241,7 +241,8 @@ def test_codex_is_briefed_after_the_users_own_instructions(home, tmp_path):
 def test_codex_is_not_briefed_if_the_users_own_instructions_cannot_be_read(home, tmp_path):
     (tmp_path / "codex").mkdir()
     (tmp_path / "codex/config.toml").write_text('developer_instructions = "Be brief."\nnot TOML')
-    assert not row_setup.build_launch_arguments(home, catalog.BUILT_IN["codex"], os.environ, str(tmp_path))
+    arguments = row_setup.build_launch_arguments(home, catalog.BUILT_IN["codex"], os.environ, str(tmp_path))
+    assert arguments == ("-c", "check_for_update_on_startup=false")
 
 
 @pytest.mark.parametrize(("row", "is_planned"), [("ws-tax", True), ("ws-by-hand", False)])

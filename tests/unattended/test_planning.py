@@ -160,7 +160,7 @@ async def test_tasks_with_colliding_names_each_get_a_free_folder_and_wait_their_
 
 
 async def test_in_place_task_runs_in_place_with_the_users_usual_arguments(plan, shop, monkeypatch):
-    usual = SimpleNamespace(arguments={"claude": ("--model", "opus")}, sandbox=False)
+    usual = SimpleNamespace(arguments={"claude": ("--model", "opus")}, sandbox=False, passed_trials=())
     monkeypatch.setattr(agent_choice.start_defaults, "read_start_defaults", lambda *_: usual)
     (task,) = (await plan(in_place=True)).tasks
     assert (task.folder, task.arguments) == (str(shop), ("--model", "opus"))
@@ -178,7 +178,7 @@ async def test_planning_a_list_again_adds_only_its_new_task_after_the_earlier_on
     again = await plan(source=TaskList("- Round tax\n- Do as notes.md says", run="in-order"))
     assert [stored.task.text for stored in engine.on_disk.tasks] == ["Round tax", "Do as notes.md says"]
     assert (again.tasks[0].when.kind, again.tasks[0].when.folder) == (AFTER, first.folder)
-    assert [warning.topic for warning in again.warnings] == [values.FILES]
+    assert [warning.topic for warning in again.warnings] == [values.FILES, values.TRIAL]
 
 
 def test_files_are_attached_only_from_the_project_and_only_if_they_can_be_copied(shop, tmp_path):
@@ -228,10 +228,10 @@ UNREADABLE = RegistryReadResult(RegistryReadStatus.UNREADABLE)
     [
         ({}, ""),
         ({"trusts": False}, "whether you trust"),
-        ({"trusts": None}, "not known whether"),
+        ({"trusts": None}, ""),  # the trial finds out
         ({"asks": "for a theme"}, "may first ask"),
         ({"stops": "will ask before edits"}, "will ask before edits"),
-        ({"stops": None}, "not known whether"),
+        ({"stops": None}, ""),
         ({"task": {"folder": "/src/shop"}}, "not checked"),
         ({"project": {"is_setup_approved": False}}, "set-up command is not approved"),
         ({"project": {"proposed": RECIPE._replace(setup="npm ci")}}, "will lack"),

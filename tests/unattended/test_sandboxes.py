@@ -72,7 +72,8 @@ def test_codex_can_write_its_own_branch_but_no_hook_or_other_checkout(environ, w
     write(common / "worktrees/shop-wt-tax/commondir", environ["HOME"])  # an agent can write this file
     started = plan(environ, make_row("codex", worktree, CODEX.apply(())))
     *_, grant = (word for word in started.argv if ".writable_roots=" in word)
-    root, *folders = tomllib.loads(grant)["sandbox_workspace_write"]["writable_roots"]
+    root, *folders, cache = tomllib.loads(grant)["sandbox_workspace_write"]["writable_roots"]
+    assert os.path.basename(os.path.normpath(f"{cache}/../..")) == "caches"
     opened = {os.path.relpath(path, common) for path in folders}
     assert (root, opened) == (
         str(worktree),
@@ -117,7 +118,9 @@ def test_placeholders_of_a_killed_sandbox_are_removed_and_nothing_else(worktree)
         (".env", "A", 0o444),
     ):
         write(worktree / name, text).chmod(mode)
-    CLAUDE.prepare(sandboxing.find_sandbox_place(make_row("claude", worktree, ())), {})
+    place = sandboxing.find_sandbox_place(make_row("claude", worktree, ()))
+    sandboxing.create_writable_folders(place)
+    CLAUDE.prepare(place, {})
     assert git(worktree, "status", "--porcelain", "-uall").split() == ["??", ".env", "??", ".keep"]
 
 

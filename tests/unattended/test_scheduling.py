@@ -98,7 +98,8 @@ async def engine(simulation, monkeypatch):
 
 async def test_tasks_start_in_order_and_not_before_their_time_if_slots_are_few(engine):
     free = int(engine.core.settings.config.values["max_working"]) - 1
-    tasks = [make_task("later", StartCondition(AT, NOW + 3600)), *(make_task(f"t{at}") for at in range(free + 1))]
+    tasks = [make_task("later", StartCondition(AT, NOW + 3600))]
+    tasks += (make_task(f"t{at}", planned_at=at) for at in range(free + 1))
     await engine.store(make_fleet("* Working"), *map(StoredTask, tasks))
     assert await engine.schedule() == [(WAITING, ""), *[(STARTING, "starting")] * free, (WAITING, "next")]
     assert engine.started == [f"t{at}" for at in range(free)]
@@ -106,7 +107,7 @@ async def test_tasks_start_in_order_and_not_before_their_time_if_slots_are_few(e
 
 async def test_task_waits_for_the_reset_if_its_account_is_at_its_limit(engine):
     usage = make_fleet("+ Done").sessions[AGENT].usage._replace(windows=(RateLimitWindow(300, 100, NOW + 3600, NOW),))
-    other_account = StoredTask(make_task("b"), login="/accounts/work")
+    other_account = StoredTask(make_task("b", planned_at=1), login="/accounts/work")
     await engine.store(make_fleet("+ Done", {"usage": usage}), StoredTask(make_task("a")), other_account)
     (_, note), _ = await engine.schedule()
     assert (note.startswith("limited until"), engine.started) == (True, ["b"])
@@ -221,3 +222,8 @@ def test_wait_that_would_form_a_cycle_is_detected():
 def test_machine_is_kept_awake_only_for_a_task_that_can_start_without_the_user(held_since, is_awake):
     fleet = Fleet(planned={"task:a": make_task("a", held_since=held_since)})
     assert readiness.has_unattended_work(fleet, NOW, counts_running=False) is is_awake
+
+
+async def test_first_task_of_a_list_starts_alone(engine):
+    await engine.store(make_fleet("+ Done"), StoredTask(make_task("a")), StoredTask(make_task("b")))
+    assert await engine.schedule() == [(STARTING, "starting"), (WAITING, "once the first has started")]

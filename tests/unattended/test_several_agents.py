@@ -97,7 +97,7 @@ async def test_plan_with_a_sandbox_that_does_not_work_is_shown_with_the_cause_an
         raise RefusedError("socat is not installed")
 
     monkeypatch.setattr(ClaudeSandbox, "try_out", fail)
-    (warning,) = (await plan_list(mode="sandbox", preview=True)).warnings
+    warning, _trial = (await plan_list(mode="sandbox", preview=True)).warnings
     assert warning.problem == "Claude Code's sandbox does not work here: socat is not installed"
     with pytest.raises(RefusedError, match="socat"):
         await plan_list(mode="sandbox")
@@ -105,7 +105,9 @@ async def test_plan_with_a_sandbox_that_does_not_work_is_shown_with_the_cause_an
 
 
 async def test_plan_says_which_agent_has_no_sandbox(plan_list):
-    (warning,) = (await plan_list(mode="sandbox", shared_with="gemini", preview=True)).warnings
+    warning, _first_trial, _second_trial = (
+        await plan_list(mode="sandbox", shared_with="gemini", preview=True)
+    ).warnings
     assert warning.problem.startswith("Gemini CLI has no sandbox")
     with pytest.raises(RefusedError, match="has no sandbox"):
         await plan_list(mode="sandbox", agent="gemini")

@@ -76,7 +76,8 @@ def list_questions(agent: TaskAgent, environ: Mapping[str, str], project: str) -
 
 def _examine_project(task: PlannedTask) -> Iterator[PlanWarning]:
     if not task.has_worktree:
-        yield PlanWarning(CHECK, "Work outside a worktree is not checked", "Check it yourself")
+        remedy = "Check it yourself. Watch its start too, since no trial shows whether its agent will ask"
+        yield PlanWarning(CHECK, "Work outside a worktree is not checked", remedy)
         return
     asked = question.read_question(task.root, only_if_due=True)
     if not asked.is_setup_approved:

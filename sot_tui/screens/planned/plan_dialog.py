@@ -55,8 +55,8 @@ _LABEL_CELLS = 14
 _FRAME_ROWS = 8
 """The rows of the window that are never available for the settings, the list and the notes."""
 _BORDER_ROWS = 2
-_ROW_MARGIN_CELLS = 5
-"""The cells of a list row that are not its text: the cursor bar, the task's number, and the gaps."""
+_ROW_MARGIN_CELLS = 6
+"""The cells of a list row that are not its text: the cursor bar, the task's number, the gaps and the scrollbar."""
 _NOTE_ROWS = 3
 _SETTING_ROWS = 8
 

@@ -206,7 +206,7 @@ async def test_place_is_taken_while_its_tasks_start_is_being_saved(engine, monke
 async def test_last_place_is_left_to_a_prompt_that_waits_for_nothing_else(engine, paused, stage):
     engine.show(queue=PromptQueue((QueuedPrompt("p", "Rebase", when=StartCondition(IN_TURN)),), paused))
     places = engine.core.get(Places).count_free_places()
-    await engine.plan(*(StoredTask(make_task(f"t{number}")) for number in range(places)))
+    await engine.plan(*(StoredTask(make_task(f"t{number}", planned_at=number)) for number in range(places)))
     assert (await schedule(engine))[-1][0] == stage
 
 

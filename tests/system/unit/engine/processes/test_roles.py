@@ -79,8 +79,8 @@ async def test_daemon_stops_if_its_lock_file_is_removed(home):
     assert stop.is_set()
 
 
-@pytest.mark.parametrize(("windows", "away", "stops"), [(0, False, True), (1, False, False), (0, True, False)])
-async def test_idle_daemon_stays_while_a_window_or_the_absent_user_needs_it(home, monkeypatch, windows, away, stops):
+@pytest.mark.parametrize("need", [None, "window", "away", "base check"])
+async def test_idle_daemon_stays_while_it_is_needed(home, monkeypatch, need):
     async def sleep(seconds):
         home.clock.sleep(seconds)
         if len(home.clock.slept) > 20:
@@ -88,10 +88,11 @@ async def test_idle_daemon_stays_while_a_window_or_the_absent_user_needs_it(home
 
     loop = SimpleNamespace(time=home.clock.monotonic)
     monkeypatch.setattr(daemon, "asyncio", SimpleNamespace(sleep=sleep, get_running_loop=lambda: loop))
-    engine = SimpleNamespace(windows=windows, fleet=Fleet(away=away), core=FakeEngine(home))
+    core = SimpleNamespace(home=home, get=lambda _: SimpleNamespace(is_running=need == "base check"))
+    engine = SimpleNamespace(windows=int(need == "window"), fleet=Fleet(away=need == "away"), core=core)
     stop = asyncio.Event()
     await asyncio.gather(daemon.stop_when_idle(engine, stop), return_exceptions=True)
-    assert stop.is_set() == stops
+    assert stop.is_set() == (need is None)
 
 
 def test_dashboard_in_a_terminal_that_we_started_is_read_only(home):
