@@ -150,7 +150,8 @@ def test_preview_names_what_would_stop_the_night_and_stores_nothing(night, machi
     plan = machine.run_engine_command(
         "plan_tasks", root=str(night.project), tasks=[{"text": "x"}], mode="plan", preview=True
     )
-    assert [warning["topic"] for warning in plan["warnings"]] == ["trust", "mode", "set-up", "check", "machine"]
+    topics = [warning["topic"] for warning in plan["warnings"]]
+    assert topics == ["trust", "mode", "set-up", "check", "machine", "trial"]
     assert "reboot" not in plan["sentence"]
     assert plan["tasks"][0]["arguments"] == ["--permission-mode", "plan"]
     assert not task_file().exists()

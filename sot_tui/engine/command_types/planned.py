@@ -96,10 +96,11 @@ class PlanTasks(UsesCallerEnvironment, Command[TaskPlan], name="plan_tasks", if_
 class TrialCount(CommandResult):
     running: int | None = None
     """None if it is unknown."""
+    error: str | None = None
 
     @classmethod
-    def failure(cls, reason: str) -> Self:  # noqa: ARG003
-        return cls()
+    def failure(cls, reason: str) -> Self:
+        return cls(error=reason)
 
 
 @frozen

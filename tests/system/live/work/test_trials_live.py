@@ -27,13 +27,14 @@ def wait_for_review(night, *names):
 
 
 @both_agents
-def test_trial_shows_whether_a_test_can_open_a_port(machine, subscribe, agent):
+@pytest.mark.parametrize("address", ['("127.0.0.1", 0)', '"own.sock", family=socket.AF_UNIX'], ids=["port", "unix"])
+def test_trial_shows_whether_a_test_can_open_a_socket(machine, subscribe, agent, address):
     night, apis = prepare(machine, subscribe)
-    night.set_check(f"{QUOTED_PYTHON} -c 'import socket; socket.create_server((\"127.0.0.1\", 0))'")
+    night.set_check(f"{QUOTED_PYTHON} -c 'import socket; socket.create_server({address})'")
     apis[agent].script = [run_in(agent, script.COMMAND)]
     machine.start()
     warning = find_trial_warning(night.try_plan(try_agent=agent, agent=agent, mode="sandbox"))
-    if agent == "claude" and sys.platform == "linux":
+    if agent == "claude" and sys.platform == "linux" and "UNIX" not in address:
         assert warning is None
     else:
         assert "PermissionError" in warning["problem"]
