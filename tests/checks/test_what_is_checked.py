@@ -160,6 +160,7 @@ def test_changed_tests_after_a_failure_are_neither_its_own_nor_those_that_the_ba
         (["ok  shop/a", "--- FAIL: TestTax (0.00s)", "FAIL"], 1),
         (["test errors::a ... ok", "test tax ... FAILED", "error: test failed"], 1),
         (["  ✔ calls the error handler", "TypeError: port is null", "at listen"], 1),
+        (["    raise error(code) from None", "PermissionError: not permitted"], 1),
         (["> tsc", "a.ts(1,1): error TS2304", "npm error code 2"], 1),
         (["npm warn deprecated a@1", "npm error code E404"], 1),
         (["npm error code E404", "npm error 404 Not Found", "npm error", "npm error A complete log"], 1),

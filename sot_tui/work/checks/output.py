@@ -13,6 +13,8 @@ if TYPE_CHECKING:
 
 SUMMARY_CHARS = 300
 _FAILURE_LINES = (r"^\s*(?:--- )?(?:FAIL|ERROR\b|not ok\b|[✗✕●] )|\bFAILED$", r"(?i)error\b|\bfail")
+_EXCEPTION_LINE = r"^[\w.]+Error: "
+"""A traceback quotes code before this, which may well speak of an error."""
 _WRAPPER_LINE = r"g?make\S*: |npm (?:ERR!|error|warn|WARN)(?: |$)"
 _PASSED_TEST = r"\s*(?:[✔✓√] |ok |--- PASS|PASS )|.*(?: PASSED\b|\.\.\. ok$)"
 """Its name may well speak of an error."""
@@ -95,7 +97,10 @@ def pick_failure_line(output: Sequence[str]) -> str:
         npm_causes = [line for line in output if re.match(_NPM_CAUSE, line)]
         lines = npm_causes[:1] or list(output)
     suspects = [line for line in lines if not re.match(_PASSED_TEST, line)]
-    matches = (line for pattern in _FAILURE_LINES for line in suspects if re.search(pattern, line))
+    marked, mentioned = _FAILURE_LINES
+    matches = (
+        line for pattern in (marked, _EXCEPTION_LINE, mentioned) for line in suspects if re.search(pattern, line)
+    )
     line = next(matches, lines[-1] if lines else "").strip()[:4000]
     # The scratch worktree's long path would push a file's name off the line.
     return sanitize_line(re.sub(r"(?<![^\s(])/[^\s(]*/(?=[^\s/]+/[^\s/])", "…/", line), SUMMARY_CHARS)

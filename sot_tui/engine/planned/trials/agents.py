@@ -110,7 +110,7 @@ class AgentTrials:
                 await core.pool.run(
                     start_defaults.save_passed_trial, core.home, core.environ, task.project, stored.trial
                 )
-        except (SotError, OSError) as error:
+        except Exception as error:  # noqa: BLE001  (or the plan would wait for this trial for ever)
             problem = f"The trial's result is unknown: {describe_error(error)}"
             failure = PlanWarning(TRIAL, problem, "Fix that first", agent=task.agent)
         if failure:
