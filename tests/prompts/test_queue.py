@@ -36,7 +36,8 @@ def test_queue_is_edited_reordered_and_handed_over_one_per_turn_also_after_a_kil
     assert busy.has_received_nothing()
     busy.finish_turn()
     assert busy.accept_prompt() == "three"
-    assert (busy.queue()["count"], busy.has_received_nothing()) == (1, True)
+    until(lambda: busy.queue()["count"] == 1)
+    assert busy.has_received_nothing()
     assert "already been sent" in machine.run_engine_command("edit_prompt", id=third, text="late")["sentence"]
     busy.finish_turn()
     assert busy.accept_prompt() == "uno"
