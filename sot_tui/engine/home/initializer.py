@@ -72,11 +72,21 @@ class MailFolderInitializer:
             if error:
                 raise UnreadableError(error)
             mark_healthy()
-            initial = await self._core.run_in_thread("look", self._read_mail_folder_fingerprint)
-            current = initial
-            while current is None or current == initial:
-                await wait_for_next_poll(self._tick_s)
-                current = await self._core.run_in_thread("look", self._read_mail_folder_fingerprint)
+            await self._wait_for_replacement()
+
+    async def _wait_for_replacement(self) -> None:
+        """Wait until two polls in a row show the same changed folder.
+
+        One poll is not enough, because a folder that is halfway through its deletion looks like a new one.
+        """
+        initial = await self._core.run_in_thread("look", self._read_mail_folder_fingerprint)
+        previous = initial
+        while True:
+            await wait_for_next_poll(self._tick_s)
+            current = await self._core.run_in_thread("look", self._read_mail_folder_fingerprint)
+            if current == previous and current not in {None, initial}:
+                return
+            previous = current
 
     def _read_mail_folder_fingerprint(self) -> tuple[int, int, bool] | None:
         """Return a value that changes when the mail folder is replaced, or None if the folder is missing.

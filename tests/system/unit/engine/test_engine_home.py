@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.comm.home import CommHome, ensure_comm_home
+from sot_tui.engine.home.initializer import MailFolderInitializer
 from sot_tui.engine.service import Engine
 from tests.support.polling import eventually
 
@@ -28,3 +29,24 @@ async def test_recreated_home_gets_the_record_again(comm_home: Path) -> None:
         assert not comm_home.exists(), "a home that a person removed is not put back"
         ensure_comm_home(CommHome(str(comm_home)))
         await eventually(record.exists, "the record in the new home")
+
+
+@pytest.mark.local_disk
+async def test_home_that_was_seen_half_deleted_is_not_put_back(comm_home, monkeypatch):
+    read_fingerprint = MailFolderInitializer._read_mail_folder_fingerprint
+    readings = []
+
+    def read_during_deletion(initializer):
+        if len(readings) == 1:
+            (comm_home / "inbox-lock-manager").unlink()
+        fingerprint = read_fingerprint(initializer)
+        if len(readings) == 1:
+            comm_home.rename(comm_home.with_name("deleted"))
+        readings.append(fingerprint)
+        return fingerprint
+
+    async with Engine(CommHome(str(comm_home)), {**os.environ, "SOT_SELF_HOST": "box"}, tick_s=0.05) as engine:
+        await eventually(lambda: engine.fleet.operator in engine.fleet.agents, "the operator's join")
+        monkeypatch.setattr(MailFolderInitializer, "_read_mail_folder_fingerprint", read_during_deletion)
+        await eventually(lambda: len(readings) > 3, "further looks at the home")
+        assert not comm_home.exists()
