@@ -16,7 +16,9 @@ from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.planned.starting import build_first_prompt
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
+from sot_tui.engine.rows.capsule_manager import CRASH_PAUSES
 from sot_tui.engine.rows.environment import planned_environment
+from sot_tui.engine.rows.row import TerminalPhase
 from sot_tui.engine.terminals.places import Places
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.lifecycle.facts import has_readable_conversation
@@ -33,6 +35,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.planned.task_file import StoredTask
+    from sot_tui.fleet.values import RowSnapshot
 
 MAX_RESTARTS = 5
 SETTLE_SECS = 10.0
@@ -56,6 +59,8 @@ class TaskRecovery:
         """By task id, the step that its phase last called for, and since when (monotonic time)."""
         self._runs_with_conversation: dict[str, float] = {}
         """By task id, the start time of the last agent process whose conversation was seen not to be empty."""
+        self._unreachable_since: dict[str, float] = {}
+        """By terminal, in monotonic time."""
 
     async def look_after(self, stored: StoredTask) -> None:
         """Take the step that a task's phase calls for. Call it regularly, with the store open."""
@@ -80,7 +85,7 @@ class TaskRecovery:
             await self._store.save(stored._replace(run_started=agent.row.started))
         step = Step.LEAVE_TO_USER if status.cause is Cause.STOPPED_BY_USER else status.step
         is_resuming = agent.row.started != stored.run_started and agent.status(now).is_starting
-        if status.cause is Cause.RESUMING or is_resuming:
+        if self._may_terminal_return(agent.row) or status.cause is Cause.RESUMING or is_resuming:
             self._core.get(Places).expect_turn(agent.id)
         if step not in _OUR_STEPS or step is not earlier_step or mono < since + SETTLE_SECS:
             self._pending[task_id] = (step, since if step is earlier_step else mono)
@@ -95,6 +100,14 @@ class TaskRecovery:
         else:
             await self._prompt_again(stored, agent)
             await self._store.save(stored._replace(run_started=agent.row.started, restarts=stored.restarts + 1))
+
+    def _may_terminal_return(self, row: RowSnapshot) -> bool:
+        """A terminal that has crashed is restarted after a pause. One that stays unreachable for longer hangs."""
+        if row.phase != TerminalPhase.UNREACHABLE.value:
+            self._unreachable_since.pop(row.id, None)
+            return False
+        mono = self._clock.monotonic()
+        return mono - self._unreachable_since.setdefault(row.id, mono) <= max(CRASH_PAUSES)
 
     async def _find_what_it_lacks(self, stored: StoredTask) -> str:
         """Describe what the task's environment lacks. Return "" if nothing, or only what the user has accepted."""

@@ -145,6 +145,16 @@ async def test_agent_that_has_only_just_stopped_keeps_its_slot_and_gets_no_promp
     assert (engine.prompts.sent, engine.core.get(Places).count_free_places()) == ([], free - 1)
 
 
+async def test_task_whose_terminal_has_crashed_keeps_its_place_but_not_for_ever(engine):
+    places = engine.core.get(Places)
+    await start(engine, SAME_RUN, state="", row={"phase": "unreachable"})
+    free = places.count_free_places()
+    await look(engine, 6, secs=5)
+    assert places.count_free_places() == free - 1
+    await look(engine, 12, secs=5)
+    assert places.count_free_places() == free
+
+
 async def test_agent_that_dies_after_every_resume_is_eventually_given_up(engine):
     await start(engine, row=EXITED | CUT_OFF)
     await look(engine, 2 * MAX_RESTARTS + 4)
