@@ -182,7 +182,8 @@ class Agent(scripted_claude.Agent):
             raise Interrupted
         self.record("closes_dialog")
         self.show(state="working")
-        self.hook("after-tool", **call)
+        if "mail" in self.hook("after-tool", **call):  # the Stop hook does not announce it again
+            self.read_mail()
         hook.wait()
         self.finishes()
 

@@ -151,7 +151,7 @@ def nothing_crashes(_, seen):
 def prompt_arrives_once(truth, event):
     task = truth.tasks[event.who]
     is_unique = event.text.startswith((task.name.title(), "Go on, request"))
-    if is_unique and task.heard[event.text]:
+    if is_unique and task.heard[event.text] and not task.may_hear_again:
         yield f"{task.name} got {event.text[:30]!r} twice"
 
 

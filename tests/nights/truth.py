@@ -19,6 +19,8 @@ class TaskTruth:
     has_been_sound: bool = False
     """It has finished with work that passes, or the user has taken its work as it was."""
     heard: Counter = field(default_factory=Counter)
+    may_hear_again: bool = False
+    """The user has sent a prompt once more, having been told that it may have arrived."""
     pieces: list = field(default_factory=list)
     finished_pieces: set = field(default_factory=set)
     """Those of turns that have finished, and those that the user has accepted."""
@@ -94,6 +96,8 @@ class Truth:
                 self._on_exits(None, task)
 
     def _on_hears(self, event, task):
+        if task.heard[event.text] and not event.text.startswith(("continue", "[sot-comm]")):
+            task.may_hear_again = False
         task.heard[event.text] += 1
         task.outcome = "turn"
         task.has_turn_in_this_run = True
@@ -167,6 +171,10 @@ class Truth:
         task.is_unattended = False
 
     _on_continues = _on_answers = _on_prompts
+
+    def _on_resumes_queue(self, event, task):
+        task.is_unattended = False
+        task.may_hear_again = "may or may not have arrived" in event.told
 
     def _on_logs_in(self, *_):
         self.is_logged_out = False

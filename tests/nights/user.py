@@ -127,7 +127,7 @@ def _see_to_need(night, line):
             night.do("resume_row", row=line.row)
             _prompt(night, line)
     elif line.paused:
-        night.history.add("user", "continues", task=line.name)
+        night.history.add("user", "resumes_queue", task=line.name, told=line.reason)
         night.do("pause_queue", to=line.key, paused=False)
     else:
         _prompt(night, line)
