@@ -14,12 +14,9 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
-
-if TYPE_CHECKING:
-    from sot_tui.agents.definition import AgentDefinition
+from sot_tui.agents.definition import AgentDefinition
 
 KNOWN = {
     "claude": "2.1.358",
@@ -27,9 +24,11 @@ KNOWN = {
     "gemini": "0.72.0",
     "copilot": "1.0.102",
     "opencode": "2.2.5",
-    "pi": "1.10.0",
+    "pi": "1.11.0",
+    "qwen": "0.24.4",
 }
 """The versions with which the tests last passed."""
+AGENTS = catalog.BUILT_IN | {"qwen": AgentDefinition("qwen", "Qwen Code", "qwen", package="@qwen-code/qwen-code")}
 MIN_NODE_VERSION = 22
 NTFY_PACKAGE = "ntfy>=2.16"
 """The first version with sequence ids."""
@@ -39,7 +38,7 @@ def main(arguments: list[str]) -> int:
     """Return pytest's exit code, or 1 if a pinned agent is unavailable."""
     pinned = "--pinned" in arguments
     folder = Path(sys.prefix, "agents-pinned" if pinned else "agents-newest")
-    agents = [catalog.BUILT_IN[key] for key in KNOWN if not pinned or catalog.BUILT_IN[key] in catalog.PROTOCOL_AGENTS]
+    agents = [AGENTS[key] for key in KNOWN if not pinned or AGENTS[key] in catalog.PROTOCOL_AGENTS]
     if shutil.which("npm"):
         _remove_older_packages(folder, agents)
         packages = [f"{agent.package}@{KNOWN[agent.key] if pinned else 'latest'}" for agent in agents]

@@ -2,7 +2,7 @@
 """Generate the pages in docs/reference/ that come from tables in the code, so that the two never disagree.
 
 settings.md comes from sot_tui/base/config.py, keys.md from sot_tui/keys/table.py, and commands.md from each
-command's --help. In socket.md, only the tables of window commands are generated.
+command's --help. In socket.md, only the tables of window commands are generated, and in agents.md the first table.
 
 tools/pages.py            write the pages
 tools/pages.py --check    write nothing; fail if a page is out of date
@@ -18,7 +18,9 @@ from importlib import import_module
 from pathlib import Path
 
 from sot_tui import cli, sotd
+from sot_tui.agents import abilities, custom_agents
 from sot_tui.base.config import KEYS, SettingSpec, SettingType
+from sot_tui.base.disk import Disk
 from sot_tui.engine.client import COMMANDS
 from sot_tui.engine.command_types.command import AccessLevel
 from sot_tui.keys.settings import get_section_name_for_key_context
@@ -204,7 +206,21 @@ def render_socket_page() -> str:
     return re.sub(r"(?m)(^\| Command: .*\n(\|.*\n)*\n)+", "\n".join(tables.values()) + "\n", page)
 
 
+def render_agents_page() -> str:
+    """Return docs/reference/agents.md with the current table of what each agent can do in our terminals."""
+    table = "| Started here | Tasks and prompts | Woken by a message | Resumed |\n|---|---|---|---|\n"
+    for agent in custom_agents.load_agent_definitions(Disk(), {"HOME": "/nonexistent"}).tables.values():
+        if agent.program:
+            other_wake = "through its server" if agent.server else "no"
+            wake = "by a typed line" if abilities.is_woken_by_typing(agent) else other_wake
+            prompts = "yes" if abilities.takes_prompts(agent) else "no"
+            table += f"| {agent.name} | {prompts} | {wake} | {'yes' if agent.resume else 'no'} |\n"
+    page = (DOCS / "agents.md").read_text(encoding="utf-8")
+    return re.sub(r"(?m)^\| Started here .*\n(\|.*\n)*", table, page)
+
+
 PAGES = {
+    "agents.md": render_agents_page,
     "commands.md": render_commands_page,
     "settings.md": render_settings_page,
     "keys.md": render_keys_page,

@@ -18,6 +18,9 @@ BUILT_IN: dict[str, AgentDefinition] = {
     module.TABLE.key: module.TABLE for module in (claude, codex, gemini, copilot, opencode, pi, shell)
 }
 
+SHIPPED_FILES = {"qwen": f"{os.path.dirname(__file__)}/files/qwen.toml"}
+"""The agents that are defined as a user would define one. The user's file of the same name replaces ours."""
+
 DEFAULT = claude.TABLE
 SHELL = shell.TABLE
 """The default agent, and the definition for a row without an agent."""
@@ -109,6 +112,6 @@ def custom_agents_folder(environ: Mapping[str, str]) -> str:
 
 def is_known_agent(key: str, environ: Mapping[str, str]) -> bool:
     """Return whether an agent is built in or has a definition file. The file is not read or validated."""
-    if key in BUILT_IN:
+    if key in BUILT_IN or key in SHIPPED_FILES:
         return True
     return "/" not in key and os.path.lexists(f"{custom_agents_folder(environ)}/{key}.toml")

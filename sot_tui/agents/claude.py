@@ -151,5 +151,5 @@ TABLE = AgentDefinition(
     without_hooks="it cannot be answered or messaged",
     trial=("--permission-mode", "default", "--settings", '{"permissions":{"ask":["Bash"]}}'),
     prompts_by="plugin",
-    woken=True,
+    has_protocol_screen=True,
 )

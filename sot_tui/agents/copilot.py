@@ -41,6 +41,5 @@ TABLE = AgentDefinition(
     after_install="Copilot CLI notices messages while idle only with extensions enabled: type /experimental on there.",
     hook_hides_dialog=True,
     without_hooks="it cannot be answered or messaged, and may show no state",
-    abilities="can be answered if started from sot-tui or while you are away; "
-    "messages need sot-tui join and /experimental on",
+    abilities="elsewhere it can be answered while you are away, and messages need sot-tui join and /experimental on",
 )

@@ -3,8 +3,7 @@
 A file's keys are fields of `AgentDefinition`. A file with any error is rejected and its agent does not start, because a
 partial command line is never what the user intended.
 
-Custom definitions have limits. They cannot enable hooks, or make sot-tui type mail notifications into the agent's
-terminal. Only the engine reads them, and they are not used to recognize an agent among a process's ancestors.
+A file cannot enable hooks. `abilities.py` derives what its agent can do.
 """
 
 from __future__ import annotations
@@ -26,8 +25,14 @@ if TYPE_CHECKING:
 KEYS = AgentDefinition._fields[AgentDefinition._fields.index("name") : AgentDefinition._fields.index("app")]
 """The fields that a file may set."""
 
-_LISTS = frozenset({"search", "start", "new", "resume", "fork"})
-_PATTERNS = frozenset({"titles", "progress", "screen"})
+_LISTS = frozenset({"search", "start", "new", "resume", "fork", "task", "allow_poll"})
+_PLACEHOLDERS = {"task": "{task}", "allow_poll": "{command}"}
+_PATTERNS = {
+    **dict.fromkeys(("titles", "progress", "screen"), STATES),
+    "input": ("mark", "hint", "hint_color"),
+    "endings": ("stopped", "failed", "passing"),
+}
+"""The tables of regular expressions, each with its keys."""
 _RESERVED_NAMES = frozenset({catalog.SHELL.key, catalog.SHELL.name, "command"})
 
 
@@ -42,17 +47,17 @@ class LoadedAgentDefinitions(NamedTuple):
 def load_agent_definitions(disk: Disk, environ: Mapping[str, str]) -> LoadedAgentDefinitions:
     """Load the built-in agent definitions, merged with the user's definition files."""
     folder = catalog.custom_agents_folder(environ)
+    names = []
+    errors = {}
     try:
         names = sorted(name for name in disk.listdir(folder) if name.endswith(".toml") and not name.startswith("."))
     except FileNotFoundError:
-        return LoadedAgentDefinitions()
+        pass
     except OSError as error:
-        return LoadedAgentDefinitions(errors={"": f"{folder} could not be read: {error.strerror}"})
+        errors[""] = f"{folder} could not be read: {error.strerror}"
     definitions = dict(catalog.BUILT_IN)
-    errors = {}
-    for name in names:
-        key = name.removesuffix(".toml")
-        path = f"{folder}/{name}"
+    files = catalog.SHIPPED_FILES | {name.removesuffix(".toml"): f"{folder}/{name}" for name in names}
+    for key, path in files.items():
         fields, read_error = config.read_toml(path, disk)
         if fields is None:
             errors[key] = f"{path}: {read_error or 'it is a link that leads nowhere'}"
@@ -81,7 +86,7 @@ def _find_agent_file_error(disk: Disk, path: str, key: str, fields: dict[str, An
     if unknown:
         return unknown[0]
     for field, value in fields.items():
-        error = _find_field_value_error(field, value)
+        error = _find_field_value_error(field, value) or _find_missing_part(field, value)
         if error:
             return f"{path}: {field} {error}{config.format_line_number_of_toml_key(path, disk, field)}"
     return ""
@@ -97,17 +102,34 @@ def _find_field_value_error(field: str, value: Any) -> str:
         if not _is_string_without_nul(value):
             return "must be a string"
         return "must not be empty" if field in {"name", "program"} and not value.strip() else ""
+    if field in _PATTERNS and isinstance(value, dict) and (misplaced := value.keys() & KEYS):
+        return f"holds {min(misplaced)}, which must stand above the first table"
     if not isinstance(value, dict) or not all(map(_is_string_without_nul, value.values())):
         return f"must be a table of strings, below a line [{field}]"
     if field in _PATTERNS:
-        errors = (_find_regex_error(state, pattern) for state, pattern in value.items())
+        errors = (_find_regex_error(field, state, pattern) for state, pattern in value.items())
         return next(filter(None, errors), "")
     return next((f"cannot set {config.quote_and_truncate(name)}" for name in value if not name.isidentifier()), "")
 
 
-def _find_regex_error(state: str, pattern: str) -> str:
-    if state not in STATES:
-        return f"names the state {config.quote_and_truncate(state)}; the states are {', '.join(STATES)}"
+def _find_missing_part(field: str, value: Any) -> str:
+    """Like `_find_field_value_error`, for a well-formed value that could not work."""
+    if field in _PLACEHOLDERS and value and not any(_PLACEHOLDERS[field] in word for word in value):
+        return f"must contain {_PLACEHOLDERS[field]}"
+    if field == "input" and "mark" not in value:
+        return "needs a mark, such as mark = '>'"
+    if field == "input" and "#" in value.get("hint_color", ""):
+        return "needs its hint_color without the #"
+    if field == "endings" and "passing" in value and "failed" not in value:
+        return "needs failed too, since passing is searched for in what that finds"
+    return ""
+
+
+def _find_regex_error(field: str, state: str, pattern: str) -> str:
+    known = _PATTERNS[field]
+    if state not in known:
+        noun = "state" if known is STATES else "key"
+        return f"names the {noun} {config.quote_and_truncate(state)}; the {noun}s are {', '.join(known)}"
     try:
         re.compile(pattern)
     except (re.error, ValueError, OverflowError, RecursionError) as error:
@@ -116,6 +138,8 @@ def _find_regex_error(state: str, pattern: str) -> str:
     masked = re.sub(r"\\.|\[(?:\\.|[^]\\])+\]", "x", pattern)
     if re.search(r"\)[*+{]", masked):
         return f"repeats a group for {state}, which can take for ever to match; use a class like [\\w ]+"
+    if known is not STATES and any(re.match(pattern, blank) for blank in ("", " ")):
+        return f"has a pattern for {state} that matches even where there is no text"
     return ""
 
 

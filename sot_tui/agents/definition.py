@@ -128,6 +128,14 @@ class AgentDefinition(NamedTuple):
     """Like `titles`, for the state in a progress report (OSC 9;4)."""
     screen: Pairs = ()
     """Like `titles`, for the last lines of the screen. The first match wins."""
+    input: Pairs = ()
+    """Patterns for its input box: the `mark`, `hint` and `hint_color` of `InputBoxStyle`."""
+    task: Argv = ()
+    """Arguments that pass its first `{task}`, if its input box is unknown."""
+    endings: Pairs = ()
+    """Patterns for a turn that was `stopped` or has `failed`, and for a failure that is `passing`."""
+    allow_poll: Argv = ()
+    """Arguments that let it run `{command}` unasked. They are repeated for each safe way to write `sot-tui poll`."""
 
     # The user's definition files cannot set the remaining fields.
     vendor: str = "its model's vendor"
@@ -228,10 +236,9 @@ class AgentDefinition(NamedTuple):
     """Arguments that connect the terminal client to that server, in the folder `{root}`."""
     serverless: Argv = ()
     """Arguments used instead of `client` if the server does not start. The user's `start` may also contain them."""
-    abilities: str = "can be answered if started from sot-tui; is not notified of messages"
-    """How the agent can be answered and messaged once hooks are installed, as shown by `doctor`."""
-    abilities_without_hooks: str = "can be answered if started from sot-tui; is not notified of messages"
-    """How the agent can be answered and messaged while its hooks are not installed, as shown by `doctor`."""
+    abilities: str = ""
+    abilities_without_hooks: str = ""
+    """What `doctor` says about answers and other terminals, with its hooks installed and without them."""
     without_hooks: str = "it may show no state"
     """What the user loses in other terminals if the hooks are not installed, as shown by `doctor`."""
     trial: Argv = ()
@@ -241,8 +248,10 @@ class AgentDefinition(NamedTuple):
     """These two keep an offer to update from stopping a planned task."""
     prompts_by: str = "keys"
     """How prompts are delivered: by our `plugin`, by the agent's `server`, or as `keys` in one of our terminals."""
-    woken: bool = False
-    """The protocol lets the daemon type the wake line into this agent, and has it record the agent's dialogs."""
+    has_protocol_screen: bool = False
+    """The protocol itself defines this agent's free prompt, and has the daemon record its dialogs."""
+    loads_conversation_late: bool = False
+    """When it is resumed, it takes prompts before it has its conversation. It writes to its log once it has."""
     reports_done: bool = False
     """The agent's status reports distinguish a finished turn from an idle prompt."""
 

@@ -45,5 +45,6 @@ TABLE = AgentDefinition(
     newer_hooks=(("mail --agent gemini", ""),),
     timeouts_per_second=1000,
     without_hooks="it is not told of messages, and may show no state",
-    abilities="can be answered if started from sot-tui; after sot-tui join, gets messages at its next turn",
+    abilities="elsewhere, after sot-tui join, it gets messages at its next turn",
+    loads_conversation_late=True,
 )

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import re
+
 from sot_tui.agents import catalog, claude, codex, copilot, gemini, opencode, pi
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from sot_tui.agents.definition import Pairs
+    from sot_tui.agents.definition import AgentDefinition, Pairs
 
 BORDERED = "bordered"
 OPEN = "open"
 BARRED = "barred"
 """The box is between two horizontal borders, has only a prompt symbol, or is next to a vertical bar."""
+ANY_SHAPE = "any"
+"""The box is bordered, or else a plain line of input."""
 
 ESC = "esc"
 ERROR = "error"
@@ -32,8 +36,8 @@ class InputBoxStyle(NamedTuple):
     """Matches the first line in shell mode."""
     hint: str = "(?!)"
     """Matches the placeholder of an empty box. Dim text always counts as a placeholder."""
-    grey_hints: bool = False
-    """Grey text is also a placeholder, because the user's text is never grey."""
+    hint_color: str = "(?!)"
+    """Fully matches a colour, such as `808080`, that placeholders have and the user's text never has."""
     collapsed: str = "(?!)"
     """Matches the placeholder for a long paste, with its spaces removed."""
     busy: str = "(?!)"
@@ -87,7 +91,7 @@ STYLES = {
         mark="❯\u00a0",
         shell_mark="!\u00a0",
         hint=r'Try "',
-        grey_hints=True,
+        hint_color=r"(..)\1\1|brightblack",
         collapsed=r"\[(?:Pastedtext|\.\.\.Truncatedtext|Image)#\d+[^\]]*\]",
         busy=r"esc to interrupt",
         # Vim's normal mode is not shown, but pasting and Enter work there too.
@@ -121,7 +125,7 @@ STYLES = {
         BORDERED,
         mark=r" [>*](?: |$)",
         shell_mark=r" !(?: |$)",
-        hint=r"Type your message|Press '(?:Esc|i)' for",
+        hint=r"Type your message or @|Press '(?:Esc|i)' for",
         collapsed=r"\[PastedText:\d+(?:lines|chars)(?:#\d+)?\]",
         busy_above=r"\(esc to\s+cancel,\s+\d",
         modes=((_VIM, r"\[NORMAL\]|Press 'i' for"),),
@@ -172,13 +176,29 @@ STYLES = {
     ),
 }
 
+_FROM_FILE = InputBoxStyle(
+    ANY_SHAPE,
+    collapsed=r"(?i)\[paste[^\]]*\](?:#\d+)?",
+    modes=(_VIM_MODES,),
+    before_bang=None,
+    needs_space=r"(?:@\S*|\\)\Z",
+)
+"""What a definition's `[input]` need not say, because most agents agree on it."""
+
 OTHER_SCREENS = frozenset(reason for style in STYLES.values() for reason, _ in style.other_screens)
 """The reasons not to type that last until the user leaves that screen."""
 
 
-def get_input_box_style(agent: str, program: str = "") -> InputBoxStyle | None:
-    """Return an agent's input box style. A custom agent gets the style of the built-in program that it runs, if any."""
+def get_input_box_style(definition: AgentDefinition, program: str = "") -> InputBoxStyle | None:
+    """Return an agent's input box style. One that has none gets that of the built-in `program` that it runs, if any."""
+    style = STYLES.get(definition.key)
+    if definition.input:
+        style = style or _FROM_FILE
+        patterns = dict(definition.input)
+        return style._replace(
+            mark=re.sub(r"(?<!\\)(?:\\? |\\s)$", "(?: |$)", patterns["mark"]),  # a screen's lines end in no space
+            hint=patterns.get("hint", style.hint),
+            hint_color=patterns.get("hint_color", style.hint_color),
+        )
     running = catalog.find_agent_by_program(program)
-    if agent in STYLES:
-        return STYLES[agent]
-    return STYLES.get(running.key) if running else None
+    return style or (STYLES.get(running.key) if running else None)

@@ -14,7 +14,8 @@ _LIMIT_PATTERN = (
     r"|(?:API Error: (?:Request rejected \()?|exceeded retry limit, last status: )(?:429\b|rate.limit)|rate_limit$"
 )
 _PASSING_PATTERN = (
-    r"(?i)(?:API Error: (?:Repeated )?|unexpected status |exceeded retry limit, last status: )5(?:0[0234]|29)\b"
+    r"(?i)(?:API Error: (?:Repeated )?|unexpected status |exceeded retry limit, last status: "
+    r"|Failed to get response .{0,120}Last error: )?5(?:0[0234]|29)\b"
     r"|(?:API Error: )?(?:overloaded|connection (?:error|failed|lost|closed|dropped|refused)|unable to connect"
     r"|request timed out)|selected model is at capacity|we.re currently experiencing high demand"
     r"|stream disconnected before completion|error sending request|server_error$"

@@ -19,6 +19,14 @@ def build_absolute_poll_command(environ: Mapping[str, str]) -> str:
     return f"{program.shell_quote(program.stable_executable_path(environ))} poll"
 
 
+def get_script_folder(environ: Mapping[str, str]) -> str:
+    """Return the folder that holds nothing but a `comm-poll.sh` that runs us by our full path.
+
+    It goes first on the PATH of an agent that is allowed that command by name, so that no project's tool can hide it.
+    """
+    return f"{paths.tui_state_folder(environ)}/agent-setup/bin"
+
+
 def is_poll_command(line: str, environ: Mapping[str, str]) -> bool:
     """Return whether a command line is exactly `sot-tui poll`, the command with which an agent reads its mail."""
     line = line.strip(" \n")
@@ -33,13 +41,16 @@ def list_auto_approvable_poll_commands(environ: Mapping[str, str], workspace: st
     """
     trusted = list_trusted_programs(environ, workspace)
     spellings = [f"{program.shell_quote(name)} poll" for name in trusted]
-    own_script = f"{paths.tui_state_folder(environ)}/bin/{SCRIPT}"
-    # With that variable set, the script would run whichever program it names.
-    if (
-        program.NAME in trusted
-        and not environ.get(program.BIN_VARIABLE)
-        and _find_program_on_trusted_path(SCRIPT, environ, _list_writable_folders(environ, workspace)) == own_script
-    ):
+    folder = get_script_folder(environ)
+    writable = _list_writable_folders(environ, workspace)
+    if environ.get("PATH", "").partition(os.pathsep)[0] == folder:
+        is_safe = bool(trusted) and not _is_writable_by_agent(folder, writable)
+    else:
+        helper_script = f"{paths.tui_state_folder(environ)}/bin/{SCRIPT}"
+        # With that variable set, the script would run whichever program it names.
+        runs_us = program.NAME in trusted and not environ.get(program.BIN_VARIABLE)
+        is_safe = runs_us and _find_program_on_trusted_path(SCRIPT, environ, writable) == helper_script
+    if is_safe:
         spellings.append(SCRIPT)
     return spellings
 

@@ -33,6 +33,9 @@ ASKED = "request"
 SETTING_UP = "setup"
 """The `kind` of the idle report with which a worktree's set-up holds the terminal before its agent starts."""
 
+PASSING = "passing"
+"""The `kind` of an error that the agent's definition says is worth another try."""
+
 DASHBOARD_APP = "sot-tui"
 """The `app` in the reports that a dashboard sends to its own terminal."""
 

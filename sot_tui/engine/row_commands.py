@@ -12,7 +12,8 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import catalog, conversations
+from sot_tui.agents import abilities, catalog, conversations
+from sot_tui.agents.installed import AgentUnavailable
 from sot_tui.base import paths, processes
 from sot_tui.comm import names, registry
 from sot_tui.engine.client import CommandOutcome, CreateRow, EventTopic, SetPromptQueuePaused, StartRowResult
@@ -42,7 +43,16 @@ if TYPE_CHECKING:
 @command_handler(CreateRow, log=EventTopic.ROW)
 async def _create_terminal(context: CommandContext, command: CreateRow) -> StartRowResult:
     """Start an agent, and queue its task as the first prompt."""
-    result = await _prepare_and_start_terminal(context, context.get(TerminalServices).require_rows(), command)
+    rows = context.get(TerminalServices).require_rows()
+    if command.task.strip():
+        loaded = await rows.reload_definitions()
+        refusal = loaded.errors.get(command.agent)
+        definition = loaded.tables.get(command.agent)
+        if definition and definition.program and not refusal:
+            refusal = await context.in_thread(abilities.explain_why_task_is_refused, definition, context.environ)
+        if refusal:
+            return build_refusal_result(TerminalRequestRefused("bad_agent", refusal))
+    result = await _prepare_and_start_terminal(context, rows, command)
     if result.good:
         context.get(TerminalServices).forget_interrupted_turn(result.row)
         key = make_terminal_agent_id(result.row)
@@ -221,7 +231,7 @@ def validate_and_fill_resume_request(
         row = Row(id="", slug="", label="", root=request.root, created=0, agent=request.agent, past=past)
         caller_env = environment_origin.resolve_agent_environment(home, environ, request.asker)
         launch.plan_launch(home, row, agent_shell.read_for_terminal(home, caller_env, row), engine_info, resumes=False)
-    except launch.AgentUnavailable as unavailable:
+    except AgentUnavailable as unavailable:
         return TerminalRequestRefused("unsupported_agent_on_this_host", str(unavailable))
     accounts = {
         os.path.realpath(folder): name for name, folder in catalog.list_account_folders(definition, environ).items()

@@ -12,13 +12,15 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents import catalog, terminal_status
+from sot_tui.agents import terminal_status
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.errors import UnreadableError
 from sot_tui.comm import inbox, registry
 from sot_tui.comm.registry_json import Registry
 from sot_tui.engine.client import InboxMessage, MessageKind, YesNoUnknown
 from sot_tui.engine.mail.vim_settings import VimSettingsReader
+from sot_tui.engine.rows import keys
+from sot_tui.engine.rows.emulation import extract_input_modes
 from sot_tui.engine.rows.row import FINAL_PHASES, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_next_poll
 from sot_tui.fleet import mail_notice_failures
@@ -44,6 +46,7 @@ from sot_tui.wake.policy import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
+    from sot_tui.agents.definition import AgentDefinition
     from sot_tui.agents.sessions.session import Session
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.executors import ThreadRunner
@@ -100,16 +103,19 @@ class WakeService:
         on_reasons: Callable[[Mapping[str, MailNoticeFailure]], None],
         get_notifiable: Callable[[], Mapping[str, Session]] = dict,
         explain_hold: Callable[[str], str] = lambda _: "",
+        on_woken: Callable[[str], None] = lambda _: None,
     ) -> None:
         """Set up the service without starting it.
 
         `blocking` runs disk work in threads, and `log` logs a line. `on_reasons` is called with the reason why each
         agent could not be woken. `get_notifiable` returns the sessions that have a second way to learn of new mail,
         besides typing. Before typing to such a session, this service marks its mail as announced, so that it is not
-        notified twice. `explain_hold` says why mail may not start a turn of the agent at an address.
+        notified twice. `explain_hold` says why mail may not start a turn of the agent at an address. `on_woken` gets
+        the id of a terminal in which the line is about to be sent.
         """
         self._get_notifiable = get_notifiable
         self._explain_hold = explain_hold
+        self._on_woken = on_woken
         self._home = home
         self._environ = environ
         self._rows = rows
@@ -234,7 +240,7 @@ class WakeService:
         if counted.unread:
             blocker = self._explain_hold(handle) or self._explain_why_agent_cannot_be_woken(claimants)
         # An agent without unread mail has no `blocker` to report, but its terminal may be off limits all the same.
-        if blocker or not _can_type_into_terminal(claimants):
+        if blocker or self._explain_why_agent_cannot_be_woken(claimants):
             self._set_reason_for_not_waking(handle, blocker)
             return
         session_id = self._find_session_to_notify_of_mail(handle, counted)
@@ -297,9 +303,8 @@ class WakeService:
         if len(claimants) > 1:
             return HANDLE_CONFLICT
         row = claimants[0]
-        if not catalog.get_agent_definition(row.agent).woken:
-            program = "shell" if row.agent == catalog.SHELL.key else row.agent
-            return policy.why_typing_is_forbidden(AgentStateForWakeDecision(program))
+        if reason := policy.why_typing_is_forbidden(AgentStateForWakeDecision(self._rows.get_definition(row.agent))):
+            return reason
         return "" if row.phase is TerminalPhase.READY else f"{NOT_READY} ({row.phase.value})"
 
     async def _attempt_wake(self, row: Row, handle: str, counted: inbox.UnreadCount, goal: WakeAttemptMode) -> str:
@@ -315,9 +320,12 @@ class WakeService:
             snapshot = await self._rows.screens.read_screen(row.id)
             if isinstance(snapshot, TerminalRequestRefused):
                 return self._finish_wake_attempt(handle, attempt, snapshot.sentence)
-            if prompt.read_claude_input_box_state(snapshot.screen).vim:
+            if snapshot.signs.at_prompt and not facts.definition.has_protocol_screen:  # a shell's mark may look alike
+                return self._finish_wake_attempt(handle, attempt, NOT_READY)
+            if prompt.read_input_box_state(snapshot.screen, facts.definition).vim:
                 self._runs_in_vim_mode.add(row.run)
-            match attempt.choose_next_step(_build_terminal_observation(snapshot), self._monotonic_now()):
+            observation = _build_terminal_observation(snapshot, facts.definition)
+            match attempt.choose_next_step(observation, self._monotonic_now()):
                 case WaitAndRecheckStep():
                     await asyncio.sleep(SCREEN_POLL_SECS)
                 case TypeNewMailNoticeStep():
@@ -356,7 +364,10 @@ class WakeService:
         # Record the wake before typing, so that the line is never typed twice, whatever happens meanwhile.
         previous = self._last_wakes.get(handle)
         self._last_wakes[handle] = LastWakeRecord(span.last, self._monotonic_now(), enter_pending=True)
-        error = await self._rows.screens.type_if_screen_unchanged(row.id, prompt.WAKE_LINE.encode(), snapshot)
+        line = prompt.WAKE_LINE.encode()
+        if not facts.definition.has_protocol_screen:  # in a paste, no letter can be taken for a shortcut
+            line = keys.encode_paste(prompt.WAKE_LINE, extract_input_modes(snapshot.screen))
+        error = await self._rows.screens.type_if_screen_unchanged(row.id, line, snapshot)
         if error:
             attempt.roll_back_unperformed_step()
             if session_id:
@@ -373,6 +384,7 @@ class WakeService:
         self, row: Row, handle: str, attempt: WakeAttempt, snapshot: TerminalSnapshot, counted: inbox.UnreadCount
     ) -> None:
         """Submit the typed line if the screen is unchanged, and record the wake. Otherwise the attempt looks again."""
+        self._on_woken(row.id)
         error = await self._rows.screens.type_if_screen_unchanged(row.id, b"\r", snapshot)
         if error:
             attempt.roll_back_unperformed_step()
@@ -417,9 +429,11 @@ class WakeService:
         status_at = parse_timestamp(entry.get("status_at"))
         # The protocol's `floor` field is set while a turn runs.
         turn_started_at = status_at if entry.get("floor") else None
+        definition = self._rows.get_definition(row.agent)
+        is_vim_configured = definition.has_protocol_screen and self._vim_settings.is_vim_configured(row)
         return AgentStateForWakeDecision(
-            agent=row.agent,
-            vim=row.run in self._runs_in_vim_mode or self._vim_settings.is_vim_configured(row),
+            definition=definition,
+            vim=row.run in self._runs_in_vim_mode or is_vim_configured,
             stop_age=None if stop_at is None else now - stop_at,
             floor_age=None if turn_started_at is None else now - turn_started_at,
             dialog=bool(entry.get("dialog") or entry.get("question")),
@@ -464,20 +478,12 @@ class WakeService:
         return self._home.clock.monotonic()
 
 
-def _can_type_into_terminal(claimants: list[Row]) -> bool:
-    """Return whether an address belongs to just one terminal, which is ready and runs a kind of agent that we wake."""
-    if len(claimants) > 1:
-        return False
-    row = claimants[0]
-    return row.phase is TerminalPhase.READY and catalog.get_agent_definition(row.agent).woken
-
-
-def _build_terminal_observation(snapshot: TerminalSnapshot) -> TerminalObservation:
+def _build_terminal_observation(snapshot: TerminalSnapshot, definition: AgentDefinition) -> TerminalObservation:
     return TerminalObservation(
         screen=snapshot.screen,
         lag=snapshot.lag,
         synchronizing=snapshot.synchronizing,
         queued=snapshot.queued,
         user_idle_s=snapshot.person_s,
-        report=terminal_status.terminal_status_to_status_report(snapshot.signs),
+        report=terminal_status.terminal_status_to_status_report(snapshot.signs, definition),
     )

@@ -57,7 +57,7 @@ def make_queue_key(row: RowSnapshot | None, session: Session | None) -> str:
     """
     if row is not None:
         can_prompt = session or agent_kind_in_terminal(row) in catalog.BUILT_IN or row.runs in catalog.BUILT_IN
-        return make_terminal_agent_id(row.id) if can_prompt else ""
+        return make_terminal_agent_id(row.id) if can_prompt or row.takes_task else ""
     if session is None or session.elsewhere:
         return ""
     route = catalog.get_agent_definition(session.agent).prompts_by

@@ -5,7 +5,8 @@ from __future__ import annotations
 import os
 
 from sot_tui.agents import catalog
-from sot_tui.agents.report import ASKED, BLOCKED, NO_REPORT, REPORT, SETTING_UP, StatusReport
+from sot_tui.agents.report import ASKED, BLOCKED, DONE, IDLE, NO_REPORT, REPORT, SETTING_UP, StatusReport
+from sot_tui.agents.sessions.seen_turns import has_only_read_mail
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base.clock import is_last_seen_recent
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -318,6 +319,8 @@ def _collect_evidence(agent: AgentView) -> AgentStateInputs:
         is_hidden = request.asker or catalog.get_agent_definition(session.agent).hook_hides_dialog
         if is_hidden and not report.is_blocked:
             report = NO_REPORT  # the terminal cannot know of this request, so its report must not win
+    if report.state == DONE and not session.unseen and has_only_read_mail(session):
+        report = report._replace(state=IDLE)
     if agent.row and session.unseen and _can_report_finished_turns(row, session):
         session = session._replace(unseen=False)  # the terminal knows whether it was viewed
     return AgentStateInputs(  # by position, which is several times faster

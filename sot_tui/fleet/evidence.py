@@ -12,7 +12,7 @@ its screen. No I/O: the current time is an argument.
 
 from __future__ import annotations
 
-from sot_tui.agents import limit_messages
+from sot_tui.agents import catalog, limit_messages
 from sot_tui.agents.report import (
     BLOCKED,
     DONE,
@@ -20,6 +20,7 @@ from sot_tui.agents.report import (
     FILE,
     IDLE,
     NO_REPORT,
+    PASSING,
     REPORT,
     SERVER,
     SETTING_UP,
@@ -154,6 +155,8 @@ class DerivedAgentState(NamedTuple):
     """The agent is registered, has no recent heartbeat, and is not starting."""
     is_doubted: bool = False
     """The agent is said to be working, but only by an old registry entry or an unsure guess."""
+    is_passing: bool = False
+    """The agent's own definition says that its error is worth another try."""
 
     @property
     def reported(self) -> State:
@@ -174,7 +177,7 @@ class DerivedAgentState(NamedTuple):
     def is_temporary_stop(self) -> bool:
         """Whether a usage limit, an overload or a lost connection ended its turn, so that trying later may work."""
         if self.state is State.ERROR:
-            return limit_messages.is_passing_error_message(self.summary)
+            return self.is_passing or limit_messages.is_passing_error_message(self.summary)
         return self.state is State.LIMITED
 
     @property
@@ -374,13 +377,18 @@ def _derive_state_ignoring_usage_limit(evidence: AgentStateInputs, moment: Momen
         return DerivedAgentState(State.ENDED, evidence.stop_reason or summary, PROCESS, evidence.since or None)
     if report.is_blocked or evidence.screen.is_blocked:
         return _derive_blocked_state(report, evidence.screen, entry)
-    # A window title or progress bar shows that a turn has ended, but not how. The session file may say that it failed.
-    looks_idle = report.state == IDLE and report.source != REPORT
-    if looks_idle and evidence.session_report.state == ERROR:
+    if report.state == IDLE and evidence.session_report.state == ERROR and not _tells_outcome(report):
         report = evidence.session_report
     if report.state == ERROR:
         reason = report.says or _get_turn_failure_reason(evidence.session_report)
-        return DerivedAgentState(State.ERROR, reason, report.source, report.since or None, agent_text=report.says)
+        return DerivedAgentState(
+            State.ERROR,
+            reason,
+            report.source,
+            report.since or None,
+            agent_text=report.says,
+            is_passing=report.kind == PASSING,
+        )
     busy = active_background_tasks(report, moment) if report.parts else []
     # If the session file cannot distinguish work from a permission prompt, the hook's `dialog` fact decides.
     has_hook_seen_dialog = report.unsure and entry.fact == "dialog"
@@ -398,6 +406,12 @@ def _derive_state_ignoring_usage_limit(evidence: AgentStateInputs, moment: Momen
             entry.state, entry.summary, REGISTRY, parse_timestamp(entry.status_at), fact=entry.fact
         )
     return _derive_state_if_none_reported(evidence)
+
+
+def _tells_outcome(report: StatusReport) -> bool:
+    """A window title, a progress bar and some agents' reports show that a turn has ended, but not how."""
+    sender = catalog.find_agent_by_app_name(report.app)
+    return report.source == REPORT and (sender is None or sender.reports_done)
 
 
 def derive_state_ignoring_background_tasks(report: StatusReport) -> State:

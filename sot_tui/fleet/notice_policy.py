@@ -25,7 +25,8 @@ _CHANNEL_LABELS = {BY_SIGNAL_FILE: "a hook", BY_SERVER: "its server", BY_QUEUE: 
 def is_notified_by_typed_prompt(agent: AgentView) -> bool:
     """Return whether the agent is notified of mail primarily by typing a line into its terminal."""
     row = agent.row
-    return catalog.get_agent_definition(row.agent).woken if row else False
+    # An older engine does not say, and wakes only the agent that the protocol names.
+    return row is not None and (row.is_woken or catalog.get_agent_definition(row.agent).has_protocol_screen)
 
 
 def does_new_mail_start_turn(agent: AgentView) -> bool:
@@ -50,7 +51,7 @@ def can_notification_start_turn(session: Session, *, in_turn: bool) -> bool:
     Code that flag is used instead of its session file, which also reports `busy` while only sub-agents run.
     """
     report = session.report
-    is_over = report.state in {IDLE, ERROR} or catalog.get_agent_definition(session.agent).woken
+    is_over = report.state in {IDLE, ERROR} or catalog.get_agent_definition(session.agent).has_protocol_screen
     return is_over and not in_turn and not report.is_blocked and report.kind != INTERRUPTED and not session.maybe_left
 
 

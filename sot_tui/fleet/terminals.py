@@ -3,13 +3,18 @@
 from __future__ import annotations
 
 from sot_tui.agents import catalog
+from sot_tui.base.clock import is_within
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.values import RowSnapshot
 
 ENDED_BY_USER = "ended at the dashboard"
 """Part of `RowSnapshot.ended`. Released terminals store it as the only record of who ended them, so it is fixed."""
+LOADING = "it is still loading its conversation"
+LOAD_SECS = 300.0
+"""After this long, its log is taken to be out of our sight."""
 ACTIVE_PHASES = frozenset({"starting", "ready"})
 _ENDED_PHASES = {"stopped": "it is not running", "ended_no_respawn": "its run has ended", "terminal": "it was given up"}
 """The phases of a row that is not running, with their descriptions."""
@@ -27,7 +32,7 @@ def classify_terminal_program(row: RowSnapshot | None) -> str:
     program = get_terminal_program_name(row)
     if program == "shell":
         return "shell"
-    return "agent" if program in {"", *catalog.BUILT_IN} else "command"
+    return "agent" if program in {"", *catalog.BUILT_IN} or (row and row.is_agent) else "command"
 
 
 def describe_how_program_ended(row: RowSnapshot | None) -> str:
@@ -52,3 +57,8 @@ def agent_kind_in_terminal(row: RowSnapshot | None) -> str:
         return ""
     reporting = catalog.find_agent_by_app_name(row.report.app)
     return reporting.key if reporting else ""
+
+
+def is_loading_conversation(row: RowSnapshot | None, session: Session | None, now: float) -> bool:
+    """Return whether a resumed agent would take a prompt without the conversation that came before it."""
+    return row is not None and row.loads_conversation and not session and is_within(now, row.started, LOAD_SECS)

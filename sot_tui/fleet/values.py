@@ -169,6 +169,15 @@ class RowSnapshot(NamedTuple):
     """The agent's session as it was, if we stopped the agent because its task is finished."""
     is_unchecked: bool = False
     """A new engine has yet to learn whether its program runs. Until then its phase is `stopped`."""
+    takes_task: bool = False
+    is_woken: bool = False
+    """These two follow from the agent's definition, which only its own machine has (`agents/abilities.py`)."""
+    loads_conversation: bool = False
+    """As in `Row`."""
+    answer_end: str = ""
+    """As in `Session`, but read from the screen of an agent that is defined by a file."""
+    was_prompted: bool = False
+    """Such an agent was seen in a turn that mail did not begin, so no earlier ending counts."""
 
 
 class Continuation(NamedTuple):

@@ -63,6 +63,9 @@ def build_launch_arguments(
         argv += [options.skill, start_options.skills_folder(environ)]
     if options.policy:
         argv += [f"{options.policy}={path}" for path in _list_tool_policy_paths(home, definition, environ, folder)]
+    if definition.allow_poll:
+        for command in poll_command.list_auto_approvable_poll_commands(environ, folder):
+            argv += (word.replace("{command}", command) for word in definition.allow_poll)
     brief = partial(task_briefing.build_own_briefing, home, environ, definition.key)
     argv += get_adapter(definition.key).build_briefing_arguments(environ, definition.start, folder, brief)
     if definition.no_update_arguments and find_own_task(home, environ):
@@ -71,20 +74,28 @@ def build_launch_arguments(
 
 
 def build_launch_env_variables(
-    home: CommHome, definition: AgentDefinition, environ: Mapping[str, str]
+    home: CommHome, definition: AgentDefinition, environ: Mapping[str, str], *, allows_poll: bool = False
 ) -> dict[str, str]:
     """Return the variables to add to the agent's environment. Never overrides one that the user has set."""
     options = start_options.get_hook_loading_options(definition)
     variables = {}
     if options.config_variable and options.config_variable not in environ:
         folder = start_options.agent_startup_files_folder(environ)
-        variables[options.config_variable] = f"{folder}/{definition.key}.json"
+        name = f"{definition.key}-poll" if allows_poll else definition.key
+        variables[options.config_variable] = f"{folder}/{name}.json"
     task = find_own_task(home, environ)
     if task is None:
         return variables
     if task.own.task.allowed_check and get_adapter(definition.key).editing_mode:
         variables[ALLOWED_CHECK_VARIABLE] = task.own.task.allowed_check
     return variables | {name: value for name, value in definition.no_update_variables if name not in environ}
+
+
+def put_poll_script_first(definition: AgentDefinition, environ: Mapping[str, str]) -> str:
+    """Return the agent's PATH. See `poll_command.get_script_folder`."""
+    options = start_options.get_hook_loading_options(definition)
+    is_allowed_by_name = definition.allow_poll or options.policy or options.config_variable
+    return f"{poll_command.get_script_folder(environ)}:{environ['PATH']}" if is_allowed_by_name else environ["PATH"]
 
 
 def write_agent_launch_files(home: CommHome, definition: AgentDefinition, environ: Mapping[str, str]) -> None:
@@ -97,6 +108,10 @@ def write_agent_launch_files(home: CommHome, definition: AgentDefinition, enviro
         # Skip unchanged files, because an agent reloads a plugin whose files change.
         if not home.disk.exists(path) or home.disk.read(path) != data:
             home.replace_file(path, data)
+    folder = poll_command.get_script_folder(environ)
+    if environ.get("PATH", "").startswith(f"{folder}:"):
+        script = f'#!/bin/sh\nexec {poll_command.build_absolute_poll_command(environ)} "$@"\n'
+        home.replace_file(f"{folder}/{poll_command.SCRIPT}", os.fsencode(script), mode=0o700)
     if definition.status_line:
         paths.make_folder(home.disk, paths.usage_data_folder(environ))
 
@@ -131,9 +146,10 @@ def _build_launch_files(definition: AgentDefinition, environ: Mapping[str, str])
             for line in (*poll_command.BY_NAME, poll_command.build_absolute_poll_command(environ))
         }
     if options.config_variable:
-        files[f"{definition.key}.json"] = json.dumps(
-            {"skills": {"paths": [start_options.skills_folder(environ)]}}
-        ).encode()
+        config = {"skills": {"paths": [start_options.skills_folder(environ)]}}
+        rules = {"permission": {"bash": {poll_command.SCRIPT: "allow"}}}
+        files[f"{definition.key}.json"] = json.dumps(config).encode()
+        files[f"{definition.key}-poll.json"] = json.dumps({**config, "agent": {"build": rules}}).encode()
     return files
 
 

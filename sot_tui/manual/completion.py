@@ -127,7 +127,7 @@ def _complete_placeholder(placeholder: str, word: str) -> list[str]:
     elif placeholder == "ACCOUNT":
         values = list(catalog.list_account_folders(catalog.DEFAULT, os.environ))
     elif placeholder == "AGENT":
-        values = list(catalog.BUILT_IN)
+        values = [*catalog.BUILT_IN, *catalog.SHIPPED_FILES]
         with suppress(OSError):
             custom_files = os.listdir(catalog.custom_agents_folder(os.environ))
             values += [name.removesuffix(".toml") for name in custom_files if name.endswith(".toml")]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
+from sot_tui.agents import abilities, catalog, custom_agents
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
@@ -11,10 +12,25 @@ from sot_tui.session import identity, routes, rows
 from sot_tui.wire.prompts import send_prompt
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from sot_tui.comm.home import CommHome
     from sot_tui.session.identity import SessionIdentity
 
 _POLL_SECS = 0.2
+
+
+def warn_of_unread_task(home: CommHome, environ: Mapping[str, str], agent: str, *, is_mail: bool) -> tuple[str, ...]:
+    """Return a warning if the task can only be mailed to an agent that is never woken. The protocol allows that."""
+    if agent in catalog.BUILT_IN:
+        return ()
+    definition = custom_agents.load_agent_definitions(home.disk, environ).tables.get(agent)
+    if definition is None or abilities.is_woken_by_typing(definition):
+        return ()
+    if not is_mail and not abilities.explain_why_task_is_refused(definition, environ):
+        return ()
+    limit = abilities.explain_limit(definition)
+    return (f"warning: {definition.name} {limit}. It gets the task only if it joins and polls by itself.",)
 
 
 def queue_task_as_prompt(daemon: rows.DaemonRequestSettings, row: str, task: str) -> None:

@@ -115,6 +115,8 @@ def spawn_agent(
     except _SpawnRefused as refusal:
         return TerminalCommandFailure(refusal.message, notes)
     notes = (*daemon.notes, *(f"warning: {warning}" for warning in warnings))
+    if request.task.strip() and not request.endpoint:
+        notes += first_task.warn_of_unread_task(home, environ, request.agent, is_mail=bool(non_user_reason))
     if located.shares_registry:
         notes += preregister_agent_address(home, plan, row_id, request.agent)
     if context.name:

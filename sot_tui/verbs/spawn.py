@@ -35,7 +35,7 @@ Usage: sot-tui spawn [FOLDER] [--agent AGENT] [--task TEXT] [--label LABEL] [--n
                      [--time-limit TIME] [--run WAY] [--nested AS] [--skip LINES] [--keep LINES] [--show LINE]
                      [--commands] [--mode MODE] [--share-with AGENT]
 
-AGENT is claude, codex, gemini, copilot, opencode, pi, none (a shell), or your own (docs/reference/agents.md).
+AGENT is claude, codex, gemini, copilot, opencode, pi, qwen, none (a shell), or your own (docs/reference/agents.md).
 The agent works in FOLDER, which may be a package in a monorepo, and gets this terminal's environment.
 It is named after its project. To run a second agent in the same project, use `sot-tui worktree-new`.
 An agent that has ended in FOLDER is replaced. The task is your first prompt; from an agent, it is sent as a message.

@@ -23,6 +23,8 @@ HOLD_SECS = 4.0
 """Seconds to wait for the screen to stop changing before leaving the attempt to the next tick."""
 CONFIRM_SECS = 3.0
 """Seconds within which the typed line must appear in the input box."""
+PASTE_SECS = 0.3
+"""How long a pasted line must have been in the box. Some agents take an earlier Enter for part of the paste."""
 SENT_SECS = 1.5
 """Seconds within which Enter must clear the line from the input box. Otherwise a later tick retries Enter."""
 
@@ -108,8 +110,8 @@ class WakeAttempt:
             return self._choose_step_after_enter(observation, now)
         if self._stage is _WakeStage.TYPED and self._typed_at is not None:
             return self._choose_step_after_typing(observation, now, self._typed_at)
-        self._stillness = self._stillness.observe_screen(observation.screen, now)
-        self.rest = self.rest.observe_screen(observation.screen, now)
+        self._stillness = self._stillness.observe_screen(observation.screen, now, self._row.definition)
+        self.rest = self.rest.observe_screen(observation.screen, now, self._row.definition)
         decision = policy.decide_wake(observation, self._row, now - self._stillness.since, now - self.rest.since)
         match decision.action:
             case WakeAction.NO if decision.retry_soon and now - self._started_at < HOLD_SECS:
@@ -131,8 +133,11 @@ class WakeAttempt:
 
     def _choose_step_after_typing(self, observation: TerminalObservation, now: float, typed_at: float) -> WakeStep:
         """Press Enter once the box holds only the notice and nothing else is in flight. Until then, wait or give up."""
-        prompt_state = prompt.read_claude_input_box_state(observation.screen)
+        prompt_state = prompt.read_input_box_state(observation.screen, self._row.definition)
         is_settled = not (observation.lag or observation.synchronizing or observation.queued)
+        if not self._row.definition.has_protocol_screen:
+            self._stillness = self._stillness.observe_screen(observation.screen, now, self._row.definition)
+            is_settled = is_settled and now - self._stillness.since >= PASTE_SECS
         # If the user pressed a key after we typed, their text follows the line even if it is not visible yet.
         is_undisturbed = observation.user_idle_s is None or observation.user_idle_s > now - typed_at
         if (
@@ -151,7 +156,8 @@ class WakeAttempt:
 
     def _choose_step_after_enter(self, observation: TerminalObservation, now: float) -> WakeStep:
         """Succeed once the notice has left the box. If it stays, end the attempt with Enter still pending."""
-        if prompt.read_claude_input_box_state(observation.screen).verdict is not InputBoxAvailability.HOLDS:
+        box = prompt.read_input_box_state(observation.screen, self._row.definition)
+        if box.verdict is not InputBoxAvailability.HOLDS:
             return EndWakeAttemptStep("")
         if now - self._sent_at < SENT_SECS:
             return WaitAndRecheckStep("the line is still in the box")

@@ -36,6 +36,7 @@ _MARK = re.compile(r"^( *)[❯›●] ")
 """Captures the indent of the selected option, as in `  ❯ Yes`."""
 _PLAIN_MARK = re.compile(r"^> (?=[1-9]\. )")
 """The selected option on Codex's first screens."""
+_INDENTED_MARK = " +[›●]"
 _MAX_OPTIONS = 9
 
 
@@ -107,7 +108,7 @@ class ParsedDialog(NamedTuple):
 def parse_dialog(screen: ScreenSnapshot) -> ParsedDialog | None:
     """Parse the dialog on a screen. Returns None unless it is clear that there is one and how to answer it."""
     texts = read_screen_lines(screen)
-    frame = dialog.find_dialog_frame(texts, screen.columns) or _find_unframed_menu(texts, screen.columns)
+    frame = dialog.find_dialog_frame(texts, screen.columns) or _find_unframed_menu(screen)
     if frame is None:
         return None
     # A dialog without a menu has no lines here. It names its keys, or has a row of buttons.
@@ -131,32 +132,44 @@ def parse_dialog(screen: ScreenSnapshot) -> ParsedDialog | None:
     )
 
 
-def detect_start_up_menu(screen: ScreenSnapshot) -> dialog.OpenDialog | None:
-    """Return any menu, whatever it asks. Only for an agent that has yet to take its task, so no user opened it."""
+def detect_any_menu(screen: ScreenSnapshot) -> dialog.OpenDialog | None:
+    """Return any menu, whatever it asks. Only for an agent that says that it waits, or has yet to take its task."""
     menu = parse_dialog(screen)
     if menu is None or len(menu.labels) < 2:
         return None
     return dialog.OpenDialog(dialog.DialogKind.OTHER, dialog.join_last_paragraph(menu.body) or menu.labels[0])
 
 
-def _find_unframed_menu(texts: Sequence[str], columns: int) -> dialog.DialogLines | None:
+def _find_unframed_menu(screen: ScreenSnapshot) -> dialog.DialogLines | None:
     """Find a numbered menu at the bottom of the screen, including the text above it up to a horizontal rule."""
+    texts = [text.removesuffix("█").rstrip(" ") for text in read_screen_lines(screen)]  # without a scrollbar
     lines = dialog.strip_trailing_blank_lines(texts)
-    mark = "❯"
+    # At the left edge, or while there is a cursor, the other marks may begin a prompt or an answer.
+    marked = " *❯" if screen.cursor_visible else f" *❯|{_INDENTED_MARK}"
     # Codex's first screens have nothing to go back to, unlike a menu that the user has opened.
     if dialog.ends_with_codex_hint(lines) and "go back" not in dialog.join_last_paragraph(lines):
-        mark = "›"
+        marked = " *›"
         lines = [_PLAIN_MARK.sub("› ", line) for line in lines]
     matches = enumerate(map(dialog.OPTION.match, lines))
     options = [(row, match) for row, match in matches if match]
     first = max((row for row, match in options if match["number"] == "1"), default=len(lines))
-    if dialog.has_input_box(lines, columns) or not any(match["mark"] == mark for row, match in options if row >= first):
+    has_selection = any(re.match(marked, lines[row]) for row, _ in options if row >= first)
+    if dialog.has_input_box(lines, screen.columns) or not has_selection:
         return None
     top = max((row + 1 for row in range(first) if re.fullmatch("─{3,}", lines[row])), default=0)
+    if any(re.match(_INDENTED_MARK, line) for line in lines[first:]):
+        top = max(top, _find_start_of_entry(lines[:first]))
     # Without a rule above it, a menu that fills the screen may have lost its beginning.
     return dialog.DialogLines(
         tuple(lines[top:]), first - top, has_menu=True, partial=top == 0 and len(lines) >= len(texts) - 1
     )
+
+
+def _find_start_of_entry(lines: Sequence[str]) -> int:
+    """Return the row under which the last line of text is indented, as a question is under its tool call, or 0."""
+    indents = {row: len(line) - len(line.lstrip()) for row, line in enumerate(lines) if line}
+    question = next(reversed(indents.values()), 0)
+    return max((row for row, indent in indents.items() if indent < question), default=0)
 
 
 def _parse_numbered_options(lines: Sequence[str]) -> ParsedDialog | None:

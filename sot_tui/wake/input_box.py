@@ -11,7 +11,7 @@ import unicodedata
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents import input_boxes
-from sot_tui.agents.input_boxes import BARRED, BORDERED, OPEN, SHELL_MODE, InputBoxStyle
+from sot_tui.agents.input_boxes import ANY_SHAPE, BARRED, BORDERED, OPEN, SHELL_MODE, InputBoxStyle
 from sot_tui.wake import dialog
 from sot_tui.wake.screen_lines import is_horizontal_rule, read_screen_lines
 
@@ -31,8 +31,6 @@ _BORDER = re.compile(r"─+(?: \S.* ─+)?|[╻╹]?(?:▄+|▀+)")
 """The top or bottom edge of an input box, such as `────`, `── title ──` or `╹▀▀▀`."""
 _DIALOG_KEYS = re.compile(r"(?i)\benter (?:to )?(?:submit|confirm|select)|\besc\S* (?:to )?(?:cancel|go back)")
 """A key hint that belongs to a dialog, such as `Enter to select` or `Esc to cancel`."""
-_GREY_COLOR = re.compile(r"(..)\1\1|brightblack")
-"""A colour with equal red, green and blue, such as `808080`, or `brightblack`."""
 _BAR = "┃"
 _BAR_END = "╹"
 _STATUS_LINES = 6
@@ -55,12 +53,16 @@ class InputBox(NamedTuple):
     in_shell_mode: bool = False
     is_loading: bool = False
     """Whether the box shows no model name yet. It then accepts text but ignores Enter."""
+    may_go_on: bool = False
+    """Whether the lines below may belong to it, since nothing marks its end."""
 
 
 def find_input_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputBox | None:
     """Return the input box that contains the cursor, or None."""
     if style.shape == BARRED:
         return _find_box_with_left_bar(screen)
+    if style.shape == ANY_SHAPE:
+        return _find_bordered_box(screen, style) or _find_plain_line(screen, style)
     return _find_bordered_box(screen, style) if style.shape == BORDERED else _find_borderless_box(screen, style)
 
 
@@ -125,6 +127,16 @@ def input_box_contains_only(screen: ScreenSnapshot, style: InputBoxStyle, text: 
     return expected[offset:].endswith(parts[-1])
 
 
+def holds_exactly(screen: ScreenSnapshot, style: InputBoxStyle, box: InputBox, line: str) -> bool:
+    """Return whether the whole box shows one line of text and nothing else, with the cursor right behind it."""
+    shown = "".join(_read_input_box_lines(screen, style, box))
+    before_cursor = _read_input_box_lines(screen, style, box, to_cursor=True)
+    if screen.cursor_y != box.last or not before_cursor[-1].endswith(line[-1]):
+        return False
+    texts = {re.sub(r"[\s\u200b]", "", text) for text in (line, shown, "".join(before_cursor))}
+    return len(texts) == 1
+
+
 def read_image_before_cursor(screen: ScreenSnapshot, style: InputBoxStyle) -> str:
     """Return the label of the attached image with which the input box ends, or ""."""
     box = find_input_box(screen, style)
@@ -165,7 +177,7 @@ def read_selected_menu_entry(screen: ScreenSnapshot, style: InputBoxStyle, befor
 
 def detect_why_turn_stopped(screen: ScreenSnapshot, agent: str) -> str:
     """Return "esc" or "error" if the screen shows that the last turn was interrupted or failed, otherwise ""."""
-    style = input_boxes.get_input_box_style(agent)
+    style = input_boxes.STYLES.get(agent)
     box = find_input_box(screen, style) if style else None
     if style is None or box is None or is_agent_working(screen, style, box):
         return ""
@@ -215,10 +227,23 @@ def _find_borderless_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputB
         shell = re.match(style.shell_mark, lines[row])
         mark = shell or re.match(style.mark, lines[row])
         if mark:
-            return InputBox(row, screen.cursor_y, mark.end(), screen.columns, in_shell_mode=shell is not None)
+            return InputBox(row, screen.cursor_y, mark.end(), screen.columns, in_shell_mode=bool(shell), may_go_on=True)
         if not re.match(style.margin, lines[row]):
             break
     return None
+
+
+def _find_plain_line(screen: ScreenSnapshot, style: InputBoxStyle) -> InputBox | None:
+    """Find a line of input as a shell has it, which begins at the last prompt symbol above the cursor."""
+    lines = read_screen_lines(screen)
+    cursor = screen.cursor_y
+    if not screen.cursor_visible:
+        return None
+    for row in range(cursor, -1, -1):
+        if mark := re.match(style.mark, lines[row]):
+            return InputBox(row, cursor, mark.end(), screen.columns, may_go_on=any(lines[cursor + 1 :]))
+    is_scrolled = 0 < cursor == screen.lines - 1
+    return InputBox(0, cursor, 0, screen.columns) if is_scrolled else None
 
 
 def _find_box_with_left_bar(screen: ScreenSnapshot) -> InputBox | None:
@@ -277,16 +302,17 @@ def _is_input_box_empty(screen: ScreenSnapshot, style: InputBoxStyle, box: Input
     shown = " ".join(_read_input_box_lines(screen, style, box)).strip()
     if not shown:
         # Without a bottom border, only the hint proves that no text follows an empty first line.
-        return box.first == box.last and style.shape != OPEN
+        return box.first == box.last and not box.may_go_on
     if re.search(style.collapsed, "".join(shown.split())):
         return False
     if re.match(style.hint, shown):
         return True
     cells = [cell for row in screen.rows[box.first : box.last + 1] for cell in row[box.left : box.right]]
     letters = [cell for cell in cells if cell.data.strip()]
-    if len(letters) > 1 and letters[0].reverse:  # the agent's own cursor hides the first letter's style
+    # The agent's own cursor hides the first letter's style.
+    if len(letters) > 1 and (letters[0].reverse or letters[0].underline or letters[0].bg != letters[1].bg):
         del letters[0]
-    return all(cell.dim or (style.grey_hints and _GREY_COLOR.fullmatch(cell.fg) is not None) for cell in letters)
+    return all(cell.dim or re.fullmatch(style.hint_color, cell.fg, re.IGNORECASE) for cell in letters)
 
 
 def _read_input_box_lines(

@@ -7,6 +7,8 @@ That is not enough: the box can look idle for 19 s while the agent streams a rep
 any other sign that the agent is working. These signs were chosen by measuring false positives and negatives on recorded
 sessions (docs/internals/terminals.md). They can only forbid typing, never allow it. Those that can stay on an idle
 screen are ignored after a while. No I/O: the caller passes in the time and screen.
+
+Any other agent is held to the same rules. Its definition says what its box and a running turn look like.
 """
 
 from __future__ import annotations
@@ -14,7 +16,7 @@ from __future__ import annotations
 from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents import catalog, terminal_status
+from sot_tui.agents import abilities, catalog, terminal_status
 from sot_tui.fleet.evidence import derive_state_ignoring_background_tasks
 from sot_tui.fleet.values import State
 from sot_tui.wake import dialog, prompt
@@ -23,6 +25,7 @@ from sot_tui.wake.prompt import InputBoxAvailability, InputBoxState
 from sot_tui.wake.screen_lines import read_screen_lines
 
 if TYPE_CHECKING:
+    from sot_tui.agents.definition import AgentDefinition
     from sot_tui.agents.report import StatusReport
     from sot_tui.wake.terminal import ScreenSnapshot
 
@@ -96,7 +99,7 @@ class TerminalObservation(NamedTuple):
 class AgentStateForWakeDecision(NamedTuple):
     """The state of an agent and its terminal, apart from the screen, that decides whether the agent may be woken."""
 
-    agent: str = catalog.DEFAULT.key
+    definition: AgentDefinition = catalog.DEFAULT
     vim: bool = False
     """Whether vim mode was seen in the row or is enabled in its agent's settings."""
     stop_age: float | None = None
@@ -113,9 +116,11 @@ class ScreenStillnessTracker(NamedTuple):
     part: object = None
     since: float = 0.0
 
-    def observe_screen(self, screen: ScreenSnapshot, now: float) -> ScreenStillnessTracker:
+    def observe_screen(
+        self, screen: ScreenSnapshot, now: float, definition: AgentDefinition = catalog.DEFAULT
+    ) -> ScreenStillnessTracker:
         """Return this tracker, or a new one that starts at `now` if the screen has changed."""
-        part = get_screen_region_watched_for_changes(screen)
+        part = get_screen_region_watched_for_changes(screen, definition)
         return self if part == self.part else ScreenStillnessTracker(part, now)
 
 
@@ -131,20 +136,23 @@ VIM = "vim mode: never typed into"
 WORKING = "a turn is at work"
 
 
-def get_screen_region_watched_for_changes(screen: ScreenSnapshot) -> object:
+def get_screen_region_watched_for_changes(
+    screen: ScreenSnapshot, definition: AgentDefinition = catalog.DEFAULT
+) -> object:
     """Return the part of a screen that must be unchanged before typing.
 
     That is the cursor and the rows down to the input box's lower border, or all rows if there is no box.
     """
-    box = find_input_box(screen, prompt.WAKE_BOX)
+    box = find_input_box(screen, prompt.get_wake_style(definition))
     rows = screen.rows if box is None else screen.rows[: box.last + 2]
     return (screen.columns, screen.cursor_x, screen.cursor_y, rows)
 
 
 def why_typing_is_forbidden(row: AgentStateForWakeDecision) -> str:
     """Return why an agent's terminal must not be typed into, whatever its screen shows, or ""."""
-    if not catalog.get_agent_definition(row.agent).woken:
-        return f"{row.agent}: never typed into"
+    if not abilities.is_woken_by_typing(row.definition):
+        name = catalog.SHELL.name if row.definition is catalog.SHELL else row.definition.key
+        return f"{name}: never typed into"
     if row.vim:
         return VIM
     if row.stop_age is not None and -STOP_AHEAD_SECS <= row.stop_age < STOP_SECS:
@@ -160,6 +168,8 @@ def find_sign_of_running_turn(
     box = prompt_state.box
     if box is None:
         return ""
+    if not row.definition.has_protocol_screen:
+        return _find_defined_sign(observation, row.definition)
     if rest_s < STRONG_EVIDENCE_SECS:
         drawn = _find_busy_indicator(screen, box)
         if drawn:
@@ -178,6 +188,15 @@ def find_sign_of_running_turn(
     if screen.title.startswith(tuple(_BUSY_TITLES)) or _BRAILLE[0] <= screen.title[:1] <= _BRAILLE[1]:
         return "title"
     return "status report: working" if state is State.WORKING else ""
+
+
+def _find_defined_sign(observation: TerminalObservation, definition: AgentDefinition) -> str:
+    """These signs never expire, since nobody has measured how long such an agent may pause in a turn."""
+    report = observation.report
+    if report is None or not report.state:
+        report = terminal_status.infer_agent_status_from_screen(read_screen_lines(observation.screen), definition, 0.0)
+    state = derive_state_ignoring_background_tasks(report)
+    return f"{report.source}: {report.state}" if state in {State.WORKING, State.BLOCKED} else ""
 
 
 def _find_busy_indicator(screen: ScreenSnapshot, box: InputBox) -> str:
@@ -212,7 +231,7 @@ def decide_wake(
     polls, which can miss a change. It is therefore used only to dismiss stale signs that the agent is working, never as
     proof that the screen is still.
     """
-    prompt_state = prompt.read_claude_input_box_state(observation.screen)
+    prompt_state = prompt.read_input_box_state(observation.screen, row.definition)
 
     def build_do_not_wake_decision(reason: str, *, waits: bool = False) -> WakeDecision:
         return WakeDecision(WakeAction.NO, reason, prompt_state, waits)

@@ -16,13 +16,15 @@ from enum import Enum
 from itertools import pairwise
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents.input_boxes import BORDERED, SHELL_MODE, InputBoxStyle
+from sot_tui.agents.input_boxes import BORDERED, SHELL_MODE, InputBoxStyle, get_input_box_style
+from sot_tui.wake import input_box
 from sot_tui.wake.input_box import InputBox, find_input_box
 from sot_tui.wake.screen_lines import is_horizontal_rule, read_screen_lines
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from sot_tui.agents.definition import AgentDefinition
     from sot_tui.wake.cells import Cell
     from sot_tui.wake.terminal import ScreenSnapshot
 
@@ -115,6 +117,24 @@ def read_claude_input_box_state(screen: ScreenSnapshot, wake_line: str = WAKE_LI
     if not box.left - 1 <= screen.cursor_x <= box.left:
         return InputBoxState(InputBoxAvailability.REFUSED, CURSOR_ELSEWHERE, box)
     return InputBoxState(InputBoxAvailability.FREE, "", box)
+
+
+def read_input_box_state(screen: ScreenSnapshot, definition: AgentDefinition) -> InputBoxState:
+    """Return the state of any agent's input box. Where the protocol does not define it, it is read as for a prompt."""
+    style = get_wake_style(definition)
+    if style is WAKE_BOX:
+        return read_claude_input_box_state(screen)
+    box = find_input_box(screen, style)
+    reason = input_box.why_not_ready_for_prompt(screen, style)
+    if box and reason == input_box.DRAFT and input_box.holds_exactly(screen, style, box, WAKE_LINE):
+        return InputBoxState(InputBoxAvailability.HOLDS, f"it holds {WAKE_LINE}", box)
+    if box and count_new_mail_notice_rows(box.right - box.left - _WRAP_SLACK) > MAX_ROWS:
+        reason = TOO_NARROW
+    return InputBoxState(InputBoxAvailability.REFUSED if reason else InputBoxAvailability.FREE, reason, box)
+
+
+def get_wake_style(definition: AgentDefinition) -> InputBoxStyle:
+    return WAKE_BOX if definition.has_protocol_screen else get_input_box_style(definition) or WAKE_BOX
 
 
 def read_codex_input_box_state(screen: ScreenSnapshot) -> InputBoxState:

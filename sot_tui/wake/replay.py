@@ -97,7 +97,7 @@ class RecordingPlayer:
             screen, synchronizing=self._terminal.is_in_synchronized_update(at), user_idle_s=user_idle_s, report=report
         )
         decision = policy.decide_wake(
-            observation, policy.AgentStateForWakeDecision(self._table.key), at - self._stillness.since
+            observation, policy.AgentStateForWakeDecision(self._table), at - self._stillness.since
         )
         is_borderless = input_boxes.STYLES[self._table.key].shape == input_boxes.OPEN
         prompt_state = prompt.read_codex_input_box_state(screen) if is_borderless else decision.prompt

@@ -13,7 +13,6 @@ from sot_tui.base.git.check import CheckState
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import SaveReviewComment
 from sot_tui.engine.git import commands, reviewer_start, reviewers
-from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.environment import agent_shell
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.status.reviews import AFTER_CHECK, FAILED, RUNNING, read_reviews
@@ -30,7 +29,7 @@ pytestmark = pytest.mark.guard
 @pytest.fixture
 async def service(core, monkeypatch):
     """Return the reviewer service. Each review appends a future to its `runs`, and waits for its result."""
-    monkeypatch.setattr(launch, "find_installed_program", lambda table, _: "/codex" * (table.key == "codex"))
+    monkeypatch.setattr(reviewers, "find_installed_program", lambda table, _: "/codex" * (table.key == "codex"))
     monkeypatch.setattr(
         reviewers, "WorkerLauncher", lambda *_: AsyncMock(**{"read_environment.return_value": os.environ})
     )
@@ -59,7 +58,7 @@ async def test_request_that_cannot_be_served_is_refused(service, folder, monkeyp
     for place, name, reason in (("a", "", "absolute"), (folder, "x", "must be"), (folder, "claude", "not installed")):
         with pytest.raises(RefusedError, match=reason):
             await service.request(place, name)
-    monkeypatch.setattr(launch, "find_installed_program", lambda *_: "")
+    monkeypatch.setattr(reviewers, "find_installed_program", lambda *_: "")
     with pytest.raises(RefusedError):
         await service.request(folder)
     service._loaded.clear()

@@ -21,6 +21,7 @@ from sot_tui.fleet.planned.conditions import AT, StartCondition
 from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import RowSnapshot
+from tests.support.definitions import KnowsBuiltInAgents
 from tests.support.fake_system import EPOCH
 
 API = "row:api"
@@ -71,7 +72,7 @@ class ScriptedRoute:
         return self.recoveries.pop(0) if self.recoveries else None
 
 
-class Terminals:
+class Terminals(KnowsBuiltInAgents):
     def __init__(self):
         self.by_id = {"api": Row("api", "api", "api", "/", 1, "claude", phase=TerminalPhase.READY, run="first")}
         self.has_finished_startup_checks = True

@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from sot_tui.agents import catalog, conversations
+from sot_tui.agents.installed import AgentUnavailable, find_installed_program
 from sot_tui.base import paths
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.environment import agent_accounts, agent_shell
 from sot_tui.history.files import TranscriptArchive
 from sot_tui.work.shell import agent_call, running, variables
@@ -46,11 +46,11 @@ def test_function_with_a_wrapper_runs_in_the_shell(user):
     user.write_program("tools/node_modules/.bin/claude", (user.home / "bin/claude").read_text())
     (user.home / "bin/claude").unlink()
     user.environ["PATH"] += f":{user.home}/tools/node_modules/.bin"
-    assert launch.find_installed_program(catalog.DEFAULT, user.ask().variables.environ)  # as a plan looks for it
+    assert find_installed_program(catalog.DEFAULT, user.ask().variables.environ)  # as a plan looks for it
     arguments, environ = user.start(arguments=("--name", "it's $HOME \\"))
     assert (environ["JAILED"], environ["CLAUDE_CONFIG_DIR"]) == ("yes", f"{user.home}/team")
     assert arguments.startswith("--name it's $HOME \\")
-    with pytest.raises(launch.AgentUnavailable, match="sets CLAUDE_CONFIG_DIR itself"):
+    with pytest.raises(AgentUnavailable, match="sets CLAUDE_CONFIG_DIR itself"):
         user.start(account="default")
 
 

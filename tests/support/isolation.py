@@ -10,10 +10,10 @@ from pathlib import Path
 
 from sot_tui.agents import catalog
 
-_AGENT_PROGRAMS = {agent.program for agent in catalog.BUILT_IN.values() if agent.program}
+_AGENT_PROGRAMS = {agent.program for agent in catalog.BUILT_IN.values() if agent.program} | catalog.SHIPPED_FILES.keys()
 _PERSONAL_VARIABLES = {
     "sot-tui": "SOT_* SOTD_* COMM_* STEWARD_*",
-    "agents": "CLAUDE* ANTHROPIC_* CODEX* OPENAI_* GEMINI_* GOOGLE_* COPILOT_* OPENCODE* PI_*",
+    "agents": "CLAUDE* ANTHROPIC_* CODEX* OPENAI_* GEMINI_* GOOGLE_* COPILOT_* OPENCODE* PI_* QWEN_*",
     "git and forges": "GIT_* EMAIL GH_* GITHUB_* GNUPGHOME",
     "the desktop": "XDG_* DISPLAY WAYLAND_DISPLAY DBUS_* SSH_* WSL_* INVOCATION_ID",
     "the terminal": "TMUX* STY ZELLIJ* TERM_* KITTY_* WEZTERM_* VTE_* *COLOR* COLUMNS LINES TEXTUAL* ESCDELAY",

@@ -99,9 +99,11 @@ class Machine:
         reply = self.ask("comm.file", **{"from": "other-box", "to": handle, "text": "numbers please"})
         assert reply.get("ok"), reply
 
-    def start_row(self, agent, *command):
+    def start_row(self, agent, *command, **fields):
         self.start()
-        created = self.run_engine_command("create_row", label="", root=str(self.project), agent=agent, command=command)
+        created = self.run_engine_command(
+            "create_row", label="", root=str(self.project), agent=agent, command=command, **fields
+        )
         assert created["good"], created
         return AgentInRow(self, created["row"])
 

@@ -25,6 +25,7 @@ from sot_tui.fleet.queue_file import StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import Fleet, PromptQueue, QueuedPrompt, RowSnapshot
 from sot_tui.work.merge import records
+from tests.support.definitions import KnowsBuiltInAgents
 from tests.support.fake_system import EPOCH as NOW
 from tests.support.simulated_engine import simulate
 
@@ -110,7 +111,7 @@ def record_merge(home, common, **fields):
     records.add_merge_records(home, str(common), [merge])
 
 
-class Terminals:
+class Terminals(KnowsBuiltInAgents):
     def __init__(self):
         self.checked = asyncio.Event()
         self.calls = []

@@ -8,7 +8,7 @@ the user's additional accounts (logins), and those of running agents that have t
 from __future__ import annotations
 
 import os
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 
 from sot_tui.agents import catalog, claude, codex, copilot
 from sot_tui.agents.channels import mail_signals
@@ -25,7 +25,7 @@ from sot_tui.base import paths, processes, user_input
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
+    from collections.abc import Iterable, Iterator, Mapping, Sequence
 
     from sot_tui.agents.definition import AgentDefinition
     from sot_tui.agents.sessions.codex_server import CodexClient
@@ -193,12 +193,10 @@ class SessionScanner:
         }
         for agent, folder in self._folders:
             account = "" if folder in self._default_folders else folder
-            try:
+            with self._reporting_errors(folder):
                 in_folder = readers[agent](folder)
                 sessions += (session._replace(account=account) if account else session for session in in_folder)
-            except OSError as error:
-                self.error = f"the sessions in {folder} could not be read: {error.strerror}"
-        inferred = list(self._inferred_reader.read_sessions(self._inferred_processes.values()))
+        inferred = list(self._inferred_reader.read_sessions(self._inferred_processes.values(), self._reporting_errors))
         self.watched_folders |= {os.path.dirname(session.transcript) for session in inferred}
         sessions += inferred
         for unused_socket in self.servers.keys() - self._wanted_sockets:
@@ -209,6 +207,14 @@ class SessionScanner:
         self._missing_folders = {folder for folder in self.watched_folders if not os.path.isdir(folder)}
         self.watched_folders -= self._missing_folders
         return sessions
+
+    @contextmanager
+    def _reporting_errors(self, place: str) -> Iterator[None]:
+        try:
+            yield
+        except Exception as error:  # noqa: BLE001  (whatever one agent has stored must not hide the others)
+            reason = error.strerror if isinstance(error, OSError) else f"{type(error).__name__}: {error}"
+            self.error = f"the sessions in {place} could not be read: {reason}"
 
     def _update_locations_and_worktrees(self, sessions: list[Session]) -> None:
         """Look up the terminal and worktree of each new session, and forget those of the sessions that are gone."""

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import os
 import re
-from contextlib import closing, suppress
+from contextlib import AbstractContextManager, closing, nullcontext, suppress
 
 from sot_tui.agents import arguments, conversations, gemini, opencode, pi
 from sot_tui.agents.report import DONE, WORKING
@@ -23,7 +23,7 @@ from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
     from sot_tui.agents.definition import AgentDefinition
     from sot_tui.agents.sessions.session import CachedFileReader
@@ -160,11 +160,15 @@ class InferredSessionReader:
         self._databases: dict[tuple[str, str], tuple[object, list[StoredConversation]]] = {}
         """By (database, folder): the version of the database's files, and the conversations read from it."""
 
-    def read_sessions(self, running: Iterable[InteractiveAgentProcess]) -> Iterator[Session]:
+    def read_sessions(
+        self,
+        running: Iterable[InteractiveAgentProcess],
+        guard: Callable[[str], AbstractContextManager[object]] = nullcontext,
+    ) -> Iterator[Session]:
         """Yield a session for each running agent process whose conversation is found on disk and is not empty.
 
         Processes of one agent that share a store and a working folder could have any of the same conversations open, so
-        each such group is matched as a whole.
+        each such group is matched as a whole. `guard` gets the store, and deals with an error in it.
         """
         groups: dict[tuple[str, str, str], list[InteractiveAgentProcess]] = {}
         for agent_process in running:
@@ -176,25 +180,27 @@ class InferredSessionReader:
             self._headers = {}
             self._databases = {}
         for (agent, store, folder), group in groups.items():
-            began = min(agent_process.started_at for agent_process in group)
-            if agent == opencode.TABLE.key:
-                stored = self._read_database_conversations(store, folder)
-            else:
-                stored = []
-                with suppress(OSError):
-                    stored = list(
-                        self._read_log_conversations(self._find_log_folder(agent, store, folder), folder, began)
-                    )
-            if agent == gemini.TABLE.key:
-                stored = [
-                    conversation
-                    for conversation in stored
-                    if not self._is_old_unresumed_conversation(conversation, group)
-                ]
-            for agent_process, conversation in match_conversations_to_processes(group, stored).items():
-                session = self._build_session(agent_process, conversation)
-                if session:
-                    yield session
+            with guard(store):
+                yield from self._read_group(agent, store, folder, group)
+
+    def _read_group(
+        self, agent: str, store: str, folder: str, group: Sequence[InteractiveAgentProcess]
+    ) -> Iterator[Session]:
+        began = min(agent_process.started_at for agent_process in group)
+        if agent == opencode.TABLE.key:
+            stored = self._read_database_conversations(store, folder)
+        else:
+            stored = []
+            with suppress(OSError):
+                stored = list(self._read_log_conversations(self._find_log_folder(agent, store, folder), folder, began))
+        if agent == gemini.TABLE.key:
+            stored = [
+                conversation for conversation in stored if not self._is_old_unresumed_conversation(conversation, group)
+            ]
+        for agent_process, conversation in match_conversations_to_processes(group, stored).items():
+            session = self._build_session(agent_process, conversation)
+            if session:
+                yield session
 
     def _is_old_unresumed_conversation(
         self, conversation: StoredConversation, running: Sequence[InteractiveAgentProcess]

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from sot_tui.agents import catalog
+from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -29,7 +31,16 @@ class LastSeenTurnTimes(NamedTuple):
 
     def has_unseen_turn(self, session: Session) -> bool:
         """Return whether a session has finished a turn that the user has not seen."""
-        return session.finished > max(self.before, self.sessions.get(_session_key(session), 0.0))
+        # Such a turn neither adds a result nor hides that of the prompt before it.
+        result_at = min(session.prompted_at, session.finished) if has_only_read_mail(session) else session.finished
+        return result_at > max(self.before, self.sessions.get(_session_key(session), 0.0))
+
+
+def has_only_read_mail(session: Session) -> bool:
+    """Return whether mail began a turn that has no report. For the protocol's agents, their hooks decide that."""
+    if not session.is_mail_turn or catalog.get_agent_definition(session.agent) in catalog.PROTOCOL_AGENTS:
+        return False
+    return not endings.get_headline(session.answer_end)
 
 
 def read_seen_turns(home: CommHome, environ: Mapping[str, str]) -> LastSeenTurnTimes:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.engine.answers.unanswered import report_unanswered_questions
 from sot_tui.engine.features import add_service
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.requests.pending import PendingRequests
@@ -38,3 +39,4 @@ async def _notify_agents_of_new_mail(core: EngineCore, mark_healthy: Callable[[]
 
 add_service("doors", _serve_hook_requests)
 add_service("notices", _notify_agents_of_new_mail)
+add_service("questions", report_unanswered_questions)

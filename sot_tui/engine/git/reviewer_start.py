@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import conversations, custom_agents
 from sot_tui.agents.definition import expand_home
+from sot_tui.agents.installed import find_installed_program
 from sot_tui.base import processes
 from sot_tui.base.errors import RefusedError
-from sot_tui.engine.rows import launch
 from sot_tui.engine.rows.environment import agent_accounts, agent_environment, agent_shell
 from sot_tui.session import start_defaults
 from sot_tui.work.project_environment import strip_other_project_variables
@@ -67,5 +67,5 @@ def plan_start(
         arguments = tuple(processes.read_arguments_or_process_name(session.pid)[1:]) or arguments
     row_program = own_row.program if own_row else ""
     named = definition._replace(program=shell.call.program or row_program or definition.program)
-    program = launch.find_installed_program(named, environ) or launch.find_installed_program(definition, sender_env)
+    program = find_installed_program(named, environ) or find_installed_program(definition, sender_env)
     return task._replace(program=program, arguments=arguments, cwd=cwd), environ

@@ -12,6 +12,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, custom_agents
+from sot_tui.agents.installed import find_installed_program
 from sot_tui.agents.reviewers import NO_REVIEWER, REVIEWERS, rank_reviewers
 from sot_tui.agents.sessions.session import REVIEW_COPIES
 from sot_tui.agents.transcripts.reading.entries import PROMPT
@@ -27,7 +28,6 @@ from sot_tui.engine.git import reviewer_start
 from sot_tui.engine.git.reviews import ReviewService
 from sot_tui.engine.jobs.runner import JobRunner
 from sot_tui.engine.jobs.worker_process import WorkerLauncher
-from sot_tui.engine.rows import launch
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.engine.terminals.conversation_excerpts import read_agent_conversation
 from sot_tui.engine.terminals.services import TerminalServices
@@ -223,7 +223,7 @@ class ReviewerService:
     async def _choose_reviewer(self, folder: str, wanted: str, environ: Mapping[str, str]) -> str:
         def find_programs() -> list[str]:
             tables = custom_agents.load_agent_definitions(self._core.home.disk, environ).tables
-            return [key for key in REVIEWERS if launch.find_installed_program(tables[key], environ)]
+            return [key for key in REVIEWERS if find_installed_program(tables[key], environ)]
 
         programs = await self._in_thread(find_programs)
         agent = self._find_author(folder)

@@ -6,8 +6,9 @@ import os
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import arguments, catalog, custom_agents, permission_modes
+from sot_tui.agents import abilities, arguments, catalog, custom_agents, permission_modes
 from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.agents.installed import find_installed_program
 from sot_tui.agents.permission_modes import EDITS_AND_CHECK, SANDBOX, USUAL
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.rows import launch
@@ -107,10 +108,18 @@ class AgentChoice:
                 raise RefusedError("only an agent can take a planned task")
             if key not in self.installed:
                 raise RefusedError(self._known.errors.get(key) or f"{key} was not found on your PATH")
+            self._check_abilities(self._known.tables[key])
         table = self._known.tables[request.agent]
         accounts = catalog.list_account_folders(table, self.environments[request.agent])
         if request.account not in {"", agent_accounts.DEFAULT_ACCOUNT, *accounts}:
             raise RefusedError(f"{table.name} has no account named {request.account}")
+
+    def _check_abilities(self, table: AgentDefinition) -> None:
+        if refusal := abilities.explain_why_task_is_refused(table, self.environments[table.key]):
+            raise RefusedError(refusal)
+        limit = abilities.explain_limit(table)
+        if limit and abilities.takes_task(table):
+            self.warnings.append(PlanWarning(topics.MODE, f"{table.name} {limit}", "Add that to its file"))
 
     def _choose_mode(self) -> str:
         request = self._request
@@ -163,7 +172,7 @@ class AgentChoice:
         added = call.arguments if call.script else arguments.strip_permission_mode(table, call.arguments)
         try:
             argv = sandbox.apply(argv, (*table.start, *added))
-            program = launch.find_installed_program(table._replace(program=call.program or table.program), environ)
+            program = find_installed_program(table._replace(program=call.program or table.program), environ)
             period = int(self._home.clock.now() // _TRIAL_KEPT_SECS)
             _try_sandbox(table.key, program, tuple(environ.items()), self._project, period)
         except RefusedError as error:

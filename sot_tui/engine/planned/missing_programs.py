@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents import catalog
-from sot_tui.engine.rows import launch
+from sot_tui.agents.installed import find_installed_program
 from sot_tui.fleet.planned.conditions import ConditionVerdict
 
 if TYPE_CHECKING:
@@ -52,7 +52,7 @@ class MissingPrograms:
             if self._clock.monotonic() < missing.since + RETRY_SECS:
                 continue
             definition = catalog.get_agent_definition(missing.agent)._replace(program=missing.program)
-            if await self._core.pool.run(launch.find_installed_program, definition, missing.environ):
+            if await self._core.pool.run(find_installed_program, definition, missing.environ):
                 del self._by_agent[missing.agent]
 
     def is_missing(self, agent: str) -> bool:

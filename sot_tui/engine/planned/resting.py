@@ -125,11 +125,12 @@ class FinishedAgentStopper:
 
     async def _may_hold_draft(self, row: str) -> bool:
         """Return whether keys have reached a terminal and may still be in it. Those that answered a dialog are not."""
-        screen = await self._core.get(TerminalServices).require_rows().screens.read_screen(row)
+        rows = self._core.get(TerminalServices).require_rows()
+        screen = await rows.screens.read_screen(row)
         agent = self._find_unentered_agent(row)
         if agent is None or isinstance(screen, TerminalRequestRefused):
             return True
-        return bool(screen.inputs) and not keyboard.is_at_empty_input_box(screen, agent.kind)
+        return bool(screen.inputs) and not keyboard.is_at_empty_input_box(screen, rows.get_definition(agent.kind))
 
     async def _stop_if_unused(self, row: str) -> None:
         """End a finished task's leftover commands and, if it can be resumed, its agent.

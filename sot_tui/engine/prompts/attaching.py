@@ -56,7 +56,7 @@ class Addressee(NamedTuple):
 
     def takes_images(self, text: str) -> bool:
         if self.can_type:
-            style = input_boxes.get_input_box_style(self.definition.key)
+            style = input_boxes.get_input_box_style(self.definition)
             return bool(style and style.pasted_image)
         return self.session.door == BY_SERVER and not parse_slash_command(text)
 

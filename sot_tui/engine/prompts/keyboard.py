@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, NamedTuple
 from weakref import WeakSet
 
-from sot_tui.agents import catalog, input_boxes, terminal_status
+from sot_tui.agents import input_boxes, terminal_status
 from sot_tui.agents.prompting.attachments import ExpandedPrompt
 from sot_tui.agents.prompting.syntax import escape_quoted_paths
 from sot_tui.agents.report import BLOCKED, WORKING, StatusReport
@@ -33,6 +33,7 @@ from sot_tui.wake.screen_lines import read_screen_lines
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
 
+    from sot_tui.agents.definition import AgentDefinition
     from sot_tui.agents.input_boxes import InputBoxStyle
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.fleet.queue_file import StoredPrompt
@@ -57,7 +58,7 @@ STALLED_SECS = 10.0
 MAX_WAIT_SECS = 90.0
 """The maximum wait if the screen keeps changing."""
 
-UNKNOWN_BOX = "sot-tui does not know this agent's input box, so type the prompt in its terminal"
+UNKNOWN_BOX = "the agent's file has no [input], so type the prompt in its terminal"
 NOT_RUNNING = "it is not running"
 USER_TYPES = "you are typing in its terminal"
 CHANGING = "its screen is still changing"
@@ -144,7 +145,7 @@ async def explain_why_prompt_must_wait(rows: RowManager, row_id: str, agent: str
     snapshot = await rows.screens.read_screen(row_id)
     if isinstance(snapshot, TerminalRequestRefused):
         return NOT_RUNNING
-    obstacle = _find_reason_not_to_type(snapshot, agent)
+    obstacle = _find_reason_not_to_type(snapshot, rows.get_definition(agent))
     return "" if obstacle == UNKNOWN_BOX else obstacle
 
 
@@ -195,13 +196,13 @@ async def finish_typing(
         return None
     if snapshot.lag or snapshot.queued:  # the screen is not up to date
         return None
-    style = input_boxes.get_input_box_style(agent, snapshot.signs.program)
+    style = input_boxes.get_input_box_style(rows.get_definition(agent), snapshot.signs.program)
     has_user_typed = snapshot.person_s is not None and snapshot.person_s < age + USER_TYPING_SECS
     if style is None or has_user_typed:
         return None
     if text.startswith("/"):  # a slash command can run without a turn, so it may have run already
         return None
-    obstacle = _find_reason_not_to_type(snapshot, agent)
+    obstacle = _find_reason_not_to_type(snapshot, rows.get_definition(agent))
     if not obstacle:
         return DeliveryResult(DeliveryStatus.NOT_NOW)
     has_text_in_box = obstacle == input_box.DRAFT
@@ -250,20 +251,20 @@ async def _detect_input_box_style(rows: RowManager, row_id: str, agent: str) -> 
 
     If the terminal runs a user's script, wait briefly, because the script may be about to start a known agent.
     """
-    if style := input_boxes.get_input_box_style(agent):
+    if style := input_boxes.get_input_box_style(rows.get_definition(agent)):
         return style
     async for snapshot in _poll_screen_snapshots(rows, row_id, START_SECS, START_SECS):
-        if style := input_boxes.get_input_box_style(agent, snapshot.signs.program):
+        if style := input_boxes.get_input_box_style(rows.get_definition(agent), snapshot.signs.program):
             return style
     raise _TypingAborted(DeliveryStatus.FAILED, UNKNOWN_BOX)
 
 
-def is_at_empty_input_box(snapshot: TerminalSnapshot, agent: str) -> bool:
+def is_at_empty_input_box(snapshot: TerminalSnapshot, agent: AgentDefinition) -> bool:
     """Return whether the screen proves that an agent is idle, with no draft and nobody typing."""
     return not _find_reason_not_to_type(snapshot, agent)
 
 
-def _find_reason_not_to_type(snapshot: TerminalSnapshot, agent: str) -> str:
+def _find_reason_not_to_type(snapshot: TerminalSnapshot, agent: AgentDefinition) -> str:
     """Return why a prompt must not be typed on this screen, such as an open dialog, or "" if it may be."""
     style = input_boxes.get_input_box_style(agent, snapshot.signs.program)
     state = _get_state_reported_by_agent(snapshot, agent)
@@ -284,8 +285,8 @@ def _find_reason_not_to_type(snapshot: TerminalSnapshot, agent: str) -> str:
     return USER_TYPES if _is_user_typing(snapshot) else ""
 
 
-def _get_state_reported_by_agent(snapshot: TerminalSnapshot, agent: str) -> str:
-    return terminal_status.terminal_status_to_status_report(snapshot.signs, catalog.get_agent_definition(agent)).state
+def _get_state_reported_by_agent(snapshot: TerminalSnapshot, agent: AgentDefinition) -> str:
+    return terminal_status.terminal_status_to_status_report(snapshot.signs, agent).state
 
 
 def _is_user_typing(snapshot: TerminalSnapshot) -> bool:
@@ -327,7 +328,7 @@ class _TypingAttempt:
     def __init__(self, rows: RowManager, row_id: str, agent: str, style: InputBoxStyle, prompt: ExpandedPrompt) -> None:
         self._rows = rows
         self._row_id = row_id
-        self._agent = agent
+        self._agent = rows.get_definition(agent)
         self._style = style
         self._text = pastes.sanitize_prompt("".join(prompt.texts))
         self._pieces = pastes.plan_pastes(prompt, style)

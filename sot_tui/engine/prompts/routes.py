@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import catalog
+from sot_tui.agents import abilities, catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.adapters.server import parse_slash_command
 from sot_tui.agents.prompting import syntax
@@ -15,12 +15,13 @@ from sot_tui.base import paths
 from sot_tui.base.clock import is_within
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.prompts import plugin_route, server_route
+from sot_tui.engine.prompts.argument_route import ArgumentRoute
 from sot_tui.engine.prompts.attaching import Addressee, open_attachment_store
 from sot_tui.engine.prompts.cut_off import CutOffDeliveries
 from sot_tui.engine.prompts.keyboard import BY_KEYS, TypingRoute
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness, PromptRoute
 from sot_tui.fleet.agent_keys import PLUGIN, SERVER
-from sot_tui.fleet.terminals import agent_kind_in_terminal
+from sot_tui.fleet.terminals import LOADING, agent_kind_in_terminal, is_loading_conversation
 
 if TYPE_CHECKING:
     import asyncio
@@ -156,7 +157,18 @@ class PromptRouter:
         if row is None:
             default_folder = catalog.get_agent_definition(agent_kind).default_folder(self._core.environ)
             return plugin_route.MissingPluginRoute(agent.evidence.session.account or default_folder, self._work)
-        if session:  # only its log tells whether the last turn was interrupted
+        return self._choose_terminal_route(agent, row, agent_kind, prompt)
+
+    def _choose_terminal_route(
+        self, agent: AgentView, row: RowSnapshot, agent_kind: str, prompt: StoredPrompt
+    ) -> PromptRoute:
+        definition = self._rows.get_definition(agent_kind)
+        if prompt.first_task and definition.task and not abilities.takes_prompts(definition):
+            return ArgumentRoute(self._rows, row.id)
+        if is_loading_conversation(agent.row, agent.session, self._core.home.clock.now()):
+            return UnavailableRoute(LOADING)
+        report = agent.evidence.best_status_report
+        if session := agent.session:  # only its log tells whether the last turn was interrupted
             report = report._replace(kind=session.report.kind)
         return TypingRoute(self._rows, row.id, agent_kind, report, stopping=self._stopping)
 

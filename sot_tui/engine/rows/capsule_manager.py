@@ -17,6 +17,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
+from sot_tui.agents.installed import AgentUnavailable
 from sot_tui.base import paths
 from sot_tui.base.clock import format_age
 from sot_tui.base.errors import UnreadableError
@@ -140,6 +141,7 @@ class CapsuleManager:
             prepared = await self._blocking(
                 launch.prepare_launch, self._home, row, shell, self.engine_info, resumes=resumes
             )
+            self._table.update(managed, loads_conversation=prepared.loads_conversation)
             request = capsule_start.CapsuleStartRequest(
                 folder=paths.row_folder(self._environ, row.id),
                 run=run,
@@ -151,7 +153,7 @@ class CapsuleManager:
                 resumes=resumes,
             )
             started = await self._starting(lambda: capsule_start.start_capsule_process(self._home.disk, request))
-        except launch.AgentUnavailable as unavailable:
+        except AgentUnavailable as unavailable:
             started = capsule_start.CapsuleStartFailure(str(unavailable))
         except OSError as error:
             path = error.filename or paths.daemon_state_folder(self._environ)

@@ -7,17 +7,25 @@ from __future__ import annotations
 
 import os
 import shlex
-import stat
 import uuid
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import arguments, catalog, conversations, custom_agents, permission_modes, program_help
+from sot_tui.agents import (
+    arguments,
+    catalog,
+    conversations,
+    custom_agents,
+    permission_modes,
+    poll_command,
+    program_help,
+)
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.doors import own_server
+from sot_tui.agents.installed import AgentUnavailable, find_installed_program, find_program, is_executable
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
-from sot_tui.base import paths, user_input
+from sot_tui.base import paths
 from sot_tui.base.errors import SotError
 from sot_tui.comm import names
 from sot_tui.engine.rows import sandboxing
@@ -47,14 +55,6 @@ _JOIN_FIRST = 'bin=$1 name=$2; shift 2; "$bin" join --name "$name"; exec "$@"'
 """Wrapper for an agent without a join hook: joins under the row's handle, then replaces itself with the agent."""
 
 
-class AgentUnavailable(Exception):
-    """The agent's definition, program or conversation is not available on this machine."""
-
-    def __init__(self, message: str, missing_program: str = "") -> None:
-        super().__init__(message)
-        self.missing_program = missing_program
-
-
 @dataclass(frozen=True, slots=True)
 class LaunchPlan:
     """The command line, environment and conversation for one start of an agent."""
@@ -66,6 +66,8 @@ class LaunchPlan:
     """The conversation id; empty if the agent chooses it."""
     agent_argv: tuple[str, ...] = ()
     """The agent's own command line, without the wrappers and setup arguments that we add."""
+    loads_conversation: bool = False
+    """As in `Row`."""
 
     @property
     def display_command(self) -> str:
@@ -125,19 +127,20 @@ def plan_launch(
             home, definition, agent_env, old_conversation, "" if row.past else row_folder
         )
         options = permission_modes.build_resume_arguments(definition, options, mode)
-    program = script or _find_program(
+    program = script or find_program(
         shell.call.program or row.program or definition.program, environ, *definition.search
     )
-    head = (
-        program,
-        *_get_dedicated_server_flag(definition, program, options, agent_env),
-        *options,
-        *fill_argv_placeholders(selector),
-    )
-    tail = (definition.first_prompt, *positional) if definition.first_prompt else positional
+    server_flag = _get_dedicated_server_flag(definition, program, options, agent_env)
+    head = (program, *server_flag, *options, *fill_argv_placeholders(selector))
+    tail = (*_build_prompt_arguments(definition, row.task_argument), *positional)
 
     # Add the variables and arguments that connect the agent to sot-tui.
-    agent_env |= row_setup.build_launch_env_variables(home, definition, agent_env)
+    agent_env["PATH"] = row_setup.put_poll_script_first(definition, agent_env)
+    # Only the opencode that has this flag is known to add our rule to the user's, and not to replace one of theirs.
+    allowed = poll_command.list_auto_approvable_poll_commands(agent_env, row.cwd) if server_flag else []
+    agent_env |= row_setup.build_launch_env_variables(
+        home, definition, agent_env, allows_poll=poll_command.SCRIPT in allowed
+    )
     if _find_sandbox(row):
         agent_env[SANDBOX_VARIABLE] = "1"
     setup = _build_setup_arguments(home, row, definition._replace(start=(*added, *options)), agent_env, conversation)
@@ -148,8 +151,17 @@ def plan_launch(
     if definition.joins_as:
         name = row.agent_name or generate_default_agent_address(row, definition.joins_as, engine_info)
         argv = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{engine_info.program}/sot-tui", name, *argv)
+    loads_conversation = bool(old_conversation) and definition.loads_conversation_late
     # The agent chooses the id of a fork itself.
-    return LaunchPlan(argv, agent_env, "" if forks else conversation, agent_argv)
+    return LaunchPlan(argv, agent_env, "" if forks else conversation, agent_argv, loads_conversation)
+
+
+def _build_prompt_arguments(definition: AgentDefinition, task: str | None) -> Argv:
+    if task is None:
+        return (definition.first_prompt,) if definition.first_prompt else ()
+    if task.startswith("-"):  # it would be taken for an option
+        task = f" {task}"
+    return tuple(word.replace("{task}", task) for word in definition.task)
 
 
 def _load_agent_definition(home: CommHome, environ: Mapping[str, str], name: str) -> AgentDefinition:
@@ -166,9 +178,9 @@ def _build_command_or_shell_argv(row: Row, definition: AgentDefinition, environ:
     """Return what a terminal without an agent runs: the user's command if it has one, or else a shell."""
     if row.command:
         program, *rest = row.command
-        return (_find_program(program, environ, *definition.search), *rest)
+        return (find_program(program, environ, *definition.search), *rest)
     user_shell = environ.get("SHELL", "")
-    return (user_shell if _is_executable(user_shell) else "/bin/sh",)
+    return (user_shell if is_executable(user_shell) else "/bin/sh",)
 
 
 def _build_setup_arguments(
@@ -348,17 +360,10 @@ def list_available_agents(
     """Return the key and name of each agent that is installed or defined by the user."""
     agents = {key: key for key in known.errors if names.is_file_safe_handle(key)}
     for key, definition in known.tables.items():
-        if key not in catalog.BUILT_IN or find_installed_program(definition, environ):
+        is_ours = key in catalog.BUILT_IN or key in catalog.SHIPPED_FILES
+        if not is_ours or find_installed_program(definition, environ):
             agents[key] = definition.name
     return tuple(agents.items())
-
-
-def find_installed_program(definition: AgentDefinition, environ: Mapping[str, str]) -> str:
-    """Return the path of an agent's program, or "" if it is not installed."""
-    try:
-        return _find_program(definition.program, environ, *definition.search)
-    except AgentUnavailable:
-        return ""
 
 
 def _select_conversation_to_resume(
@@ -381,27 +386,3 @@ def _select_conversation_to_resume(
         raise AgentUnavailable(
             f"which conversation it had could not be read in {row_folder}: {error.strerror}"
         ) from error
-
-
-def _find_program(program: str, environ: Mapping[str, str], *extra_folders: str) -> str:
-    if "/" in program:
-        path = user_input.resolve_typed_path(program, environ)
-        if not _is_executable(path):
-            raise AgentUnavailable(f"{program} is no program")
-        return path
-    folders = [folder for folder in environ.get("PATH", os.defpath).split(":") if folder.startswith("/")]
-    folders += [user_input.resolve_typed_path(folder, environ) for folder in extra_folders]
-    for folder in folders:
-        if _is_executable(f"{folder}/{program}"):
-            return f"{folder}/{program}"
-    raise AgentUnavailable(f"{program} not found (searched: {', '.join(dict.fromkeys(folders))})", program)
-
-
-def _is_executable(path: str) -> bool:
-    """Return whether a path is absolute and refers to a regular file that this user may execute."""
-    try:
-        if not path.startswith("/"):
-            return False
-        return stat.S_ISREG(os.stat(path).st_mode) and os.access(path, os.X_OK)
-    except (OSError, ValueError):
-        return False

@@ -93,6 +93,10 @@ class Row:
     """What the last start could not take from the user's shell. Not saved."""
     last_session: Session | None = None
     """See `RowSnapshot.last_session`. It is saved with the run."""
+    task_argument: str | None = None
+    """The task to pass on the command line of one start. Not saved."""
+    loads_conversation: bool = False
+    """This run has resumed an agent that `loads_conversation_late`. Not saved."""
 
     @property
     def cwd(self) -> str:

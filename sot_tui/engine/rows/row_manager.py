@@ -11,7 +11,8 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.agents import catalog
+from sot_tui.agents import catalog, custom_agents
+from sot_tui.agents.definition import AgentDefinition
 from sot_tui.base import paths
 from sot_tui.comm import names, registry
 from sot_tui.engine.rows import capsule_start, row_handles, start_checks
@@ -72,6 +73,7 @@ class RowManager:
         self.screens = RowScreens(self._table.find, home.clock)
         self._create_lock = asyncio.Lock()
         self._loaded = False
+        self.definitions = custom_agents.LoadedAgentDefinitions().tables
         self.on_seen: Callable[[str], None] = lambda _: None
         self.has_finished_startup_checks = False
         """Whether every row has been polled once. Until then, the phase `stopped` may just mean "not polled yet"."""
@@ -92,7 +94,14 @@ class RowManager:
         for row in resolve_duplicate_addresses(rows, registered):
             self._table.by_id[row.id] = ManagedTerminal(row)
         await self.addresses.reload()
+        await self.reload_definitions()
         self._loaded = True
+
+    async def reload_definitions(self) -> custom_agents.LoadedAgentDefinitions:
+        """Read the agents' files again. An agent that runs keeps its definition if its file has gone or is broken."""
+        loaded = await self._blocking(custom_agents.load_agent_definitions, self._home.disk, self._environ)
+        self.definitions = {**self.definitions, **loaded.tables}
+        return loaded
 
     async def start_monitoring(self) -> None:
         """Reconnect to every agent that is still running and restart the interrupted ones, a few at a time."""
@@ -124,6 +133,10 @@ class RowManager:
         managed = self._table.find(key)
         return managed.row if managed else None
 
+    def get_definition(self, agent: str) -> AgentDefinition:
+        """Return an agent's definition with the user's changes. An unknown agent gets one that can do nothing."""
+        return self.definitions.get(agent) or AgentDefinition(agent, agent)
+
     def get_start_environment(self, key: str) -> Mapping[str, str]:
         """Return the environment of a terminal's last start; empty if that is unknown."""
         managed = self._table.find(key)
@@ -144,6 +157,7 @@ class RowManager:
             definition = catalog.DEFAULT if spec.autostart_claude else catalog.SHELL
             spec = replace(spec, agent=definition.key)
         shell = await self.capsules.read_shell(environ, spec)
+        await self.reload_definitions()
         # One creation at a time, or two requests could pass the checks for the same folder or address.
         async with self._create_lock:
             present = self.list_rows()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from sot_tui.agents.installed import AgentUnavailable
 from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.engine.command_types.rows import ResumeCommandLine
 from sot_tui.engine.rows import last_session, launch
@@ -55,6 +56,22 @@ class RowRestarts:
             managed.size = size or managed.size
             refused = await self._capsules.start_capsule(managed, resumes=bool(managed.row.run))
         return refused or managed.row
+
+    async def start_with_task(self, key: str, task: str) -> TerminalRequestRefused | None:
+        """Stop an agent, and start it in a new conversation with a task on its command line."""
+        managed = self._table.find(key)
+        if managed is None:
+            return build_unknown_terminal_refusal(key)
+        async with managed.lock:
+            if managed.row.phase is not TerminalPhase.READY:  # ended while this call waited for the lock
+                return TerminalRequestRefused("capsule_not_ready", "it is not running")
+            if stop_error := await self._capsules.stop_agent_and_verify_exit(managed, "started with its task"):
+                return TerminalRequestRefused("capsule_end_not_reached", stop_error)
+            self._table.update(managed, task_argument=task)
+            try:
+                return await self._capsules.start_capsule(managed, resumes=False)
+            finally:
+                self._table.update(managed, task_argument=None)
 
     async def rest_agent(self, key: str, session: Session, is_still_finished: Callable[[], bool]) -> bool:
         """Stop an agent, but keep it listed with its session until it is restarted. Return whether it was stopped.
@@ -157,5 +174,5 @@ class RowRestarts:
         plan = partial(launch.plan_launch, self._home, row, shell, self._capsules.engine_info, resumes=bool(row.run))
         try:
             return ResumeCommandLine((await self._blocking(plan)).display_command)
-        except launch.AgentUnavailable as error:
+        except AgentUnavailable as error:
             return ResumeCommandLine("", str(error))

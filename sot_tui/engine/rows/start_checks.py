@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import arguments, catalog
+from sot_tui.agents.installed import AgentUnavailable
 from sot_tui.base import paths
 from sot_tui.comm import names
 from sot_tui.engine.rows import launch, store
@@ -226,7 +227,7 @@ def _check_agent_can_start(
     environ = shell.call.environ
     try:
         launch.plan_launch(home, row, shell, engine_info, resumes=False)
-    except launch.AgentUnavailable as error:
+    except AgentUnavailable as error:
         return TerminalRequestRefused("unsupported_agent_on_this_host", str(error), cause=error.missing_program)
     folder = paths.row_folder(environ, row.id)
     if f"{os.path.realpath(folder)}/".startswith(f"{os.path.realpath(row.root).rstrip('/')}/"):

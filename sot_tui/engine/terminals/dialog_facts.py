@@ -50,7 +50,7 @@ def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent
         evidence = agent.evidence
         row = agent.row
         report = evidence.best_status_report
-        is_screen_read = row is not None and catalog.get_agent_definition(row.agent).woken
+        is_screen_read = row is not None and catalog.get_agent_definition(row.agent).has_protocol_screen
         if report.is_blocked or evidence.screen.is_blocked:
             waited.add(entry.handle)
             if is_screen_read and entry.fact == "floor" and not evidence.ended:

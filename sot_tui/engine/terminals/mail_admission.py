@@ -4,14 +4,19 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.agents import catalog
+from sot_tui.agents.report import WORKING
 from sot_tui.engine.terminals.places import Places
 from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.lifecycle.status import decide_agent_phase, explain_why_mail_must_wait
 from sot_tui.fleet.lifecycle.waits import NO_PLACE
 from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.terminals import LOADING, is_loading_conversation
+from sot_tui.wake import input_box, policy
 
 if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
+    from sot_tui.fleet.agent_view import AgentView
 
 
 def admit_mail(core: EngineCore, address: str) -> str:
@@ -19,9 +24,22 @@ def admit_mail(core: EngineCore, address: str) -> str:
     fleet = core.fleet
     now = core.home.clock.now()
     agent = get_roster(fleet).at_address(address)
-    reason = explain_why_mail_must_wait(fleet, agent, now)
+    reason = explain_why_mail_must_wait(fleet, agent, now) or _explain_why_typing_must_wait(agent, now)
     if reason or not agent.started or agent.is_resting:
         return reason
     if decide_agent_phase(fleet, agent, now).cause is not Cause.MAIL:
         return ""
     return "" if core.get(Places).claim_place(agent.id) else NO_PLACE
+
+
+def _explain_why_typing_must_wait(agent: AgentView, now: float) -> str:
+    """Return what the wake cannot see on the screen of an agent that has no hooks to tell it."""
+    if not (agent.row and agent.row.is_woken) or catalog.get_agent_definition(agent.kind).has_protocol_screen:
+        return ""
+    if is_loading_conversation(agent.row, agent.session, now):
+        return LOADING
+    if agent.is_setting_up or agent.evidence.best_status_report.state == WORKING:
+        return policy.WORKING
+    # The line would be in the way of a prompt. One that is held up may be waiting for that very line to be sent.
+    is_prompt_next = agent.queue.due_prompts and not agent.queue.paused and agent.queue.waiting != input_box.DRAFT
+    return "a prompt goes first" if is_prompt_next else ""

@@ -15,16 +15,18 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import catalog, custom_agents, terminal_status
+from sot_tui.agents import abilities, catalog, terminal_status
 from sot_tui.agents.report import DONE, NO_REPORT, REPORT, SCREEN, WORKING, StatusReport
 from sot_tui.agents.terminal_status import ANY_AGENT, NO_TERMINAL_STATUS, TerminalStatus
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.engine.rows.row import RUNNING_PHASES, Row, TerminalPhase
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
+from sot_tui.engine.terminals.turn_outcomes import TurnOutcomes
 from sot_tui.engine.terminals.unfinished_turns import UnfinishedTurnStore
 from sot_tui.fleet.values import RowSnapshot
 from sot_tui.wake import choices, dialog
 from sot_tui.wake.screen_lines import read_screen_lines
+from sot_tui.wake.turn_endings import read_answer_end, read_early_ending
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -57,6 +59,8 @@ class _TrackedAgentProcess:
     """The state that the program has reported to its terminal."""
     screen: StatusReport = NO_REPORT
     """The state that was read from the screen."""
+    outcomes: TurnOutcomes | None = None
+    """Only for an agent of which we know nothing but its file."""
     dialog_reads: dialog.DialogDebouncer = field(default_factory=dialog.DialogDebouncer)
     needs_read: asyncio.Event = field(default_factory=asyncio.Event)
     """Set when the screen needs to be read."""
@@ -78,20 +82,26 @@ class TerminalStateTracker:
         changed: Callable[[], None],
     ) -> None:
         self._home = home
-        self._environ = environ
         self._rows = rows
-        self._blocking = blocking
         self._changed = changed
-        self._definitions = custom_agents.LoadedAgentDefinitions().tables
         self._runs: dict[str, _TrackedAgentProcess] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self.turns = UnfinishedTurnStore(home, environ, blocking)
         rows.capsules.on_connected = self._start_tracking_terminal
-        rows.on_seen = self._forget_unseen_turn
+        rows.on_seen = self.forget_unseen_turn
 
-    def _forget_unseen_turn(self, row_id: str) -> None:
+    def forget_unseen_turn(self, row_id: str) -> None:
+        if outcomes := self._find_outcomes(row_id):
+            outcomes.finished_at = None
         self.turns.forget_unseen_turn(row_id)
         self._changed()
+
+    def expect_mail_turn(self, row_id: str) -> None:
+        if outcomes := self._find_outcomes(row_id):
+            outcomes.woken_at = self._home.clock.now()
+
+    def _find_outcomes(self, row_id: str) -> TurnOutcomes | None:
+        return self._runs[row_id].outcomes if row_id in self._runs else None
 
     async def close(self) -> None:
         """Stop tracking all agent terminals."""
@@ -125,6 +135,7 @@ class TerminalStateTracker:
     def _build_terminal_state(self, row: Row) -> RowSnapshot:
         agent = os.path.basename(row.command[0]) if row.command else row.agent
         is_agent = row.agent != catalog.SHELL.key
+        definition = self._rows.get_definition(row.agent)
         state = RowSnapshot(
             id=row.id,
             slug=row.slug,
@@ -138,6 +149,9 @@ class TerminalStateTracker:
             crashed=row.crashed,
             since=row.ended_at,
             folder=row.folder,
+            takes_task=abilities.takes_task(definition),
+            is_woken=abilities.is_woken_by_typing(definition),
+            loads_conversation=row.loads_conversation,
         )
         if row.last_session:  # stopped because its task is finished, and still listed as it was
             report = self.turns.report_last_turn(row.id, row.last_session.finished)
@@ -147,8 +161,11 @@ class TerminalStateTracker:
         if run is None or (row.phase not in RUNNING_PHASES and row.phase is not TerminalPhase.ENDING):
             return state
         report = run.report
+        if run.outcomes:
+            report = run.outcomes.report
+            state = state._replace(answer_end=run.outcomes.answer_end, was_prompted=run.outcomes.was_prompted)
         if is_agent and run.id == row.run:
-            if run.definition.reports_done:
+            if run.definition.reports_done or run.outcomes:
                 report = self.turns.carry_over_unseen_turn(row, report)
             self.turns.record_turn_start_or_end(row, run.report if run.report.state else run.screen)
         runs = "" if run.definition is ANY_AGENT or run.running is not None else run.definition.key
@@ -167,16 +184,17 @@ class TerminalStateTracker:
 
     async def _track_agent_process(self, row_id: str, capsule: CapsuleClient, run: _TrackedAgentProcess) -> None:
         """Follow one run's status reports until it disconnects, and read its screen when they are not enough."""
-        self._definitions = (
-            await self._blocking(custom_agents.load_agent_definitions, self._home.disk, self._environ)
-        ).tables
+        await self._rows.reload_definitions()
         row = self._rows.find_terminal(row_id)
         if row is None:
             return
+        if row.agent not in catalog.BUILT_IN and abilities.takes_task(self._rows.get_definition(row.agent)):
+            finished_at = self.turns.get_unseen_turn_end(row_id)
+            run.outcomes = TurnOutcomes(is_in_turn=self.turns.is_in_turn(row), finished_at=finished_at)
         with suppress(CapsuleUnreachable):
             sends_signals = await capsule.subscribe_to_status(partial(self._update_from_terminal_status, row, run))
             capsule.on_changed(run.needs_read.set)
-            if run.report.state or not _needs_screen_read(row, run):
+            if (run.report.state and not run.outcomes) or not _needs_screen_read(row, run):
                 run.was_read.set()
             while not capsule.closed.is_set():
                 await run.needs_read.wait()
@@ -190,6 +208,7 @@ class TerminalStateTracker:
                 if not sends_signals and (row.command or row.agent != catalog.SHELL.key):
                     self._update_from_terminal_status(row, run, snapshot.signs)
                 is_unsettled = self._update_from_screen(run, snapshot)
+                is_unsettled |= self._read_outcome(run, snapshot)
                 run.was_read.set()
                 read_again_soon = (
                     is_unsettled or run.screen.is_blocked or run.report.is_blocked or bool(run.definition.screen)
@@ -202,9 +221,9 @@ class TerminalStateTracker:
         """Update an agent's tracked state from the signals that its terminal reported."""
         is_agent = row.agent != catalog.SHELL.key
         definition = (
-            self._definitions.get(row.agent)
+            self._rows.definitions.get(row.agent)
             if is_agent
-            else catalog.find_agent_by_program(signs.program, self._definitions)
+            else catalog.find_agent_by_program(signs.program, self._rows.definitions)
         )
         report = terminal_status.terminal_status_to_status_report(signs, definition or ANY_AGENT)
         if report.source != REPORT and report.state == run.report.state:  # a spinner in the title is not a change
@@ -230,6 +249,8 @@ class TerminalStateTracker:
                 run.urgent.set()
         run.definition = definition or ANY_AGENT
         run.signs = signs
+        if run.outcomes and report.state:
+            run.outcomes.observe_signal(report, self._home.clock.now())
         if is_new_state or (report, running) != (run.report, run.running):
             if running != run.running:
                 run.since = signs.since
@@ -237,12 +258,30 @@ class TerminalStateTracker:
             run.running = running
             self._changed()
 
+    def _read_outcome(self, run: _TrackedAgentProcess, snapshot: TerminalSnapshot) -> bool:
+        """Find out how a turn has ended. Return whether the screen must be read again soon."""
+        outcomes = run.outcomes
+        if outcomes is None:
+            return False
+        now = self._home.clock.now()
+        before = outcomes.report
+        if not run.report.state:
+            outcomes.observe_signal(run.screen, now)
+        if outcomes.needs_screen and not (snapshot.lag or snapshot.synchronizing):
+            early_ending = read_early_ending(snapshot.screen, run.definition)
+            outcomes.observe_screen(early_ending, read_answer_end(snapshot.screen, run.definition), now)
+        if outcomes.report != before:
+            self._changed()
+        if outcomes.needs_screen:
+            run.needs_read.set()
+        return outcomes.needs_screen
+
     def _update_from_screen(self, run: _TrackedAgentProcess, snapshot: TerminalSnapshot) -> bool:
         """Update an agent's tracked state from a screen snapshot. Return whether the screen must be read again soon."""
         if not (snapshot.lag or snapshot.synchronizing):
             open_dialog = dialog.detect_dialog(snapshot.screen)
-            if open_dialog is None and run.awaits_task:
-                open_dialog = choices.detect_start_up_menu(snapshot.screen)
+            if open_dialog is None and (run.awaits_task or (run.outcomes and run.report.is_blocked)):
+                open_dialog = choices.detect_any_menu(snapshot.screen)
             now = self._home.clock.now()
             if run.report.is_blocked:  # the agent's own report confirms the dialog, so one read is enough
                 run.dialog_reads = dialog.DialogDebouncer(settled=open_dialog, last=open_dialog)
@@ -279,8 +318,10 @@ def _get_open_dialog_fingerprint(report: StatusReport) -> tuple[object, ...]:
 
 def _needs_screen_read(row: Row, run: _TrackedAgentProcess) -> bool:
     """Return whether an agent's screen must be read to learn its state, because its own status reports may miss it."""
+    if run.outcomes:
+        return True
     if run.report.source == REPORT:
         # Codex reports the end of a turn, but not the menu that follows a plan.
         may_show_plan = run.report.state != WORKING and "plan" in dict(run.definition.headings)
-        return run.report.is_blocked or run.definition.woken or run.screen.is_blocked or may_show_plan
+        return run.report.is_blocked or run.definition.has_protocol_screen or run.screen.is_blocked or may_show_plan
     return run.running is None or bool(run.report.state) or bool(run.running and row.command)

@@ -160,6 +160,7 @@ class TerminalServices:
             on_reasons=lambda unwoken: self._core.update_fleet(unwoken=unwoken),
             get_notifiable=lambda: notice_policy.find_sessions_notifiable_without_typing(self._core.fleet),
             explain_hold=lambda address: admit_mail(self._core, address),
+            on_woken=lambda row: self._evidence.expect_mail_turn(row) if self._evidence else None,
         )
         try:
             await self.wakes.run(self._scanner.mail_changed, mark_healthy)
@@ -185,7 +186,7 @@ class TerminalServices:
 
     def forget_interrupted_turn(self, row: str) -> None:
         if self._evidence is not None:
-            self._evidence.turns.forget_unseen_turn(row)
+            self._evidence.forget_unseen_turn(row)
             self._evidence.turns.forget_interrupted_turn(self.rows.find_terminal(row) if self.rows else None)
             self._publish_terminal_states(self._evidence.get_terminal_states())
 

@@ -60,8 +60,7 @@ class UnfinishedTurnStore:
             _, stopped_at = self._stopped[row.id]
             if report.since > stopped_at:
                 self._update(self._turns, self._unseen, _without(self._stopped, row.id))
-        turn_run, _ = self._turns.get(row.id, ("", 0.0))
-        in_this_run = row.id in self._turns and turn_run == row.run
+        in_this_run = self.is_in_turn(row)
         if state == WORKING and not in_this_run:
             self._update({**self._turns, row.id: (row.run, self._home.clock.now())}, self._unseen)
         elif state == DONE or (state in {IDLE, ERROR} and in_this_run):  # a quick turn may never show as working
@@ -77,6 +76,12 @@ class UnfinishedTurnStore:
         elif run and report.state in {IDLE, WORKING, ERROR}:
             self.forget_unseen_turn(row.id)
         return report
+
+    def is_in_turn(self, row: Row) -> bool:
+        return row.id in self._turns and self._turns[row.id][0] == row.run
+
+    def get_unseen_turn_end(self, row_id: str) -> float | None:
+        return self._unseen[row_id][1] if row_id in self._unseen else None
 
     def report_last_turn(self, row_id: str, finished: float) -> StatusReport:
         """Return what an agent that was stopped after a finished turn would still report."""

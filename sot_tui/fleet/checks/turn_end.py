@@ -10,6 +10,7 @@ from sot_tui.fleet.checks.current import get_current_check
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import RowSnapshot
 
 
 def read_turn_end(agent: AgentView, earlier: TurnEnd) -> TurnEnd:
@@ -19,7 +20,7 @@ def read_turn_end(agent: AgentView, earlier: TurnEnd) -> TurnEnd:
     """
     session = agent.session
     if not session:
-        return earlier
+        return _read_end_from_screen(agent.row, earlier) if agent.row else earlier
     hanging = (part for part in agent.evidence.best_status_report.parts if part.command and not part.port)
     ending = session.answer_end
     if has_only_read_mail_since(earlier, agent):  # the question may be too far back in the log
@@ -32,6 +33,14 @@ def read_turn_end(agent: AgentView, earlier: TurnEnd) -> TurnEnd:
         session.answer,
         session.prompted_at,
     )
+
+
+def _read_end_from_screen(row: RowSnapshot, earlier: TurnEnd) -> TurnEnd:
+    if not (row.answer_end or row.was_prompted):
+        return earlier
+    ending = row.answer_end if row.was_prompted else endings.keep_report(earlier.answer_end, row.answer_end)
+    headline = endings.get_headline(ending) or ""
+    return earlier._replace(answer_end=ending, asks=endings.is_question(ending), answer=headline)
 
 
 def has_only_read_mail_since(end: TurnEnd, agent: AgentView) -> bool:

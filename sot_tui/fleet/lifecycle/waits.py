@@ -46,9 +46,10 @@ def find_wait(fleet: Fleet, agent: AgentView, now: float) -> Finding | None:
     if declared is not None and declared[:QUESTION_CHARS] != agent.link.answered_wait:
         return Finding(Cause.WAIT, declared, status.since or 0.0)
     # The log shows the end of a turn before its hook has recorded the wait, and an agent may have no hooks.
-    report = find_report(agent.evidence.session.answer_end)
+    ending = agent.row.answer_end if agent.row and not session else agent.evidence.session.answer_end
+    report = find_report(ending)
     if report and report.waits:
-        return Finding(Cause.WAIT, report.text or "", agent.evidence.session.finished)
+        return Finding(Cause.WAIT, report.text or "", session.finished if session else status.since or 0.0)
     return None
 
 

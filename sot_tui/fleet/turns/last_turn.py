@@ -161,5 +161,5 @@ def _reports_done(agent: AgentView, now: float) -> bool:
 
 def _has_stopped_short(agent: AgentView, now: float) -> bool:
     evidence = agent.evidence
-    was_interrupted = bool(evidence.interrupted) or evidence.session.report.kind == INTERRUPTED
+    was_interrupted = bool(evidence.interrupted) or INTERRUPTED in {evidence.session.report.kind, evidence.report.kind}
     return was_interrupted or agent.status(now).reported in _FAILURES

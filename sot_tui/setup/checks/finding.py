@@ -56,6 +56,7 @@ _TITLES = {
 }
 _AGENT_TITLES = {
     "doors of": "{}",
+    "definition of": "{} definition",
     "hooks of": "{} hooks",
     "files of": "{} files",
     "options of": "{} options",
@@ -202,5 +203,5 @@ def _format_finding_title(what: str) -> str:
     for prefix, template in _AGENT_TITLES.items():
         if what.startswith(f"{prefix} "):
             key, space, account = what.removeprefix(f"{prefix} ").partition(" ")
-            return template.format(BUILT_IN[key].name) + space + account
+            return template.format(BUILT_IN[key].name if key in BUILT_IN else key) + space + account
     return _TITLES.get(what, what)

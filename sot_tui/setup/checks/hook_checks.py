@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.agents import catalog, start_options
+from sot_tui.agents import abilities, catalog, start_options
 from sot_tui.agents.catalog import BUILT_IN, PROTOCOL_AGENTS
 from sot_tui.agents.channels.plugin_errors import read_plugin_error
 from sot_tui.agents.definition import SANDBOX_STEP
@@ -18,6 +18,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, plugin, settings as hook_settings, skills
 from sot_tui.notify import settings as notifier
 from sot_tui.setup import probes
+from sot_tui.setup.checks.agent_files import check_agent_files
 from sot_tui.setup.checks.finding import SETUP, DoctorFinding, FindingLevel, fault, ok, quote_for_shell, warn
 
 if TYPE_CHECKING:
@@ -52,6 +53,7 @@ def check_hooks_and_plugins_of_agents(subject: DoctorCheckInputs) -> list[Doctor
     findings = [
         finding for definition in BUILT_IN.values() for finding in _check_agent_installation(subject.home, definition)
     ]
+    findings += check_agent_files(subject.home.disk, os.environ)
     return findings + check_plugin_connections(subject.home, os.environ)
 
 
@@ -88,8 +90,15 @@ def _check_agent_installation(home: CommHome, definition: AgentDefinition) -> li
         if hooks.has_folder:
             findings += check_claude_plugin_is_installed(home, target, has_hooks=not hooks.missing)
     has_problem = any(finding.level is not FindingLevel.OK for finding in findings)
-    abilities = definition.abilities if has_hooks else definition.abilities_without_hooks
-    return [*findings, ok(f"doors of {definition.key}", abilities, quiet=has_problem)]
+    description = _describe_abilities(definition, has_hooks=has_hooks)
+    return [*findings, ok(f"doors of {definition.key}", description, quiet=has_problem)]
+
+
+def _describe_abilities(definition: AgentDefinition, *, has_hooks: bool) -> str:
+    own = definition.abilities if has_hooks else definition.abilities_without_hooks
+    if definition in PROTOCOL_AGENTS:
+        return own
+    return "; ".join(filter(None, (f"started from sot-tui, it {abilities.describe_abilities(definition)}", own)))
 
 
 def assess_hook_installation(status: HookInstallStatus) -> DoctorFinding:

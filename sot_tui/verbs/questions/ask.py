@@ -4,10 +4,14 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.agents import catalog
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.comm import names, questions, registry
-from sot_tui.comm.home import get_current_comm_home
+from sot_tui.comm.home import CommHome, get_current_comm_home
+from sot_tui.fleet import notice_policy
+from sot_tui.fleet.reading.current import read_fleet
+from sot_tui.fleet.roster import get_roster
 from sot_tui.session import handle_spelling, identity, routes
 from sot_tui.verbs.questions import wait
 from sot_tui.verbs.send import parse_recipient
@@ -70,7 +74,17 @@ def main(argv: list[str]) -> int:
         print_json({"id": question.id, "from": caller.name, "to": to, "choices": choices})
     else:
         print_result(question.id)
+    if _will_miss_answer(home, caller.registry_snapshot, caller.name):
+        print_stderr(f"note: the answer will not wake you. To get it, run: sot-tui wait @{to} --reply {question.id}")
     return ExitCode.OK
+
+
+def _will_miss_answer(home: CommHome, snapshot: registry.Registry, address: str) -> bool:
+    """Return whether the caller is known to be an agent that mail does not wake."""
+    if any(os.environ.get(agent.session_variable) for agent in catalog.PROTOCOL_AGENTS):
+        return False
+    agent = get_roster(read_fleet(home, os.environ, snapshot, is_brief=True)).at_address(address)
+    return bool(agent.kind) and not notice_policy.does_new_mail_start_turn(agent)
 
 
 def _validate_question(args: options.ParsedArgs, target: str, text: str, choices: tuple[str, ...]) -> str:

@@ -19,6 +19,7 @@ from sot_tui.session import announced_mail
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.prompts.delivery.test_typing import CLOSED, ENTER, Terminal, box
 from tests.prompts.prompt_scene import SESSION
+from tests.support.definitions import KnowsBuiltInAgents
 from tests.support.fake_system import EPOCH
 from tests.support.screens.fleets import inbox_message
 from tests.support.simulated_engine import run_inline
@@ -30,7 +31,7 @@ WOKEN = [WAKE_LINE, ENTER]
 VIM = '{"editorMode": "vim"}'
 
 
-class Agent:
+class Agent(KnowsBuiltInAgents):
     """An idle agent with one unread message, and the service that wakes it."""
 
     def __init__(self, mail, clock):

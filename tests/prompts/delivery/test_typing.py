@@ -14,6 +14,7 @@ from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.engine.rows.terminal_values import TerminalSnapshot
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.prompts.prompt_scene import ScriptedRoute, make_prompt
+from tests.support.definitions import KnowsBuiltInAgents
 
 pytestmark = [
     pytest.mark.guard,
@@ -48,7 +49,7 @@ def reports(state):
     return {"signs": TerminalStatus(StatusReport(state, source=REPORT))}
 
 
-class Terminal:
+class Terminal(KnowsBuiltInAgents):
     """Stands in for the manager of the terminals, and for the process that hosts one.
 
     Each write makes the next of the `changes`: a `screen`, fields of the snapshot, and what happens a second `later`.

@@ -52,7 +52,8 @@ CALLS = {
     },
     "copilot": {"make one": ToolCall("bash", _TOUCH)},
     "opencode": {"make one": ToolCall("bash", _TOUCH), "ask me": ToolCall("question", {"questions": [COLOURS]})},
-    "pi": {},
+    "pi": {"make one": ToolCall("bash", {"command": "touch one"})},
+    "qwen": {"make one": ToolCall("run_shell_command", _TOUCH)},
 }
 
 
@@ -116,6 +117,12 @@ def pi(machine, url, _trusted):
     machine.write(".pi/agent/models.json", {"providers": {"here": provider}})
     machine.write(".pi/agent/settings.json", {"defaultProvider": "here", "defaultModel": "m"})
     return {"PI_OFFLINE": "1"}
+
+
+def qwen(machine, url, _trusted):
+    quiet = {"privacy": {"usageStatisticsEnabled": False}, "general": {"enableAutoUpdate": False}}
+    machine.write(".qwen/settings.json", {"security": {"auth": {"selectedType": "anthropic"}}} | quiet)
+    return {"ANTHROPIC_BASE_URL": url, "ANTHROPIC_API_KEY": KEY, "ANTHROPIC_MODEL": "stand-in"}
 
 
 @pytest.fixture

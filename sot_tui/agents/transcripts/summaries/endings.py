@@ -48,6 +48,14 @@ def keep_question(before_mail: str, after_mail: str) -> str:
     return before_mail if is_question(before_mail) and not is_reported_question(after_mail) else after_mail
 
 
+def keep_report(before_mail: str, after_mail: str) -> str:
+    """Like `keep_question`, but a reported result also stands until the next report."""
+    report = find_report(before_mail)
+    if report and not report.waits and not find_report(after_mail):
+        return before_mail
+    return keep_question(before_mail, after_mail)
+
+
 def _quote_last_sentence(markdown: str) -> str:
     """Return the last sentence on one line, or the question if the text ends with its choices."""
     lines = markdown[-8 * LINE_CHARS :].strip().split("\n")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.agents.channels.request_form import list_or_empty
+from sot_tui.agents.report import DONE, WORKING
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries import wording
@@ -36,6 +37,8 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
 def _apply_assistant_message(
     summary: ConversationSummary, message: str, calls: list[Any], now: float
 ) -> ConversationSummary:
+    if calls and summary.is_mail_turn and summary.turn == DONE:  # this message was first logged without its calls
+        summary = summary._replace(turn=WORKING)
     summary = summary.with_turn_started_if_idle(now).with_assistant_message(message, now)
     for call in calls:
         summary = summary.with_tool_call(

@@ -17,14 +17,17 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from sqlite3 import Connection
 
-_NEWEST = """SELECT type, time_created, substr(data, 1, ?) FROM session_message
-WHERE session_id = ? AND type IN ('user', 'assistant', 'idle') ORDER BY seq DESC LIMIT 4"""
+_NEWEST = """SELECT type, time_created, substr(data, 1, :size) FROM session_message WHERE session_id = :id AND (
+seq IN (SELECT seq FROM session_message WHERE session_id = :id AND type = 'user' ORDER BY seq DESC LIMIT 8) OR
+seq IN (SELECT seq FROM session_message WHERE session_id = :id AND type IN ('assistant', 'idle')
+ORDER BY seq DESC LIMIT 4)) ORDER BY seq"""
+"""The last replies, and enough prompts to tell whether the user or mail began the last turns."""
 
 
 def summarise_session(database: Connection, session: str, title: str) -> ConversationSummary:
     """Summarise a session from its latest messages. Raises sqlite3.Error."""
     summary = EMPTY.with_conversation_name(title)
-    for kind, created, data in reversed(database.execute(_NEWEST, (READ_BYTES, session)).fetchall()):
+    for kind, created, data in database.execute(_NEWEST, {"size": READ_BYTES, "id": session}).fetchall():
         message = parse_json_object(str(data).encode())
         now = parse_timestamp(created, 1000)
         if kind == "user":

@@ -19,6 +19,7 @@ from sot_tui.work.working_copy.environment import find_working_copy
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from sot_tui.agents.definition import AgentDefinition
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.rows.row import NewTerminalSpec, Row
 
@@ -56,7 +57,8 @@ def read_agent_shell(
     """Ask the user's shell in `folder` about an agent. `program` is the agent's program if the user typed one."""
     if not (folder.startswith("/") and os.path.isdir(folder)):  # the start is refused later
         return AgentShell.without_shell(environ)
-    definition = custom_agents.load_agent_definitions(home.disk, environ).tables.get(agent, catalog.SHELL)
+    definitions = custom_agents.load_agent_definitions(home.disk, environ).tables
+    definition = definitions.get(agent, catalog.SHELL)
     # An agent of the user's own that has start arguments may be a script, whose program is only the interpreter.
     name = program
     if not name and (definition.package or not definition.start):
@@ -72,7 +74,7 @@ def read_agent_shell(
         shell_vars = copy.read_shell(environ, folder, name)
     else:
         shell_vars = variables.read_shell_variables(environ, folder, top, name)
-    _keep_agents_on_path(shell_vars.environ, environ.get("PATH", ""))
+    _keep_agents_on_path(definitions, shell_vars.environ, environ.get("PATH", ""))
     notes = [*shell_vars.notes, *variables.list_unmet_wishes(shell_vars.environ, folder, top)]
     call = agent_call.AgentCall(shell_vars.environ)
     try:
@@ -87,12 +89,12 @@ def read_agent_shell(
     return AgentShell(shell_vars._replace(notes=tuple(notes)), call, failure, environ.get("PATH", ""))
 
 
-def _keep_agents_on_path(environ: dict[str, str], caller_path: str) -> None:
+def _keep_agents_on_path(definitions: Mapping[str, AgentDefinition], environ: dict[str, str], caller_path: str) -> None:
     """Add back the folders of agents that only the caller's PATH has.
 
     They are dropped as another project's tools if npm has put the agent into some folder's `node_modules`.
     """
-    for definition in catalog.BUILT_IN.values():
+    for definition in definitions.values():
         if shutil.which(definition.program, path=environ.get("PATH", "")):
             continue
         program = shutil.which(definition.program, path=caller_path)

@@ -22,6 +22,7 @@ from sot_tui.fleet.reading import scan
 from sot_tui.fleet.turns.events import Turn
 from sot_tui.fleet.values import EngineRole
 from sot_tui.wake import dialog
+from tests.support.definitions import KnowsBuiltInAgents
 from tests.support.simulated_engine import run_inline
 from tests.support.state_scene import NOW, make_fleet, make_row, running, scene
 
@@ -38,7 +39,7 @@ def report(state, says="", since=0, **fields):
     return StatusReport(state, says, REPORT, NOW + since, **fields)
 
 
-class Terminal:
+class Terminal(KnowsBuiltInAgents):
     """Stands in for the manager of one terminal, and for that terminal's capsule. Its screen is a dialog or None."""
 
     def __init__(self, monkeypatch, row=ROW, *, sends_signals=True):

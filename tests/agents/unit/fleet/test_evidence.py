@@ -217,4 +217,4 @@ def test_invalid_custom_agent_file_is_reported_in_one_sentence_and_not_used(tmp_
     (tmp_path / "sot/agents/codex.toml").write_text(text)
     known = custom_agents.load_agent_definitions(Disk(), {"XDG_CONFIG_HOME": str(tmp_path)})
     assert words in known.errors["codex"]
-    assert known.tables == catalog.BUILT_IN
+    assert known.tables == catalog.BUILT_IN | {"qwen": known.tables["qwen"]}

@@ -1,6 +1,7 @@
 """Sessions of agents that report nothing, inferred from their processes and logs."""
 
 import sqlite3
+import sys
 from contextlib import closing
 
 import pytest
@@ -127,3 +128,14 @@ def test_scan_does_not_create_a_missing_opencode_database(scene):
     environ = scene.environ | {"OPENCODE_DB": str(path)}
     assert unreported_conversations.find_last_conversation(opencode.TABLE, environ, "/p", (0, NOW), []) is None
     assert not path.exists()
+
+
+def test_agent_that_cannot_be_read_is_named_and_hides_no_other(scene, monkeypatch):
+    scene.processes.add(400, "opencode", terminal="pts/2")
+    scene.processes.add(500, "pi", terminal="pts/1")
+    scene.write(".local/share/opencode/opencode.db", "")
+    write_pi_log(scene)
+    monkeypatch.setitem(sys.modules, "sqlite3", None)  # as in a Python that was built without it
+    with scene.open_scanner() as scanner:
+        assert [session.agent for session in scanner.scan_sessions()] == ["pi"]
+        assert "opencode.db could not be read" in scanner.error

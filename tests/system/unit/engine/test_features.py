@@ -15,7 +15,19 @@ from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import Fleet
 
 READING = {"look", "mail", "watch", "sessions", "turns", "decisions", "memory"}
-WRITING = {"home", "log", "rows", "wake", "dialogs", "containers", "doors", "prompts", "merges", "notices", "socket"}
+WRITING = {
+    "home",
+    "log",
+    "rows",
+    "wake",
+    "dialogs",
+    "containers",
+    "doors",
+    "prompts",
+    "merges",
+    "notices",
+    "socket",
+} | {"questions"}
 WRITING |= {"link", "notify", "push", "answers", "operator"}
 WRITING |= {"reviewers", "hand-overs", "absence", "attachments", "checks", "continuing", "planned tasks"}
 WRITING |= {"stay awake", "waiting prompts", "time limits", "finished tasks", "allowed requests", "acceptances"}

@@ -19,6 +19,7 @@ from sot_tui.agents import (
     program_help,
     start_options,
 )
+from sot_tui.agents.installed import AgentUnavailable
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
@@ -69,15 +70,15 @@ def write_agent_file(environ, name, text):
 def test_agent_file_with_an_error_is_not_used(environ, name, text, error):
     write_agent_file(environ, name, text)
     known = custom_agents.load_agent_definitions(Disk(), environ)
-    assert (error in known.errors[name], known.tables) == (True, catalog.BUILT_IN)
+    assert (error in known.errors[name], known.tables) == (True, catalog.BUILT_IN | {"qwen": known.tables["qwen"]})
 
 
 def test_agent_does_not_start_with_defaults_if_its_file_or_conversation_is_unreadable(environ):
     os.makedirs(f"{paths.row_folder(environ, 'ws-api-1')}/{conversations.FILE}.claude")
-    with pytest.raises(launch.AgentUnavailable, match="which conversation it had"):
+    with pytest.raises(AgentUnavailable, match="which conversation it had"):
         plan(environ, row_of("claude"), resumes=True)
     file = write_agent_file(environ, "claude", "start = 1")
-    with pytest.raises(launch.AgentUnavailable, match="must be a list"):
+    with pytest.raises(AgentUnavailable, match="must be a list"):
         plan(environ, row_of("claude"))
     file.unlink()
     file.parent.rmdir()
@@ -104,7 +105,7 @@ def test_mode_of_an_alias_yields_to_the_chosen_one_and_its_prompt_is_not_repeate
 def test_chosen_account_wins_over_a_shell_functions_or_the_start_is_refused(environ):
     row = replace(row_of("claude"), account="work")
     assert plan(environ, row, script="/function").argv[0].endswith("/bin/claude")
-    with pytest.raises(launch.AgentUnavailable, match="cannot use another account"):
+    with pytest.raises(AgentUnavailable, match="cannot use another account"):
         plan(environ, row, script="/function", is_wrapped=True)
 
 

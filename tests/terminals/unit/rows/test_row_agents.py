@@ -11,6 +11,7 @@ import pytest
 
 from sot_tui.agents import catalog, conversations
 from sot_tui.agents.doors import own_server
+from sot_tui.agents.installed import AgentUnavailable
 from sot_tui.base import paths
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.rows import launch
@@ -106,7 +107,7 @@ def test_codex_joins_by_name_first_when_it_starts(programs: dict[str, str]) -> N
 
 def test_missing_agent_program_is_refused_with_the_places_searched(programs: dict[str, str]) -> None:
     (Path(programs["PATH"][9:]) / "claude").chmod(0o644)  # there, but no program
-    with pytest.raises(launch.AgentUnavailable) as raised:
+    with pytest.raises(AgentUnavailable) as raised:
         argv(ROW, programs, resumes=False)
     words = str(raised.value)
     assert words.startswith(f"claude not found (searched: {programs['PATH'][9:]}, ")

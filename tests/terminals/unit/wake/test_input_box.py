@@ -20,6 +20,8 @@ OBSTACLES = {
     **dict.fromkeys(("fresh", "finished", "finished-after-error", "esc", "error", "refused", "vim-insert"), ""),
     **dict.fromkeys(("draft", "draft-cursor-at-start", "draft-below-empty-line", "menu", *PASTED), DRAFT),
     **dict.fromkeys(("trust", "permission"), DIALOG),
+    **dict.fromkeys(("wake-typed", "slash-menu"), DRAFT),
+    "trust-menu": NO_BOX,
     "picker": NO_BOX,
     "shell": SHELL_MODE,
     "vim-normal": "its input box is in vim's normal mode",
@@ -35,11 +37,12 @@ def draw(recorded):
     return terminal.snapshot(0)
 
 
-def screens(*situations, agent=""):
+def screens(*situations, agent=tuple(STYLES)):
     """Parametrize a test with the recorded screens of these situations, or of all."""
     cases = [
         pytest.param(file.name.split("-")[0], recorded, id=f"{file.stem}-{recorded['situation']}-{recorded['size'][0]}")
-        for file in sorted((DATA / "input-boxes").glob(f"{agent}*.jsonl"))
+        for file in sorted((DATA / "input-boxes").glob("*.jsonl"))
+        if file.name.startswith(agent)
         for recorded in map(json.loads, file.read_text().splitlines())
         if not situations or recorded["situation"] in situations
     ]

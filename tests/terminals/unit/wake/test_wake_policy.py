@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from sot_tui.agents import catalog
 from sot_tui.agents.input_boxes import SHELL_MODE
 from sot_tui.wake import policy, prompt, replay
 from sot_tui.wake.attempt import (
@@ -157,8 +158,8 @@ def test_wake_is_refused_until_the_screen_is_still_for_a_second_and_a_half(shown
 
 
 ROWS = {
-    "codex": (AgentStateForWakeDecision("codex"), "codex: never typed into"),
-    "a shell": (AgentStateForWakeDecision("shell"), "shell: never typed into"),
+    "codex": (AgentStateForWakeDecision(catalog.BUILT_IN["codex"]), "codex: never typed into"),
+    "a shell": (AgentStateForWakeDecision(catalog.SHELL), "shell: never typed into"),
     "vim": (AgentStateForWakeDecision(vim=True), policy.VIM),
     "stop hook": (AgentStateForWakeDecision(stop_age=59.9), policy.STOP_HOOK),
     "stop hook just ahead of our clock": (AgentStateForWakeDecision(stop_age=-1.0), policy.STOP_HOOK),

@@ -1,0 +1,41 @@
+"""Gives its first task to an agent that takes one only on its command line.
+
+A task is queued once its terminal exists, and may wait for a set-up. So the agent, which has only just been started,
+is started once more.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
+from sot_tui.engine.rows.row import TerminalRequestRefused
+from sot_tui.wake import input_box, pastes
+
+if TYPE_CHECKING:
+    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.fleet.queue_file import StoredPrompt
+
+
+@dataclass(frozen=True, slots=True)
+class ArgumentRoute:
+    rows: RowManager
+    row: str
+    route_id: str = "argument"
+
+    async def check_readiness(self) -> PromptReadiness:
+        snapshot = await self.rows.screens.read_screen(self.row)
+        is_ready = not isinstance(snapshot, TerminalRequestRefused) and snapshot.phase == "ready"
+        return PromptReadiness(obstacle="" if is_ready else input_box.STARTING)
+
+    async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
+        snapshot = await self.rows.screens.read_screen(self.row)
+        if isinstance(snapshot, TerminalRequestRefused):
+            return DeliveryResult(DeliveryStatus.NOT_NOW)
+        if snapshot.inputs:
+            return DeliveryResult(DeliveryStatus.FAILED, "you have typed in its terminal, so give it the task there")
+        refused = await self.rows.restarts.start_with_task(self.row, pastes.sanitize_prompt(prompt.text))
+        if refused:
+            return DeliveryResult(DeliveryStatus.FAILED, refused.sentence)
+        return DeliveryResult(DeliveryStatus.DELIVERED)

@@ -1,0 +1,83 @@
+"""Gives an outcome to each turn of an agent that shows only whether it is busy, and whose log we cannot read."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.agents.report import DONE, ERROR, IDLE, NO_REPORT, SETTING_UP, WORKING
+from sot_tui.agents.transcripts.summaries import endings
+from sot_tui.base.clock import is_within
+
+if TYPE_CHECKING:
+    from sot_tui.agents.report import StatusReport
+
+DRAW_SECS = 0.5
+"""How long an agent is given to draw an error, after its title has said that it is idle."""
+_WAKE_SECS = 10.0
+"""The first turn that begins this soon after a wake is taken to be the wake's."""
+
+
+class TurnOutcomes:
+    """Follows one run. A turn counts as running until the screen after it has been read."""
+
+    def __init__(self, *, is_in_turn: bool, finished_at: float | None) -> None:
+        """The arguments are what an earlier engine or run has recorded."""
+        self._is_in_turn = is_in_turn
+        self.finished_at = finished_at
+        """When the last turn finished that the user began and has not seen."""
+        self.woken_at: float | None = None
+        self._is_mail_turn = False
+        self.answer_end = ""
+        self.was_prompted = is_in_turn
+        """These two are as in `RowSnapshot`."""
+        self._signal = NO_REPORT
+        self._busy_report = NO_REPORT
+        self._idle_report: StatusReport | None = None
+
+    @property
+    def _is_idle(self) -> bool:
+        return self._signal.state == IDLE and self._signal.kind != SETTING_UP
+
+    @property
+    def needs_screen(self) -> bool:
+        return self._is_idle and self._idle_report is None
+
+    @property
+    def report(self) -> StatusReport:
+        idle = self._idle_report
+        if idle is None:
+            return self._busy_report
+        if idle.state == IDLE and not idle.kind and self.finished_at:
+            return idle._replace(state=DONE, since=self.finished_at)
+        return idle
+
+    def observe_signal(self, signal: StatusReport, now: float) -> None:
+        """Take the state that the definition's patterns give."""
+        self._signal = signal
+        if signal.state == WORKING and (not self._is_in_turn or self.woken_at):
+            self._is_in_turn = True
+            self._is_mail_turn = is_within(now, self.woken_at, _WAKE_SECS)
+            self.woken_at = None
+            if not self._is_mail_turn:
+                self.finished_at = None
+                self.answer_end = ""
+                self.was_prompted = True
+        if signal.state in {DONE, ERROR}:  # it gives the outcome itself
+            self._is_in_turn = False
+        if not self._is_idle:
+            self._busy_report = signal
+            self._idle_report = None
+
+    def observe_screen(self, early_ending: StatusReport | None, answer_end: str, now: float) -> None:
+        """Take what the screen shows, while `needs_screen`."""
+        signal = self._signal
+        if is_within(now, signal.since, DRAW_SECS):
+            return
+        has_report = endings.get_headline(answer_end) is not None
+        if not early_ending and (self._is_in_turn or has_report):  # without a turn, other text may be a greeting
+            self.answer_end = endings.keep_report(self.answer_end, answer_end)
+        report = early_ending or signal._replace(says=endings.get_headline(self.answer_end) or signal.says)
+        self._idle_report = report._replace(since=signal.since)
+        if self._is_in_turn and not early_ending and (has_report or not self._is_mail_turn):
+            self.finished_at = signal.since
+        self._is_in_turn = False
