@@ -166,9 +166,8 @@ def test_first_task_for_an_agent_with_only_an_inbox_goes_as_mail_and_is_a_draft_
     machine.write("../config/sot/agents/robin.toml", 'program = "cat"')
     machine.start()
     open_dashboard(120, 40).wait_for_text("needs you")
-    assert machine.run_engine_command(
-        "create_row", label="", root=str(machine.project), agent="robin", task="build a nest"
-    )["good"]
+    row = machine.start_row("robin")  # as `spawn --task` does, which refuses no agent
+    assert machine.run_engine_command("send_prompt", to=f"row:{row.id}", text="build a nest", first_task=True)["good"]
     assert [draft["text"] for draft in machine.run_engine_command("load_drafts")["drafts"]] == ["build a nest"]
     until(lambda: not machine.run_engine_command("load_drafts")["drafts"])
     assert sum(inbox.read_text().count("build a nest") for inbox in machine.folder.glob("comm/inbox/*.jsonl")) == 1

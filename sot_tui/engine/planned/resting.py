@@ -26,7 +26,7 @@ from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
-from sot_tui.fleet.checks.turn_end import read_turn_end
+from sot_tui.fleet.checks.turn_end import get_turn_end, read_turn_end
 from sot_tui.fleet.lifecycle.facts import has_readable_conversation
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.roster import get_roster
@@ -183,4 +183,6 @@ class FinishedAgentStopper:
         if agent.session:
             return agent.session
         finished_at = get_turn(agent, self._clock.now()).mark.stamp or self._clock.now()
-        return Session(agent.kind, "", agent.work_folder, row=agent.workspace_id, finished=finished_at)
+        end = get_turn_end(agent, self._clock.now())
+        bare = Session(agent.kind, "", agent.work_folder, row=agent.workspace_id, finished=finished_at)
+        return bare._replace(answer=end.answer, answer_end=end.answer_end)

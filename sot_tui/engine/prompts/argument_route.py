@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
-from sot_tui.engine.rows.row import TerminalRequestRefused
+from sot_tui.engine.rows.row import TerminalPhase, TerminalRequestRefused
 from sot_tui.wake import input_box, pastes
 
 if TYPE_CHECKING:
@@ -25,8 +25,8 @@ class ArgumentRoute:
     route_id: str = "argument"
 
     async def check_readiness(self) -> PromptReadiness:
-        snapshot = await self.rows.screens.read_screen(self.row)
-        is_ready = not isinstance(snapshot, TerminalRequestRefused) and snapshot.phase == "ready"
+        row = self.rows.find_terminal(self.row)
+        is_ready = row is not None and row.phase is TerminalPhase.READY
         return PromptReadiness(obstacle="" if is_ready else input_box.STARTING)
 
     async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
@@ -36,6 +36,8 @@ class ArgumentRoute:
         if snapshot.inputs:
             return DeliveryResult(DeliveryStatus.FAILED, "you have typed in its terminal, so give it the task there")
         refused = await self.rows.restarts.start_with_task(self.row, pastes.sanitize_prompt(prompt.text))
+        if refused and refused.code == "capsule_not_ready":  # nothing was done, so the task can wait
+            return DeliveryResult(DeliveryStatus.NOT_NOW)
         if refused:
             return DeliveryResult(DeliveryStatus.FAILED, refused.sentence)
         return DeliveryResult(DeliveryStatus.DELIVERED)

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import os
+import shutil
+
 from sot_tui.agents import abilities, catalog, custom_agents
 from sot_tui.agents.installed import find_installed_program
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -14,6 +17,9 @@ if TYPE_CHECKING:
 
 
 def check_agent_files(disk: Disk, environ: Mapping[str, str]) -> list[DoctorFinding]:
+    is_shipped_installed = any(shutil.which(key, path=environ.get("PATH")) for key in catalog.SHIPPED_FILES)
+    if not (is_shipped_installed or os.path.lexists(catalog.custom_agents_folder(environ))):
+        return []  # the TOML parser is slow to import
     loaded = custom_agents.load_agent_definitions(disk, environ)
     findings = [warn(f"definition of {key or 'agent'}", error) for key, error in loaded.errors.items()]
     for key, definition in loaded.tables.items():

@@ -7,6 +7,7 @@ import pytest
 from sot_tui.agents import abilities, custom_agents
 from sot_tui.base.disk import Disk
 from sot_tui.engine.limits import auto_continue
+from sot_tui.engine.planned import resting
 from sot_tui.setup.checks.agent_files import check_agent_files
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.support.machine import machine
@@ -93,7 +94,7 @@ def test_task_as_an_argument_arrives_once_and_its_agent_learns_that_no_answer_wa
     night.plan_list("- run touch tax", "--agent", "robin")
     until(lambda: list(night.states().values()) == ["passed"], night.describe)
     row = machine.start_row("robin", task="run sot-tui ask @operator which")
-    row.wait_for_text("the answer will not wake you")
+    until(lambda: "the answer will not wake you" in row.text(), lambda: f"{night.describe()}\n{row.text()}")
     row.restart()
     row.wait_for_text(">")
     assert night.heard() == ["run touch tax", "run sot-tui ask @operator which"]
@@ -134,6 +135,17 @@ def test_question_on_the_screen_holds_a_task_until_a_prompt_answers_it(machine):
     until(lambda: WAKE_LINE in night.heard() and find_task("needs_you"), night.describe)
     machine.run("prompt", f"@{task['handle']}", "run echo SITREP: taxed")
     until(lambda: find_task("to_review"), night.describe)
+
+
+@pytest.mark.e2e
+@pytest.mark.shorten(resting, GRACE_SECS=0.5)
+def test_report_outlasts_the_stop_of_a_finished_agent(machine):
+    night = define(machine, f"resume = ['again']\n{WHOLE}")
+    machine.write("report", "\nSITREP: taxed\n")
+    machine.start()
+    night.plan_list("- run touch tax; cat ~/report", "--agent", "robin")
+    stopped = until(lambda: [line for line in night.lines().values() if line.get("session")], night.describe)
+    assert stopped[0]["summary"] == "taxed"
 
 
 @pytest.mark.e2e

@@ -167,8 +167,8 @@ async def test_key_line_names_the_search_keys_and_each_can_be_clicked():
         assert one.widget_text("#keys").startswith("enter type  / search")
 
 
-@pytest.mark.parametrize(("agent", "whom"), [("none", "shell"), ("make", "command")])
+@pytest.mark.parametrize(("agent", "whom"), [("none", "shell"), ("make", "command"), ("qwen", "agent")])
 async def test_key_line_names_what_the_user_is_typing_to(agent, whom):
-    row = Scene({"api": "o"}).fleet.rows["api"]._replace(agent=agent)
+    row = Scene({"api": "o"}).fleet.rows["api"]._replace(agent=agent, is_agent=whom == "agent")
     async with entered(FakeViewer(b"prompt"), "enter", rows={"api": row}) as (one, _):
         assert one.widget_text("#keys") == f"F12 or ^] back to the list  every other key goes to the {whom}"
