@@ -190,7 +190,7 @@ def _events(
 ) -> list[dict[str, Any]]:
     if kind == "messages":
         return _claude_events(request, call, reply, is_long=is_long)
-    return _codex_events(call, reply) if kind == "responses" else _gemini_events(call)
+    return _codex_events(call, reply) if kind == "responses" else _gemini_events(call, reply)
 
 
 def _send(file: BufferedIOBase, events: list[dict[str, Any]], pause_s: float) -> None:
@@ -282,9 +282,9 @@ def _codex_events(call: ToolCall | None, reply: str) -> list[dict[str, Any]]:
     ]
 
 
-def _gemini_events(call: ToolCall | None) -> list[dict[str, Any]]:
+def _gemini_events(call: ToolCall | None, reply: str) -> list[dict[str, Any]]:
     last = {"functionCall": {"name": call.tool, "args": call.arguments}} if call else {"text": "\n"}
     return [
-        {"candidates": [{"content": {"role": "model", "parts": [{"text": REPLY}]}}]},
+        {"candidates": [{"content": {"role": "model", "parts": [{"text": reply}]}}]},
         {"candidates": [{"content": {"role": "model", "parts": [last]}, "finishReason": "STOP"}]},
     ]

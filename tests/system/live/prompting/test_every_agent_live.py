@@ -153,9 +153,8 @@ class Day:
         self.api.replies["Pick figs"] = "SITREP: Basket filled"
         self.night.plan_list("- Pick figs", "--agent", self.agent, "--", *ASKING_MODES.get(self.agent, []))
         self.row.id = until(lambda: self.night.lines().get("shop/pick-figs", {}).get("row"), self.night.describe)
-        self.allow_until(lambda: self.row.line()["phase"] == "to_review")
+        self.allow_until(lambda: self.row.line().items() >= {("phase", "to_review"), ("summary", "Basket filled")})
         assert self.night.states()["pick-figs"] == "passed"
-        assert "Basket filled" in self.row.line()["summary"]
         self.machine.run("merge", "@shop/pick-figs", "--commit", "--yes")
         assert "figs" in git(self.night.project, "ls-files").split()
 
