@@ -132,6 +132,11 @@ class SessionScanner:
             _, server = self.servers.popitem()
             server.socket.close()
 
+    def request_full_scan(self) -> None:
+        """Have the next scan look again at known processes too, since one may have become an agent."""
+        self._rescan_at = float("-inf")
+        self.request_process_scan()
+
     def request_process_scan(self) -> None:
         """Make the next scan check the process table, so that it finds agents that have just started."""
         self._scan_at = 0.0

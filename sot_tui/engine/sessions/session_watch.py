@@ -86,6 +86,8 @@ class SessionWatcher:
         self._row_conversations: dict[str, tuple[int, str]] = {}
         """The pid and conversation id last seen in each row."""
         self._fleet_summary: tuple[int, list[tuple[str, str]]] = (0, [])
+        self._missing: set[tuple[str, str]] = set()
+        """The id and the state of each terminal whose agent's session has not been found."""
         self._turns = FocusedPaneTurnTracker(core.home, core.environ)
         self._watched: list[Session] = []
         """The sessions whose turn, according to the last scan, ended while the user was watching."""
@@ -194,7 +196,20 @@ class SessionWatcher:
         summary = (len(fleet.agents), [(row.report.state, row.screen.kind) for row in fleet.rows.values()])
         if summary != self._fleet_summary:
             self._fleet_summary = summary
+            self._look_for_missing_sessions(fleet)
             self._hint.set()
+
+    def _look_for_missing_sessions(self, fleet: Fleet) -> None:
+        """Find an agent that is known only by its process before its turn is judged, so that its report is read.
+
+        That process may have run the worktree's set-up when it was last looked at.
+        """
+        found = {session.row for session in fleet.sessions.values()}
+        rows = (row for row in fleet.rows.values() if row.agent in inferred_sessions.TABLES and row.id not in found)
+        missing = {(row.id, row.report.state) for row in rows}
+        if missing - self._missing:
+            self._scanner.request_full_scan()
+        self._missing = missing
 
     def _scan_sessions(
         self, fleet: Fleet

@@ -8,6 +8,8 @@ from tempfile import TemporaryDirectory
 import pytest
 
 from sot_tui.wake.prompt import WAKE_LINE
+from sot_tui.work.working_copy import question
+from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.support.polling import until
 from tests.system.live.agent_setup import CALLS
 from tests.system.live.fake_api import FAILING_PROMPT, OVERLOADED, REFUSAL, ToolCall
@@ -151,6 +153,8 @@ class Day:
     def planned_task(self):
         self.reply_with("Pick figs", "touch figs")
         self.api.replies["Pick figs"] = "SITREP: Basket filled"
+        # The agent takes over the process of its set-up, which is long known by then.
+        question.save_answer(str(self.night.project), ProjectRecipe("", "sleep 10", "true"))
         self.night.plan_list("- Pick figs", "--agent", self.agent, "--", *ASKING_MODES.get(self.agent, []))
         self.row.id = until(lambda: self.night.lines().get("shop/pick-figs", {}).get("row"), self.night.describe)
         self.allow_until(lambda: self.row.line().items() >= {("phase", "to_review"), ("summary", "Basket filled")})
