@@ -173,6 +173,7 @@ def test_queue_delivers_in_order_and_waits_for_a_draft_an_esc_and_an_error(machi
     row.wait_for_text("half a thought")
     until(lambda: line()["state"] != "working", describe)
     assert "draft" in prompt(SLOW_PROMPT)
+    prompt(FAILING_PROMPT)
     prompt("after the esc")
     row.type("\x15")
     until(lambda: api.streaming.is_set() and row.text().count(REPLY) > 1, describe)
@@ -182,11 +183,14 @@ def test_queue_delivers_in_order_and_waits_for_a_draft_an_esc_and_an_error(machi
     pauses("you stopped")
     assert heard() == ["the first task", SLOW_PROMPT]
 
-    prompt(FAILING_PROMPT)  # an idle agent gets a new prompt ahead of the paused ones
+    prompt("a correction")  # an idle agent gets a new prompt ahead of the paused ones, which stay paused
+    until(lambda: "a correction" in heard() and line()["state"] != "working", describe)
+    pauses("you stopped")
+    prompt("--resume")
     pauses("failed")
     prompt("--resume")
     for text in (NEW_CONVERSATION.get(agent, "/clear"), "a new topic"):
         prompt(text)
     until(lambda: "a new topic" in heard(), describe)
-    assert heard() == ["the first task", SLOW_PROMPT, FAILING_PROMPT, "after the esc", "a new topic"]
+    assert heard() == ["the first task", SLOW_PROMPT, "a correction", FAILING_PROMPT, "after the esc", "a new topic"]
     assert not api.count_in_last_turn("the first task")
