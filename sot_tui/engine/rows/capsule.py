@@ -140,11 +140,17 @@ def start_capsule(args: CapsuleArgs) -> CapsuleStartReport:
     except OSError as error:
         return build_start_refused_report(f"{args.row} cannot be used: {error.strerror}")
     reader, writer = os.pipe()
-    if os.fork():
+    child_pid = os.fork()
+    if child_pid:
         os.close(writer)
         # The child's copy of the descriptor keeps the lock.
         os.close(lock)
-        return _read_start_report_from_child(reader)
+        report = _read_start_report_from_child(reader)
+        if report.code != 0:
+            # Until it has exited, the child holds the lock and would pass for a running terminal.
+            with suppress(ChildProcessError):
+                os.waitpid(child_pid, 0)
+        return report
     os.close(reader)
     _detach_process()
     systemd_scope.enter_systemd_scope(disk, SystemClock(), environ, os.path.basename(args.row))

@@ -353,7 +353,7 @@ def test_killed_capsule_hangs_up_on_its_agent_and_the_row_can_start_again(row: C
     run = row.record()
     os.kill(row.pids[0], signal.SIGKILL)
     until(lambda: not alive(agent), "the agent has ended")
-    assert not row.processes()
+    until(lambda: not row.processes(), "no process is left")
     assert run is not None
     assert row.record(run.run) == run, "nobody has written how it ended"
     assert os.path.exists(row.socket_path), "the dead leave their socket behind"
