@@ -107,5 +107,5 @@ def _time_diff(pane: Pane, tree: Path) -> float:
     number = next(_numbers)
     (tree / "src/0/0.py").write_text("".join(f"v{number} = f({line}, 'text')\n" for line in range(_LINES // 2)))
     seconds = _time_key(pane, b"f", rf"\+{_LINES // 2}(?s:.*) - [vx]| \+ v{number}")
-    _time_key(pane, b"\x1b", "inactive")
+    _time_key(pane, b"\x1b", "Inactive")
     return seconds

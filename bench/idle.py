@@ -87,7 +87,7 @@ def figures(folder: Path) -> Iterator[Figure]:
             ([sys.executable, "-c", BARE_DAEMON, many.home.path], many.environ),
         )
         panes = [stack.enter_context(Pane(*program, str(folder))) for program in programs]
-        panes[0].wait_for(f"{_AGENTS} inactive")
+        panes[0].wait_for("Inactive")
         panes[1].wait_for("Project-")
         wait_until_no_child_ends(panes[0], 3.0)  # a new dashboard runs git once in each folder
         _measure_cpu_shares(panes, _SETTLE_SECS - _FORK_WINDOW_SECS)

@@ -183,15 +183,18 @@ def list_listening_ports(pid: int) -> list[int]:
     return _query_process_backend(pid, lambda backend: backend.list_listening_ports(pid), None) or []
 
 
-def find_port_of_family(pid: int, max_processes: int = 64) -> int:
-    """Return the lowest TCP port on which a process or one of its descendants listens; 0 for none."""
+def list_family(pid: int, max_processes: int) -> list[int]:
+    """Return a process and its known descendants, the nearest first."""
     family = [pid]
-    ports = []
     # `family` grows during the loop, which makes this a breadth-first walk.
     for _, member in zip(range(max_processes), family, strict=False):
         family.extend(list_children(member))
-        ports += list_listening_ports(member)
-    return min(ports, default=0)
+    return family[:max_processes]
+
+
+def find_port_of_family(pid: int, max_processes: int = 64) -> int:
+    """Return the lowest TCP port on which a process or one of its descendants listens; 0 for none."""
+    return min((port for member in list_family(pid, max_processes) for port in list_listening_ports(member)), default=0)
 
 
 def has_file_open(pid: int, path: str) -> bool | UnknownProcessInfo:

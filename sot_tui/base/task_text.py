@@ -14,6 +14,8 @@ ATTACHMENT_TAG = re.compile(r"\[(Image|File) (\w[\w.-]{0,47}) ([0-9a-f]{12})\]")
 """How a text names an attached file: kind, name and digest."""
 CONTEXT_START = "\n\n---\nThis task is from "
 """In the prompt of a task from a list, this separates the task's own text from the list's context."""
+TRIAL_START = "This is only a trial of whether you can run the project's check."
+"""Begins the prompt of a trial, which is no task of the user's."""
 BRIEFING_START = "\n\n---\nFrom sot-tui, which runs this task:\n"
 """This comes before the briefing, for an agent that gets that with its first prompt."""
 

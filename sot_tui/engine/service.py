@@ -42,7 +42,7 @@ from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.pulls import commands as pull_request_commands
 from sot_tui.engine.service_supervisor import ServiceSupervisor, wait_for_event
 from sot_tui.engine.sessions import turn_numbers
-from sot_tui.engine.system import free_memory, machine_setup
+from sot_tui.engine.system import free_memory, machine_setup, priority
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.fleet import snoozes
@@ -68,6 +68,7 @@ FEATURES = (
     answer_commands,
     answer_services,
     free_memory,
+    priority,
     git_commands,
     history_commands,
     home_commands,

@@ -198,10 +198,10 @@ class AgentListEntry(NamedTuple):
 
     @property
     def title(self) -> str:
-        """The entry's title under its project's heading."""
+        """The entry's title, which leaves out its project."""
         if self.label.title:
             return self.label.title
-        # The heading already names the project, so an agent with the same name is called by its program.
+        # The list already names the project, so an agent with the same name is called by its program.
         if self.is_named_after_project and self.program_is_agent:
             return self.program
         return self.short_name

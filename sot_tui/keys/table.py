@@ -177,7 +177,7 @@ _ACTIONS = (
         "messages",
         ("m",),
         "messages",
-        'Read this agent\'s messages, or your own if "You" or nothing is selected.',
+        "Read your unread messages, or else those of the selected line.",
     ),
     UserAction(KeyContext.AGENTS, "wall", ("w",), "grid view", "Watch up to nine agents side by side."),
     UserAction(
@@ -278,7 +278,7 @@ _ACTIONS = (
         "End this agent or all marked ones, or remove ended ones. Asks first.",
         writes=True,
     ),
-    UserAction(KeyContext.TERMINAL, "messages", ("m",), "messages", "Read this agent's messages."),
+    UserAction(KeyContext.TERMINAL, "messages", ("m",), "messages", "Read your unread messages, or else this agent's."),
     UserAction(
         KeyContext.TERMINAL, "zoom", ("Z",), "full screen", "Give the terminal the full screen, or show the list again."
     ),
@@ -397,6 +397,14 @@ _ACTIONS = (
     UserAction(KeyContext.CHANGES, "to_diff", ("right",), "", "Go to the diff."),
     UserAction(
         KeyContext.CHANGES, "open_editor", ("o",), "editor", "Open this line in your editor or viewer.", writes=True
+    ),
+    UserAction(
+        KeyContext.CHANGES,
+        "shell",
+        ("exclamation_mark",),
+        "shell",
+        "Open a shell in this task's folder, then come back.",
+        writes=True,
     ),
     UserAction(KeyContext.CHANGES, "range", ("V",), "range", "Start a range of lines to comment on.", writes=True),
     UserAction(
@@ -600,6 +608,7 @@ _ACTIONS = (
         "open",
         "Open the selected message; from a search, in its inbox.",
     ),
+    UserAction(KeyContext.MESSAGES, "messages", ("m",), "agent's inbox", "Go on to the selected agent's messages."),
     UserAction(KeyContext.MESSAGES, "next_unread", ("space",), "next unread", "Go to your next unread message."),
     UserAction(KeyContext.MESSAGES, "compose", ("c",), "new message", "Write a new message to anybody.", writes=True),
     UserAction(KeyContext.MESSAGES, "search", ("slash",), "search", "Search all inboxes."),

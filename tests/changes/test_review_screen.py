@@ -172,7 +172,7 @@ async def test_screen_works_for_an_agent_on_another_machine_and_survives_an_outa
         client = JsonClient(opened.engine)
         window = opened.app.window_state
         line = window.add_machine("atlas", client).find_agent_list_entry("shop")
-        screen = ChangesScreen(window, line, ReviewPass(window, list, lambda _: None))
+        screen = ChangesScreen(window, line, ReviewPass(window, list, lambda _: None, lambda *_: None))
         await opened.app.push_screen(screen)
         await wait_for_texts(opened, "twenty()")
         await opened.click_list_line(screen.diff, "2")
@@ -195,7 +195,9 @@ class ScriptedReview:
         self.opened = opened
         self.state = opened.app.window_state
         self.scene = opened.engine
-        self.screen = ChangesScreen(self.state, self.line, ReviewPass(self.state, lambda: [AGENT], lambda _: None))
+        self.screen = ChangesScreen(
+            self.state, self.line, ReviewPass(self.state, lambda: [AGENT], lambda _: None, lambda *_: None)
+        )
 
     @property
     def line(self):

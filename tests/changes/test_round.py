@@ -154,9 +154,21 @@ async def test_every_decision_opens_the_next_task_and_the_end_sums_them_up():
         scene.change_check("red", state=CheckState.PASSED, summary="")
         await wait_for_texts(opened, "Ready now", "Press space to read what is ready")
         await press(opened, "space")
-        await expect_title(opened, "Task red", "7 of 7")
+        await expect_title(opened, "Task red", "8 of 8")
         await press(opened, "a", "space")
-        await expect_title(opened, "Task later")
+        await expect_title(opened, "Task later", "9 of 9")
+
+
+async def test_escape_clears_the_marks_and_keeps_what_they_accepted():
+    scene = Morning(tax="+ Done")
+    async with open_scene(scene) as opened:
+        await press(opened, "plus")
+        await wait_for_texts(opened, "1 accepted")
+        await press(opened, "escape")
+        await opened.until(lambda: not opened.app.window_state.decisions_being_sent)
+        assert not opened.app.window_state.marked
+        assert not scene.commands_of_type(ReopenTask)
+        assert "1 accepted" in opened.widget_text("#top")
 
 
 async def test_comments_on_the_only_task_stay_in_view_once_sent():

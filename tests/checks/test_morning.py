@@ -148,7 +148,7 @@ def test_summary_counts_a_merged_agent_after_its_removal_but_not_one_that_was_on
     window.wait_for_text_gone("kept")
     window.press("W")
     window.wait_for_text("1 merged")
-    window.until(lambda: re.search("landed +merged", window.text()), "its line")
+    window.until(lambda: re.search("wt-landed +landed", window.text()), "its line")
 
 
 def test_summary_has_the_cost_of_merged_tasks_unless_they_were_undone_or_finished_at_another_time():

@@ -1,17 +1,16 @@
 """The lists of search results and of finished work, without a running app."""
 
+import time
 from types import SimpleNamespace
 
 import pytest
 
 from sot_tui.engine import client as commands
-from sot_tui.fleet.checks.morning import TaskOutcome, TaskResult
 from sot_tui.screens.history import finished
 from sot_tui.screens.history.conversations import ConversationHistoryScreen
 from sot_tui.screens.widgets.lines import LineList
 from tests.dashboard.unit.list_window import Window, ignore, make_read_only
 from tests.support.screens.fleets import NOW
-from tests.support.screens.night import Night
 
 pytestmark = pytest.mark.guard
 
@@ -72,16 +71,30 @@ async def test_result_is_drawn_and_copied_harmlessly_and_resumed_only_once():
 
 
 async def test_finished_work_is_drawn_harmlessly_and_each_task_has_only_its_own_turns():
-    window = Window(Night([("tax", HOSTILE, "+ Done.", "")]))
-    own = TURN._replace(conversation=HIT._replace(id="tax"))
-    screen = open_screen(finished.FinishedWorkScreen, window)
-    screen._groups = (commands.FinishedTaskGroup(HOSTILE, True, HOSTILE, (TURN,)),)
-    screen._absence = finished.AbsenceSection(window.state, [TURN, own], ())
-    ((key, task),) = screen._absence.tasks.items()
-    screen._absence.tasks[key] = task._replace(name=HOSTILE)
-    assert task.turns == [own]
-    assert "\x1b" not in "".join(span.text for at in ("0", "0/0", key) for span in screen.paint_result(at, 80, False))
-    assert "\x1b" not in task.list_entries()[-1].text
-    assert (
-        task._replace(result=TaskResult(None, TaskOutcome.PASSED, NOW, "test_tax.py")).outcome_label == "tests changed"
+    def make_turn(folder, ended):
+        return TURN._replace(conversation=HIT._replace(folder=folder, text=HOSTILE), ended=ended)
+
+    now = time.time()
+    first = commands.PastTask(HOSTILE, HOSTILE, "/src/tax", commands.REJECTED, now, now + 2)
+    again = first._replace(outcome=commands.LANDED, began_at=now + 3, changed_at=now + 6)
+    turns = (
+        make_turn("/src/taxes", now),
+        make_turn("/src/tax", now + 1),
+        make_turn("/src/tax/api", now + 4),
+        make_turn("/src/tax", now + 5),
     )
+    window = Window({})
+    window.scene.answers[commands.ListFinishedWork] = commands.FinishedTasksThisWeek(
+        groups=(commands.FinishedTaskGroup(HOSTILE, True, HOSTILE, turns),), past_tasks=(first, again)
+    )
+    screen = open_screen(finished.FinishedWorkScreen, window)
+    await screen.load_results()
+    (group,) = screen._groups
+    assert [(item.task, *item.turns) for item in group.items] == [
+        (again, *turns[2:]),
+        (first, turns[1]),
+        (None, turns[0]),
+    ]
+    assert group.totals.startswith("1 landed, 1 rejected, 1 other task")
+    assert "\x1b" not in "".join(span.text for at in ("0", "0/0", "0/2") for span in screen.paint_result(at, 80, False))
+    assert "\x1b" not in screen.get_transcript_for_result("0/0").excerpt[-1].text

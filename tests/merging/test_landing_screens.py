@@ -47,7 +47,7 @@ def test_status_line_says_what_was_cleaned_up_and_what_is_not_pushed():
     done = MergeQueueEntry("", "", "", "", "main", state=MergeState.MERGED, since=NOW)
     fleet = MergeScene().fleet._replace(merges={text: done._replace(text=text) for text in texts})
     expected = "1 merged, 1 cleaned up · Not pushed: main is 9 commits ahead of origin/main"
-    assert format_merge_queue_status(fleet, NOW).sentence == expected
+    assert format_merge_queue_status(fleet, NOW, lambda _: None).sentence == expected
 
 
 async def test_y_that_meets_the_plan_as_it_appears_must_be_pressed_again(monkeypatch):
@@ -73,7 +73,9 @@ async def test_y_that_meets_the_plan_as_it_appears_must_be_pressed_again(monkeyp
         await opened.until(lambda: scene.commands_of_type(QueueMerges))
 
 
-async def test_queue_names_no_branch_and_shows_an_undo_while_it_runs(project, comm_home, monkeypatch):
+async def test_queue_closes_after_a_clean_landing_and_names_no_branch_and_shows_an_undo_while_it_runs(
+    project, comm_home, monkeypatch
+):
     async def resume_slowly(*_):
         while not may_finish:  # noqa: ASYNC110  (the engine has a loop of its own)
             await asyncio.sleep(0.05)
@@ -87,6 +89,8 @@ async def test_queue_names_no_branch_and_shows_an_undo_while_it_runs(project, co
     async with joined_dashboard(comm_home, (100, 30)) as opened:
         await mark_and_plan(opened, "ab")
         await opened.pilot.press("ctrl+s")
+        await opened.until(lambda: opened.app.screen is opened.nav and "2 merged" in opened.screen_text())
+        await opened.pilot.press("L")
         await sees(opened, "2 merged", "Merged into main. Removed", "“Task b” into main", "undo")
         assert "wt/" not in opened.screen_text()
         await opened.pilot.press("backspace")

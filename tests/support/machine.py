@@ -42,10 +42,10 @@ class Machine:
         self.commands = Path(sys.executable).parent
         """The folder of the `sot-tui`, `sotd` and `python` to run."""
 
-    def run(self, *args, stdin_text=""):
+    def run(self, *args, stdin_text="", cwd=None):
         result = self._run(
             [self.commands / "sot-tui", *args],
-            cwd=self.project,
+            cwd=cwd or self.project,
             input=stdin_text,
             capture_output=True,
             text=True,

@@ -34,7 +34,7 @@ def test_pasted_list_is_shown_first_and_its_tasks_can_be_changed_in_the_list(nig
     window.wait_for_text("left out: by you")
     window.press("d")
     window.wait_for_text("Plan 1 task in shop?")
-    window.wait_for_text("1h of work for each task")
+    window.wait_for_text("1h for each task")
     window.press("w", "d", "m", "r")
     window.wait_for_text("in order, each on top")
     window.wait_for_text("auto mode")

@@ -12,6 +12,7 @@ from sot_tui.fleet.values import Absence
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.checks import line_text, summary
 from sot_tui.screens.conversation.values import Transcript
+from sot_tui.screens.list.entry_text import format_word
 from sot_tui.screens.planned import wording
 from sot_tui.screens.results import exchanges
 from sot_tui.screens.results.view import TaskResultView
@@ -56,7 +57,7 @@ def draw_result(state, line, read=(None, ())):
 )
 def test_line_and_result_of_a_task_that_needs_attention_warn_and_say_why(activity, check, style, reason):
     state, line = open_window(activity, check)
-    (badge,) = line_text.format_check_badge(line, NOW, narrow=False)
+    (badge,) = format_word(state.fleet, line, NOW)
     assert (badge[1], line_text.format_check_summary(line, NOW)) == (style, reason)
     assert line_text.is_told_by_check(line, NOW) == (not reason)
     assert any(span.style == "$state-error" for span in draw_result(state, line).spans) == (style == "warn")
@@ -74,7 +75,7 @@ def test_names_and_output_from_outside_hold_no_control_characters(monkeypatch):
     shown = (
         draw_result(state, line).plain,
         status_text.render_changes_panel(state.fleet, line, 100, lambda _: Content("")).plain,
-        status_text.format_pr_number_and_line_counts(state.fleet, line)[0].text,
+        status_text.format_pull_request_number(line)[0].text,
         wording.format_planned_task(make_task(text="a\x1b", note="b\x1b", arguments=("c\x1b",)), NOW).plain,
     )
     assert [text.count("␛") for text in shown] == [3, 2, 1, 3]

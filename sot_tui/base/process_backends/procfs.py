@@ -207,6 +207,23 @@ def set_own_process_name(name: str) -> None:
         file.write(name.encode())
 
 
+def is_runnable(pid: int) -> bool:
+    """Return whether one of a process's threads is using a processor, or waits for one."""
+    threads = map(int, os.listdir(f"{ROOT}/{pid}/task"))
+    return any(_read_proc_stat_fields(thread)[1][_STAT_STATE] == b"R" for thread in threads)
+
+
+def read_session_niceness(pid: int) -> int:
+    """Return the niceness of a process's autogroup, which is its session's (sched(7))."""
+    words = _read_proc_pid_file(pid, "autogroup").split()
+    return int(words[-1]) if words else 0
+
+
+def write_session_niceness(pid: int, niceness: int) -> None:
+    with open(f"{ROOT}/{pid}/autogroup", "wb", buffering=0) as file:
+        file.write(b"%d" % niceness)
+
+
 def _find_descriptors_for_file(pid: int, path: str) -> list[str]:
     wanted = os.lstat(path)
     descriptors = []

@@ -14,8 +14,8 @@ from sot_tui.work.checks.run import TurnCheck
 from sot_tui.work.checks.untested import advance_search
 from sot_tui.work.checks.values import CheckDetails
 from sot_tui.work.merge.context import MergeContext
+from sot_tui.work.priority import NICENESS
 
-NICENESS = 10
 SEARCH_NICENESS = 19
 
 

@@ -129,6 +129,25 @@ class FinishedTaskGroup(NamedTuple):
     tasks: tuple[FinishedTask, ...]
 
 
+LANDED, REJECTED, STILL_OPEN, REMOVED, UNKNOWN_OUTCOME = "landed", "rejected", "open", "removed", "unknown"
+"""What became of a task. One that was removed is known neither to have landed nor to have been rejected."""
+
+
+class PastTask(NamedTuple):
+    """A task with a worktree of its own, as our own records know it. Its title is untrusted."""
+
+    title: str
+    project: str
+    folder: str
+    outcome: str
+    began_at: float
+    changed_at: float
+    """When it was last known to finish, or to be decided."""
+    agent: str | None = None
+    """The id of its agent, while that is listed."""
+    cost: float | None = None
+
+
 @frozen
 class FinishedTasksThisWeek(ResultWithErrorField):
     """The tasks that agents finished this week, grouped by project. Today's groups come before the earlier ones."""
@@ -139,6 +158,7 @@ class FinishedTasksThisWeek(ResultWithErrorField):
     warning: str = ""
     """Which logs could not be read in full."""
     fault: str = ""
+    past_tasks: tuple[PastTask, ...] = ()
 
 
 @frozen

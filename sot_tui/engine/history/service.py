@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents.transcripts.reading import logs
 from sot_tui.agents.transcripts.reading.entries import LogReplacedError, entry_matches_query
-from sot_tui.base.errors import RefusedError
+from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.base.task_text import TRIAL_START
 from sot_tui.engine.client import (
     CONVERSATIONS_LIMIT,
     FINISHED_TASKS_LIMIT,
@@ -80,7 +81,8 @@ class _RunningSearch:
 class HistoryService:
     """Reads and searches agents' conversation logs for dashboards, in background threads."""
 
-    def __init__(self, _core: EngineCore) -> None:
+    def __init__(self, core: EngineCore) -> None:
+        self._core = core
         self._search_pool = GrowingThreadPool("history", _THREADS)
         self._page_pool = GrowingThreadPool("conversation", _THREADS)
         self._searches: dict[str, _RunningSearch] = {}
@@ -153,7 +155,8 @@ class HistoryService:
 
     async def list_finished_work(self, archive: TranscriptArchive, request: ListFinishedWork) -> FinishedTasksThisWeek:
         with archive:
-            return await self._search_pool.run(_collect_finished_work, archive, request)
+            work = await self._search_pool.run(_collect_finished_work, archive, request)
+        return await self._search_pool.run(_add_past_tasks, self._core, work, request.week_start)
 
 
 def _convert_hit_to_found_conversation(hit: search.ConversationHit) -> ConversationSearchHit:
@@ -182,11 +185,22 @@ def _collect_finished_work(archive: TranscriptArchive, request: ListFinishedWork
         turns = group.turns[: max(0, room)]
         room -= len(group.turns)
         tasks = tuple(
-            _convert_turn_to_finished_task(turn, is_headless=turn.hit.file.path in headless) for turn in turns
+            _convert_turn_to_finished_task(turn, is_headless=turn.hit.file.path in headless)
+            for turn in turns
+            if not turn.hit.text.startswith(TRIAL_START)
         )
         if tasks:
             described.append(FinishedTaskGroup(group.period, group.period == finished.TODAY, group.project, tasks))
     return FinishedTasksThisWeek(tuple(described), left_out=max(0, -room), warning=archive.describe_skipped_files())
+
+
+def _add_past_tasks(core: EngineCore, work: FinishedTasksThisWeek, since: float) -> FinishedTasksThisWeek:
+    from sot_tui.engine.history.past_tasks import list_past_tasks  # noqa: PLC0415  (not in the first frame)
+
+    try:
+        return replace(work, past_tasks=list_past_tasks(core.home, core.environ, core.fleet, since))
+    except UnreadableError as error:
+        return replace(work, warning=f"What became of the tasks is unknown: {error.message}")
 
 
 def _convert_turn_to_finished_task(turn: finished.FinishedTurn, *, is_headless: bool) -> FinishedTask:

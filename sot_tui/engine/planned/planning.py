@@ -66,8 +66,9 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
         source = _load_list(request.source, request.root, top, environ)
         project = os.path.realpath(git.find_repository(top).project_path) if os.path.lexists(f"{top}/.git") else top
         rejected = {task_id for task_id, decision in core.fleet.decisions.items() if decision.rejected}
+        earlier = EarlierTasks(core.home, project, known, rejected)
         try:
-            reading = ListReading(source, EarlierTasks(core.home, project, known, rejected).find)
+            reading = ListReading(source, earlier.find)
         except UsageError as error:
             return DraftPlan(why_empty=error.message)
         chosen = request.source._replace(
@@ -77,7 +78,7 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
         if not reading.tasks:
             return DraftPlan(reading=report)
         listed = reading.tasks
-        warnings = reading.warnings
+        warnings = [*earlier.warn_of_resemblance(listed), *reading.warnings]
         request = replace(request, source=source)
     check_limits([task.text for task in listed])
     slashed = [task for task in listed if begins_with_command(task.text)]

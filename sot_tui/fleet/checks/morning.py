@@ -162,18 +162,26 @@ def _allow_late_finish(absence: Absence, started: float, finished: float) -> flo
     return min(finished, until) if is_its_task and finished < until + _MARGIN_SECS else finished
 
 
-def _list_merged_results(fleet: Fleet, absence: Absence) -> list[TaskResult]:
-    """List the tasks that finished during an absence and have since been merged and removed, unless that was undone."""
+def list_merged_tasks(fleet: Fleet) -> list[MergedTask]:
+    """List the tasks that were merged and removed, unless that was undone."""
     undone = {merge.commit for merge in fleet.merges.values() if merge.state is MergeState.UNDONE}
-    until = absence.until or float("inf")
-    results = []
+    tasks = []
     for agent_id, task in fleet.merged_tasks.items():
         if task.check.state is CheckState.NO_CHANGES and not task.check.is_merged:
             continue  # its landing only cleaned it up
-        at = _allow_late_finish(absence, task.started, task.check.finished_at)
-        if int(absence.since) <= at <= until and task.commit not in undone and not get_roster(fleet).find(agent_id):
-            results.append(TaskResult(None, TaskOutcome.MERGED, task.check.finished_at, "", task))
-    return results
+        if task.commit not in undone and not get_roster(fleet).find(agent_id):
+            tasks.append(task)
+    return tasks
+
+
+def _list_merged_results(fleet: Fleet, absence: Absence) -> list[TaskResult]:
+    """List the merged tasks that finished during an absence."""
+    until = absence.until or float("inf")
+    return [
+        TaskResult(None, TaskOutcome.MERGED, task.check.finished_at, "", task)
+        for task in list_merged_tasks(fleet)
+        if int(absence.since) <= _allow_late_finish(absence, task.started, task.check.finished_at) <= until
+    ]
 
 
 def format_absence(absence: Absence, now: float) -> str:

@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 
 from sot_tui.agents.prompting.syntax import begins_with_literal_slash
-from sot_tui.base.light_typing import NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
 
 RUNS = SIDE_BY_SIDE, IN_ORDER, PHASES = "side-by-side", "in-order", "phases"
 NESTINGS = DETAILS, FOLLOWERS = "details", "followers"
@@ -19,8 +23,10 @@ MEANINGS = {
 }
 BY_USER = "by you"
 """Why a line in `TaskList.skip` is left out."""
+_EARLIER = re.compile(r"already (\w+) as ")
+"""Matches what `describe_earlier_task` returns."""
 
-_ITEM = re.compile(r"(?:[-*+•◦▪‣●○–—]|\d{1,4}[.)])\s+\S|(?P<box>[-*]?\s*\[[ xX]\]|[☐⬜])")
+_ITEM = re.compile(r"(?:[-*+•◦▪‣●○–—]|\d{1,4}[.)])\s+\S|(?P<box>[-*]?\s*\[[\sxX]\]|[☐⬜])")
 """The start of a list item, such as `- Fix it`, `2. Fix it` or `[ ] Fix it`."""
 _FILE = re.compile(r"""(?i)@?(["']?)((?:[~.]?/[^\n]*|\S+)\.(?:md|markdown|txt)|(?:\S*/)?(?-i:TODO))\1""")
 """The path of a task list, such as `@notes/plan.md`, `"./my tasks.txt"` or `TODO`."""
@@ -61,6 +67,23 @@ class ListLine(NamedTuple):
     def is_task(self) -> bool:
         return not (self.left_out or self.is_step)
 
+    @property
+    def earlier_state(self) -> str | None:
+        """What became of the item if it is left out for having been planned before, such as `merged`."""
+        match = _EARLIER.match(self.left_out)
+        return match[1] if match else None
+
+
+def describe_earlier_task(state: str, name: str) -> str:
+    return f"already {state} as {name}"
+
+
+def summarize_earlier_lines(lines: Iterable[ListLine]) -> str:
+    """Return one line that stands for all those that were planned before. It is empty unless there are several."""
+    states = Counter(line.earlier_state for line in lines if line.earlier_state)
+    counts = ", ".join(f"{count} {state}" for state, count in states.items())
+    return f"Left out, from earlier plans: {counts}" if states.total() > 1 else ""
+
 
 class ListReport(NamedTuple):
     """How a list was read."""
@@ -98,7 +121,8 @@ def is_clearly_list(text: str) -> bool:
     """Return whether a text has several checkboxes, or several items with nothing but headings above them."""
     lines = [line for line in map(str.strip, text.splitlines()) if line and not line.startswith("#")]
     items = list(filter(None, map(_ITEM.match, lines)))
-    return len(items) > 1 and bool(_ITEM.match(lines[0]) or len(re.findall(r"(?m)^[-*+\d.) \t]*\[[ xX]\]", text)) > 1)
+    boxes = [line for line in lines if re.match(r"[-*+\d.)\s]*\[[\sxX]\]", line)]
+    return len(items) > 1 and bool(_ITEM.match(lines[0]) or len(boxes) > 1)
 
 
 def may_be_list(text: str) -> bool:

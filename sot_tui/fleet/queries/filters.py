@@ -8,6 +8,7 @@ from sot_tui.fleet.checks.current import get_check_to_show
 from sot_tui.fleet.checks.wording import describe_check
 from sot_tui.fleet.overview import UNMERGED_SECTIONS, AgentListEntry
 from sot_tui.fleet.status.display import AgentDisplayStatus, build_display_status
+from sot_tui.fleet.status.signs import choose_sign
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -82,7 +83,7 @@ def _matches_term(term: FilterTerm, entry: AgentListEntry, status: AgentDisplayS
             # Releases listed such work as a need until it was seen, and then under the other names.
             words += ["unmerged", "needs"] if entry.why else ["unmerged", "inactive", "quiet"]
         return any(word.startswith(term.text) for word in words)
-    states = (entry.state.value, status.word, entry.state_label.lower())
+    states = (entry.state.value, status.word, entry.state_label.lower(), choose_sign(entry).word)
     if term.field == "state":
         return any(word.startswith(term.text) for word in states)
     names = (

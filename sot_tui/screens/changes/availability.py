@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.changes.open_task import OpenTask, ReviewSurface
 
 _NEEDS_DIFF = frozenset({"comment", "range", "fold", "mark", "open_editor", "search", "next_change", "previous_change"})
-_NEEDS_FOLDER = frozenset({"next_view", "reload", "review"})
+_NEEDS_FOLDER = frozenset({"next_view", "reload", "review", "shell"})
 _AT_END = frozenset({"next_waiting", "merge", "undo", "back", "clear_lock"})
 """The actions that remain on the summary at the end of the round."""
 _UNHINTED_FOR_TASKS = frozenset({"next_view", "mark", "review", "search", "to_files", "open_editor", "range", "reload"})
@@ -72,7 +72,7 @@ class ReviewAvailability:
         if name == "open_editor" and self._machine.machine:
             return (
                 f"That file is on {self._machine.machine}. To edit it there, press "
-                f"{key_label_for('back', KeyContext.CHANGES)} and then {key_label_for('shell')} for a shell"
+                f"{key_label_for('shell', KeyContext.CHANGES)} for a shell"
             )
         if name == "untested" and not self._diff.untested:
             return "No change is known to be untested"
@@ -83,7 +83,7 @@ class ReviewAvailability:
         line = task.line
         if name == "switch_view" and not task.has_page:
             return f"{task.name} has no result to show"
-        if name in {"merge", "review"} and line is None and not task.is_closed:
+        if name in {"merge", "review", "shell"} and line is None and not task.is_closed:
             return f"{task.name} is no longer in the list"
         return ""
 

@@ -10,8 +10,8 @@ from sot_tui.base.git.status import GitStatus, sum_changed_files_and_lines
 from sot_tui.base.plurals import pluralize
 from sot_tui.screens import show
 from sot_tui.screens.list.accepted import is_accepted
-from sot_tui.screens.list.entry_text import format_states
-from sot_tui.screens.list.headings import name_projects
+from sot_tui.screens.list.entry_text import format_notes, format_word, join_word_and_notes
+from sot_tui.screens.list.titles import name_projects
 from sot_tui.work import summary
 from sot_tui.work.review.values import DiffRange
 
@@ -83,7 +83,9 @@ def format_title(machine: WindowState, line: AgentListEntry, progress: str, widt
     """Return a task's title with its state, so that a warning is in sight wherever the page is scrolled to."""
     project = name_projects(machine.all_agents.entries.values()).get(line.project, "")
     right = show.make_sanitized_content("  " + " · ".join(filter(None, (project, progress))), "$second")
-    spans = format_states(machine.fleet, line, machine.now(), narrow=True) if line.has_result else []
+    word = format_word(machine.fleet, line, machine.now())
+    notes = format_notes(machine.fleet, line, machine.now(), narrow=True)
+    spans = join_word_and_notes(word, notes) if line.has_result else ()
     state = Content.assemble(" ", *((text, _STATE_STYLES.get(part, "$second")) for text, part in spans))
     title = show.sanitize(line.label.title or line.caption)
     if is_accepted(line):

@@ -7,6 +7,7 @@ joins it.
 from __future__ import annotations
 
 from enum import Enum
+from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.plurals import pluralize
@@ -46,16 +47,23 @@ class ReviewPass:
     """One round of the review. It remembers the user's decisions in order, for undo and the final summary.
 
     `list_keys` returns the listed agents in their order. `on_visit` is called with each one that is shown.
+    `open_shell` interrupts the round for a shell in a task's folder.
     """
 
     def __init__(
-        self, state: WindowState, list_keys: Callable[[], Iterable[str]], on_visit: Callable[[AgentListEntry], None]
+        self,
+        state: WindowState,
+        list_keys: Callable[[], Iterable[str]],
+        on_visit: Callable[[AgentListEntry], None],
+        open_shell: Callable[[ReviewPass, AgentListEntry], object],
     ) -> None:
         self._state = state.local_machine_state
         self._list_keys = list_keys
         self.on_visit = on_visit
+        self.open_shell = partial(open_shell, self)
         self._decided: list[DecidedTask] = []
         self._latest: dict[str, DecidedTask] = {}
+        self._forgotten_skips = 0
         self.read_ahead: TaskReading | None = None
         """The next task, which is read while the user reads this one."""
         self.waited_until = 0.0
@@ -95,12 +103,12 @@ class ReviewPass:
     def describe_progress(self, line: AgentListEntry) -> str:
         """Return a text such as `3 of 14`. It is empty for an agent that is no part of the round.
 
-        Each task counts once: one that has come back is no longer among the decided.
+        A task that has come back counts again, so that only an undo makes the number smaller.
         """
         if not self.is_waiting(line):
             return ""
         waiting = {line.identity, *(other.identity for other in self.list_waiting(line.identity))}
-        decided = len(self._latest.keys() - waiting)
+        decided = len(self._decided) + self._forgotten_skips
         total = decided + len(waiting)
         return f"{decided + 1} of {total}" if total > 1 else ""
 
@@ -125,7 +133,10 @@ class ReviewPass:
         self._set_decided(self._decided[:-1])
 
     def forget_skips(self) -> None:
-        self._set_decided([decided for decided in self._decided if decided.verdict is not Verdict.SKIPPED])
+        """Let the skipped tasks join the round again."""
+        kept = [decided for decided in self._decided if decided.verdict is not Verdict.SKIPPED]
+        self._forgotten_skips += len(self._decided) - len(kept)
+        self._set_decided(kept)
 
     def _set_decided(self, decided: list[DecidedTask]) -> None:
         self._decided = decided

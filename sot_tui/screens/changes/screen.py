@@ -577,6 +577,11 @@ class ChangesScreen(BaseScreen[None]):
         await editor_command.open_line_at_cursor(self.window_state, self.diff, task.diffs.shown, task.loader.range)
         task.diffs.action_reload(by_user=False)
 
+    def action_shell(self) -> None:
+        entry = self.open_task.line
+        if entry:
+            self._round.open_shell(entry)
+
     def action_review(self) -> None:
         entry = self.open_task.line
         if entry:

@@ -79,13 +79,6 @@ def format_review_badge(fleet: Fleet, line: AgentListEntry, *, is_crowded: bool)
     return [StyledTextSpan(f" {badge}", "strong" if review.open_findings else "dim")]
 
 
-def format_pr_number_and_line_counts(fleet: Fleet, line: AgentListEntry) -> list[StyledTextSpan]:
-    """Return the end of an agent's list entry: its pull request number and its added and removed line counts."""
-    status = find_git_status(fleet, line)
-    counts = format_line_counts(status.totals.added, status.totals.removed) if status and status.totals else []
-    return [*format_pull_request_number(line), *counts]
-
-
 def format_pull_request_number(line: AgentListEntry) -> list[StyledTextSpan]:
     if line.state is State.SHELL or describe_pull_request_updates(line.agent, line.state):
         return []  # the summary names the pull request already

@@ -18,9 +18,9 @@ if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry, AgentListSnapshot
 
 _SHORT = {
+    "check passed": "passed",
     "check failed": "failed",
     "base fails too": "base fails",
-    "asks a question": "asks",
     "changed nothing": "no change",
 }
 _STEP_WORDS = {
@@ -31,35 +31,27 @@ _STEP_WORDS = {
 }
 
 
-def format_check_badge(line: AgentListEntry, now: float, *, narrow: bool) -> list[StyledTextSpan]:
+def format_check_badge(line: AgentListEntry, now: float) -> StyledTextSpan | None:
+    """Return a word or two about a line's check, or None if there is nothing to say."""
     check = get_check_to_show(line.agent, now)
-    words = describe_check(check, line.task) if check else ""
-    if line.task and line.task.phase is Phase.REJECTED:
-        return [StyledTextSpan(" rejected", "second")]
-    if check and check.state is CheckState.NO_CHANGES and line.task and line.task.phase is Phase.ACCEPTED:
+    if check is None:
+        return None
+    if check.state is CheckState.AFTER_TURN and (line.why or check.attempt == 1):
+        return None  # a question, an error or the title needs the room
+    # A result keeps its word when main moves. Its page says that the landing checks it again.
+    words = describe_check(check._replace(has_base_moved=False), line.task)
+    if check.state is CheckState.NO_CHANGES and line.task and line.task.phase is Phase.ACCEPTED:
         words = Cause.NO_CHANGES.value
-    if not check or not words:
-        return []
-    if check.state is CheckState.AFTER_TURN and (line.why or (narrow and check.attempt == 1)):
-        return []  # a question, an error or the title needs the room
-    if line.task and line.task.cause is Cause.QUESTION:
-        style = "blocked"
-    elif needs_a_look(check, line.task):
-        style = "warn"
-    elif check.state is CheckState.PASSED:
-        style = "done"
-    else:
-        style = "second"
-    words = words.replace("check passed", "passed")
+    if not words:
+        return None
     if words == CheckState.CHECKING.value:
         words = _STEP_WORDS.get(check.step, words)
-    if narrow:
-        words = _SHORT.get(words, words).removeprefix("passed · ")
-        words = re.sub(r"^\d+ tests? changed", "tests changed", words)
-        words = re.sub(r" changes? untested", " untested", words)
-    elif words == CheckState.CHECKING.value:
-        words += "…"
-    return [StyledTextSpan(f" {words}", style)]
+    words = _SHORT.get(words, words).removeprefix("passed · ")
+    words = re.sub(r"^\d+ tests? changed", "tests changed", words)
+    words = re.sub(r" changes? untested", " untested", words)
+    if needs_a_look(check, line.task):
+        return StyledTextSpan(f" {words}", "warn")
+    return StyledTextSpan(f" {words}", "done" if check.state is CheckState.PASSED else "second")
 
 
 def format_check_summary(line: AgentListEntry, now: float) -> str:

@@ -125,7 +125,7 @@ class AgentActions(ActionGroup):
         from sot_tui.screens.list import lifecycle
 
         await lifecycle.open_shell(
-            self.selection.selected_agent_machine_state, self.selection, self.terminal, self.terminal_size()
+            self.window_state, self.selection.get_selected_entry_or_raise(), self.terminal, self.terminal_size()
         )
 
     def action_end(self) -> None:

@@ -1,12 +1,14 @@
 """The agent list widget: agents that need the user come first, then tasks by phase, then working and quiet agents.
 
-Entries do not move while the user may be about to pick one. An agent that no longer needs the user keeps its position
-until the cursor leaves it, unless the user has accepted or rejected it. Any other entry keeps its position briefly
-after being selected. No entry moves while the mouse pointer moves over the list, or while the user is marking agents.
+Entries do not move while the user may be about to pick one. The selected entry keeps its position briefly after it was
+selected, or has stopped needing the user. No entry moves while the mouse pointer moves over the list, or while the user
+is marking agents.
 """
 
 from __future__ import annotations
 
+from itertools import groupby
+from operator import attrgetter
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -16,8 +18,8 @@ from textual.message import Message
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection, SortKey
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.screens import show
-from sot_tui.screens.list import accepted, entry_rows, headings, layout
-from sot_tui.screens.list.entry_text import EntryTextCache
+from sot_tui.screens.list import accepted, entry_rows, layout, titles
+from sot_tui.screens.list.entry_text import EntryTextCache, has_size
 from sot_tui.screens.list.layout import AgentListRow, ListRowKind
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 
@@ -30,7 +32,6 @@ HOLD_SECS = 3.0
 """How long entries keep their positions after the cursor or pointer has moved."""
 MARKING_HOLD_SECS = 60.0
 """How long entries stay in place while the user marks agents. After that, a new question can rise to the top."""
-_LINES = frozenset({ListRowKind.LINE, ListRowKind.FIRST, ListRowKind.SECOND})
 
 
 class AgentList(LineList):
@@ -54,12 +55,11 @@ class AgentList(LineList):
         self._texts = EntryTextCache()
         self._heights: dict[str, int] = {}
         """The desired height of each entry that needs more than one row."""
-        self._headings: dict[str, headings.Heading] = {}
-        self._headings_of: int | None = None
-        """The list width for which the headings were built. None if they are out of date."""
+        self._titles: dict[str, titles.LineTitle] = {}
+        self._columns_by_width: dict[int, dict[AgentListSection, entry_rows.Columns]] = {}
         self._names: object = None
-        self._longest = 0
-        """The width of the longest heading."""
+        self._settled: tuple[str, float] | None = None
+        """The selected entry that has stopped needing the user, and when."""
         self._stepped_at = self._pointed_at = self._marking_at = float("-inf")
 
     def set_entries(self, lines: Mapping[str, AgentListEntry], first: str = "") -> None:
@@ -69,17 +69,16 @@ class AgentList(LineList):
         previous = self._sort_keys
         self._sort_keys = {key: line.sort_key for key, line in self._lines.items()}
         self._sort_keys |= held_places
-        # The order and the headings are rebuilt only if a sort key or something that a heading shows has changed.
-        names = [(line.label, line.project, line.follows, line.mark.pinned) for line in lines.values()]
+        # The order and the columns are rebuilt only if a sort key or something that they depend on has changed.
+        names = [(line.label, line.project, line.follows, line.mark.pinned, has_size(line)) for line in lines.values()]
         has_changed = previous != self._sort_keys or names != self._names
         if has_changed:
             order = sorted(self._sort_keys, key=self._sort_keys.__getitem__)
             if any(line.follows for line in lines.values()):
-                order = headings.put_followers_below(order, lines, self._sort_keys)
+                order = titles.put_followers_below(order, lines, self._sort_keys)
             self._names = names
-            self._headings_of = None
             self._ordered = [AgentListRow(ListRowKind.LINE, self._sort_keys[key].section, key) for key in order]
-            self._update_headings()
+            self._update_titles()
         self._arranger.uncounted = self._window_state.fleet.operator
         was_held = self._arranger.held
         self._arranger.held = self._find_entries_held_in_old_section()
@@ -90,15 +89,25 @@ class AgentList(LineList):
             self._remember_previous_line_positions(old_positions)
             self.repaint()
 
-    def _update_headings(self) -> None:
-        if self._headings_of == self.size.width:
-            return
-        self._headings_of = self.size.width
-        projects = headings.name_projects(self._window_state.all_agents.entries.values())
-        lines = [(slot.section, self._lines[slot.key]) for slot in self._ordered]
-        self._headings = headings.build_headings(lines, projects, self.size.width - entry_rows.MARGIN_CELLS)
-        self._ordered = [slot._replace(text=self._headings[slot.key].group) for slot in self._ordered]
-        self._longest = max((heading.width for heading in self._headings.values()), default=0)
+    def _update_titles(self) -> None:
+        projects = titles.name_projects(self._window_state.all_agents.entries.values())
+        self._titles = titles.build_titles([(slot.section, self._lines[slot.key]) for slot in self._ordered], projects)
+        self._columns_by_width = {}
+
+    def _get_columns(self, key: str, width: int) -> entry_rows.Columns:
+        if width not in self._columns_by_width:
+            self._columns_by_width[width] = self._choose_columns_by_section(width)
+        return self._columns_by_width[width][self._sort_keys[key].section]
+
+    def _choose_columns_by_section(self, width: int) -> dict[AgentListSection, entry_rows.Columns]:
+        has_sizes = any(map(has_size, self._lines.values()))
+        columns = entry_rows.choose_columns(self._titles.values(), width, has_sizes=has_sizes)
+        by_section = dict.fromkeys(AgentListSection, columns)
+        for section, slots in groupby(self._ordered, attrgetter("section")):
+            if section >= AgentListSection.WORKING:
+                longest_title = max(self._titles[slot.key].width for slot in slots)
+                by_section[section] = columns.with_room_for_summaries(longest_title)
+        return by_section
 
     @property
     def entry_under_cursor(self) -> AgentListEntry | None:
@@ -126,11 +135,26 @@ class AgentList(LineList):
             return list(previous)
         if key is None or key not in previous:
             return []
-        entry = self.entry_under_cursor
-        is_decided = entry is not None and (accepted.is_accepted(entry) or accepted.is_rejected(entry))
-        needed_user = previous[key].section is AgentListSection.NEEDS and not is_decided
         was_just_selected = monotonic() - self._stepped_at < HOLD_SECS
-        return [key] if needed_user or was_just_selected else []
+        return [key] if self._hold_among_needs(key, previous[key]) or was_just_selected else []
+
+    def _hold_among_needs(self, key: str, place: SortKey) -> bool:
+        """Return whether the selected entry keeps its place among the needs, and note when its need has ended.
+
+        It stays for a moment, so that the next key still goes to the need below. After that, the heading would lie.
+        """
+        settled = self._settled
+        self._settled = None
+        entry = self.entry_under_cursor
+        if entry is None or place.section is not AgentListSection.NEEDS:
+            return False
+        if accepted.is_accepted(entry) or accepted.is_rejected(entry):
+            return False
+        if entry.sort_key.section is AgentListSection.NEEDS:
+            return True
+        settled_at = settled[1] if settled and settled[0] == key else monotonic()
+        self._settled = (key, settled_at)
+        return monotonic() - settled_at < HOLD_SECS
 
     def _find_entries_held_in_old_section(self) -> frozenset[str]:
         lines = self._lines if self._is_user_marking_agents else {}
@@ -159,13 +183,12 @@ class AgentList(LineList):
 
     @property
     def _row_keys(self) -> Sequence[str | None]:
-        return [slot.key if slot.kind in _LINES else None for slot in self._slots]
+        return [slot.key if slot.kind is ListRowKind.LINE else None for slot in self._slots]
 
     def _update_virtual_size(self) -> None:
         """Do nothing. The agent list always fits its area, so it has no scrollable height to update."""
 
     def _scroll_to_selection(self) -> None:
-        self._update_headings()
         heights = self._measure_multi_row_entries()
         self._heights = heights
         lines = [slot._replace(rows=heights[slot.key]) if slot.key in heights else slot for slot in self._ordered]
@@ -184,7 +207,7 @@ class AgentList(LineList):
         heights = {}
         for key, line in self._lines.items():
             text = self._texts.get(self._window_state.machine_state_for_entry(line), line)
-            height = entry_rows.count_rows_needed_for_entry(line, text, self._headings[key], width)
+            height = entry_rows.count_rows_needed_for_entry(line, text, self._get_columns(key, width))
             if height > 1:
                 heights[key] = height
         return heights
@@ -194,9 +217,11 @@ class AgentList(LineList):
 
     def _get_line_key_and_spans_at_row(self, row: int, width: int) -> tuple[str | None, tuple[StyledTextSpan, ...]]:
         slot = self._list_row_at(row)
-        if slot.kind not in _LINES or slot.key not in self._lines:
-            indent = "   " if slot.kind is ListRowKind.FOLD else " "
-            text = show.fit_to_width(indent + slot.text, width)
+        if slot.kind is ListRowKind.HEADING:
+            name = show.fit_to_width(f" {slot.text} ", min(width, len(slot.text) + 2))
+            return None, (StyledTextSpan(name, "second"), StyledTextSpan("─" * (width - len(name) - 1), "dim"))
+        if slot.kind is not ListRowKind.LINE or slot.key not in self._lines:
+            text = show.fit_to_width(f"   {slot.text}", width)
             is_need = slot.kind is ListRowKind.FOLD and slot.section is AgentListSection.NEEDS
             return None, (StyledTextSpan(text, "blocked" if is_need else "dim"),)
         line = self._lines[slot.key]
@@ -204,11 +229,10 @@ class AgentList(LineList):
         appearance = entry_rows.EntryAppearance(
             line,
             self._texts.get(machine, line),
-            self._headings[slot.key],
+            self._titles[slot.key],
             has_cursor=slot.key == self.selected_key and self.has_focus,
             is_marked=line.identity in self._window_state.marked,
-            list_width=width,
-            longest_heading=self._longest,
+            columns=self._get_columns(slot.key, width),
         )
         pieces = entry_rows.render_entry_row(appearance, slot)
         # Dim an entry that shows only the last known state.

@@ -172,6 +172,8 @@ class ActionAvailability:
 
     def _why_unavailable_for_selected_agent(self, name: str, line: AgentListEntry | None) -> str:
         fleet = self._selection.selected_agent_machine_state.fleet
+        if name == "messages" and self._selection.find_machine_with_unread_mail():
+            return ""
         opens_own_inbox = name == "messages" and line is None and bool(fleet.operator)
         if name not in _NEED_LINE or opens_own_inbox or (name == "reply" and self._answerer.free_text_key_hint_label):
             return ""
@@ -348,10 +350,12 @@ class ActionAvailability:
             return ()
         if line.agent.planned:
             return (*planned.ACTION_LABELS, *EVERYDAY_ACTIONS)
+        mail = ("messages",) if self._selection.find_machine_with_unread_mail() else ()
+        others = (*EVERYDAY_ACTIONS, *mail)
         # A task that awaits review or merging offers those steps first, whatever its agent's state.
         if line.has_result and line.task and line.task.phase in {Phase.TO_REVIEW, Phase.ACCEPTED}:
-            return ("undo", "changes", "merge", *_MOST_USEFUL[State.DONE].split(), *EVERYDAY_ACTIONS)
-        return ("undo", "feedback", "continue_agents", *_MOST_USEFUL.get(line.state, "").split(), *EVERYDAY_ACTIONS)
+            return ("undo", "changes", "merge", *_MOST_USEFUL[State.DONE].split(), *others)
+        return ("undo", "feedback", "continue_agents", *_MOST_USEFUL.get(line.state, "").split(), *others)
 
     def _label_merge_key(self) -> str:
         selection = self._selection

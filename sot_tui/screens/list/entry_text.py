@@ -1,4 +1,4 @@
-"""Collects the changing text of an agent's list entry: its summary, line counts, message counts and age."""
+"""Collects the changing text of an agent's list entry: its word, summary, notes, size and age."""
 
 from __future__ import annotations
 
@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet import usage
-from sot_tui.fleet.overview import AgentListEntry, AgentListSection
+from sot_tui.fleet.lifecycle.phases import Cause
+from sot_tui.fleet.status import signs
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.status.peer_mail import format_mail_notes
 from sot_tui.fleet.values import Fleet, MailCountStatus, State
@@ -22,24 +23,25 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sot_tui.base.git.status import GitStatus
+    from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.window_state import WindowState
 
-_LONG_SECS = 3600
-"""From this age on, even a narrow list shows how long an agent has been working."""
+_WORD_STYLES = {State.BLOCKED: "blocked", State.ERROR: "warn", State.INTERRUPTED: "warn"}
+_WITHOUT_CONFLICT_NOTE = frozenset({Cause.DID_NOT_LAND, Cause.RETURNED, Cause.REJECTED})
+_REFINED_BY_CHECK = frozenset({signs.FINISHED, signs.CHECKING, signs.WAITING})
+"""The signs whose word gives way to the check's, which says the same more exactly."""
 
 
 class EntryText(NamedTuple):
-    """The sanitised text that follows an agent's title in the list."""
+    """The sanitised text that follows an agent's title in the list. Each span begins with its gap."""
 
+    word: tuple[StyledTextSpan, ...]
+    """Empty for a line that neither needs the user nor has a result. Its summary says what it does."""
     summary: str
-    diff_stat: tuple[StyledTextSpan, ...]
-    """The pull request's number, and the numbers of added and removed lines."""
-    states: tuple[tuple[StyledTextSpan, ...], ...]
-    """The agent's check, merge, review, queue and messages, in three widths: full, short, and as one sign."""
-    age: tuple[StyledTextSpan, ...]
-    is_age_notable: bool
+    notes: tuple[tuple[StyledTextSpan, ...], ...]
+    """The agent's review, queue, messages and the like, in three widths: full, short, and as one sign."""
     size: tuple[StyledTextSpan, ...] = ()
-    """For a finished task, the numbers of added and removed lines in columns of a fixed width."""
+    age: tuple[StyledTextSpan, ...] = ()
 
 
 class EntryTextCache:
@@ -76,6 +78,31 @@ def collect_entry_text(machine: WindowState, line: AgentListEntry) -> EntryText:
     """Return the current text of an agent that runs on `machine`."""
     fleet = machine.fleet
     now = machine.now()
+    word = format_word(fleet, line, now)
+    summary = _choose_summary(machine, line)
+    if word and summary == signs.name_state(line):
+        summary = ""
+    if machine.outage:
+        outage_age = show.format_age(machine.outage.since, machine.local_machine_time())
+        return EntryText(word, summary, ((StyledTextSpan(f" as of {outage_age} ago", "dim"),),) * 3)
+    long = format_notes(fleet, line, now, narrow=False)
+    short = format_notes(fleet, line, now, narrow=True)
+    since = build_display_status(fleet, line.agent, now).since
+    if line.has_result and line.check and line.check.finished_at:
+        since = line.check.finished_at  # otherwise seeing the result would reset its age
+    age = () if since is None else (StyledTextSpan(f" {show.format_age(since, now):>3}", "dim"),)
+    size = _format_size(status_text.find_git_status(fleet, line)) if has_size(line) else ()
+    return EntryText(word, summary, (long, short, _reduce_to_sign(short)), size, age)
+
+
+def has_size(line: AgentListEntry) -> bool:
+    """Return whether a line shows how much its agent has changed. During a turn, the activity gets that room."""
+    return line.has_result or line.state in {State.DONE, State.IDLE, State.ENDED}
+
+
+def _choose_summary(machine: WindowState, line: AgentListEntry) -> str:
+    fleet = machine.fleet
+    now = machine.now()
     answered = machine.get_time_user_answered_agent(line.agent) is not None
     merge = progress_text.format_merge_summary_for_agent_list(fleet, line, now)
     obstacle = obstacle_text.describe_obstacle(fleet, line)
@@ -92,34 +119,21 @@ def collect_entry_text(machine: WindowState, line: AgentListEntry) -> EntryText:
         and not (merge or obstacle)
         and line.state in {State.DONE, State.IDLE, State.ENDED, State.STALE}
     ):
-        summary = f"Merged · {summary}" if line.why else f"Merged into {show.sanitize(git.base)}"
-    diff_stat = [] if line.state is State.BLOCKED else status_text.format_pr_number_and_line_counts(fleet, line)
-    if machine.outage:
-        stale = StyledTextSpan(
-            f" as of {show.format_age(machine.outage.since, machine.local_machine_time())} ago", "dim"
-        )
-        return EntryText(summary, tuple(diff_stat), ((stale,),) * 3, (), is_age_notable=False)
-    long = tuple(format_states(fleet, line, now, narrow=False))
-    short = tuple(format_states(fleet, line, now, narrow=True))
-    since = build_display_status(fleet, line.agent, now).since
-    if line.has_result and line.check and line.check.finished_at:
-        since = line.check.finished_at  # otherwise seeing the result would reset its age
-    age = () if since is None else (StyledTextSpan(f" {show.format_age(since, now):>3}", "dim"),)
-    is_long = since is not None and line.sort_key.section is AgentListSection.WORKING and now - since >= _LONG_SECS
-    is_notable = is_long or (line.why is not None and not line.has_result)
-    size = _format_size(git) if line.has_result else ()
-    return EntryText(summary, tuple(diff_stat), (long, short, _reduce_to_sign(short)), age, is_notable, size)
+        return f"Merged · {summary}" if line.why else f"Merged into {show.sanitize(git.base)}"
+    return summary
 
 
-def _reduce_to_sign(states: Sequence[StyledTextSpan]) -> tuple[StyledTextSpan, ...]:
-    """Return what is left of the states of an agent that has no result, where they do not fit."""
-    has_warning = any(state.part in {"warn", "removed", "strong"} for state in states)
+def _reduce_to_sign(notes: Sequence[StyledTextSpan]) -> tuple[StyledTextSpan, ...]:
+    """Return what is left of a line's notes where they do not fit."""
+    has_warning = any(note.part in {"warn", "removed", "strong"} for note in notes)
     return (StyledTextSpan(" !", "warn"),) if has_warning else ()
 
 
 def _format_size(git: GitStatus | None) -> tuple[StyledTextSpan, ...]:
     totals = git.totals if git else None
-    counts = (("+", totals.added if totals else 0, "added"), ("−", totals.removed if totals else 0, "removed"))
+    if totals is None or not (totals.added or totals.removed):
+        return ()
+    counts = (("+", totals.added, "added"), ("−", totals.removed, "removed"))
     return tuple(StyledTextSpan(f" {_abbreviate(sign, count):>4}", style) for sign, count, style in counts)
 
 
@@ -129,22 +143,38 @@ def _abbreviate(sign: str, count: int) -> str:
     return f"{sign}{count}" if count else ""
 
 
-def format_states(fleet: Fleet, line: AgentListEntry, now: float, *, narrow: bool) -> list[StyledTextSpan]:
-    """Return the badges after an agent's summary: context use, merge, check, review, queue and messages."""
+def _has_word(line: AgentListEntry) -> bool:
+    return line.why is not None or (line.has_result and line.task is not None)
+
+
+def format_word(fleet: Fleet, line: AgentListEntry, now: float) -> tuple[StyledTextSpan, ...]:
+    """Return the word that says why a line needs the user, or what its result is."""
+    if not _has_word(line):
+        return ()
+    sign = signs.choose_sign(line)
+    merge = progress_text.format_merge_badge_for_agent_list(fleet, line)
+    if merge and sign.state is not State.BLOCKED and not line.is_blocked:
+        return (StyledTextSpan(*merge),)
+    check = format_check_badge(line, now) if sign in _REFINED_BY_CHECK else None
+    return (check or StyledTextSpan(f" {sign.word}", _WORD_STYLES.get(sign.state, "second")),)
+
+
+def format_notes(fleet: Fleet, line: AgentListEntry, now: float, *, narrow: bool) -> tuple[StyledTextSpan, ...]:
+    """Return what a line says besides its word: context use, conflicts, review, queue, messages and pull request."""
     mail = line.agent.mail
     context = usage.format_context_usage_if_high(line.agent.session, short=narrow)
     tail = [StyledTextSpan(context, "strong")] if context else []
-    badge = obstacle_text.format_badge(line) or progress_text.format_merge_badge_for_agent_list(fleet, line)
-    tail += [StyledTextSpan(*badge)] if badge else status_text.format_conflict_warning(fleet, line)
-    check = [] if badge else format_check_badge(line, now, narrow=narrow)
-    if narrow and tail and check == [StyledTextSpan(" passed", "done")]:
-        check = []  # the column has room for one word, and the warning says more
-    if check and tail:
-        tail.append(StyledTextSpan(",", "second"))
-    tail += check
+    merge = progress_text.format_merge_badge_for_agent_list(fleet, line)
+    is_explained = line.is_blocked or (line.task is not None and line.task.cause in _WITHOUT_CONFLICT_NOTE)
+    if not (merge or is_explained):
+        tail += status_text.format_conflict_warning(fleet, line)
+    if not _has_word(line):
+        badge = StyledTextSpan(*merge) if merge else format_check_badge(line, now)
+        if badge:
+            tail.append(badge)
     if fleet.hand_overs and line.agent.workspace_id in fleet.hand_overs:
         tail.append(StyledTextSpan(" handing over", "second"))
-    tail += status_text.format_review_badge(fleet, line, is_crowded=narrow and bool(tail))
+    tail += status_text.format_review_badge(fleet, line, is_crowded=narrow)
     queue = line.agent.queue
     if queue.prompts:
         tail.append(
@@ -159,4 +189,10 @@ def format_states(fleet: Fleet, line: AgentListEntry, now: float, *, narrow: boo
     elif mail.unread and not narrow and line.state not in {State.YOU, State.STALE}:
         doubt = "?" if mail.trust is MailCountStatus.BUSY else ""
         tail.append(StyledTextSpan(f" {mail.unread:,}{doubt} unread", "dim"))
-    return tail
+    return (*tail, *status_text.format_pull_request_number(line))
+
+
+def join_word_and_notes(word: Sequence[StyledTextSpan], notes: Sequence[StyledTextSpan]) -> tuple[StyledTextSpan, ...]:
+    is_phrase = bool(notes) and notes[0].text.lstrip()[:1].isalnum()
+    comma = [StyledTextSpan(",", "second")] if word and is_phrase else []
+    return (*word, *comma, *notes)

@@ -1,8 +1,7 @@
 """Divides the window between the agent list and the terminal, and assigns list entries to rows.
 
 If the entries do not fit, the list saves space in this order:
-- it drops the extra rows of inactive agents, then the blank rows;
-- it drops the second rows of working agents, then those of agents that need the user;
+- it drops the second rows of agents at rest, then those of working agents, then those of agents that need the user;
 - it collapses the inactive agents, then the working ones.
 
 A collapsed group is one row that counts the hidden entries. Agents that need the user collapse last, and stay on top
@@ -16,6 +15,8 @@ from __future__ import annotations
 
 from collections import Counter
 from enum import Enum, auto
+from itertools import groupby
+from operator import attrgetter
 from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
@@ -28,14 +29,15 @@ BELOW_FROM = 60
 BESIDE_FROM = 120
 """Minimum window widths for placing the terminal below the list, and beside it."""
 PANEL_ROWS = 6
-_MIN_LIST_WIDTH = 38
+_MIN_LIST_WIDTH = 58
 _MAX_LIST_WIDTH = 78
-_TERMINAL_WIDTH = 120
+_TERMINAL_WIDTH = 80
 """The list grows beyond its minimum width only once the terminal beside it is this wide."""
 _DIVIDER_WIDTH = 2
 _TALL_FROM = 36
 """The minimum window height for typing in a terminal below the list."""
 _PANEL_FROM = 50
+_PANEL_FROM_WIDTH = 182
 _MIN_TERMINAL_WIDTH = 20
 _MIN_TERMINAL_HEIGHT = 5
 """The minimum terminal size. Agents draw nothing useful in less."""
@@ -50,14 +52,6 @@ _SCROLLED_ROWS = 3
 """The fewest rows in which a list can scroll: an entry, with a count of the hidden ones above and below it."""
 MAX_SUMMARY_ROWS = 3
 """The maximum number of rows for a need's summary."""
-_TEXT_PANE_CELLS = 50
-"""The width that a pane without a terminal keeps."""
-_PHASE_HEADINGS = {
-    AgentListSection.NEEDS: "Needs you",
-    AgentListSection.REVIEW: "To review",
-    AgentListSection.ACCEPTED: "Accepted",
-}
-"""The sections that the top bar counts."""
 
 
 class ListAndPaneLayout(NamedTuple):
@@ -79,11 +73,6 @@ class ListAndPaneLayout(NamedTuple):
         is_low = self.kind == "below" and not self.has_typing_room
         return self._replace(list_cells=min(self.list_cells, _SCROLLED_ROWS)) if is_low else self
 
-    def with_wider_list(self, width: int) -> ListAndPaneLayout:
-        """Give the list the room that a pane without a terminal can spare."""
-        cells = min(width - _DIVIDER_WIDTH - _TEXT_PANE_CELLS, _MAX_LIST_WIDTH)
-        return self._replace(list_cells=max(self.list_cells, cells)) if self.kind == "beside" else self
-
     def with_room_for_edit(self, rows: int, height: int) -> ListAndPaneLayout:
         """Shrink a short window's list, if an edit of `rows` rows then fits in the `height` that they share."""
         cells = height - _PANE_HEADER_ROWS - rows
@@ -104,18 +93,20 @@ class ListAndPaneLayout(NamedTuple):
 def choose_window_split(width: int, height: int, entry_count: int, need_count: int) -> ListAndPaneLayout:
     """Decide how to divide the window between the agent list and the terminal pane.
 
-    In a short window, the terminal pane shrinks so that the list can show the agents that need the user.
+    Side by side, only the window's width counts, so the divider stays put. In a short window, the terminal pane shrinks
+    so that the list can show the agents that need the user.
     """
     if width >= BESIDE_FROM:
         spare_width = width - _TERMINAL_WIDTH - _DIVIDER_WIDTH
         list_width = max(_MIN_LIST_WIDTH, min(_MAX_LIST_WIDTH, spare_width))
-        return ListAndPaneLayout("beside", list_width, panel=height >= _PANEL_FROM and list_width >= BELOW_FROM)
+        return ListAndPaneLayout("beside", list_width, panel=height >= _PANEL_FROM and width >= _PANEL_FROM_WIDTH)
     if width < BELOW_FROM:
         return ListAndPaneLayout("alone", has_typing_room=False)
     if height >= _TALL_FROM:
         return ListAndPaneLayout("below", height * 2 // 5)
     half_height = (height - _FRAME_ROWS) // 2
-    height_for_needs = min(need_count + _SCROLLED_ROWS, height - _ROWS_KEPT_FROM_NEEDS)
+    # The needs have their heading above them, and the scrolled rest below.
+    height_for_needs = min(need_count + 1 + _SCROLLED_ROWS, height - _ROWS_KEPT_FROM_NEEDS)
     max_height = max(half_height, height_for_needs)
     list_height = min(entry_count + _HEADING_ROWS, max_height)
     return ListAndPaneLayout("below", max(1, list_height), has_typing_room=False)
@@ -126,13 +117,8 @@ class ListRowKind(Enum):
 
     EMPTY = auto()
     HEADING = auto()
-    PROJECT = auto()
     LINE = auto()
-    """An entry that has a single row."""
-    FIRST = auto()
-    """The first row of an entry that has several."""
-    SECOND = auto()
-    """Any row of an entry after its first."""
+    """Any row of an entry."""
     FOLD = auto()
     """A count of hidden entries."""
 
@@ -145,7 +131,7 @@ class AgentListRow(NamedTuple):
     key: str = ""
     """The key of the row's entry. For a collapsed group, that of the nearest hidden entry."""
     text: str = ""
-    """A heading's words. For an entry, the project to name above it."""
+    """The words of a heading, or of a count of hidden entries."""
     rows: int = 1
     """The number of rows that the entry wants or, once arranged, has."""
     part: int = 0
@@ -153,7 +139,6 @@ class AgentListRow(NamedTuple):
 
 
 EMPTY = AgentListRow(ListRowKind.EMPTY)
-_HEADINGS = (ListRowKind.HEADING, ListRowKind.PROJECT)
 
 
 class _RowLimits(NamedTuple):
@@ -169,66 +154,23 @@ class _RowLimits(NamedTuple):
         return self.working if section is AgentListSection.WORKING else self.others
 
 
-_ALL_TALL = _RowLimits(needs=4, working=2, others=2)
-_ACTIVE_TALL = _RowLimits(needs=4, working=2, others=1)
-_ACTIVE_TWO_ROWS = _RowLimits(needs=2, working=2, others=1)
-_NEEDS_TALL = _RowLimits(needs=4, working=1, others=1)
-_NEEDS_TWO_ROWS = _RowLimits(needs=2, working=1, others=1)
-_ALL_ONE_ROW = _RowLimits(needs=1, working=1, others=1)
+_ROW_LIMITS = (
+    _RowLimits(needs=4, working=2, others=2),
+    _RowLimits(needs=4, working=2, others=1),
+    _RowLimits(needs=4, working=1, others=1),
+    _RowLimits(needs=2, working=1, others=1),
+    _RowLimits(needs=1, working=1, others=1),
+)
+"""Each is tighter than the one before, in the order that the module's docstring gives."""
 
 
-def _find_tallest_layout_that_fits(sections: Sequence[list[AgentListRow]], height: int) -> list[AgentListRow]:
-    """Lay out all entries in `height` rows, giving them as many extra rows and blank separators as fit."""
-    # Each attempt is tighter than the one before, in the order that the module's docstring gives.
-    for limits in (_ALL_TALL, _ACTIVE_TALL, _ACTIVE_TWO_ROWS):
-        rows = _expand_entries(sections, limits, spaced=True)
-        if len(rows) < height:
-            return rows
-    if any(entry.rows > 1 for entry in sections[AgentListSection.WORKING]):
-        rows = _expand_entries_in_two_groups(sections)
-        if len(rows) <= height:
-            return rows
-    rows = _expand_entries(sections, _NEEDS_TALL, spaced=True)
-    if len(rows) < height:
-        return rows
-    compact = _expand_entries(sections, _NEEDS_TWO_ROWS, spaced=False)
-    limits = _NEEDS_TWO_ROWS if len(compact) <= height else _ALL_ONE_ROW
-    rows = _expand_entries(sections, limits, spaced=True)
-    return rows if len(rows) < height else _expand_entries(sections, limits, spaced=False)
-
-
-def _expand_entries_in_two_groups(sections: Sequence[list[AgentListRow]]) -> list[AgentListRow]:
-    """Return the rows of all sections, with a blank row only above the needs and above the rest."""
-    needs, *rest = sections
-    rows = []
-    for group in ([needs], rest):
-        group_rows = _expand_entries(group, _ACTIVE_TWO_ROWS, spaced=False)
-        if group_rows:
-            rows += [EMPTY, *group_rows]
-    return rows
-
-
-def _expand_entries(sections: Sequence[list[AgentListRow]], limits: _RowLimits, *, spaced: bool) -> list[AgentListRow]:
-    """Return the rows of all sections, with each entry expanded to as many rows as it wants and `limits` allows.
-
-    With `spaced`, blank rows separate the groups.
-    """
+def _expand_entries(entries: Sequence[AgentListRow], limits: _RowLimits) -> list[AgentListRow]:
+    """Give each entry as many rows as it wants and `limits` allows."""
     rows: list[AgentListRow] = []
-    for section in sections:
-        for index, entry in enumerate(section):
-            height = min(entry.rows, limits.for_section(entry.section))
-            if spaced and (index == 0 or _wants_blank_row_above(entry, height, rows[-1])):
-                rows.append(EMPTY)
-            rows.append(entry._replace(kind=ListRowKind.FIRST if height > 1 else entry.kind, rows=height))
-            rows += (entry._replace(kind=ListRowKind.SECOND, rows=height, part=part) for part in range(1, height))
+    for entry in entries:
+        height = min(entry.rows, limits.for_section(entry.section))
+        rows += (entry._replace(rows=height, part=part) for part in range(height))
     return rows
-
-
-def _wants_blank_row_above(entry: AgentListRow, height: int, above: AgentListRow) -> bool:
-    """Within a section, only the needs are spaced: before a project's name, and around an entry of several rows."""
-    if above.kind in _HEADINGS or entry.section is not AgentListSection.NEEDS:
-        return False
-    return height > 1 or above.rows > 1 or entry.kind is ListRowKind.PROJECT
 
 
 class AgentListRowArranger:
@@ -243,49 +185,34 @@ class AgentListRowArranger:
 
     def arrange_rows(self, entries: Sequence[AgentListRow], height: int, selected: str | None) -> list[AgentListRow]:
         """Return the rows of the list to display: at most `height` of them, always including the selected entry."""
-        needs, *others = (
-            self._add_headings([entry for entry in entries if entry.section is section]) for section in AgentListSection
-        )
-        rest = [row for section in others for row in section]
-        # The top bar's count is heading enough, unless it also counts other sections.
-        has_phases = any(row.section in _PHASE_HEADINGS for row in rest)
-        if needs and has_phases and len(needs) + len(rest) < height:
-            heading = _PHASE_HEADINGS[AgentListSection.NEEDS]
-            needs.insert(0, AgentListRow(ListRowKind.HEADING, AgentListSection.NEEDS, text=heading))
-        if len(needs) + len(rest) <= height:
-            return _find_tallest_layout_that_fits((needs, *others), height)
+        rows = self._add_headings(entries)
+        if len(rows) <= height:
+            layouts = (_expand_entries(rows, limits) for limits in _ROW_LIMITS)
+            return next(expanded for expanded in layouts if len(expanded) <= height)
+        rows = [row._replace(rows=1) if row.rows > 1 else row for row in rows]
+        needs = [row for row in rows if row.section is AgentListSection.NEEDS]
+        rest = rows[len(needs) :]
         # The list must scroll. With the cursor on an agent that needs the user, it scrolls as a whole. Otherwise those
         # agents stay on top and the rest scrolls below them.
         if any(need.key == selected for need in needs):
             self._tops["rest"] = 0
-            return self._choose_visible_rows("needs", needs + rest, height, selected)
+            return self._choose_visible_rows("needs", rows, height, selected)
         self._tops["needs"] = 0
         min_pinned_height = min(1, height - 1)  # one row, unless that would leave none for the selected entry
         pinned = self._choose_visible_rows("needs", needs, max(min_pinned_height, height - _SCROLLED_ROWS), None)
         return pinned + self._choose_visible_rows("rest", rest, height - len(pinned), selected)
 
     def _add_headings(self, entries: Sequence[AgentListRow]) -> list[AgentListRow]:
-        """Add a section's heading and its project names. `arrange_rows` decides whether the needs get a heading."""
+        """Put a heading above each section. It counts the agents that no longer belong there."""
         rows = []
-        if entries and entries[0].section is not AgentListSection.NEEDS:
-            text = self._format_heading(entries)
-            if text:
-                rows.append(AgentListRow(ListRowKind.HEADING, entries[0].section, text=text))
-        for entry in entries:
-            if entry.text:
-                rows.append(AgentListRow(ListRowKind.PROJECT, entry.section, text=entry.text))
-            rows.append(entry)
+        for section, group in groupby(entries, attrgetter("section")):
+            members = list(group)
+            text = "Needs you" if section is AgentListSection.NEEDS else section.label.capitalize()
+            held = len(self.held.intersection(entry.key for entry in members))
+            if held:
+                text += f" · {held} held while you mark"
+            rows += [AgentListRow(ListRowKind.HEADING, section, text=text), *members]
         return rows
-
-    def _format_heading(self, entries: Sequence[AgentListRow]) -> str:
-        """Name a section, as in "2 working". The agents that no longer belong in it are counted separately."""
-        held = sum(entry.key in self.held for entry in entries)
-        count = sum(entry.key != self.uncounted for entry in entries) - held
-        section = entries[0].section
-        parts = [_PHASE_HEADINGS.get(section, f"{count} {section.label}")] if count > 0 else []
-        if held:
-            parts.append(f"{held} held while you mark")
-        return " · ".join(parts)
 
     def _choose_visible_rows(
         self, part: str, rows: list[AgentListRow], room: int, selected: str | None
@@ -305,7 +232,7 @@ class AgentListRowArranger:
             shown[0] = self._build_hidden_entry_count_row(rows[top::-1], "↑")
         if top + room < len(rows):
             last = room - 1
-            if room > 1 and shown[-2].kind in _HEADINGS:  # never show a heading without an entry
+            if room > 1 and shown[-2].kind is ListRowKind.HEADING:  # never show a heading without an entry
                 last -= 1
             shown[last:] = [self._build_hidden_entry_count_row(rows[top + last :], "↓")]
         return shown

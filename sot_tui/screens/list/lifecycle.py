@@ -35,11 +35,16 @@ async def start_agent(
 
 
 async def open_shell(
-    window_state: WindowState, selection: AgentSelection, focus: TerminalFocusController, size: tuple[int, int]
+    dashboard: WindowState,
+    line: AgentListEntry,
+    focus: TerminalFocusController,
+    size: tuple[int, int],
+    return_to_round: Callable[[], None] | None = None,
 ) -> None:
-    """Open a shell in the selected agent's folder, and focus it."""
-    agent = selection.get_selected_entry_or_raise().agent
-    origin = TerminalLeaveDestination(line=selection.identity)
+    """Open a shell in an agent's folder, and focus it."""
+    window_state = dashboard.machine_state_for_entry(line)
+    agent = line.agent
+    origin = TerminalLeaveDestination(line=line.identity, return_to_round=return_to_round)
     row = agent.row
     # From a side shell, the new shell opens beside the same agent.
     beside = (row.beside or row.id) if row else agent.work_folder

@@ -14,7 +14,7 @@ from sot_tui.fleet.values import RegistryReadStatus, State
 from sot_tui.screens import show
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.list import layout, wording
-from sot_tui.screens.machines.outage import describe_machines_with_stale_data
+from sot_tui.screens.list.empty_list import format_empty_list_text
 from sot_tui.screens.requests.questions import find_reported_question
 
 if TYPE_CHECKING:
@@ -24,18 +24,6 @@ if TYPE_CHECKING:
     from sot_tui.screens.terminal.pane import AgentPane
 
 _KINDS = ("beside", "below", "alone", "whole")
-
-
-@cache_last_result
-def _is_mostly_tasks(agents: AgentListSnapshot) -> bool:
-    tasks = 0
-    terminals = 0
-    for line in agents.entries.values():
-        if line.has_result or line.agent.planned or line.agent.started:
-            tasks += 1
-        elif line.agent.row:
-            terminals += 1
-    return tasks > terminals
 
 
 @cache_last_result
@@ -129,19 +117,6 @@ class AgentListScreenLayout:
         if folder and previous != self._selected_folder:
             self._screen.start_worker(lambda: machine.client.run_command(RefreshGitStatus(folder)))
 
-    def _widen_list_if_pane_needs_less(
-        self, shape: layout.ListAndPaneLayout, line: AgentListEntry | None
-    ) -> layout.ListAndPaneLayout:
-        """Give the titles of a list that is mostly tasks the room that only a terminal needs.
-
-        The width ignores the selection, so the divider stays put. A terminal is cut off until the user enters it.
-        """
-        # a result lists the files itself
-        shape = shape._replace(panel=shape.panel and not self.pane.would_show_result(line))
-        if line is None or self.pane.is_entered or not _is_mostly_tasks(self._window_state.all_agents):
-            return shape
-        return shape.with_wider_list(self._screen.app.size.width)
-
     def apply_layout_and_show_agent(self) -> None:
         """Size the agent list and the pane beside it, and show the selected agent in that pane."""
         window_state = self._window_state
@@ -156,16 +131,15 @@ class AgentListScreenLayout:
             line = None
         elif window_state.has_no_agents:
             line = None
-            placeholder = wording.format_empty_list_text(
-                window_state.machine_state_for_entry(None).fleet, describe_machines_with_stale_data(window_state)
-            )
+            placeholder = format_empty_list_text(window_state)
             shape = layout.ListAndPaneLayout("below", 1)
             if window_state.setup_hints:
                 placeholder += f"\n\n{window_state.setup_hint_text}."
         elif line is None:
             placeholder = wording.format_no_filter_matches_text()
             shape = layout.ListAndPaneLayout("below", 1) if shape.kind == "alone" else shape
-        shape = self._widen_list_if_pane_needs_less(shape, line)
+        if shape.panel and pane.would_show_result(line):  # a result lists the files itself
+            shape = shape._replace(panel=False)
         classes = {kind: kind == shape.kind for kind in _KINDS} | {"panel": shape.panel}
         self._screen.get_cached_child("cockpit", show.NonPaintingContainer).update_classes(classes)
         pane.set_class(shape.kind == "beside", "beside")

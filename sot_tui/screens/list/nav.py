@@ -257,9 +257,7 @@ class AgentListScreen(BaseScreen[None]):
         """Handle a click on a count: show the inbox, the machines, the drafts or one section of the agent list."""
         self.go_to("")
         if what == "messages":
-            machines = self.window_state.machines.values()
-            machine = next((machine for machine in machines if machine.unopened_message_count), self.window_state)
-            self.opening.open_inbox(machine, machine.fleet.operator)
+            self.opening.open_own_inbox()
         elif what == "machines":
             self.agents.action_machines()
         elif what == "unsent":
@@ -374,7 +372,7 @@ class AgentListScreen(BaseScreen[None]):
     def opening(self) -> OpeningActions:
         from sot_tui.screens.list.opening import OpeningActions
 
-        return OpeningActions(self, self.selection, self._seen, self.terminal_size, self.go_to)
+        return OpeningActions(self, self.selection, self._seen, self.terminal_size, self.terminal)
 
     def get_action_owner(self, name: str) -> object:
         owners = (self, self._listing, self._replying, self.views, self.agents)

@@ -14,11 +14,19 @@ if TYPE_CHECKING:
     from sot_tui.screens.changes.review_pass import ReviewPass
     from sot_tui.screens.list.seen import SeenWorkTracker
     from sot_tui.screens.list.selection import AgentSelection
+    from sot_tui.screens.list.terminal_focus import TerminalFocusController
     from sot_tui.screens.window_state import WindowState
 
 
+def open_inbox_of_line(screen: BaseScreen[None], line: AgentListEntry, seen: SeenWorkTracker) -> None:
+    from sot_tui.screens.messages.mail import InboxScreen
+
+    seen.mark_seen(line, explicit=False)
+    screen.app.push_screen(InboxScreen(screen.window_state.machine_state_for_entry(line), line.agent.address))
+
+
 class OpeningActions(ActionGroup):
-    """Opens screens for the selection. `terminal_size` and `go_to` are for an agent that is resumed from one."""
+    """Opens screens for the selection. `terminal_size` is for a terminal that is started from one."""
 
     def __init__(
         self,
@@ -26,13 +34,13 @@ class OpeningActions(ActionGroup):
         selection: AgentSelection,
         seen: SeenWorkTracker,
         terminal_size: Callable[[], tuple[int, int]],
-        go_to: Callable[[str], None],
+        terminal: TerminalFocusController,
     ) -> None:
         super().__init__(screen)
         self._selection = selection
         self._seen = seen
         self._terminal_size = terminal_size
-        self._go_to = go_to
+        self._terminal = terminal
         self._open = screen.app.push_screen
 
     @property
@@ -40,15 +48,21 @@ class OpeningActions(ActionGroup):
         return self._selection.selected_agent_machine_state
 
     def action_messages(self) -> None:
+        """Open the user's unread mail, from where the key leads on to the selected agent's. Without any, open that."""
         line = self._selection.selected_entry
         machine = self._machine
-        self._seen.mark_seen(line, explicit=False)
-        self.open_inbox(machine, line.agent.address if line else machine.fleet.operator)
+        if line is None or line.agent.is_user or not line.agent.is_registered:
+            self.open_own_inbox()
+        elif self._selection.find_machine_with_unread_mail():
+            self.open_own_inbox(then=(machine, line.agent.address))
+        else:
+            open_inbox_of_line(self._screen, line, self._seen)
 
-    def open_inbox(self, machine: WindowState, handle: str) -> None:
+    def open_own_inbox(self, then: tuple[WindowState, str] | None = None) -> None:
         from sot_tui.screens.messages.mail import InboxScreen
 
-        self._open(InboxScreen(machine, handle))
+        machine = self._selection.find_machine_with_unread_mail() or self._machine
+        self._open(InboxScreen(machine, machine.fleet.operator, then=then))
 
     def action_changes(self) -> None:
         """Open the selected agent's work. From the user's own line, which has none, open the first task that waits."""
@@ -66,7 +80,19 @@ class OpeningActions(ActionGroup):
             self._selection.select_entry(line.identity)
             self._seen.mark_seen(line, explicit=False)
 
-        return ReviewPass(self.window_state, lambda: self._selection.lines.line_keys, follow)
+        return ReviewPass(self.window_state, lambda: self._selection.lines.line_keys, follow, self._open_shell)
+
+    @in_worker(OPENING)
+    async def _open_shell(self, review_pass: ReviewPass, line: AgentListEntry) -> None:
+        """Leave the round for a shell in a task's folder, and return to that task when the user leaves the shell."""
+        from sot_tui.screens.list.lifecycle import open_shell
+
+        def return_to_round() -> None:
+            current = self.window_state.refresh_entry(line) or review_pass.find_next("")
+            if current:
+                self._open_review(review_pass, current)
+
+        await open_shell(self.window_state, line, self._terminal, self._terminal_size(), return_to_round)
 
     def _open_review(self, review_pass: ReviewPass, line: AgentListEntry) -> None:
         from sot_tui.screens.changes.screen import ChangesScreen
@@ -146,4 +172,5 @@ class OpeningActions(ActionGroup):
     def _open_history(self, *, finished: bool) -> None:
         from sot_tui.screens.history.conversations import open_history
 
-        open_history(self._screen.app, self._terminal_size(), self._go_to, self._machine, finished=finished)
+        go_to = self._terminal.close_screens_and_select_entry
+        open_history(self._screen.app, self._terminal_size(), go_to, self._machine, finished=finished)

@@ -51,6 +51,7 @@ class PaneActions(ActionGroup):
 
         An agent that has neither a terminal nor a session to go to opens its messages instead.
         """
+        from sot_tui.screens.list.opening import open_inbox_of_line  # noqa: PLC0415  (not in the first frame)
         from sot_tui.screens.terminal.remote_row import RemoteTerminalScreen  # noqa: PLC0415  (not in the first frame)
 
         line = self.selection.get_selected_entry_or_raise()
@@ -63,7 +64,7 @@ class PaneActions(ActionGroup):
         elif session := self.selection.selected_external_session:
             self._jump_to_tmux_pane(line, session)
         elif line.agent.is_registered:
-            self._screen.call_next(self._screen.action_act, "messages")
+            open_inbox_of_line(self._screen, line, self._seen)
 
     def action_scroll_back(self) -> None:
         self.action_open(types=False)

@@ -108,6 +108,11 @@ class AgentSelection:
         has_choice = len(self._window_state.machines) > 1  # the key line asks hundreds of times for each update
         return self._window_state.machine_state_for_entry(self.selected_entry if has_choice else None)
 
+    def find_machine_with_unread_mail(self) -> WindowState | None:
+        """Return a machine on which the user has a message to read, preferably the selected agent's."""
+        machines = (self.selected_agent_machine_state, *self._window_state.machines.values())
+        return next((machine for machine in machines if machine.unopened_message_count), None)
+
     def get_selected_entry_or_raise(self) -> AgentListEntry:
         """Return the selected entry. Raises LookupError if nothing is selected."""
         if self.selected_entry is None:
@@ -175,9 +180,7 @@ class AgentSelection:
         if self.filter.display:
             self.filter.clear()
         else:
-            for line in self.marked_entries:
-                accepted.unmark(self._window_state, line)
-            self._window_state.marked.clear()
+            self._window_state.marked.clear()  # what the marks have accepted stays accepted
             self.show_entries_matching_filter()
             self.lines.repaint()
 

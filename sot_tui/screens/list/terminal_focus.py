@@ -37,6 +37,13 @@ class TerminalLeaveDestination(NamedTuple):
 
     line: str = ""
     wall: tuple[str, ...] = ()
+    return_to_round: Callable[[], None] | None = None
+
+    @property
+    def name(self) -> str:
+        if self.return_to_round:
+            return "review"
+        return "grid" if self.wall else "list"
 
 
 class TerminalFocusController:
@@ -74,7 +81,7 @@ class TerminalFocusController:
     def build_leave_hints(self) -> list[tuple[Content, str]]:
         """Return the key line for typing into a terminal, where only the keys that leave it are the dashboard's."""
         keys = " or ".join(map(reserved_keys.format_key, self._window_state.keys.leave_terminal_keys)) or "click here:"
-        back = format_key_hint(keys, f"back to the {'grid' if self.origin.wall else 'list'}")
+        back = format_key_hint(keys, f"back to the {self.origin.name}")
         rest = Content.styled(f"every other key goes to the {classify_terminal_program(self._pane.view.row)}", "$faint")
         fits = back.cell_length + rest.cell_length + 4 <= self._screen.app.size.width
         hints = [(back, "screen.leave"), GAP]
@@ -145,12 +152,14 @@ class TerminalFocusController:
             self._screen.update_status_lines()
 
     def leave_terminal(self) -> None:
-        """Move focus out of the terminal, back to the list entry or the grid of terminals that the user came from."""
+        """Move focus out of the terminal, back to the list entry, the grid or the review that the user came from."""
         origin = self.origin
         self.focus_list()
         self._selection.select_entry(origin.line)
         if origin.wall:
             self.open_terminal_grid(origin.wall)
+        elif origin.return_to_round:
+            origin.return_to_round()
 
     def close_screens_and_select_entry(self, key: str) -> None:
         """Close every screen above the list, and select an entry. Drafts and forms are kept."""

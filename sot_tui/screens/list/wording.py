@@ -6,7 +6,6 @@ unchanged.
 
 from __future__ import annotations
 
-import os
 import re
 from typing import TYPE_CHECKING
 
@@ -15,18 +14,17 @@ from textual.content import Content
 from sot_tui.agents.sessions.session import RESTART, SET_UP
 from sot_tui.base.clock import format_age, parse_timestamp
 from sot_tui.base.plurals import pluralize
-from sot_tui.base.program import get_own_command_name_or_path
 from sot_tui.comm.home import PROTOCOL_VERSION
 from sot_tui.engine.client import InboxMessage, MessageKind
 from sot_tui.fleet import explanation
 from sot_tui.fleet.evidence import REGISTRY
 from sot_tui.fleet.from_registry import MISSING_REGISTRY_ADVICE, REGISTRY_UNREADABLE, UNREADABLE_REGISTRY_ADVICE
 from sot_tui.fleet.labels import build_agent_label_from_unique_name
-from sot_tui.fleet.lifecycle.phases import Cause
-from sot_tui.fleet.overview import UNMERGED_SECTIONS, AgentListEntry, quote_title
+from sot_tui.fleet.overview import AgentListEntry, quote_title
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, is_snoozed
 from sot_tui.fleet.status.display import build_display_status, describe_pull_request_updates
+from sot_tui.fleet.status.signs import choose_sign, name_state
 from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents
 from sot_tui.fleet.terminals import ACTIVE_PHASES, ENDED_BY_USER
 from sot_tui.fleet.values import Fleet, RegistryReadStatus, RowSnapshot, State
@@ -43,25 +41,6 @@ if TYPE_CHECKING:
 _LINES = Content("\n")
 _DASHBOARD_SUMMARY_STATES = frozenset({State.SILENT, State.YOU, State.ELSEWHERE, State.LIMITED})
 """States whose summary is written by the dashboard, never by the agent."""
-_STATE_FOR_NEED = {
-    AttentionReason.CRASHED: State.ERROR,
-    AttentionReason.UNDELIVERED: State.ERROR,
-    AttentionReason.FEEDBACK: State.ERROR,
-    AttentionReason.INTERRUPTED: State.INTERRUPTED,
-    AttentionReason.STALLED: State.INTERRUPTED,
-}
-"""The state symbol to use for needs that an entry's own state does not show."""
-_STATE_FOR_CAUSE = {
-    Cause.CHECK: State.WAITING,
-    Cause.WAKE_UP: State.WAITING,
-    Cause.RETRY: State.ERROR,
-    Cause.CHECK_FAILED: State.ERROR,
-    Cause.QUESTION: State.BLOCKED,
-    Cause.LOST_TESTS: State.INTERRUPTED,
-    Cause.HANGING_COMMAND: State.INTERRUPTED,
-    Cause.REJECTED: State.IDLE,
-}
-"""The state symbol to use for a task whose turn is over, by the cause of its current phase."""
 _CODE = re.compile(r"exited with (\d+)|(signal \d+)")
 """How a process ended, such as `exited with 1` or `signal 9`."""
 
@@ -77,15 +56,7 @@ def format_no_filter_matches_text() -> Content:
 
 def get_state_symbol_and_colour(line: AgentListEntry) -> tuple[str, str]:
     """Return the symbol for an agent's state in the list, and its colour's name. Snoozed agents have no colour."""
-    # `line.why` is the reason for which the agent needs the user, if it does. Each later rule overrides the earlier
-    # ones.
-    state = _STATE_FOR_NEED.get(line.why, line.state) if line.why else line.state
-    if line.is_starting and not line.why:
-        state = State.WAITING
-    if line.sort_key.section in UNMERGED_SECTIONS or line.why is AttentionReason.DONE:
-        state = State.DONE
-    if state is State.DONE and line.task:
-        state = _STATE_FOR_CAUSE.get(line.task.cause, state)
+    state = choose_sign(line).state
     # A state that would attract attention keeps its symbol but loses its colour if the agent does not need the user.
     calm = line.why is None and state in {State.BLOCKED, State.ERROR, State.INTERRUPTED, State.DONE}
     return show.STATE_SYMBOLS[state], show.STATE_STYLES[State.IDLE if calm else state]
@@ -136,7 +107,7 @@ def quote_task_in_folder(fleet: Fleet, folder: str) -> str:
 
 def format_agent_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answered: bool = False) -> str:
     """Return the summary shown after an agent's name in the list."""
-    text = _describe_activity(fleet, line, now) or line.state_label
+    text = _describe_activity(fleet, line, now) or name_state(line)
     if is_snoozed(line.agent) and not line.why:
         return f"Snoozed · {text}"
     return f"Answered · {text}" if answered else text
@@ -189,7 +160,7 @@ def _describe_activity(fleet: Fleet, line: AgentListEntry, now: float) -> str:
 
 def format_agent_state_and_summary(fleet: Fleet, line: AgentListEntry, now: float, *, short: bool = False) -> str:
     """Return an agent's state and summary as one line. `short` leaves out the details."""
-    state_name = line.state_label
+    state_name = name_state(line)
     text = format_agent_summary(fleet, line, now)
     if text.startswith(state_name) or line.state in _DASHBOARD_SUMMARY_STATES | {State.ENDED}:
         return text.partition(": ")[0] if short else text
@@ -354,19 +325,3 @@ def format_registry_problem_banner(fleet: Fleet, now: float) -> Content:
     age = f"The list below is {format_age(now - registry.read_at)} old" if registry.read_at else ""
     cause_and_step = " — ".join(filter(None, (registry.why, step)))
     return _LINES.join(show.make_sanitized_content(text) for text in (REGISTRY_UNREADABLE, cause_and_step, age) if text)
-
-
-def format_empty_list_text(fleet: Fleet, unseen_machines: Sequence[str] = ()) -> Content:
-    """Return the text shown instead of a terminal while the list has no agents."""
-    if unseen_machines:
-        return show.make_sanitized_content(f"No agents are known: {', '.join(unseen_machines)}.")
-    if fleet.registry.reading is RegistryReadStatus.NOT_YET:
-        return Content("")
-    if fleet.registry.reading is RegistryReadStatus.UNREADABLE:
-        return Content("Agents cannot be listed until the address book can be read.")
-    return show.fill_markup_template(
-        "[b]No agents yet.[/] $start\n\n[$second]Claude Code and Codex sessions in other terminals appear here by "
-        "themselves. To let one send and receive messages, have it run [b]$command join[/].[/]",
-        start=f"Press {key_label_for('new_agent')} to start one." if fleet.is_host else "",
-        command=get_own_command_name_or_path(os.environ),
-    )

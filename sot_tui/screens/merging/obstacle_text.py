@@ -14,16 +14,6 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 
-def format_badge(line: AgentListEntry) -> tuple[str, str] | None:
-    """Return the word and the style that take the place of the check's result, if the task cannot land."""
-    cause = line.task.cause if line.task else None
-    if cause is Cause.RETURNED:
-        return " not merged", "warn"
-    if cause is Cause.CONFLICT:
-        return " conflicts", "removed"
-    return (" cannot land", "warn") if line.is_blocked else None
-
-
 def describe_obstacle(fleet: Fleet, line: AgentListEntry) -> str:
     """Say why a task cannot land, or has come back from its pull request. Return "" for any other."""
     task = line.task

@@ -37,10 +37,13 @@ def _has_next_step_on_github(entry: AgentListEntry) -> bool:
     return is_as_sent and status.pull.is_ready_to_merge
 
 
-def open_merge_dialog(app: App[None], window_state: WindowState, entries: Sequence[AgentListEntry]) -> None:
+def open_merge_dialog(
+    app: App[None], window_state: WindowState, entries: Sequence[AgentListEntry], started: Sequence[str] = ()
+) -> None:
     """Show the merge plan for these agents, one machine at a time. If all are already queued, show the queue.
 
-    For a single agent whose pull request is open or merged, show the pull request dialog instead.
+    For a single agent whose pull request is open or merged, show the pull request dialog instead. `started` are the
+    agents of the machines whose plans the user has already confirmed.
     """
     by_machine: dict[str, list[AgentListEntry]] = {}
     already_queued = []
@@ -55,7 +58,7 @@ def open_merge_dialog(app: App[None], window_state: WindowState, entries: Sequen
         else:
             by_machine.setdefault(entry.machine, []).append(entry)
     if not by_machine:
-        app.push_screen(MergeQueueDialog(window_state))
+        app.push_screen(MergeQueueDialog(window_state, started))
         return
     first, *others = by_machine.values()
     identities = [entry.identity for entry in first]
@@ -75,7 +78,9 @@ def open_merge_dialog(app: App[None], window_state: WindowState, entries: Sequen
         if was_queued:
             window_state.marked.difference_update(identities)
             window_state.last_outcome = None  # the status line still explains the marks
-            open_merge_dialog(app, window_state, [entry for group in others for entry in group])
+            open_merge_dialog(
+                app, window_state, [entry for group in others for entry in group], [*started, *identities]
+            )
 
     dialog = MergeDialog(
         machine,

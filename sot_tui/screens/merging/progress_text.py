@@ -49,7 +49,22 @@ _LIST_BADGES = {
 
 
 def _find_unresolved_merge_of_agent(fleet: Fleet, line: AgentListEntry) -> MergeQueueEntry | None:
-    return find_unresolved_merge(fleet.merges, line.agent.id) if fleet.merges else None
+    merge = find_unresolved_merge(fleet.merges, line.agent.id) if fleet.merges else None
+    return None if merge is None or _is_dealt_with(merge, line) else merge
+
+
+def _is_dealt_with(merge: MergeQueueEntry, line: AgentListEntry | None) -> bool:
+    """Return whether a merge has failed, and its task has since been removed, decided anew or given another turn."""
+    if merge.state is not MergeState.FAILED:
+        return False
+    if line is None:
+        return True
+    if line.task is None:
+        return False
+    if merge.has_fix_prompt:
+        return line.task.phase is not Phase.NEEDS_YOU
+    # The task was not the cause, so it has kept its phase, and waits for another try.
+    return line.task.phase in {Phase.REJECTED, Phase.LANDED}
 
 
 def format_merge_badge_for_agent_list(fleet: Fleet, line: AgentListEntry) -> tuple[str, str] | None:
@@ -121,13 +136,13 @@ def find_unpushed_note(merges: Iterable[MergeQueueEntry]) -> str:
 
 
 def format_merge_queue_status(
-    fleet: Fleet, now: float, find_line: Callable[[str], AgentListEntry | None] = lambda _: None
+    fleet: Fleet, now: float, find_line: Callable[[str], AgentListEntry | None]
 ) -> CommandOutcome | None:
     """Return a status message about running merges, recent results or unresolved failures; None if there are none.
 
-    `find_line` returns an agent's entry in the list, which tells whether a task that was sent back is fixed.
+    `find_line` returns an agent's entry in the list, which tells what has become of a task that did not land.
     """
-    merges = list(fleet.merges.values())
+    merges = [merge for merge in fleet.merges.values() if not _is_dealt_with(merge, find_line(merge.agent))]
     undoing = [merge for merge in merges if merge.is_being_undone]
     if undoing:
         return CommandOutcome(good=True, sentence=undoing[0].text)

@@ -21,7 +21,7 @@ from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Collection, Sequence
 
     from textual.app import ComposeResult
 
@@ -117,14 +117,18 @@ def _describe_finished_merge(
 
 
 class MergeQueueDialog(Dialog[None]):
-    """Lists the merges in queue order. The cursor follows the running merge until the user moves it or acts."""
+    """Lists the merges in queue order. The cursor follows the running merge until the user moves it or acts.
+
+    `watched` are the agents whose landing the user has just started. If they all land, the dialog closes itself.
+    """
 
     KEY_CONTEXT = KeyContext.MERGE_QUEUE
     AUTO_FOCUS = "#merges"
     HIDES_UNAVAILABLE_KEYS = True
 
-    def __init__(self, window_state: WindowState) -> None:
+    def __init__(self, window_state: WindowState, watched: Collection[str] = ()) -> None:
         super().__init__(window_state.local_machine_state)
+        self._watched = watched
         self._list = LineList(self._paint_merge, id="merges")
         self._viewer = TextViewer(id="merges-output")
         self._merges: dict[str, _MergeQueueEntry] = {}
@@ -178,8 +182,18 @@ class MergeQueueDialog(Dialog[None]):
             self._followed = self._choose_merge_to_select()
             self._list.select_key(self._followed)
         self._show_selected_merge_details()
+        if is_following and self.is_active and self._has_landed_cleanly():
+            self._watched = ()
+            self.dismiss()  # the status line below the list has the result
 
     on_resize = refresh_from_agent_snapshot
+
+    def _has_landed_cleanly(self) -> bool:
+        """Return whether there is nothing to read about the watched landing. A pull request has its address to show."""
+        latest = {machine.prefix_key_with_machine(merge.agent): merge for machine, merge in self._merges.values()}
+        batches = {latest[agent].batch for agent in self._watched if agent in latest}
+        merges = [merge for _, merge in self._merges.values() if merge.batch in batches]
+        return bool(merges) and all(merge.state is MergeState.MERGED and not merge.is_for_request for merge in merges)
 
     def _choose_merge_to_select(self) -> str:
         """Return the key of the running merge, else the first waiting, failed or handed-back one, else the last."""

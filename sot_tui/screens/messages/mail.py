@@ -38,11 +38,17 @@ MAX_CACHED_MESSAGES = 20_000
 
 
 class InboxScreen(MessageListScreen):
-    """Lists the messages in one inbox, newest last."""
+    """Lists the messages in one inbox, newest last.
 
-    def __init__(self, window_state: WindowState, handle: str, *, at: int = 0) -> None:
+    `then` is the machine and the address of an agent's inbox, to which the key for messages leads on.
+    """
+
+    def __init__(
+        self, window_state: WindowState, handle: str, *, at: int = 0, then: tuple[WindowState, str] | None = None
+    ) -> None:
         super().__init__(window_state)
         self.handle = handle
+        self._then = then
         self._initial_line = at
         """The line to select initially, or 0 to choose one from the unread messages."""
         self._has_loaded = False
@@ -74,9 +80,15 @@ class InboxScreen(MessageListScreen):
         return yours if self.is_users_own_inbox else others
 
     def explain_why_action_unavailable(self, name: str) -> str:
+        if name == "messages" and self._then:
+            return ""
         if name == "next_unread":
             return "" if self._list_unopened_message_lines() else "You have no unread messages here"
         return "" if name == "pane_left" else super().explain_why_action_unavailable(name)
+
+    def action_messages(self) -> None:
+        if self._then:
+            self.app.switch_screen(InboxScreen(*self._then))
 
     def action_compose(self) -> AwaitMount:
         """Start a new message. In an agent's inbox it is addressed to that agent."""

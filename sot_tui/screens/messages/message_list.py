@@ -355,6 +355,8 @@ class MessageListScreen(BaseScreen[None]):
             return "There is nothing further left"
         if name == "pane_right" and self._reading_pane.has_focus:
             return "There is nothing further right"
+        if name == "messages":
+            return "Go back and select an agent first"
         if name == "next_unread":
             return "That works in an inbox only"
         if name in {"threads", "sent"}:

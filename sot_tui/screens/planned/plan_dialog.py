@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 from dataclasses import replace
 from enum import Enum, auto
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from textual import on
 from textual.containers import Horizontal, Vertical
@@ -33,6 +33,7 @@ from sot_tui.screens.dialogs.project import open_project_dialog
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.planned import plan_text
 from sot_tui.screens.planned.defaults import TIME_LIMITS, fill_in_defaults
+from sot_tui.screens.planned.plan_rows import FoldedLines, PlanRow, describe_row, fold_earlier_lines, paint_row
 from sot_tui.screens.planned.trials import follow_trials
 from sot_tui.screens.planned.trust import ask_for_trust
 from sot_tui.screens.widgets.lines import LineList, LineNumberKeys, StyledTextSpan
@@ -51,14 +52,12 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-_LABEL_CELLS = 14
 _FRAME_ROWS = 8
 """The rows of the window that are never available for the settings, the list and the notes."""
 _BORDER_ROWS = 2
 _ROW_MARGIN_CELLS = 6
 """The cells of a list row that are not its text: the cursor bar, the task's number, the gaps and the scrollbar."""
 _NOTE_ROWS = 3
-_SETTING_ROWS = 8
 
 
 class Unplanned(Enum):
@@ -66,17 +65,6 @@ class Unplanned(Enum):
 
     CANCELLED = auto()
     ONE_TASK = auto()
-
-
-class _RowText(NamedTuple):
-    """The parts of one row of the list, not yet sanitized."""
-
-    text: str
-    marker: str = ""
-    """A task's number, or the sign of a warning."""
-    suffix: str = ""
-    """What is shown at the right edge."""
-    style: str = ""
 
 
 def _cycle(choices: Sequence[T], current: T) -> T:
@@ -112,8 +100,8 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         self.request = request
         self.plan = plan
         self._may_be_one = may_be_one
-        self._rows: list[ListLine | PlanWarning | str] = []
-        """The list's rows: the task list's lines, the warnings and, as strings, remarks that do not fit below."""
+        self._rows: list[PlanRow] = []
+        self._shows_earlier_lines = False
         self._warnings: list[PlanWarning] = []
         self._agent_names: dict[ListLine, str] = {}
         """The agent's name for each task that only one agent may take. Empty unless the plan has several agents."""
@@ -155,13 +143,13 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         return ListReport(TaskList(), lines)
 
     @property
-    def _selected(self) -> ListLine | PlanWarning | str:
+    def _selected(self) -> PlanRow:
         """The row under the cursor. An empty list gives an empty remark."""
         if not self._rows:
             return ""
         return self._get_row(self._lines.selected_key or "1")
 
-    def _get_row(self, key: str) -> ListLine | PlanWarning | str:
+    def _get_row(self, key: str) -> PlanRow:
         """Return the row for a key of the list widget. The keys are the rows' numbers, counted from 1."""
         return self._rows[int(key) - 1]
 
@@ -200,23 +188,20 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
     @on(Resize)
     @on(LineList.Moved)
     def _redraw(self) -> None:
-        """Lay out the dialog. If the tasks would not fit, the settings lose their labels and the remarks scroll."""
+        """Lay out the dialog. If the tasks would not fit, the settings share rows and the remarks scroll."""
         width = self.usable_width(self.MAX_WIDTH)
         plan = self.plan
         settings = plan_text.list_settings(self.request, plan, self._reading)
-        head = [
-            show.format_with_hanging_indent(label, value, width, _LABEL_CELLS, _SETTING_ROWS)
-            for label, value in settings
-        ]
+        head = plan_text.format_settings(settings, width, is_compact=False)
         remarks = self._wrap_remarks(width - _ROW_MARGIN_CELLS)
-        self._rows = [*self._reading.lines, *self._warnings]
+        lines = self._reading.lines if self._shows_earlier_lines else fold_earlier_lines(self._reading.lines)
+        self._rows = [*lines, *self._warnings]
         # The note has a fixed height, so that the list does not move with the cursor.
         note_rows = _NOTE_ROWS if plan.warnings or self._error else 0
         available_rows = self.app.size.height - _FRAME_ROWS - note_rows
         needed_rows = _count_lines(head) + len(self._rows) + len(remarks)
         if needed_rows > available_rows or not self._rows:
-            joined = show.sanitize(plan_text.join_settings(settings))
-            head = [Content.styled(line, "$second") for line in show.wrap_text(joined, width)]
+            head = plan_text.format_settings(settings, width, is_compact=True)
             self._rows += remarks
             remarks = []
         list_rows = max(1, available_rows - _count_lines(head) - len(remarks))
@@ -266,32 +251,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         return plan_text.describe_remedy(warning, self._describe_solution(warning), self.window_state.machine)
 
     def _paint(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
-        row = self._describe_row(self._get_row(key))
-        suffix = ""
-        if row.suffix:
-            max_suffix_chars = width * 2 // 3
-            suffix = show.sanitize(f"  {row.suffix}")[:max_suffix_chars]
-        text_width = width - 2 - show.cell_width(suffix)  # less the cursor bar and the right margin
-        text = show.fit_to_width(show.sanitize(f"{row.marker:>2} {row.text}"), text_width)
-        return (
-            StyledTextSpan("▌" if selected else " ", "bar"),
-            StyledTextSpan(text, row.style),
-            StyledTextSpan(suffix, "second"),
-        )
-
-    def _describe_row(self, row: ListLine | PlanWarning | str) -> _RowText:
-        """Return the text of a remark, a warning, a numbered task, or a line of the list that is not a task."""
-        if isinstance(row, str):
-            return _RowText(row, style="dim")
-        if isinstance(row, PlanWarning):
-            return _RowText(row.problem, marker="!", style="strong")
-        if row in self._waits:
-            number = list(self._waits).index(row) + 1
-            details = filter(None, (self._agent_names.get(row), self._waits[row]))
-            return _RowText(row.title, marker=str(number), suffix=", ".join(details))
-        title = f"  {row.title}" if row.is_step else row.title
-        suffix = f"left out: {row.left_out}" if row.left_out else ""
-        return _RowText(title, suffix=suffix, style="dim")
+        return paint_row(describe_row(self._get_row(key), self._waits, self._agent_names), width, selected=selected)
 
     # -- keys ----------------------------------------------------------------------------------------------------------
 
@@ -302,7 +262,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
             "confirm": bool(self.plan.tasks),
             "run": self.request.source is not None,
             "details": bool(self._reading.first_nested),
-            "leave_out": isinstance(row, ListLine) and row.line != 0,
+            "leave_out": row.line != 0 if isinstance(row, ListLine) else isinstance(row, FoldedLines),
             "text": (row.is_task or row.is_step) if isinstance(row, ListLine) else isinstance(row, PlanWarning),
             "settle": self._warning is not None,
             "agent": row in self._waits and has_several_agents,
@@ -316,6 +276,8 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
 
     def get_key_hint_label(self, action: UserAction) -> str:
         row = self._selected
+        if action.name == "leave_out" and isinstance(row, FoldedLines):
+            return "unfold"
         is_left_out = isinstance(row, ListLine) and bool(row.left_out)
         return "put back" if action.name == "leave_out" and is_left_out else action.label
 
@@ -428,6 +390,10 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         row = self._selected
         if isinstance(row, ListLine):
             self._toggle_line(row.line, row.left_out)
+        elif isinstance(row, FoldedLines):
+            self._shows_earlier_lines = True
+            self._redraw()
+            self._select_nearest_row(next(line.line for line in self._reading.lines if line.earlier_state))
 
     def _toggle_line(self, line: int, reason: str = "") -> None:
         """Leave a line of the list out, or put it back. `reason` says why it is left out now; "" if it is not."""
@@ -457,7 +423,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
                 self._revise_list(run=IN_ORDER)
             case topics.NESTING:
                 self.action_details()
-            case topics.PROSE | topics.OUTWARD:
+            case topics.PROSE | topics.OUTWARD | topics.RESEMBLES:
                 self._toggle_line(warning.line)
             case topics.RED_TEST:
                 self._revise_list(run=PHASES)

@@ -14,12 +14,14 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 
 if TYPE_CHECKING:
+    from textual.content import Content
+
     from sot_tui.engine.client import PlanTasks, TaskPlan
     from sot_tui.fleet.planned.task_list import ListLine, ListReport
     from sot_tui.fleet.planned.values import PlanWarning
 
-_NESTED_ITEMS = "Nested items"
-_BASE = "Base"
+_LABEL_GAP_CELLS = 2
+_SETTING_ROWS = 8
 _SOLUTIONS = {
     topics.TRUST: "show its question",
     topics.DEPENDENCY: "run the list in order",
@@ -35,6 +37,7 @@ _SOLUTIONS_WITHOUT_REMEDY = {
     topics.NESTING: "make such lines tasks",
     topics.PROSE: "leave it out",
     topics.OUTWARD: "leave it out",
+    topics.RESEMBLES: "leave it out",
     topics.RED_TEST: "give each phase one agent",
     topics.COMMAND: "send it as a command",
     topics.FILES: "attach it to the tasks",
@@ -96,13 +99,13 @@ def list_settings(request: PlanTasks, plan: TaskPlan, reading: ListReport) -> li
     agents = plan.agents or (TaskAgent(request.agent, arguments=request.arguments or (), mode=request.mode),)
     settings = [("Agent", describe_agents(agents, request.shared_with))]
     if plan.base:
-        settings.append((_BASE, plan.base))
+        settings.append(("Base", plan.base))
     if request.source:
         settings.append(("Run", MEANINGS.get(reading.source.run, "")))
     if reading.first_nested:
-        settings.append((_NESTED_ITEMS, MEANINGS.get(reading.source.nested, "")))
+        settings.append(("Nested items", MEANINGS.get(reading.source.nested, "")))
     limit = topics.format_time_limit(request.time_limit or 0)
-    settings.append(("Time limit", f"{limit} of work for each task" if request.time_limit else "no time limit"))
+    settings.append(("Time limit", f"{limit} for each task" if request.time_limit else limit))
     if request.tries:
         settings.append(("Tries", _describe_tries(request.tries)))
     return [*settings, ("Mode", describe_modes(agents))]
@@ -110,13 +113,25 @@ def list_settings(request: PlanTasks, plan: TaskPlan, reading: ListReport) -> li
 
 def _describe_tries(tries: int) -> str:
     if tries == 1:
-        return "1 try, so a failed check waits for you"
+        return "1, so a failed check waits for you"
     times = "once" if tries == 2 else f"up to {tries - 1} times"
-    return f"{tries} tries, so a failed check goes back {times}"
+    return f"{tries}, so a failed check goes back {times}"
 
 
-def join_settings(settings: list[tuple[str, str]]) -> str:
-    """Return the settings as one paragraph, with a label only where the description makes no sense without it."""
-    return " · ".join(
-        f"{label.lower()}: {text}" if label in {_NESTED_ITEMS, _BASE} else text for label, text in settings
-    )
+def format_settings(settings: list[tuple[str, str]], width: int, *, is_compact: bool) -> list[Content]:
+    """Return the settings as labelled values. If `is_compact`, two short ones share a row."""
+    half = width // 2
+    rows: list[Content] = []
+    open_row = None
+    label_cells = max(len(label) for label, _ in settings) + _LABEL_GAP_CELLS
+    for label, value in settings:
+        setting = show.format_with_hanging_indent(label, value, width, label_cells, _SETTING_ROWS)
+        is_short = is_compact and setting.cell_length < half
+        if is_short and open_row is not None:
+            rows[open_row] = rows[open_row].truncate(half, pad=True) + setting
+            open_row = None
+            continue
+        if is_short:
+            open_row = len(rows)
+        rows.append(setting)
+    return rows

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from textual.content import Content
 
 from sot_tui.base import paths
-from sot_tui.fleet.overview import STATE_LABELS, AgentListEntry
+from sot_tui.fleet.status.signs import name_state
 from sot_tui.fleet.terminals import get_terminal_program_name
 from sot_tui.fleet.values import Fleet, State
 from sot_tui.screens import show
@@ -17,6 +17,8 @@ from sot_tui.work.summary import ALL_COMMITTED
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+
+    from sot_tui.fleet.overview import AgentListEntry
 
 
 def format_pane_header(
@@ -100,11 +102,7 @@ def _get_current_folder(line: AgentListEntry) -> str:
 def _describe_state(line: AgentListEntry, now: float) -> str:
     """Return the agent's state in a word. A question mark means that the evidence for "working" is in doubt."""
     status = line.agent.status(now)
-    # An agent turns idle once the user has seen its result, but its task is still done.
-    is_read = line.has_result and line.state is State.IDLE
-    state_name = STATE_LABELS[State.DONE] if is_read else line.state_label
-    if line.has_result and line.task and line.task.is_unfinished_result:
-        state_name = "Unfinished"
+    state_name = name_state(line)
     if status.state is State.WORKING and status.is_doubted:
         state_name += "?"
     return state_name

@@ -11,10 +11,10 @@ from textual.content import Content
 from sot_tui.base.plurals import pluralize
 from sot_tui.fleet import overview, usage
 from sot_tui.fleet.identity_cache import cache_last_result
-from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.overview import AgentListSection
 from sot_tui.fleet.status.attention import AttentionReason
-from sot_tui.fleet.values import Fleet, RegistryReadStatus
+from sot_tui.fleet.status.signs import choose_sign
+from sot_tui.fleet.values import Fleet, RegistryReadStatus, State
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.changes.status_text import find_git_status, would_merge_only_commit
@@ -30,30 +30,14 @@ if TYPE_CHECKING:
 _PART_MARGIN = 3
 """The cells that each part takes besides its text: a space on each side, and the gap to the next."""
 _NARROW_BELOW = 60
-_NEED_WORDS = {
-    AttentionReason.BLOCKED: "ask",
-    AttentionReason.FEEDBACK: "with feedback",
-    AttentionReason.DONE: "finished",
-    AttentionReason.DEAF: "offline",
-}
-"""Every other need counts as "stopped"."""
-_CAUSE_WORDS = {
-    Cause.QUESTION: "ask",
-    Cause.LOST_TESTS: "unfinished",
-    Cause.HANGING_COMMAND: "unfinished",
-    Cause.CHECK_FAILED: "failed",
-    Cause.BASE_FAILS: "on a failing base",
-    Cause.DID_NOT_LAND: "not merged",
-    Cause.RETURNED: "not merged",
-}
-"""The words for finished tasks whose cause says more than "finished" does."""
+_NEED_WORDS = {State.BLOCKED: "ask", State.ERROR: "failed", State.DONE: "finished", State.STALE: "offline"}
+"""The needs are counted by their signs. Those with any other sign count as "stopped"."""
 
 
 def _name_need(entry: overview.AgentListEntry) -> str:
-    if entry.is_blocked:
-        return "cannot land"
-    word = _NEED_WORDS.get(entry.why, "stopped") if entry.why else ""
-    return _CAUSE_WORDS.get(entry.task.cause, word) if entry.task and entry.why is AttentionReason.DONE else word
+    if entry.why is AttentionReason.FEEDBACK:
+        return "with feedback"
+    return _NEED_WORDS.get(choose_sign(entry).state, "stopped")
 
 
 def _format_needs(needs: Sequence[overview.AgentListEntry], width: int) -> str:
@@ -87,15 +71,20 @@ def _format_counts(agents: overview.AgentListSnapshot, width: int) -> list[tuple
 
 @cache_last_result
 def _list_lines_of_only_project(agents: overview.AgentListSnapshot) -> list[overview.AgentListEntry]:
-    """Return the lines that build on no other task, or none if the list has several projects."""
+    """Return the agents' lines, or none if the list has several projects."""
     lines = [line for line in agents.entries.values() if not line.agent.is_user]
     if any(line.project != lines[0].project for line in lines):
         return []
-    return [line for line in lines if not (line.follows or line.agent.planned)]
+    return lines
+
+
+@cache_last_result
+def _count_working(agents: overview.AgentListSnapshot) -> int:
+    return sum(entry.sort_key.section is AgentListSection.WORKING for entry in agents.entries.values())
 
 
 def _name_project_and_branch(window_state: WindowState) -> str:
-    """Return a text such as "shop · main". It is empty for several projects, or if git is not known there."""
+    """Return a text such as "shop · main". It is empty for several projects."""
     lines = _list_lines_of_only_project(window_state.all_agents)
     if not lines:
         return ""
@@ -103,12 +92,12 @@ def _name_project_and_branch(window_state: WindowState) -> str:
     branches = set()
     for line in lines:
         git = find_git_status(fleet, line)
-        if git:
+        if git and not (line.follows or line.agent.planned):
             branches.add(git.branch if would_merge_only_commit(git) else git.base)
     branches.discard("")
-    if not branches:
-        return ""
     name = lines[0].project.name
+    if not branches and all(line.title == name for line in lines):
+        return ""  # the list says no less
     return show.sanitize(f"{name} · {branches.pop()}" if len(branches) == 1 else name)
 
 
@@ -140,17 +129,22 @@ class TopBar(show.ClickableButtonLine):
     def update_text(self) -> None:
         """Rebuild the bar from its parts, each a text, a style and a click action.
 
-        Counts and problems are always included. The project's name and the plan usage appear only if there is room
-        left.
+        Counts and problems are always included. The project's name, the number of working agents and the plan usage
+        appear only if there is room left.
         """
         window_state = self._window_state.local_machine_state
         fleet = window_state.fleet
         parts = self._list_counts_and_problems(window_state, fleet)
         free_width = self.size.width - sum(show.cell_width(text) + _PART_MARGIN for text, _, _ in parts) - 2
         project = _name_project_and_branch(window_state)
-        if project and show.cell_width(project) + _PART_MARGIN <= free_width // 2:
+        if project and show.cell_width(project) + _PART_MARGIN <= free_width * 2 // 3:
             parts.insert(0, (project, "$second", ""))
             free_width -= show.cell_width(project) + _PART_MARGIN
+        working = _count_working(window_state.all_agents)
+        working_text = f"{working} working"
+        if working and len(working_text) + _PART_MARGIN <= free_width // 2:
+            parts.append((working_text, "$second", "app.show('working')"))
+            free_width -= len(working_text) + _PART_MARGIN
         # Take the first wording of the usage that fits, and align it to the right.
         choices, is_high = usage.format_top_bar_usage(fleet, window_state.now())
         usage_text = next((text for text in map(show.sanitize, choices) if show.cell_width(text) <= free_width), "")

@@ -20,7 +20,7 @@ size() { echo "$1 at $(stty size)."; }
 size began
 while read -r line; do eval "$line"; done
 """
-PANES = {(50, 20): "16 50", (80, 24): "20 80", (120, 40): "36 80", (200, 60): "50 120"}
+PANES = {(50, 20): "16 50", (80, 24): "20 80", (120, 40): "36 60", (200, 60): "50 120"}
 """For each window, what `stty size` says in a terminal that is typed into."""
 F12 = "\x1b[24~"
 TYPING = "back to the list"
@@ -117,7 +117,7 @@ def test_each_daily_task_reaches_the_right_terminal(machine, comm_home, window, 
     terminal.wait_for_text(f"in {machine.project} {PANES[size]}")
     terminal.send("exit\r")
     terminal.wait_for_text("▌● Api")
-    terminal.wait_for_text("1 inactive")
+    terminal.wait_for_text("Inactive ─")
 
 
 def listening(machine, terminal):
@@ -164,7 +164,7 @@ def test_input_method_composes_at_the_input_of_an_agent_that_hides_its_cursor(ma
     terminal = window(120, 40)
     started(machine, "sh", "-c", r"printf '\033[?25l\033[5;15Hinput>'; read x")
     terminal.wait_for_text("input>")
-    for keys, place in ((["Enter"], "60,6"), (["F12", "Z"], "20,6")):
+    for keys, place in ((["Enter"], "80,6"), (["F12", "Z"], "20,6")):
         terminal.press(*keys)
         terminal.until(
             lambda at=place: f"{terminal.tmux_variable('cursor_x')},{terminal.tmux_variable('cursor_y')}" == at, place

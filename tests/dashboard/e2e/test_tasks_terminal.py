@@ -60,7 +60,7 @@ def test_list_opens_with_those_who_need_the_user_first_and_shows_each_state(
         "● Busy fitting",
         "○ Quiet Idle",
         "╌ Deaf Offline, 1 unread message",
-        "✓ Far built the pages",
+        "✓ Far@laptop built the pages",
     ):
         terminal.wait_for_text(words)
     needed = [row_of(terminal, name) for name in ("Asks", "Ready", "Deaf")]

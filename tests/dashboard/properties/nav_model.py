@@ -272,19 +272,17 @@ class World:
             summary = f"Waiting {summary}"
         return Line(state, summary or DEFAULT_SUMMARIES[state], since)
 
-    def tail(self, handle: str, *, narrow: bool) -> list[str]:
-        """Return the unread count and age at the end of an entry. A narrow list keeps only the important ones."""
+    def list_tails(self, handle: str) -> list[str]:
+        """Return the ways in which an entry may end, with its unread count and age. The fullest comes first."""
         unread = self.counted[handle][0]
         since = self.line(handle).since
-        section = self.sort_key(handle)[0]
-        parts = []
+        notes = [""]
         if self.box(handle).broken:
-            parts.append("!" if narrow else "inbox unreadable")
-        elif unread and not narrow and self.line(handle).state not in ("you", "stale"):
-            parts.append(f"{unread} unread")
-        if since is not None and (not narrow or section == NEEDS or (section == WORKING and self.now - since >= 3600)):
-            parts.append(age(since, self.now))
-        return parts
+            notes = ["inbox unreadable", "!"]
+        elif unread and self.line(handle).state not in ("you", "stale"):
+            notes = [f"{unread} unread", ""]
+        ages = [""] if since is None else [age(since, self.now), ""]
+        return [f"{note} *{shown_age}" for note in notes for shown_age in ages]
 
     # -- agents that need the user -------------------------------------------------------------------------------------
 
@@ -319,10 +317,10 @@ class World:
         return WORKING if self.line(handle).state in ("working", "waiting") else QUIET, handle == self.operator, project
 
     def update_sort_keys(self) -> None:
-        """Sort the entries again. A selected entry that needed attention keeps its position."""
+        """Sort the entries again. A selected entry keeps its position for as long as it needs attention."""
         previous = self.sort_keys
         self.sort_keys = {handle: self.sort_key(handle) for handle in self.entries}
-        if self.selected in previous.keys() & self.sort_keys.keys() and previous[self.selected][0] == NEEDS:
+        if self.selected in previous and self.selected in self.needs() and previous[self.selected][0] == NEEDS:
             self.sort_keys[self.selected] = previous[self.selected]
 
     def order(self) -> list[str]:

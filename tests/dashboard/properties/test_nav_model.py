@@ -665,21 +665,22 @@ class Play:
         wrong = []
         for handle in seen:
             line = world.line(handle)
-            tail = world.tail(handle, narrow=self.lines.size.width < 60)
+            tails = world.list_tails(handle)
+            is_need = handle in world.needs()
+            tail = tails[0] if self.lines.size.width >= SIZE[0] and not is_need else "|".join(tails)
             first, *second = (self.lines.render_line(y).text for y, key in enumerate(rows) if key == handle)
             begin = f"{'▌' if handle == world.selected else ' '}{model.SHAPES[line.state]} "
-            machine = "" if world.is_here(handle) else r"(?:  on (?:another machine|\w+))?"
-            found = re.fullmatch(rf"{re.escape(begin)}(\S+) *(.*?) *{machine} *{' +'.join(tail)} *", first)
+            # The project's column may come before the name, or stand for it.
+            name = re.escape(world.name(handle).partition("@")[0])
+            label = rf"(?:(?:\S+(?: machine)? +)?{name}(?:@another machine|@\S+)?|(?:\S+ +)?\S+…)"
+            middle = "(asks|finished|offline),?" if second else "(.*?)"
+            found = re.fullmatch(rf"{re.escape(begin)}{label} *{middle} *(?:{tail}) *", first)
             words = "Snoozed · " * world.is_snoozed(handle) + (line.summary or "")
-            shown = " ".join(row[1:].strip() for row in second) if second else found and found[2]
+            shown = " ".join(row[1:].strip() for row in second) if second else found and found[1]
             if len(second) > 1:  # a row may end inside a word
                 shown = shown.replace(" ", "")
                 words = words.replace(" ", "")
-            if not (
-                found
-                and model.matches_truncated(found[1], world.name(handle))
-                and (line.summary is None or model.matches_truncated(shown, words))
-            ):
+            if not (found and (line.summary is None or model.matches_truncated(shown, words))):
                 wrong.append(f"{handle}: {first!r} {second}, want {begin!r} {words!r} {tail}")
         return wrong
 
@@ -691,12 +692,17 @@ class Play:
         want += ["Address book unreadable"] * (not world.readable)
         want += [f"{unread} message{'s' * (unread > 1)}"] * bool(unread)
         told = re.split("  +", self.says("#top").strip())
+        sections = [place[0] for place in world.sort_keys.values()]
+        # These are shown only where they have room and say something new.
+        extras = {f"{sections.count(model.WORKING)} working", *(world.group(handle)[0] for handle in world.entries)}
+        told = [part for part in told if part.casefold() not in extras]
         wrong = [] if told == want else [f"top bar {told}, want {want}"]
-        sections = [place[0] for handle, place in world.sort_keys.items() if handle != world.operator]
-        counts = {f"{sections.count(model.WORKING)} working", f"{sections.count(model.QUIET)} inactive"}
-        texts = (self.lines.render_line(y).text.strip() for y, key in enumerate(self.lines._row_keys) if key is None)
-        headings = {text for text in texts if re.fullmatch(r"\d+ \w+", text)}
-        return wrong if headings <= counts else [*wrong, f"headings {headings}, want {counts}"]
+        names = {model.NEEDS: "Needs you", model.WORKING: "Working", model.QUIET: "Inactive"}
+        for y, key in enumerate(self.lines._row_keys[1:]):
+            above = self.lines.render_line(y).text
+            if key in world.sort_keys and "───" in above and above.strip(" ─") != names[world.sort_keys[key][0]]:
+                wrong.append(f"{key} is under {above}")
+        return wrong
 
     def wrong_banners(self) -> list[str]:
         world = self.world

@@ -107,9 +107,11 @@ async def test_list_columns_stay_aligned_with_hostile_text_everywhere(width: int
             painted(pilot)
         listed = app.screen.query_one("#fleet", LineList)
         texts = [listed.render_line(y).text for y in range(listed.size.height)]
-        ages = [text for text in texts if "8s" in text]
-        assert len(ages) >= (20 if width > 50 else len(HOSTILE) // 2), "a narrow list gives the age of needs alone"
-        assert len({cell_len(text[: text.rindex("8s")]) for text in ages}) == 1, "the ages stand in one column"
+        assert {cell_len(text) for text in texts} == {listed.size.width}
+        if width > 50:  # a narrow list has no room for ages
+            ages = [text for text in texts if "8s" in text]
+            assert len(ages) >= len(HOSTILE)
+            assert len({cell_len(text[: text.rindex("8s")]) for text in ages}) == 1, "the ages stand in one column"
         assert app.is_running
 
 

@@ -38,7 +38,7 @@ async def test_rebound_key_works_and_is_shown_and_the_old_key_is_free(comm_home,
         follow_settings(opened)
         await save(opened, path, 'theme = "light"\n[keys]\nnew_agent = "s"\nback = "F4"\n')
         await opened.until(lambda: "s new agent" in opened.widget_text("#keys"))
-        assert "Press s to start one" in opened.screen_text()
+        assert "Press s and type" in opened.screen_text()
         assert opened.app.theme == "sot-light"
         await opened.pilot.press("n", "question_mark")
         await opened.until(lambda: isinstance(opened.app.screen, HelpScreen))

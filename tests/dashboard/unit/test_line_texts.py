@@ -9,7 +9,8 @@ from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.values import InboxSummary, MailCountStatus, RegistryReadResult, RegistryReadStatus
 from sot_tui.screens import show
-from sot_tui.screens.list import entry_text, headings, layout, wording
+from sot_tui.screens.list import entry_text, layout, titles, wording
+from sot_tui.screens.list.empty_list import format_empty_list_text
 from sot_tui.screens.machines.outage import describe_machines_with_stale_data, format_no_waiting_agents_text
 from sot_tui.screens.terminal import heading, wall
 from sot_tui.screens.terminal.heading import format_pane_header
@@ -32,14 +33,16 @@ TAX = "shop-wt-tax"
 UNREADABLE = RegistryReadResult(RegistryReadStatus.UNREADABLE, NOW)
 
 
-async def test_heading_of_a_task_that_removed_tests_says_unfinished():
+async def test_heading_of_a_task_that_removed_tests_says_so():
     state = WindowState(Scene({"api": "+ Done"}))
     line = state.find_agent_list_entry("api-box")
     check = WorkCheck(
         CheckState.PASSED, turn=get_turn(line.agent, NOW).mark.stamp, doubts=WorkDoubts(lost_tests=("t",))
     )
     state.client.show(state.fleet._replace(checks={line.agent.id: check}))
-    assert "Unfinished" in format_pane_header(state.fleet, state.find_agent_list_entry("api-box"), NOW, "", 200).plain
+    assert (
+        "Removed tests" in format_pane_header(state.fleet, state.find_agent_list_entry("api-box"), NOW, "", 200).plain
+    )
 
 
 async def test_task_that_ends_with_a_question_does_not_look_finished():
@@ -50,12 +53,18 @@ async def test_task_that_ends_with_a_question_does_not_look_finished():
     assert wording.get_state_symbol_and_colour(window.entry(TAX))[1] == "blocked"
 
 
-def test_list_is_not_called_empty_before_it_has_been_read():
-    assert not wording.format_empty_list_text(fleet(registry=RegistryReadResult(RegistryReadStatus.NOT_YET)))
+def format_empty_list(registry):
+    window = Window({})
+    change(window.scene, registry=registry)
+    return format_empty_list_text(window.state).plain
 
 
-def test_list_is_not_presented_as_complete_if_the_address_book_is_unreadable_or_newer():
-    assert "cannot be listed" in wording.format_empty_list_text(fleet(registry=UNREADABLE)).plain
+async def test_list_is_not_called_empty_before_it_has_been_read():
+    assert not format_empty_list(RegistryReadResult(RegistryReadStatus.NOT_YET))
+
+
+async def test_list_is_not_presented_as_complete_if_the_address_book_is_unreadable_or_newer():
+    assert "cannot be listed" in format_empty_list(UNREADABLE)
     newer = RegistryReadResult(RegistryReadStatus.PRESENT, NOW, version=2)
     assert "version 2" in wording.format_registry_problem_banner(fleet(registry=newer), NOW).plain
 
@@ -115,10 +124,10 @@ async def test_no_escape_in_a_title_project_branch_or_summary_is_drawn():
     line = next(line for line in window.state.all_agents.entries.values() if HOSTILE in line.name)
     titled = line._replace(label=line.label._replace(title=HOSTILE, place=HOSTILE))
     twin = titled._replace(identity="twin", label=titled.label._replace(place="tmux"))
-    projects = headings.name_projects([line, window.entry("zoo")])
+    projects = titles.name_projects([line, window.entry("zoo")])
     untitled = line._replace(label=line.label._replace(name=f"{HOSTILE}/branch", title=""))
     for lines in ([untitled], [titled, twin]):
-        drawn = repr(headings.build_headings([(one.sort_key.section, one) for one in lines], projects, 200))
+        drawn = repr(titles.build_titles([(one.sort_key.section, one) for one in lines], projects))
         assert "␛" in drawn
         assert "x1b" not in drawn
 
@@ -166,7 +175,7 @@ async def test_needs_of_a_machine_that_cannot_be_seen_are_shown_as_unknown(prepa
     prepare(state.machines["atlas"])
     assert describe_machines_with_stale_data(state) == [problem]
     assert format_no_waiting_agents_text(state) == "No known needs"
-    assert problem in wording.format_empty_list_text(state.fleet, [problem]).plain
+    assert problem in format_empty_list_text(state).plain
 
 
 async def test_grid_has_no_tiles_for_the_terminals_of_an_offline_machine():

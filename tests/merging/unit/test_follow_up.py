@@ -17,6 +17,7 @@ from sot_tui.engine.client import (
     SendPromptResult,
     UndoMerge,
 )
+from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.values import State
@@ -45,15 +46,31 @@ def test_list_shows_a_failed_merge_until_the_agent_has_more_to_say():
     line, moved_on = map(window.find_agent_list_entry, ("row:a", "row:b"))
     problem = next(reason for reason in AttentionReason if reason is not AttentionReason.DONE)
     cases = ((None, State.IDLE), (problem, State.IDLE), (None, State.WORKING))
-    lines = [SimpleNamespace(agent=line.agent, why=why, state=state) for why, state in cases]
+    lines = [SimpleNamespace(agent=line.agent, task=line.task, why=why, state=state) for why, state in cases]
     summaries = [
         progress_text.format_merge_summary_for_agent_list(scene.fleet, item, NOW) for item in (*lines, moved_on)
     ]
     assert summaries == ["Failed", "", "", ""]
-    status = progress_text.format_merge_queue_status(scene.fleet, NOW + 3600)
+    status = progress_text.format_merge_queue_status(scene.fleet, NOW + 3600, window.find_agent_list_entry)
     assert (status.good, "2 not merged" in status.sentence) == (False, True)
     cancelled = scene.fleet._replace(merges={"a": queued("a", MergeState.CANCELLED, since=NOW)})
-    assert progress_text.format_merge_queue_status(cancelled, NOW) is None
+    assert progress_text.format_merge_queue_status(cancelled, NOW, window.find_agent_list_entry) is None
+
+
+@pytest.mark.parametrize(
+    ("phase", "is_tasks_fault", "is_shown"),
+    [
+        (Phase.NEEDS_YOU, True, True),
+        (Phase.WORKING, True, False),
+        (Phase.ACCEPTED, False, True),
+        (Phase.REJECTED, False, False),
+        (None, True, False),
+    ],
+)
+def test_failure_leaves_the_status_line_once_it_is_dealt_with(phase, is_tasks_fault, is_shown):
+    scene, window = open_window(queued("a", since=NOW, has_fix_prompt=is_tasks_fault))
+    line = phase and window.find_agent_list_entry("row:a")._replace(task=SimpleNamespace(phase=phase))
+    assert (progress_text.format_merge_queue_status(scene.fleet, NOW, lambda _: line) is not None) == is_shown
 
 
 def answering(answer):

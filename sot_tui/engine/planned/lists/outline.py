@@ -31,6 +31,8 @@ _BULLET = re.compile(
     r"^(?:(?:[-*+•◦▪‣●○–—]|\d{1,3}[.)])(?:\s+|$)(?![-*] [-*])"
     r"|[-*](?=\[.?\])|-(?=[^\W\d]{2}|\w$)|(?=\[[ xX]\] |[☐⬜☑☒✅]))"
 )
+_LINE_START = re.compile(r"(?m)^[^\w\n]*(?:\d{1,3}[.)][^\w\n]*)?(?:[xX][^\w\n]*)?")
+"""What comes before a line's words: its indentation, bullet or number, and box."""
 _TIGHT_HEADING = re.compile(r"(?m)^(#{2,6}|#(?=[A-Z][a-z]))(?=\w)")
 _BOX = re.compile(
     r"(?:\[(?P<mark>[ xX~/!?>✓✔✅-]?| ?[xX] ?)\](?![(\[:])|(?P<sign>[☐⬜🔲☑☒]))\ufe0f?(?P<star>\\?\*(?=\s))?\s*"
@@ -151,6 +153,8 @@ def split_lines(text: str) -> list[str]:
     if fenced := re.fullmatch(r"(?s)(\s*)(`{3,})(?:md|markdown)?(\n.*\n)\2\s*", text):
         text = fenced[1] + fenced[3]
     text = re.sub(r"(?m)^[^\S\n]+", lambda space: " " * len(space[0].expandtabs(4)), text)
+    # Text that was copied from a web page has no-break spaces. Those in the words themselves are the user's.
+    text = _LINE_START.sub(lambda start: re.sub(r"[^\S\t]", " ", start[0]), text)
     return [line.rstrip() for line in textwrap.dedent(text).split("\n")]
 
 

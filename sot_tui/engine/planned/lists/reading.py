@@ -20,6 +20,7 @@ from sot_tui.fleet.planned.task_list import (
     PHASES,
     SIDE_BY_SIDE,
     ListLine,
+    describe_earlier_task,
     fingerprint,
 )
 from sot_tui.fleet.planned.values import MAX_TASKS, TITLE_CHARS, PlanWarning
@@ -158,7 +159,7 @@ class ListReading:
             parent = task
             earlier = next(filter(None, map(self._find_earlier, self._list_keys(task))), None)
             if earlier and task.line not in self._source.keep:
-                self._omitted[task] = f"already {earlier.state} as {earlier.name}"
+                self._omitted[task] = describe_earlier_task(earlier.state, earlier.name)
                 self._awaited[task] = earlier
             elif not steps:
                 self._omit_steps(task)

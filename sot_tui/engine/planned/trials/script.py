@@ -7,13 +7,14 @@ import shlex
 from contextlib import suppress
 from typing import NamedTuple
 
+from sot_tui.base.task_text import TRIAL_START
 from sot_tui.work import project
 from sot_tui.work.checks.output import excerpt_failure
 
 _FOLDER = ".sot-tui-trial"
 COMMAND = f"sh {_FOLDER}/run"
 PROMPT = f"""\
-This is only a trial of whether you can run the project's check.
+{TRIAL_START}
 Change and repair nothing, and ask for no further permissions.
 Wait until the command has ended, and then end your turn.
 Please run: {COMMAND}"""

@@ -10,7 +10,7 @@ from sot_tui.fleet.machine_keys import name_machine
 from sot_tui.fleet.planned import values as topics
 from sot_tui.fleet.planned.agents import describe_agents, describe_modes, name_agent
 from sot_tui.fleet.planned.conditions import format_condition_in_plan
-from sot_tui.fleet.planned.task_list import MEANINGS, RUNS, ListLine
+from sot_tui.fleet.planned.task_list import MEANINGS, RUNS, ListLine, summarize_earlier_lines
 from sot_tui.verbs.shared.console import print_result, print_stderr
 from sot_tui.work.working_copy.approval import HOW_TO_ANSWER
 
@@ -23,6 +23,7 @@ _REMEDIES = {
     topics.NESTING: "Say which: --nested details, or --nested followers",
     topics.PROSE: f"To go on, give --run with {' or '.join(RUNS)}; --skip {{}} leaves it out",
     topics.OUTWARD: "To leave it out: --skip {}",
+    topics.RESEMBLES: "To leave it out: --skip {}",
     topics.RED_TEST: "To give one agent the whole phase: --run phases",
     topics.COMMAND: "To send it as a command: --commands",
     topics.FILES: "Commit it first",
@@ -39,7 +40,7 @@ def print_plan(plan: Plan, now: float, machine: str, *, will_ask: bool) -> None:
     reading = plan.reading
     if machine:
         print_result(f"On {machine}:")
-    _print_list_lines(plan, now)
+    _print_list_lines(plan, now, folds=will_ask and bool(plan.tasks))
     if reading and reading.note:
         print_result(sanitize_line(reading.note))
     if not plan.tasks:
@@ -102,10 +103,14 @@ def _print_warning(plan: Plan, warning: PlanWarning, machine: str, *, will_ask: 
     print_stderr(f"warning{where}: {name_machine(text, machine)}", *quoted)
 
 
-def _print_list_lines(plan: Plan, now: float) -> None:
+def _print_list_lines(plan: Plan, now: float, *, folds: bool) -> None:
+    """Print each line of the list. With `folds`, those of earlier plans are only counted."""
     tasks = iter(plan.tasks)
     lines = plan.reading.lines if plan.reading else [ListLine(0, "")] * len(plan.tasks)
+    summary = summarize_earlier_lines(lines) if folds else ""
     for line in lines:
+        if summary and line.earlier_state:
+            continue
         task = next(tasks, None) if line.is_task else None
         if task:
             wait = format_condition_in_plan(task.when, now)
@@ -117,6 +122,8 @@ def _print_list_lines(plan: Plan, now: float) -> None:
         number = f"line {line.line:<4}" if line.line else " "
         indent = "  " if line.is_step else ""
         print_result(sanitize_line(f"{number} {indent}{text}", 240))
+    if summary:
+        print_result(f"{summary} (--dry-run lists them).")
 
 
 def _describe_remedy(warning: PlanWarning, agent: str, *, will_ask: bool) -> str:

@@ -98,7 +98,7 @@ def test_selected_line_is_always_visible_and_folds_count_all_the_others(sections
     rows = layout.AgentListRowArranger()
     for chosen in data.draw(st.lists(st.sampled_from(lines), max_size=4)):
         slots = rows.arrange_rows(lines, height, chosen.key)
-        seen = [slot.key for slot in slots if slot.kind in {ListRowKind.LINE, ListRowKind.FIRST}]
+        seen = [slot.key for slot in slots if slot.kind is ListRowKind.LINE]
         folded = [
             int(word) for slot in slots if slot.kind is ListRowKind.FOLD for word in slot.text.split() if word.isdigit()
         ]
@@ -106,12 +106,12 @@ def test_selected_line_is_always_visible_and_folds_count_all_the_others(sections
         assert len(slots) <= height
         assert height < 4 or len(seen) + sum(folded) == len(lines)
         needs = [line.key for line in lines if line.section is AgentListSection.NEEDS]
-        assert len(needs) > height - 3 or seen[: len(needs)] == needs
+        assert len(needs) > height - 4 or seen[: len(needs)] == needs
 
 
 @pytest.mark.parametrize(
     ("size", "typed"),
-    [((50, 20), (50, 16)), ((80, 24), (80, 20)), ((100, 50), (99, 26)), ((120, 40), (80, 36)), ((200, 60), (120, 50))],
+    [((50, 20), (50, 16)), ((80, 24), (80, 20)), ((100, 50), (99, 26)), ((120, 40), (60, 36)), ((200, 60), (120, 50))],
 )
 async def test_viewing_a_terminal_keeps_its_size_and_typing_into_it_sets_the_size(size, typed):
     async with open_scene({"a": "o", "b": "o"}, size) as one:

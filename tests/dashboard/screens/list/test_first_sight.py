@@ -21,7 +21,7 @@ async def test_help_fits_one_screen_and_the_rest_is_one_key_further(key):
         assert "Show the event log" in opened.widget_text("#help-text")
 
 
-@pytest.mark.parametrize(("width", "text"), [(80, "1 asks, 1 stopped, 10 finished"), (50, "1 asks, 11 more")])
+@pytest.mark.parametrize(("width", "text"), [(80, "1 asks, 1 failed, 10 finished"), (50, "1 asks, 11 more")])
 async def test_top_bar_counts_each_kind_of_need(width, text):
     agents = {"asks": "? make", "crash": "x"} | {f"done{number}": "+ Fixed" for number in range(10)}
     async with open_scene(agents, (width, 24)) as opened:

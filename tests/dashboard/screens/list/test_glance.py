@@ -29,7 +29,7 @@ SIZE = (200, 40)
 
 def line_of(pilot: Pilot[None], handle: str) -> str:
     lines = pilot.app.screen.query_one("#fleet", LineList)
-    return lines.render_line(lines.get_visible_row_of_line_key(handle)).text
+    return "".join(lines.render_line(y).text for y, key in enumerate(lines._row_keys) if key == handle)
 
 
 def says(pilot: Pilot[None], selector: str) -> str:
@@ -40,7 +40,7 @@ def says(pilot: Pilot[None], selector: str) -> str:
     ("keys", "told", "untold"),
     [
         ((), "waiting for your answer", "has read it"),
-        (("m",), "The agent has not read it yet", "waiting for your answer"),
+        (("m", "m"), "The agent has not read it yet", "waiting for your answer"),
         (("m", "s"), "Not read yet.", "waiting for your answer"),
         (("m", "slash", "down"), "that you have not opened", "waiting for your answer"),
         (("u",), "Sending failed", "waiting for your answer"),

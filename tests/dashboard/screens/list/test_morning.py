@@ -14,7 +14,7 @@ from sot_tui.fleet.status.reviews import FAILED, AgentReview
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.screens import show
 from sot_tui.screens.conversation.values import Transcript
-from sot_tui.screens.list import headings
+from sot_tui.screens.list.titles import LineTitle, _split_where_they_differ
 from sot_tui.screens.results.exchanges import read_first_and_last_exchange
 from tests.support.screens.fleets import NOW
 from tests.support.screens.night import TASKS, Night, open_night
@@ -28,6 +28,10 @@ def rows_of(opened):
     return [opened.lines.render_line(y).text for y in range(opened.lines.size.height)]
 
 
+def headings_of(rows):
+    return [row.strip(" ─") for row in rows if row[1].isalnum()]
+
+
 def pane_text(opened):
     return " ".join(opened.widget_text("#result").split()) if opened.nav.pane.shows_result else ""
 
@@ -37,14 +41,18 @@ def pane_text(opened):
 async def test_each_line_has_30_distinguishing_characters_at_120_columns(spread):
     async with open_night((120, 40), spread=spread) as opened:
         rows = rows_of(opened)
-        titles = [re.split(r"  | passed", row[3:])[0].rpartition(" · ")[2] for row in rows if row[1] in "◆✓✗●◌"]
+        lines = [row[3:] for row in rows if row[1] in "◆✓✗●◌■"]
+        if spread:
+            projects, lines = zip(*(line.split(maxsplit=1) for line in lines), strict=True)
+            assert set(projects) == {"shop", "web", "api@atlas"}
+        titles = [re.split(r"  | passed", line)[0] for line in lines]
         whole = [text for _, text, *_ in TASKS]
         assert len(set(titles)) == 20
         assert [title for title in titles if len(title) < 30 and title not in whole] == []
         assert {"refund.py", "stock.py", "1482", "1519"} <= set(re.findall(r"[\w.]+", " ".join(titles)))
-        assert "✓ └ E-mail" in next(below for above, below in zip(rows, rows[1:]) if "Let coupons" in above)  # noqa: B905, RUF007
+        assert "└ E-mail" in next(below for above, below in zip(rows, rows[1:]) if "Let coupons" in above)  # noqa: B905, RUF007
         assert not re.search("Claude|wt/|shop/(?!cart.py|issues|…)", "\n".join(rows))
-        assert ("api on atlas" in map(str.strip, rows), "shop" in map(str.strip, rows)) == (spread, spread)
+        assert headings_of(rows) == ["Needs you", "To review", "Working", "Planned"]
 
 
 async def test_vendor_distinguishes_two_lines_with_the_same_title():
@@ -60,8 +68,8 @@ async def test_vendor_distinguishes_two_lines_with_the_same_title():
 @given(st.lists(st.text("ab 世/", min_size=1, max_size=60), min_size=1, max_size=5), st.integers(0, 70))
 @pytest.mark.slow
 def test_shortened_title_fits_and_stays_whole_where_possible(titles, cells):
-    for title, parts in headings._split_where_they_differ(set(titles)).items():
-        shown = headings.Heading(parts).fit_title(cells)
+    for title, parts in _split_where_they_differ(set(titles)).items():
+        shown = LineTitle(parts).fit_title(cells)
         assert show.cell_width(shown) <= cells
         assert shown == title.rstrip() or show.cell_width(title) > cells
 
@@ -100,15 +108,11 @@ async def test_seen_but_unmerged_work_stays_above_the_working_agents():
     agents = {key: one._replace(done=False, state=None) for key, one in night.fleet.agents.items()}
     night.show(night.fleet._replace(agents=agents))
     async with open_scene(night) as opened:
-        assert [row.split()[:2] for row in rows_of(opened) if row.strip()][:3] == [
-            ["To", "review"],
-            ["▌✓", "Let"],
-            ["1", "working"],
-        ]
+        assert [row.split()[0] for row in rows_of(opened)[:3]] == ["To", "▌✓", "Working"]
         git = {folder: one._replace(can_merge=False, is_merged=True) for folder, one in night.fleet.git.items()}
         night.show(night.fleet._replace(git=git))
         opened.lines.allow_immediate_reordering()
-        await opened.until(lambda: "1 inactive" in opened.screen_text())
+        await opened.until(lambda: "Inactive ─" in opened.screen_text())
 
 
 @pytest.mark.slow
@@ -125,11 +129,11 @@ async def test_list_is_the_phases_and_neither_a_look_nor_the_cursor_moves_anythi
     key = "row:shop-wt-raise-vat"
     check = night.fleet.checks[key]._replace(changed_tests=("test_vat.py",))
     night.show(night.fleet._replace(checks={**night.fleet.checks, key: check}))
-    async with open_scene(night) as opened:
+    async with open_scene(night, (200, 40)) as opened:
         rows = rows_of(opened)
-        assert opened.widget_text("#top").split() == ["shop", "·", "main", "2", "need", "you", "3", "to", "review"]
+        assert opened.widget_text("#top").strip() == "shop · main   2 need you   3 to review   1 working"
         assert opened.app.title.endswith("2 need you, 3 to review, 1 working")
-        assert [row.strip() for row in rows if row[1].isalnum()] == ["Needs you", "To review", "1 working"]
+        assert headings_of(rows) == ["Needs you", "To review", "Working"]
         states = [re.search("failed|passed|tests changed", row) for row in rows if row[1] in "✓✗"]
         assert (len({state.start() for state in states}), states[-1][0]) == (1, "tests changed")
         assert len({row.rindex("+") for row in rows if row[1] in "✓✗"}) == 1

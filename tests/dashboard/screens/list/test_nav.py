@@ -12,8 +12,6 @@ from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.fleet.values import State
 from sot_tui.screens.messages.mail import InboxScreen
-from tests.support.isolation import SYSTEM_PATH
-from tests.support.programs import QUOTED_COMMAND
 from tests.support.screens.real_engine import dashboard, entry, joined_dashboard, put_entries, put_row
 
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}
@@ -211,19 +209,10 @@ async def test_operator_does_not_take_the_address_of_a_terminal_and_says_so(comm
 async def test_empty_list_says_how_to_begin(comm_home: Path) -> None:
     async with joined_dashboard(comm_home) as opened:
         text = opened.screen_text()
-        assert "No agents yet. Press n to start one." in text
-        assert "sot-tui join" in opened.widget_text("#known")
+        assert "No agents yet" in text
+        assert "Press n and type its task" in text
         put_entries(comm_home, aa=WORKING)
         await opened.until(lambda: "No agents yet" not in opened.screen_text())
-
-
-async def test_empty_list_shows_commands_with_their_path_if_the_program_name_is_not_found(
-    comm_home: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Each command can be typed as it is shown."""
-    monkeypatch.setenv("PATH", SYSTEM_PATH)
-    async with joined_dashboard(comm_home, size=(160, 40)) as opened:
-        assert f"{QUOTED_COMMAND} join" in opened.widget_text("#known")
 
 
 @pytest.mark.parametrize(

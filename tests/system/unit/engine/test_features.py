@@ -31,8 +31,7 @@ WRITING = {
 WRITING |= {"link", "notify", "push", "answers", "operator"}
 WRITING |= {"reviewers", "hand-overs", "absence", "attachments", "checks", "continuing", "planned tasks"}
 WRITING |= {"stay awake", "waiting prompts", "time limits", "finished tasks", "allowed requests", "acceptances"}
-WRITING |= {"turn numbers"}
-WRITING |= {"tasks' mail"}
+WRITING |= {"turn numbers", "tasks' mail", "priority"}
 
 
 @pytest.mark.slow

@@ -1,7 +1,6 @@
-"""Decides what each line of the list is called, and how lines are grouped. No I/O.
+"""Decides what each line of the list is called. No I/O.
 
-A project is named once for each run of its lines: above a group, or before a single line's title. With one project it
-is not named at all. A task that builds on another is listed below it.
+With several projects, every line names its own. A task that builds on another is listed below it.
 """
 
 from __future__ import annotations
@@ -13,40 +12,34 @@ from itertools import accumulate, groupby, pairwise
 from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.fleet.labels import SEPARATOR, Project
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection, SortKey
 from sot_tui.screens import show
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping, Sequence
 
+    from sot_tui.fleet.labels import Project
 
-MIN_TITLE_CELLS = 30
-"""A state is shortened, and a project gets a row of its own, before a title has less than this."""
-_SHORT_STATE_CELLS = 8
+
 _MAX_DEPTH = 3
 
 
-class Heading(NamedTuple):
+class LineTitle(NamedTuple):
     """The name of one line of the agent list, in the pieces that are shortened separately. All text is sanitised."""
 
     parts: tuple[str, ...]
     """The title, split before each word at which it differs from another title with the same beginning."""
     prefix: str = ""
-    """The project, or the sign that this task builds on a line above."""
+    """The sign that this task builds on a line above."""
     suffix: str = ""
     """The pin, and what distinguishes this line from another with the same title."""
-    group: str = ""
-    """The project to name in a row above this line."""
+    project: str = ""
+    """Empty if the list has only one project."""
 
     @property
     def width(self) -> int:
+        """The cells that it needs, without its project."""
         return show.cell_width(self.prefix + "".join(self.parts) + self.suffix)
-
-    @property
-    def least_width(self) -> int:
-        """The width below which the heading counts as cut too short."""
-        return min(self.width, show.cell_width(self.prefix + self.suffix) + MIN_TITLE_CELLS + 1)
 
     def fit_title(self, cells: int) -> str:
         """Shorten the title. Words that it shares with other titles go first, if they would hide the rest."""
@@ -82,7 +75,7 @@ def put_followers_below(
 
 
 def name_projects(lines: Iterable[AgentListEntry]) -> dict[Project, str]:
-    """Return what tells each project from the others, such as `api on atlas`. Empty if there is only one."""
+    """Return what tells each project from the others, such as `api@atlas`. Empty if there is only one."""
     projects = {line.project for line in lines if not line.agent.is_user}
     if len(projects) < 2:
         return {}
@@ -96,21 +89,21 @@ def name_projects(lines: Iterable[AgentListEntry]) -> dict[Project, str]:
     for project in projects:
         # Take the shortest spelling that no other project on that machine has.
         name = next((name for name in spellings[project] if uses[project.machine, name] == 1), project.folder)
-        machine = f" on {project.machine}" if has_machines and project.machine else ""
+        machine = f"@{project.machine}" if has_machines and project.machine else ""
         names[project] = show.sanitize((name or project.name) + machine)
     return names
 
 
-def build_headings(
-    lines: Sequence[tuple[AgentListSection, AgentListEntry]], projects: Mapping[Project, str], width: int
-) -> dict[str, Heading]:
-    """Return the headings of these lines, which are in list order, by identity."""
-    titles = {line.identity: show.sanitize(line.title) for _, line in lines}
-    parts = _split_where_they_differ(set(titles.values()))
-    headings = {}
+def build_titles(
+    lines: Sequence[tuple[AgentListSection, AgentListEntry]], projects: Mapping[Project, str]
+) -> dict[str, LineTitle]:
+    """Return the titles of these lines, which are in list order, by identity."""
+    texts = {line.identity: show.sanitize(line.title) for _, line in lines}
+    parts = _split_where_they_differ(set(texts.values()))
+    titles = {}
     alike = defaultdict(list)
     for _, line in lines:
-        alike[line.project, titles[line.identity]].append(line)
+        alike[line.project, texts[line.identity]].append(line)
     suffixes: dict[str, str] = {}
     for twins in alike.values():
         if len(twins) > 1:
@@ -119,35 +112,21 @@ def build_headings(
     for (_, project), members in groupby(
         lines, lambda item: (item[0], None if item[1].agent.is_user else item[1].project)
     ):
-        run = [line for _, line in members]
         name = projects.get(project, "") if project else ""
         # The folders of the tasks that the current line builds on, outermost first. Their number is its indent.
         ancestors: list[str] = []
-        for line in run:
+        for _, line in members:
             while ancestors and not (line.follows and ancestors[-1] == line.follows):
                 ancestors.pop()
             prefix = f"{'└':>{min(len(ancestors), _MAX_DEPTH)}} " if ancestors else ""
             suffix = suffixes.get(line.identity, "")
             if line.mark.pinned:
                 suffix += " *"
-            headings[line.identity] = Heading(parts[titles[line.identity]], prefix, suffix)
+            repeats_project = bool(name) and line.title == line.project.name
+            own_parts = ("",) if repeats_project else parts[texts[line.identity]]
+            titles[line.identity] = LineTitle(own_parts, prefix, suffix, name)
             ancestors.append(line.folder)
-        if name:
-            first = headings[run[0].identity]
-            inline = _add_project(first, run[0], name)
-            fits = len(run) == 1 and (not run[0].label.title or inline.least_width + _SHORT_STATE_CELLS <= width)
-            is_inline = fits and not run[0].mark.name  # a name that the user gave begins its line
-            headings[run[0].identity] = inline if is_inline else first._replace(group=name)
-    return headings
-
-
-def _add_project(heading: Heading, line: AgentListEntry, project: str) -> Heading:
-    """Return a heading that names its project on the line itself, instead of in a row above."""
-    if not line.label.title and line.is_named_after_project and line.program_is_agent:
-        heading = heading._replace(parts=("agent",))  # its project tells it apart, so its vendor is left out
-    elif not line.label.title:
-        return heading._replace(parts=(show.sanitize(line.name),))  # such as `shop/search@atlas`
-    return heading._replace(prefix=project + SEPARATOR)
+    return titles
 
 
 def _tell_apart(twins: Sequence[AgentListEntry]) -> dict[str, str]:

@@ -1,0 +1,114 @@
+"""The days after the first night: a list that is planned again, the week's record, and leaving a project."""
+
+import re
+import subprocess
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from sot_tui.engine.client import PlanTasks
+from sot_tui.fleet.planned.task_list import TaskList
+from sot_tui.fleet.planned.values import RESEMBLES
+from sot_tui.screens.planned.plan_dialog import PlanDialog
+from tests.support.polling import until
+from tests.support.screens.pilot import patient_pilot
+from tests.support.screens.scenes import open_scene
+from tests.unattended.night import git
+from tests.unattended.stand_ins import engine
+from tests.unattended.test_planning import plan, shop
+from tests.unattended.test_task_dialogs import REQUEST, make_scene
+
+__all__ = ["engine", "patient_pilot", "plan", "shop"]
+
+FIRST_LIST = "- [ ] Round the tax per line\n- [ ] Let coupons expire\n"
+GUIDE = Path(__file__).parents[2] / "docs/guide/getting-started.md"
+
+
+@pytest.mark.usefixtures("shop")
+async def test_lines_of_an_earlier_plan_fold_into_one_that_can_be_opened(plan):
+    await plan(tasks=(), source=TaskList(FIRST_LIST))
+    source = TaskList(f"{FIRST_LIST}- [ ] Add refunds")
+    shown = await plan(tasks=(), source=source, preview=True)
+    scene = make_scene()
+    scene.answers[PlanTasks] = shown
+    async with open_scene(scene, (80, 24)) as opened:
+        request = replace(REQUEST, source=source)
+        await opened.app.push_screen(PlanDialog(opened.app.window_state, request, shown, may_be_one=False))
+        await opened.until(lambda: "from earlier plans: 2 planned" in opened.screen_text())
+        assert "1 Add refunds" in opened.screen_text()
+        assert "Let coupons" not in opened.screen_text()
+        await opened.pilot.press("j", "l")
+        await opened.until(lambda: "Let coupons" in opened.screen_text())
+
+
+@pytest.mark.parametrize(
+    ("text", "lines"),
+    [
+        ("- [ ] Add refunds\n- [ ] Round the taxes per line.", [2]),
+        ("- [ ] Add refunds\n- [ ] Round the total", []),
+        # The old line is still there, so the similar one is no edit of it.
+        (f"{FIRST_LIST}- [ ] Round the tip per line", []),
+    ],
+)
+@pytest.mark.usefixtures("shop")
+async def test_plan_warns_of_an_edited_line(plan, text, lines):
+    await plan(tasks=(), source=TaskList(FIRST_LIST))
+    shown = await plan(tasks=(), source=TaskList(text), preview=True)
+    assert [warning.line for warning in shown.warnings if warning.topic == RESEMBLES] == lines
+
+
+@pytest.mark.usefixtures("shop")
+async def test_no_break_spaces_hide_no_box_and_stay_in_the_words(plan):
+    text = "-_[x]_Round tax\n-_[_]_Charge 5_EUR\n-_[_]_Add refunds".replace("_", "\N{NO-BREAK SPACE}")
+    shown = await plan(tasks=(), source=TaskList(text), preview=True)
+    assert [task.text.splitlines()[0] for task in shown.tasks] == ["Charge 5\N{NO-BREAK SPACE}EUR", "Add refunds"]
+
+
+@pytest.mark.slow
+def test_morning_is_decided_with_a_shell_and_the_week_remembers_it(night, open_dashboard):
+    for name in ("good", "bad", "later"):
+        night.plan(name, f"echo {name} | rev > {name}")
+    night.wait_for(good="passed", bad="passed", later="passed")
+    dashboard = open_dashboard(120, 40)
+    dashboard.wait_for_text("3 to review")
+    for key, text in (("f", "1 of 3"), ("a", "2 of 3"), ("!", "back to the review")):
+        dashboard.press(key)
+        dashboard.wait_for_text(text)
+    dashboard.type("echo found-$(cat bad)")
+    dashboard.press("Enter")
+    dashboard.wait_for_text("found-dab")
+    for key, text in (("C-d", "2 of 3"), ("x", "3 of 3"), ("Escape", "Accepted ─")):
+        dashboard.press(key)
+        dashboard.wait_for_text(text)
+    dashboard.press("M")
+    dashboard.confirm_merge()
+    until(lambda: not night.tree("good").exists(), dashboard.text)
+    dashboard.wait_for_text("n new agent")
+    night.machine.run("despawn", "@bad")
+    night.machine.run("worktree-clean", "--discard", "bad", cwd=night.project)
+
+    dashboard.press("W")
+    dashboard.wait_for_text("1 landed, 1 open, 1 rejected")
+    outcomes = re.findall(r"rev > (\w+) +(landed|rejected|open)", dashboard.text())
+    assert sorted(outcomes) == [("bad", "rejected"), ("good", "landed"), ("later", "open")]
+
+
+@pytest.mark.slow
+def test_guides_commands_clear_a_project(night):
+    def list_traces():
+        names = [path.name for path in (night.project / ".git").glob("sot*")]
+        lines = git(night.project, "config", "--local", "--list") + git(night.project, "for-each-ref")
+        return names + re.findall("sot.*|wt/.*", lines)
+
+    for name in ("good", "bad"):
+        night.plan(name, f"touch {name}")
+    night.wait_for(good="passed", bad="passed")
+    night.machine.run("merge", "@good", "--squash", "--commit", "--yes")
+    night.machine.run("despawn", "@bad")
+    night.machine.run("worktree-clean", "--discard", "bad", cwd=night.project)
+    assert list_traces()
+    commands = re.search(r"(?s)## Clear a project.*?```sh(.*?)```", GUIDE.read_text())[1]
+    subprocess.run(["sh", "-ec", commands], cwd=night.project, check=True)
+    assert list_traces() == []
+    assert "good" in git(night.project, "ls-files")
