@@ -7,7 +7,7 @@ both changed the same file. The result is cached until either version changes.
 from __future__ import annotations
 
 import os
-from itertools import combinations
+from collections import defaultdict
 
 from sot_tui.base.errors import UnreadableError, describe_error
 from sot_tui.base.git.status import PredictedConflict
@@ -17,7 +17,7 @@ from sot_tui.work.conflicts import mechanical
 from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterable
+    from collections.abc import Callable, Collection, Iterable, Mapping
     from tempfile import TemporaryDirectory
 
     from sot_tui.work.changes import GitSnapshot
@@ -60,6 +60,19 @@ def _collect_files_and_parent_folders(paths: Iterable[str]) -> _ChangedPaths:
             folders.add(folder)
             folder = os.path.dirname(folder)
     return _ChangedPaths(files, frozenset(folders))
+
+
+def _list_overlapping_pairs(paths: Mapping[str, _ChangedPaths]) -> list[tuple[str, str]]:
+    """Return the pairs of keys whose paths overlap, in order, without comparing each with every other."""
+    owners = defaultdict(list)
+    for top, changed in paths.items():
+        for path in changed.files:
+            owners[path].append(top)
+    pairs = set()
+    for top, changed in paths.items():
+        others = {other for path in changed.files | changed.folders for other in owners.get(path, ())}
+        pairs |= {(min(top, other), max(top, other)) for other in others - {top}}
+    return sorted(pairs)
 
 
 def _get_merge_target_branch(snapshot: GitSnapshot) -> str:
@@ -113,12 +126,11 @@ class ConflictForecaster:
                     result = merger.merge_with_base(snapshot, paths[top])
                     with_base[top] = result.paths
                     record_conflict(top, snapshot.base, result, is_base=True)
-            for (top, one), (other_top, other) in combinations(sorted(by_top.items()), 2):
-                if (
-                    (top not in busy or other_top not in busy)
-                    and _get_merge_target_branch(one) == _get_merge_target_branch(other)
-                    and paths[top].overlaps(paths[other_top])
-                ):
+            for top, other_top in _list_overlapping_pairs(paths):
+                one = by_top[top]
+                other = by_top[other_top]
+                are_both_busy = top in busy and other_top in busy
+                if not are_both_busy and _get_merge_target_branch(one) == _get_merge_target_branch(other):
                     result = merger.merge_checkouts(one, other)
                     if one.fork != other.fork:  # one side contains newer commits of the base, which are not its work
                         result = _keep_conflicts_between_checkouts(

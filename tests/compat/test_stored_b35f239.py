@@ -86,7 +86,7 @@ def test_removing_the_setup_leaves_only_the_files_of_the_user(shop):
 def test_dashboard_works_with_the_stored_names_machines_drafts_and_rebound_keys(shop):
     shop.start()
     dashboard = shop.start_in_tmux("sot-tui")
-    for text in ("Spring sale", "mill@atlas", "Old mill *", "2 paused", "not merged", "PR #1", "1 draft"):
+    for text in ("Spring sale", "mill@atlas", "Old mill *", "2 queued, paused", "not merged", "PR #1", "1 draft"):
         dashboard.wait_for_text(text)
     dashboard.type("/Spring\ro")
     dashboard.wait_for_text("then let them expire")

@@ -85,7 +85,7 @@ def test_morning_is_decided_with_a_shell_and_the_week_remembers_it(night, open_d
     dashboard.confirm_merge()
     until(lambda: not night.tree("good").exists(), dashboard.text)
     dashboard.wait_for_text("n new agent")
-    night.machine.run("despawn", "@bad")
+    night.machine.run("despawn", "shop/bad")
     night.machine.run("worktree-clean", "--discard", "bad", cwd=night.project)
 
     dashboard.press("W")
@@ -105,7 +105,7 @@ def test_guides_commands_clear_a_project(night):
         night.plan(name, f"touch {name}")
     night.wait_for(good="passed", bad="passed")
     night.machine.run("merge", "@good", "--squash", "--commit", "--yes")
-    night.machine.run("despawn", "@bad")
+    night.machine.run("despawn", "shop/bad")
     night.machine.run("worktree-clean", "--discard", "bad", cwd=night.project)
     assert list_traces()
     commands = re.search(r"(?s)## Clear a project.*?```sh(.*?)```", GUIDE.read_text())[1]

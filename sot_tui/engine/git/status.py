@@ -7,6 +7,7 @@ selects it. The selected folder never waits for the others. While no dashboard i
 from __future__ import annotations
 
 import asyncio
+import math
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -37,6 +38,8 @@ _SELECT_DELAY_SECS = 0.02
 """A short delay so that a cursor move is painted before git starts."""
 _MANY_FOLDERS = 100
 """Beyond this many, work is batched: each pass over the agents, and each repaint of their list, takes too long."""
+_MAX_KEY_WAIT_SECS = 10.0
+"""The longest that one piece of background work waits for the cursor to rest."""
 _THREADS = 8
 _MID_TURN = (State.WORKING, State.BLOCKED)
 
@@ -68,6 +71,9 @@ class GitStatusService:
         self._forecasters: dict[str, ConflictForecaster] = {}
         self._forecasts: dict[str, dict[str, ConflictForecast]] = {}
         """By the repository's git folder, and then by the checkout's top folder."""
+        self._selected_at = -math.inf
+        self._read_secs = 0.0
+        """How long the last status took to read. On an overloaded machine, a key takes about as long."""
         self._selection_changed = asyncio.Event()
         self._refresh_needed = asyncio.Event()
         self._forecast_needed = asyncio.Event()
@@ -95,6 +101,7 @@ class GitStatusService:
     def prioritize_selected_folder(self, folder: str) -> None:
         """Refresh the git status of the folder that the user has just selected, ahead of all other folders."""
         self.selected = folder
+        self._selected_at = monotonic()
         self._selection_changed.set()
 
     def request_refresh(self, folder: str) -> None:
@@ -203,6 +210,8 @@ class GitStatusService:
         while await self._selection_changed.wait():
             self._selection_changed.clear()
             await asyncio.sleep(_SELECT_DELAY_SECS)
+            if self._has_many_folders:
+                await self._give_way_to_keys()
             # Otherwise the cursor has moved on, and the next round reads the new folder.
             if not self._selection_changed.is_set():
                 await self._read_folder_status(self.selected)
@@ -214,15 +223,33 @@ class GitStatusService:
                 began = monotonic()
                 folder = self.selected if self.selected in pending else next(iter(pending))
                 # Until its first status, a line of the list lacks its counts, so the user is waiting for it.
-                is_awaited = folder not in self.snapshots and len(self._folders) < _MANY_FOLDERS
+                is_awaited = folder not in self.snapshots and not self._has_many_folders
                 await self._read_folder_status(folder)
                 if not is_awaited:
-                    await asyncio.sleep(min(STAT_SECS, monotonic() - began))  # leave CPU time for the agents
+                    await self._pause_after_work(monotonic() - began)
+
+    @property
+    def _has_many_folders(self) -> bool:
+        return len(self._folders) >= _MANY_FOLDERS
+
+    async def _pause_after_work(self, secs: float) -> None:
+        """Leave as much processor time for the agents as some work has taken, and let the user's keys go first."""
+        await asyncio.sleep(min(STAT_SECS, secs))
+        await self._give_way_to_keys()
+
+    async def _give_way_to_keys(self) -> None:
+        """Wait until the cursor rests. An embedded engine shares one interpreter lock with the screen."""
+        deadline = monotonic() + _MAX_KEY_WAIT_SECS
+        while (secs := min(self._selected_at + 2 * self._read_secs, deadline) - monotonic()) > 0:  # noqa: ASYNC110
+            await asyncio.sleep(secs)
 
     async def _read_folder_status(self, folder: str) -> None:
         self._pending_folders.pop(folder, None)
         if folder in self._folders and self.watched.is_set():
-            self.store_and_publish_git_status(folder, await self.pool.run(changes.read_git_snapshot, folder))
+            began = monotonic()
+            snapshot = await self.pool.run(changes.read_git_snapshot, folder)
+            self._read_secs = min(STAT_SECS, monotonic() - began)
+            self.store_and_publish_git_status(folder, snapshot)
 
     def store_and_publish_git_status(self, folder: str, snapshot: changes.GitSnapshot) -> None:
         """Publish a folder's git state, unless a newer state is already known or no agent works in the folder."""
@@ -236,7 +263,7 @@ class GitStatusService:
         is_gone = not snapshot.work_tree.common
         self._request_conflict_forecast(previous if is_gone and previous else snapshot)
         self._unpublished.add(folder)
-        if folder == self.selected or len(self._pending_folders) < _MANY_FOLDERS:
+        if folder == self.selected or not (self._has_many_folders and self._pending_folders):
             self._publish_statuses()
         for callback in tuple(self._listeners):
             callback(folder, snapshot)
@@ -276,7 +303,8 @@ class GitStatusService:
             while self._pending_repositories:
                 began = monotonic()
                 await self._predict_repository_conflicts(self._pending_repositories.pop())
-                await asyncio.sleep(min(STAT_SECS, monotonic() - began))  # as above
+                # Each status that is read asks for another forecast of them all.
+                await self._pause_after_work(STAT_SECS if self._has_many_folders else monotonic() - began)
 
     async def _predict_repository_conflicts(self, common: str) -> None:
         snapshots = {
@@ -292,8 +320,12 @@ class GitStatusService:
         wanted = [snapshot for folder, snapshot in snapshots.items() if folder not in self._rejected_folders]
         newest_last = sorted(wanted, key=lambda snapshot: snapshot.at)
         forecaster = self._forecasters.setdefault(common, ConflictForecaster())
-        self._forecasts[common] = await self.pool.run(forecaster.predict_conflicts, newest_last, busy)
-        self._publish_statuses(snapshots)
+        forecasts = await self.pool.run(forecaster.predict_conflicts, newest_last, busy)
+        previous = self._forecasts.get(common, {})
+        self._forecasts[common] = forecasts
+        changed = {top for top, forecast in forecasts.items() ^ previous.items() if any(forecast)}
+        if changed:
+            self._publish_statuses(folder for folder in snapshots if snapshots[folder].work_tree.top in changed)
 
 
 def _list_folders_with_outdated_status(snapshots: dict[str, changes.GitSnapshot]) -> list[str]:

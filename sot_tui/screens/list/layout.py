@@ -46,8 +46,8 @@ _FRAME_ROWS = 4
 """The rows that a short window keeps for its bars and the pane's header, before it halves the rest."""
 _ROWS_KEPT_FROM_NEEDS = 9
 """The rows of a short window that the list does not grow into, however many agents need the user."""
-_HEADING_ROWS = 3
-"""The rows that a short window's list gets besides one for each entry."""
+_MIN_HEADING_ROWS = 3
+"""A short window's list has room for at least this many headings, so that its height rarely changes."""
 _SCROLLED_ROWS = 3
 """The fewest rows in which a list can scroll: an entry, with a count of the hidden ones above and below it."""
 MAX_SUMMARY_ROWS = 3
@@ -90,7 +90,9 @@ class ListAndPaneLayout(NamedTuple):
         return max(_MIN_TERMINAL_WIDTH, width), max(_MIN_TERMINAL_HEIGHT, height - _PANE_HEADER_ROWS)
 
 
-def choose_window_split(width: int, height: int, entry_count: int, need_count: int) -> ListAndPaneLayout:
+def choose_window_split(
+    width: int, height: int, entry_count: int, need_count: int, section_count: int = 0
+) -> ListAndPaneLayout:
     """Decide how to divide the window between the agent list and the terminal pane.
 
     Side by side, only the window's width counts, so the divider stays put. In a short window, the terminal pane shrinks
@@ -108,7 +110,7 @@ def choose_window_split(width: int, height: int, entry_count: int, need_count: i
     # The needs have their heading above them, and the scrolled rest below.
     height_for_needs = min(need_count + 1 + _SCROLLED_ROWS, height - _ROWS_KEPT_FROM_NEEDS)
     max_height = max(half_height, height_for_needs)
-    list_height = min(entry_count + _HEADING_ROWS, max_height)
+    list_height = min(entry_count + max(section_count, _MIN_HEADING_ROWS), max_height)
     return ListAndPaneLayout("below", max(1, list_height), has_typing_room=False)
 
 

@@ -32,6 +32,11 @@ def _count_waiting_lines(agents: AgentListSnapshot) -> int:
     return sum(line.sort_key.section <= AgentListSection.ACCEPTED for line in lines)
 
 
+@cache_last_result
+def _count_sections(agents: AgentListSnapshot) -> int:
+    return len({line.sort_key.section for line in agents.entries.values()})
+
+
 class AgentListScreenLayout:
     """Arranges the main screen: the agent list, the selected agent's pane, and the prompt bar below that pane."""
 
@@ -73,7 +78,7 @@ class AgentListScreenLayout:
         shape = (
             layout.ListAndPaneLayout("whole")
             if self.full_screen
-            else layout.choose_window_split(*size, len(agents.entries), needs)
+            else layout.choose_window_split(*size, len(agents.entries), needs, _count_sections(agents))
         )
         if line and line.state is State.BLOCKED and shape.kind == "below" and not shape.has_typing_room:
             other_rows = 3 + self._count_filter_rows()

@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import re
 from collections import Counter, defaultdict
+from functools import lru_cache
 from itertools import accumulate, groupby, pairwise
 from typing import TYPE_CHECKING
 
@@ -16,7 +17,7 @@ from sot_tui.fleet.overview import AgentListEntry, AgentListSection, SortKey
 from sot_tui.screens import show
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Mapping, Sequence
+    from collections.abc import Iterable, Mapping, Sequence
 
     from sot_tui.fleet.labels import Project
 
@@ -99,7 +100,7 @@ def build_titles(
 ) -> dict[str, LineTitle]:
     """Return the titles of these lines, which are in list order, by identity."""
     texts = {line.identity: show.sanitize(line.title) for _, line in lines}
-    parts = _split_where_they_differ(set(texts.values()))
+    parts = _split_where_they_differ(frozenset(texts.values()))
     titles = {}
     alike = defaultdict(list)
     for _, line in lines:
@@ -143,7 +144,8 @@ def _split_words(text: str) -> list[str]:
     return re.findall(rf"[{gapless}]|[^\s/{gapless}]+[\s/]*|[\s/]+", text)
 
 
-def _split_where_they_differ(titles: Collection[str]) -> dict[str, tuple[str, ...]]:
+@lru_cache(1)  # lines change their order far more often than their titles
+def _split_where_they_differ(titles: frozenset[str]) -> dict[str, tuple[str, ...]]:
     """Split each title before every word at which it parts from another title with the same beginning."""
     starts = {}
     # For each beginning of a title, the words with which the titles go on from there.

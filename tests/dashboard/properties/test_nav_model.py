@@ -677,6 +677,9 @@ class Play:
             found = re.fullmatch(rf"{re.escape(begin)}{label} *{middle} *(?:{tail}) *", first)
             words = "Snoozed · " * world.is_snoozed(handle) + (line.summary or "")
             shown = " ".join(row[1:].strip() for row in second) if second else found and found[1]
+            if is_need and words in {"Finished", "Asking"}:  # the word says it all
+                words = {"Finished": "finished", "Asking": "asks"}[words]
+                shown = shown and shown.rstrip(",")
             if len(second) > 1:  # a row may end inside a word
                 shown = shown.replace(" ", "")
                 words = words.replace(" ", "")

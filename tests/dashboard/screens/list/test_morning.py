@@ -68,7 +68,7 @@ async def test_vendor_distinguishes_two_lines_with_the_same_title():
 @given(st.lists(st.text("ab 世/", min_size=1, max_size=60), min_size=1, max_size=5), st.integers(0, 70))
 @pytest.mark.slow
 def test_shortened_title_fits_and_stays_whole_where_possible(titles, cells):
-    for title, parts in _split_where_they_differ(set(titles)).items():
+    for title, parts in _split_where_they_differ(frozenset(titles)).items():
         shown = LineTitle(parts).fit_title(cells)
         assert show.cell_width(shown) <= cells
         assert shown == title.rstrip() or show.cell_width(title) > cells
@@ -136,7 +136,7 @@ async def test_list_is_the_phases_and_neither_a_look_nor_the_cursor_moves_anythi
         assert headings_of(rows) == ["Needs you", "To review", "Working"]
         states = [re.search("failed|passed|tests changed", row) for row in rows if row[1] in "✓✗"]
         assert (len({state.start() for state in states}), states[-1][0]) == (1, "tests changed")
-        assert len({row.rindex("+") for row in rows if row[1] in "✓✗"}) == 1
+        assert len({row.rindex("+") for row in rows if re.search(" (passed|failed) ", row)}) == 1
         width = opened.lines.size.width
         await opened.click_line("row:shop-wt-cart-py")
         await opened.until(lambda: not opened.nav.selected_entry.why)
