@@ -43,7 +43,6 @@ _SIGN_OF_NEED = {
     AttentionReason.STALLED: _STOPPED,
     AttentionReason.HELD: Sign(State.INTERRUPTED, "held"),
     AttentionReason.MAIL: Sign(State.YOU, "unread"),
-    AttentionReason.DEAF: Sign(State.STALE, "offline"),
 }
 _SIGN_OF_CAUSE = {
     Cause.CHECK: CHECKING,
@@ -68,6 +67,8 @@ def choose_sign(entry: AgentListEntry) -> Sign:
     """Return a line's sign. What it needs from the user decides, then its task's phase, and last its agent's state."""
     if entry.why in _SIGN_OF_NEED:
         return _SIGN_OF_NEED[entry.why]
+    if entry.why is AttentionReason.DEAF:
+        return Sign(entry.state, "offline")
     if entry.is_starting and not entry.why:
         return Sign(State.WAITING, entry.state_label.lower())
     is_at_rest = entry.has_result or entry.why is AttentionReason.DONE or entry.state in {State.DONE, State.IDLE}

@@ -204,7 +204,12 @@ def _count_cells_kept_for_summary(entry: EntryAppearance, summary: str) -> int:
     line = entry.line
     if not summary or (line.state in _AT_REST and not (line.agent.planned or line.why)):
         return 0
-    share = entry.columns.total // 2 if line.why else entry.columns.total // 4
+    if line.state is State.BLOCKED:
+        share = entry.columns.total // 2
+    elif line.why:
+        share = entry.columns.total * 2 // 5
+    else:
+        share = entry.columns.total // 4
     return min(show.cell_width(summary) + 2, max(_MIN_SUMMARY_CELLS, share))
 
 

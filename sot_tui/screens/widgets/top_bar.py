@@ -30,13 +30,15 @@ if TYPE_CHECKING:
 _PART_MARGIN = 3
 """The cells that each part takes besides its text: a space on each side, and the gap to the next."""
 _NARROW_BELOW = 60
-_NEED_WORDS = {State.BLOCKED: "ask", State.ERROR: "failed", State.DONE: "finished", State.STALE: "offline"}
+_NEED_WORDS = {State.BLOCKED: "ask", State.ERROR: "failed", State.DONE: "finished"}
 """The needs are counted by their signs. Those with any other sign count as "stopped"."""
 
 
 def _name_need(entry: overview.AgentListEntry) -> str:
     if entry.why is AttentionReason.FEEDBACK:
         return "with feedback"
+    if entry.why is AttentionReason.DEAF:
+        return "offline"
     return _NEED_WORDS.get(choose_sign(entry).state, "stopped")
 
 
