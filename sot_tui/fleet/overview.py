@@ -274,8 +274,8 @@ def build_agent_list_entry(
     if has_ended_with_question(agent, now):  # it is listed like the same result of an agent without hooks
         state = State.DONE if why else State.IDLE
         why = AttentionReason.DONE if why else None
-    if why is AttentionReason.DONE and phase is Phase.CHECKING:
-        why = None  # it is the user's move once the check has a result
+    if why is AttentionReason.DONE and task and (phase is Phase.CHECKING or task.cause is Cause.MERGE):
+        why = None  # it is the user's move once the check or the merge has a result
     # An agent that the user has marked as unseen is listed as finished again.
     is_quiet = why is None and state not in _BUSY
     if mark.unseen and is_quiet and not is_snoozed(agent):
@@ -427,6 +427,8 @@ def _is_starting(agent: AgentView, state: State, now: float) -> bool:
         return False
     if queue.prompts:
         return bool(queue.due_prompts) and not queue.paused
+    if agent.check and agent.check.finished_at:  # without a conversation, only this tells of a finished turn
+        return False
     return agent.status(now).is_starting
 
 

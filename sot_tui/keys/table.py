@@ -220,7 +220,7 @@ _ACTIONS = (
     UserAction(KeyContext.AGENTS, "review", ("asterisk",), "", _REVIEW, writes=True, gives_way=True),
     UserAction(KeyContext.AGENTS, "finished_work", ("W",), "", "Show the work that was finished today and this week."),
     UserAction(
-        KeyContext.AGENTS, "mark", ("plus",), "mark", "Mark or unmark it, to prompt, merge, watch or end several."
+        KeyContext.AGENTS, "mark", ("plus",), "mark", "Mark or unmark it, to act on several. Accepts finished work."
     ),
     UserAction(
         KeyContext.AGENTS, "rename", ("N",), "rename", "Give it a name and a note that only you see.", writes=True

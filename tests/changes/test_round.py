@@ -163,9 +163,9 @@ async def test_escape_clears_the_marks_and_keeps_what_they_accepted():
     scene = Morning(tax="+ Done")
     async with open_scene(scene) as opened:
         await press(opened, "plus")
-        await wait_for_texts(opened, "1 accepted")
+        await wait_for_texts(opened, "1 accepted", "Marked, and accepted")
         await press(opened, "escape")
-        await opened.until(lambda: not opened.app.window_state.decisions_being_sent)
+        await wait_for_texts(opened, "stays accepted")
         assert not opened.app.window_state.marked
         assert not scene.commands_of_type(ReopenTask)
         assert "1 accepted" in opened.widget_text("#top")

@@ -25,8 +25,9 @@ FIRST_LIST = "- [ ] Round the tax per line\n- [ ] Let coupons expire\n"
 GUIDE = Path(__file__).parents[2] / "docs/guide/getting-started.md"
 
 
+@pytest.mark.parametrize("key", ["l", "enter"])
 @pytest.mark.usefixtures("shop")
-async def test_lines_of_an_earlier_plan_fold_into_one_that_can_be_opened(plan):
+async def test_lines_of_an_earlier_plan_fold_into_one_that_can_be_opened(plan, key):
     await plan(tasks=(), source=TaskList(FIRST_LIST))
     source = TaskList(f"{FIRST_LIST}- [ ] Add refunds")
     shown = await plan(tasks=(), source=source, preview=True)
@@ -38,8 +39,9 @@ async def test_lines_of_an_earlier_plan_fold_into_one_that_can_be_opened(plan):
         await opened.until(lambda: "from earlier plans: 2 planned" in opened.screen_text())
         assert "1 Add refunds" in opened.screen_text()
         assert "Let coupons" not in opened.screen_text()
-        await opened.pilot.press("j", "l")
+        await opened.pilot.press("j", key)
         await opened.until(lambda: "Let coupons" in opened.screen_text())
+        assert all(command.preview for command in scene.commands_of_type(PlanTasks))
 
 
 @pytest.mark.parametrize(
@@ -70,15 +72,23 @@ def test_morning_is_decided_with_a_shell_and_the_week_remembers_it(night, open_d
     for name in ("good", "bad", "later"):
         night.plan(name, f"echo {name} | rev > {name}")
     night.wait_for(good="passed", bad="passed", later="passed")
+    night.plan("idle", "echo rev > idle; rm idle")
+    night.wait_for(idle="no_changes")
     dashboard = open_dashboard(120, 40)
-    dashboard.wait_for_text("3 to review")
-    for key, text in (("f", "1 of 3"), ("a", "2 of 3"), ("!", "back to the review")):
+    dashboard.wait_for_text("4 to review")
+    for key, text in (("f", "1 of 4"), ("a", "2 of 4"), ("!", "back to the review")):
         dashboard.press(key)
         dashboard.wait_for_text(text)
     dashboard.type("echo found-$(cat bad)")
     dashboard.press("Enter")
     dashboard.wait_for_text("found-dab")
-    for key, text in (("C-d", "2 of 3"), ("x", "3 of 3"), ("Escape", "Accepted ─")):
+    for key, text in (
+        ("C-d", "2 of 4"),
+        ("x", "3 of 4"),
+        ("Space", "4 of 4"),
+        ("a", "the last task"),
+        ("Escape", "Accepted ─"),
+    ):
         dashboard.press(key)
         dashboard.wait_for_text(text)
     dashboard.press("M")
@@ -89,7 +99,7 @@ def test_morning_is_decided_with_a_shell_and_the_week_remembers_it(night, open_d
     night.machine.run("worktree-clean", "--discard", "bad", cwd=night.project)
 
     dashboard.press("W")
-    dashboard.wait_for_text("1 landed, 1 open, 1 rejected")
+    dashboard.wait_for_text("1 landed, 1 open, 1 rejected, 1 removed")
     outcomes = re.findall(r"rev > (\w+) +(landed|rejected|open)", dashboard.text())
     assert sorted(outcomes) == [("bad", "rejected"), ("good", "landed"), ("later", "open")]
 

@@ -141,6 +141,15 @@ async def test_trust_question_is_answered_only_with_an_option_that_the_user_chos
     assert len(screen.scene.commands_of_type(StopAgentTerminal)) == (not is_left_open)
 
 
+async def test_second_agent_that_is_started_for_its_question_does_not_become_the_default():
+    screen = Screen(activity="o Idle")
+    screen.scene.answers |= {PlanTasks: UNTRUSTED, ListFolders: SimpleNamespace(arguments=())}
+    await trust.ask_for_trust(screen, REQUEST, "/src/shop", "codex")
+    assert [(start.agent, start.is_remembered) for start in screen.scene.commands_of_type(CreateRow)] == [
+        ("codex", False)
+    ]
+
+
 async def test_trust_is_not_assumed_before_the_agent_has_asked():
     screen = Screen(activity="o Idle")
     screen.scene.answers[PlanTasks] = UNTRUSTED

@@ -104,6 +104,8 @@ class CreateRow(
     """One of the agent's `start_modes`; empty for the user's own. It is not remembered."""
     title: str = ""
     """The title that the task has in the user's list."""
+    is_remembered: bool = True
+    """Whether this start gives the project its default agent and arguments."""
 
     def is_user_only(self) -> bool:
         """Return True if the new agent is given a first task, because only the user may prompt an agent."""

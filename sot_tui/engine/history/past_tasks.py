@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base.errors import SotError
 from sot_tui.engine.client import LANDED, REJECTED, REMOVED, STILL_OPEN, UNKNOWN_OUTCOME, PastTask
 from sot_tui.engine.planned.earlier import EarlierTasks
-from sot_tui.fleet.checks.morning import list_merged_tasks, read_cost
+from sot_tui.fleet.checks.morning import list_merged_tasks, read_cost, was_only_cleaned_up
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.overview import build_agent_list_snapshot
 from sot_tui.fleet.planned.task_file import read_task_file
@@ -36,6 +36,7 @@ def list_past_tasks(home: CommHome, environ: Mapping[str, str], fleet: Fleet, si
     tasks = _describe_merged_tasks(fleet) | listed
     contents = read_task_file(home, environ)
     rejected = {task_id for task_id, decision in fleet.decisions.items() if decision.rejected}
+    unchanged = {task.task_id for task in fleet.merged_tasks.values() if was_only_cleaned_up(task)}
     projects = {stored.task.project for stored in contents.finished}
     earlier = {project: EarlierTasks(home, project, contents, rejected) for project in projects}
     for stored in contents.finished:
@@ -44,11 +45,12 @@ def list_past_tasks(home: CommHome, environ: Mapping[str, str], fleet: Fleet, si
         changed_at = _allow_for_decision(fleet, task.id, known.changed_at if known else stored.run_started)
         if task.id in listed or max(changed_at, task.planned_at) < since - _LONGEST_WAIT_SECS:
             continue
+        outcome = _find_outcome(earlier[task.project], stored, is_known_merged=known is not None)
         tasks[task.id] = PastTask(
             title=task.title,
             project=task.project,
             folder=task.folder,
-            outcome=_find_outcome(earlier[task.project], stored, is_known_merged=known is not None),
+            outcome=REMOVED if task.id in unchanged else outcome,
             began_at=task.planned_at,
             changed_at=changed_at,
             cost=known.cost if known else None,

@@ -69,7 +69,8 @@ class EarlierTasks:
             title = _find_similar_title(new.title.casefold(), gone)
             earlier = self.describe(gone[title]) if title else None
             if title and earlier:
-                problem = f"Line {new.line} resembles {quote_title(gone[title].task.title)}, already {earlier.state}"
+                old_title = quote_title(gone[title].task.title)
+                problem = f"{quote_title(new.title)} resembles {old_title}, already {earlier.state}"
                 yield PlanWarning(RESEMBLES, sanitize_line(problem), line=new.line)
 
     def describe(self, stored: StoredTask) -> EarlierTask | None:

@@ -51,7 +51,7 @@ async def start_terminal(
             )
         return build_refusal_result(row)
     log_warnings(core, await core.pool.run(spawning.preregister_agent_address, home, plan, row.id, row.agent))
-    if not (command.past or planned_env):
+    if command.is_remembered and not (command.past or planned_env):
         # Going back to an existing worktree says nothing about where the next task should start.
         is_existing_worktree = bool(split_worktree_path(row.root)[0]) and not command.worktree
         worktree = None if is_existing_worktree else bool(command.worktree)

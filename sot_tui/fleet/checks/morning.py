@@ -162,14 +162,16 @@ def _allow_late_finish(absence: Absence, started: float, finished: float) -> flo
     return min(finished, until) if is_its_task and finished < until + _MARGIN_SECS else finished
 
 
+def was_only_cleaned_up(task: MergedTask) -> bool:
+    return task.check.state is CheckState.NO_CHANGES and not task.check.is_merged
+
+
 def list_merged_tasks(fleet: Fleet) -> list[MergedTask]:
     """List the tasks that were merged and removed, unless that was undone."""
     undone = {merge.commit for merge in fleet.merges.values() if merge.state is MergeState.UNDONE}
     tasks = []
     for agent_id, task in fleet.merged_tasks.items():
-        if task.check.state is CheckState.NO_CHANGES and not task.check.is_merged:
-            continue  # its landing only cleaned it up
-        if task.commit not in undone and not get_roster(fleet).find(agent_id):
+        if not was_only_cleaned_up(task) and task.commit not in undone and not get_roster(fleet).find(agent_id):
             tasks.append(task)
     return tasks
 

@@ -70,14 +70,16 @@ class WeekGroup(NamedTuple):
 
     @property
     def totals(self) -> str:
-        """A text such as `3 landed, 1 open in 2h 10m`."""
+        """A text such as `3 landed, 1 open, 2h 10m of work`."""
         outcomes = Counter(item.outcome for item in self.items if item.task)
         counts = [f"{count} {outcome}" for outcome, count in sorted(outcomes.items())]
         turns = len(self.items) - outcomes.total()
         if turns:
             counts.append(pluralize(turns, "other task" if counts else "task"))
         secs = sum(item.secs for item in self.items)
-        return f"{', '.join(counts)} in {format_duration(secs)}" if secs else ", ".join(counts)
+        if secs:
+            counts.append(f"{format_duration(secs)} of work")
+        return ", ".join(counts)
 
 
 def name_period(*, is_today: bool) -> str:

@@ -154,33 +154,29 @@ class AgentSelection:
         """Mark or unmark the selected agent. Marking finished work also accepts it."""
         state = self._window_state
         line = self.get_selected_entry_or_raise()
-        if line.identity in state.marked or accepted.is_accepted(line):
+        was_accepted = accepted.is_accepted(line)
+        message = f"{line.caption} is no longer accepted" if was_accepted else ""
+        if line.identity in state.marked or was_accepted:
             accepted.unmark(state, line)
         else:
             state.marked.add(line.identity)
             git = accepted.find_work_to_accept(state, line)
             if git:
                 accepted.accept(state, line, git)
+                message = f"Marked, and accepted for the next merge. {key_label_for('mark')} takes that back"
         self.lines.set_order_frozen_while_marking(hold=True)
         self.lines.repaint()
-        count = len(self._window_state.marked)
-        if count:
-            message = (
-                f"{count} marked: {key_label_for('reply')} writes to them, {key_label_for('wall')} shows them, "
-                f"{key_label_for('merge')} merges them, {key_label_for('end')} ends them, "
-                f"{key_label_for('back')} unmarks"
-            )
-        elif self.entries_to_merge:
-            message = f"{len(self.entries_to_merge)} accepted"
-        else:
-            message = "Nothing is marked"
-        self._window_state.show_success(message)
+        state.show_success(message or _explain_marks(len(state.marked)))
 
     def clear_filter_or_marks(self) -> None:
         if self.filter.display:
             self.filter.clear()
         else:
-            self._window_state.marked.clear()  # what the marks have accepted stays accepted
+            had_marks = bool(self._window_state.marked)
+            self._window_state.marked.clear()
+            if had_marks:
+                kept = ". What you accepted stays accepted" if self.entries_to_merge else ""
+                self._window_state.show_success(_explain_marks(0) + kept)
             self.show_entries_matching_filter()
             self.lines.repaint()
 
@@ -319,3 +315,12 @@ class AgentSelection:
     def _has_open_question(self, line: AgentListEntry) -> bool:
         machine = self._window_state.machine_state_for_entry(line)
         return line.why is AttentionReason.BLOCKED and machine.get_time_user_answered_agent(line.agent) is None
+
+
+def _explain_marks(count: int) -> str:
+    if not count:
+        return "Nothing is marked"
+    return (
+        f"{count} marked: {key_label_for('reply')} writes to them, {key_label_for('wall')} shows them, "
+        f"{key_label_for('merge')} merges them, {key_label_for('end')} ends them, {key_label_for('back')} unmarks"
+    )

@@ -88,6 +88,7 @@ class InboxScreen(MessageListScreen):
 
     def action_messages(self) -> None:
         if self._then:
+            self.mark_opened_if_shown_long_enough()
             self.app.switch_screen(InboxScreen(*self._then))
 
     def action_compose(self) -> AwaitMount:

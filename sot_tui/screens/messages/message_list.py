@@ -178,9 +178,11 @@ class MessageListScreen(BaseScreen[None]):
         if message is None:
             return
         self._show_header(message)
-        shown_secs = self.window_state.now() - self._shown_since
-        if self.is_active and shown_secs >= MARK_OPENED_SECS:
-            self.mark_message_opened(message)
+        self.mark_opened_if_shown_long_enough()
+
+    def mark_opened_if_shown_long_enough(self) -> None:
+        if self._shown and self.is_active and self.window_state.now() - self._shown_since >= MARK_OPENED_SECS:
+            self.mark_message_opened(self._shown)
 
     # -- message list --------------------------------------------------------------------------------------------------
 
@@ -464,6 +466,7 @@ class MessageListScreen(BaseScreen[None]):
         if self._reading_pane.has_focus:
             self.focus_message_list()
         else:
+            self.mark_opened_if_shown_long_enough()
             self.dismiss()
 
 

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, TypeVar
 from textual import on
 from textual.containers import Horizontal, Vertical
 from textual.content import Content
-from textual.events import Resize
+from textual.events import Key, Resize
 from textual.widgets import Button
 
 from sot_tui.agents import catalog
@@ -284,6 +284,12 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
     @on(Button.Pressed)
     async def _handle_button_press(self, event: Button.Pressed) -> None:
         await self.run_action_of_button(event.button)
+
+    def key_enter(self, event: Key) -> None:
+        """Open the folded row if it is selected. Otherwise Enter presses the focused button, which starts the plan."""
+        if isinstance(self._selected, FoldedLines):
+            event.stop()
+            self.action_leave_out()
 
     def get_action_owner(self, name: str) -> object:
         scrolled = self._viewer if self._viewer.display else self._lines

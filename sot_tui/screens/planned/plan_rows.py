@@ -62,8 +62,7 @@ def describe_row(row: PlanRow, waits: Mapping[ListLine, str], agent_names: Mappi
 def paint_row(row: RowText, width: int, *, selected: bool) -> tuple[StyledTextSpan, ...]:
     suffix = ""
     if row.suffix:
-        max_suffix_chars = width * 2 // 3
-        suffix = show.sanitize(f"  {row.suffix}")[:max_suffix_chars]
+        suffix = show.fit_to_width(show.sanitize(f"  {row.suffix}"), width * 2 // 3).rstrip()
     text_width = width - 2 - show.cell_width(suffix)  # less the cursor bar and the right margin
     text = show.fit_to_width(show.sanitize(f"{row.marker:>2} {row.text}"), text_width)
     return (

@@ -34,9 +34,9 @@ async def ask_for_trust(screen: BaseScreen[Any], request: PlanTasks, project: st
     start = CreateRow("", project, agent or request.agent, size=request.size)
     if start.agent == request.agent:
         start = replace(start, account=request.account, arguments=request.arguments or ())
-    else:  # a start replaces the remembered arguments, so it must repeat them
+    else:  # an agent that takes only some tasks must not become the default
         remembered = await machine.client.run_command(ListFolders(project))
-        start = replace(start, arguments=dict(remembered.arguments).get(start.agent, ()))
+        start = replace(start, arguments=dict(remembered.arguments).get(start.agent, ()), is_remembered=False)
     result = await machine.client.run_command(start)
     advice = "Answer its question"
     if not result.good:

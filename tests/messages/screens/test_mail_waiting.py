@@ -40,6 +40,17 @@ async def test_direct_message_below_broadcasts_is_selected_and_shown(
         assert index(opened).selected_key == "21"
 
 
+async def test_message_that_was_shown_long_enough_is_opened_on_leaving_between_two_ticks(comm_home, monkeypatch):
+    monkeypatch.setattr(message_list, "MARK_OPENED_SECS", 0)
+    monkeypatch.setattr(message_list.MessageListScreen, "refresh_on_clock_tick", lambda _: None)
+    mail_to(put_entries(comm_home, anna=IDLE), ME, "first")
+    async with joined_dashboard(comm_home, SMALL) as opened:
+        await open_mail(opened, ME)
+        await opened.until(lambda: body(opened) == "first")
+        await opened.pilot.press("escape")
+        await opened.until(lambda: "message" not in opened.widget_text("#top"))
+
+
 async def test_direct_message_stays_a_need_if_the_user_leaves_before_opening_it(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

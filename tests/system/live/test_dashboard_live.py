@@ -37,7 +37,7 @@ def test_agent_when_started_answered_watched_ended_and_run_again_by_keys(machine
     terminal.answer("Trust this folder?", "2" if agent == "claude" else "1")
     if agent == "codex":
         terminal.answer("Trust all and continue", "2")
-    terminal.wait_for_text("Api Idle")
+    terminal.wait_for_text(f"○ {'Codex' if agent == 'codex' else 'Claude Code'} Idle")
 
     terminal.press("Enter")
     terminal.wait_for_text("back to the list")
@@ -49,7 +49,7 @@ def test_agent_when_started_answered_watched_ended_and_run_again_by_keys(machine
     say(terminal, "please make one")
     terminal.press("C-]")
     terminal.answer("touch one", "1")
-    terminal.wait_for_text("✓ Api · watch this turn")
+    terminal.wait_for_text("✓ watch this turn")
     terminal.wait_for_text("Finished")
     assert (machine.project / "one").exists()
 

@@ -84,7 +84,7 @@ def test_first_task_waits_when_codex_opens_a_conversation_in_another_project(mac
     screen = open_dashboard(200, 40)
     screen.wait_for_text("shop")
     screen.click_line("shop", "Waiting: Codex shows its list of tasks")
-    screen.wait_for_text("1 stopped, 1 finished")  # and the earlier agent has finished
+    screen.wait_for_text("1 failed, 1 finished")  # and the earlier agent has finished
     row.type("n")
     row.wait_for_text("Trust this folder?")
     row.answer("1")

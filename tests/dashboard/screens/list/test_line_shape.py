@@ -3,9 +3,10 @@
 import pytest
 
 from sot_tui.base.git.check import WorkDoubts
+from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from tests.changes.test_round import Morning
 from tests.dashboard.screens.list.test_morning import headings_of, rows_of
-from tests.support.screens.fleets import unread_summary
+from tests.support.screens.fleets import NOW, unread_summary
 from tests.support.screens.night import TASKS, Night
 from tests.support.screens.scenes import Scene, open_scene, press
 
@@ -36,6 +37,15 @@ async def test_stopped_task_looks_finished_nowhere():
         text = opened.screen_text()
         assert all(words in text for words in ("1 stopped", "Needs you", "■ Task tax"))
         assert not any(words in text for words in ("✓", "Finished", "Idle"))
+
+
+async def test_unseen_task_does_not_need_the_user_while_it_lands():
+    scene = Morning(tax="+ Done")
+    merge = MergeQueueEntry("1", "row:shop-wt-tax", "tax", "wt/tax", "main", state=MergeState.RUNNING, since=NOW)
+    scene.show(scene.fleet._replace(merges={merge.id: merge}))
+    async with open_scene(scene) as opened:
+        assert headings_of(rows_of(opened)) == ["Landing"]
+        assert "Nobody needs you" in opened.widget_text("#top")
 
 
 async def test_result_keeps_its_word_when_main_moves():

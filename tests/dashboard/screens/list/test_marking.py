@@ -39,7 +39,7 @@ async def test_order_is_updated_once_the_user_has_left_the_marks_alone(monkeypat
 async def test_headings_count_held_entries_that_changed_separately():
     async with open_scene(AGENTS) as opened:
         await mark_one_while_others_change(opened)
-        await opened.until(lambda: "1 working · 1 held while you mark" in opened.screen_text())
+        await opened.until(lambda: "Working · 1 held while you mark" in opened.screen_text())
         opened.engine.put("blog", "+ Done")
         await opened.until(lambda: "2 held while you mark" in opened.screen_text())
         assert "1 working" not in opened.screen_text()
