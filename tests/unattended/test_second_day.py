@@ -2,6 +2,7 @@
 
 import re
 import subprocess
+import time
 from dataclasses import replace
 from pathlib import Path
 
@@ -11,6 +12,8 @@ from sot_tui.engine.client import PlanTasks
 from sot_tui.fleet.planned.task_list import TaskList
 from sot_tui.fleet.planned.values import RESEMBLES
 from sot_tui.screens.planned.plan_dialog import PlanDialog
+from sot_tui.screens.requests.guards import PAUSE_SECS
+from sot_tui.verbs.shared.planning.plan_text import print_plan
 from tests.support.polling import until
 from tests.support.screens.pilot import patient_pilot
 from tests.support.screens.scenes import open_scene
@@ -44,6 +47,16 @@ async def test_lines_of_an_earlier_plan_fold_into_one_that_can_be_opened(plan, k
         assert all(command.preview for command in scene.commands_of_type(PlanTasks))
 
 
+@pytest.mark.parametrize("will_ask", [True, False])
+@pytest.mark.usefixtures("shop")
+async def test_command_folds_earlier_lines_only_for_a_user_whom_it_asks(plan, capfd, will_ask):
+    await plan(tasks=(), source=TaskList(FIRST_LIST))
+    shown = await plan(tasks=(), source=TaskList(f"{FIRST_LIST}- [ ] Add refunds"), preview=True)
+    print_plan(shown, 0, "", will_ask=will_ask)
+    text = capfd.readouterr().out
+    assert ("from earlier plans: 2 planned" in text, "Let coupons" in text) == (will_ask, not will_ask)
+
+
 @pytest.mark.parametrize(
     ("text", "lines"),
     [
@@ -69,39 +82,44 @@ async def test_no_break_spaces_hide_no_box_and_stay_in_the_words(plan):
 
 @pytest.mark.slow
 def test_morning_is_decided_with_a_shell_and_the_week_remembers_it(night, open_dashboard):
-    for name in ("good", "bad", "later"):
+    for name in ("good", "bad", "later", "more"):
         night.plan(name, f"echo {name} | rev > {name}")
-    night.wait_for(good="passed", bad="passed", later="passed")
+    night.wait_for(good="passed", bad="passed", later="passed", more="passed")
     night.plan("idle", "echo rev > idle; rm idle")
     night.wait_for(idle="no_changes")
     dashboard = open_dashboard(120, 40)
-    dashboard.wait_for_text("4 to review")
-    for key, text in (("f", "1 of 4"), ("a", "2 of 4"), ("!", "back to the review")):
+    dashboard.wait_for_text("5 to review")
+    for key, text in (("f", "1 of 5"), ("a", "2 of 5"), ("!", "back to the review")):
         dashboard.press(key)
         dashboard.wait_for_text(text)
     dashboard.type("echo found-$(cat bad)")
     dashboard.press("Enter")
     dashboard.wait_for_text("found-dab")
+    dashboard.press("C-d")
+    dashboard.wait_for_text("2 of 5")
+    time.sleep(PAUSE_SECS)  # until then, keys count as meant for the closed shell
     for key, text in (
-        ("C-d", "2 of 4"),
-        ("x", "3 of 4"),
-        ("Space", "4 of 4"),
+        ("x", "3 of 5"),
+        ("Space", "4 of 5"),
+        ("a", "5 of 5"),
         ("a", "the last task"),
+        ("Escape", "Accepted ─"),
+        ("W", "1 no change, 3 open, 1 rejected"),
         ("Escape", "Accepted ─"),
     ):
         dashboard.press(key)
         dashboard.wait_for_text(text)
     dashboard.press("M")
     dashboard.confirm_merge()
-    until(lambda: not night.tree("good").exists(), dashboard.text)
+    until(lambda: not night.tree("idle").exists(), dashboard.text)
     dashboard.wait_for_text("n new agent")
     night.machine.run("despawn", "shop/bad")
     night.machine.run("worktree-clean", "--discard", "bad", cwd=night.project)
 
     dashboard.press("W")
-    dashboard.wait_for_text("1 landed, 1 open, 1 rejected, 1 removed")
+    dashboard.wait_for_text("2 landed, 1 no change, 1 open, 1 rejected")
     outcomes = re.findall(r"rev > (\w+) +(landed|rejected|open)", dashboard.text())
-    assert sorted(outcomes) == [("bad", "rejected"), ("good", "landed"), ("later", "open")]
+    assert sorted(outcomes) == [("bad", "rejected"), ("good", "landed"), ("later", "open"), ("more", "landed")]
 
 
 @pytest.mark.slow

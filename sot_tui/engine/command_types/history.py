@@ -129,8 +129,15 @@ class FinishedTaskGroup(NamedTuple):
     tasks: tuple[FinishedTask, ...]
 
 
-LANDED, REJECTED, STILL_OPEN, REMOVED, UNKNOWN_OUTCOME = "landed", "rejected", "open", "removed", "unknown"
-"""What became of a task. One that was removed is known neither to have landed nor to have been rejected."""
+# What became of a task.
+LANDED = "landed"
+REJECTED = "rejected"
+STILL_OPEN = "open"
+NO_CHANGE = "no change"
+"""It was accepted, and had nothing to merge."""
+REMOVED = "removed"
+"""It is gone, and is known neither to have landed nor to have been rejected."""
+UNKNOWN_OUTCOME = "unknown"
 
 
 class PastTask(NamedTuple):

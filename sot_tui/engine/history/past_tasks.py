@@ -6,7 +6,8 @@ import os
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
-from sot_tui.engine.client import LANDED, REJECTED, REMOVED, STILL_OPEN, UNKNOWN_OUTCOME, PastTask
+from sot_tui.base.git.check import CheckState
+from sot_tui.engine.client import LANDED, NO_CHANGE, REJECTED, REMOVED, STILL_OPEN, UNKNOWN_OUTCOME, PastTask
 from sot_tui.engine.planned.earlier import EarlierTasks
 from sot_tui.fleet.checks.morning import list_merged_tasks, read_cost, was_only_cleaned_up
 from sot_tui.fleet.lifecycle.phases import Phase
@@ -50,7 +51,7 @@ def list_past_tasks(home: CommHome, environ: Mapping[str, str], fleet: Fleet, si
             title=task.title,
             project=task.project,
             folder=task.folder,
-            outcome=REMOVED if task.id in unchanged else outcome,
+            outcome=NO_CHANGE if task.id in unchanged else outcome,
             began_at=task.planned_at,
             changed_at=changed_at,
             cost=known.cost if known else None,
@@ -84,11 +85,14 @@ def _describe_listed_tasks(fleet: Fleet, now: float) -> dict[str, PastTask]:
             continue
         folders.add(entry.folder)
         finished_at = agent.check.finished_at if agent.check else 0.0
+        outcome = _OUTCOME_OF_PHASE.get(entry.task.phase, STILL_OPEN)
+        if entry.task.phase is Phase.ACCEPTED and entry.check and entry.check.state is CheckState.NO_CHANGES:
+            outcome = NO_CHANGE
         tasks[agent.task_id] = PastTask(
             title=entry.title,
             project=entry.project.folder,
             folder=entry.folder,
-            outcome=_OUTCOME_OF_PHASE.get(entry.task.phase, STILL_OPEN),
+            outcome=outcome,
             began_at=agent.started.planned_at if agent.started else 0.0,
             changed_at=_allow_for_decision(fleet, agent.task_id, finished_at or entry.task.since or now),
             agent=agent.id,

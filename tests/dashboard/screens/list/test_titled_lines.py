@@ -43,23 +43,23 @@ def text_of(opened):
 @pytest.mark.parametrize("size", [(50, 20), (80, 24), (120, 40), (200, 60)], ids="{0[0]}x{0[1]}".format)
 async def test_line_of_a_titled_session_shows_its_project_title_and_summary(size):
     async with open_scene(show_sessions(Scene({}), *DAY), size) as opened:
-        expected = ("api · Rate limiter", "Should anonymous", "shop ● Coupon expiry", "Running pytest -q", "Typos")
-        assert [words for words in (*expected, "docs · Broken links") if words not in text_of(opened)] == []
+        expected = ("api Rate limiter", "Should anonymous", "● shop Coupon expiry", "Running pytest -q", "Typos")
+        assert [words for words in (*expected, "docs Broken links") if words not in text_of(opened)] == []
         assert "Codex" not in text_of(opened)
 
 
 async def test_lines_are_not_cut_on_a_wide_screen():
     title = "Split each invoice by its tax rate, and round once"
     async with open_scene(show_sessions(Scene({}), *DAY, session("billing", title, WORKING)), (200, 60)) as opened:
-        assert f"billing · {title}" in text_of(opened)
+        assert f"billing {title}" in text_of(opened)
         assert QUESTION in text_of(opened)
         assert show.ELLIPSIS not in text_of(opened)
 
 
-async def test_custom_name_starts_the_line_in_place_of_the_title():
+async def test_custom_name_takes_the_place_of_the_title():
     async with open_scene(show_sessions(Scene({}), *DAY), (200, 60)) as opened:
         opened.app.window_state.update_agent_marks(make_conversation_key(DAY[3]), name="The big spring sale of 2027")
-        await opened.until(lambda: "○ The big spring sale of 2027" in text_of(opened))
+        await opened.until(lambda: "○ docs The big spring sale of 2027" in text_of(opened))
 
 
 async def test_no_line_moves_when_an_activity_grows():
@@ -70,14 +70,14 @@ async def test_no_line_moves_when_an_activity_grows():
         assert [opened.lines.get_visible_row_of_line_key(key) for key in opened.lines.line_keys] == before
 
 
-def test_crowded_list_drops_empty_rows_before_an_activity():
+def test_crowded_list_drops_an_old_answer_before_an_activity():
     sections = [AgentListSection.NEEDS] * 7 + [AgentListSection.WORKING] * 5 + [AgentListSection.QUIET] * 2
     lines = [
         layout.AgentListRow(layout.ListRowKind.LINE, section, f"k{at}", rows=2) for at, section in enumerate(sections)
     ]
-    slots = layout.AgentListRowArranger().arrange_rows(lines, 36, "k0")
-    assert sum(slot.kind is layout.ListRowKind.SECOND for slot in slots) == 12
-    assert len(slots) <= 36
+    slots = layout.AgentListRowArranger().arrange_rows(lines, 30, "k0")
+    assert sum(slot.part for slot in slots) == 12
+    assert len(slots) <= 30
 
 
 async def test_hostile_title_is_inert_and_rows_keep_their_width():
