@@ -5,9 +5,9 @@ from __future__ import annotations
 import os
 import time
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from sot_tui.base import processes
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.process_backends import procfs
 
 if TYPE_CHECKING:

@@ -172,7 +172,7 @@ async def test_idle_or_unwatched_engine_starts_no_git(comm_home, repo, git_calls
         assert git_calls() == before
 
 
-async def test_engine_publishes_many_folders_in_few_updates(comm_home, monkeypatch):
+async def test_engine_publishes_many_folders_in_one_update(comm_home, monkeypatch):
     monkeypatch.setattr(status, "_MANY_FOLDERS", 2)
     monkeypatch.setattr(status, "STAT_SECS", 600)
     agents = {f"a{at}": Agent(f"a{at}", "box", root=f"{comm_home}/gone{at}") for at in range(20)}
@@ -184,7 +184,7 @@ async def test_engine_publishes_many_folders_in_few_updates(comm_home, monkeypat
     running = asyncio.create_task(service.run(lambda: None))
     try:
         await eventually(lambda: len(core.fleet.git) == len(agents))
-        assert sizes == [19, 20]
+        assert sizes == [20]
     finally:
         running.cancel()
         await asyncio.wait([running])
