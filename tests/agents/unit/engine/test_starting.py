@@ -19,7 +19,7 @@ pytestmark = pytest.mark.guard
 ROW = Row("r", "r", "r", "/work/r", 0, "claude", phase=TerminalPhase.READY, run="1")
 
 
-async def start(scene, result, *, root=None, planned_env=None):
+async def start(scene, result, *, root=None, planned_env=None, is_remembered=True):
     """Start a shell with a manager that gives `result`. Return the outcome, the number of attempts and the log."""
     attempts = []
 
@@ -30,7 +30,7 @@ async def start(scene, result, *, root=None, planned_env=None):
     core = scene.make_core(make_fleet())
     rows = SimpleNamespace(list_rows=list, create_terminal=create_terminal)
     outcome = await starting.start_terminal(
-        core, rows, CreateRow("", root or str(scene.user_home), "none"), planned_env
+        core, rows, CreateRow("", root or str(scene.user_home), "none", is_remembered=is_remembered), planned_env
     )
     return outcome, len(attempts), core.log
 
@@ -50,3 +50,12 @@ async def test_start_succeeds_even_if_its_defaults_cannot_be_saved(scene, monkey
     outcome, _, log = await start(scene, ROW, planned_env=planned_env)
     assert outcome.good
     assert ("defaults not saved" in log) == (not planned_env)
+
+
+@pytest.mark.parametrize("is_remembered", [True, False])
+async def test_start_changes_the_defaults_only_if_it_is_to_be_remembered(scene, monkeypatch, is_remembered):
+    saves = []
+    monkeypatch.setattr(start_defaults, "save_start_defaults", lambda *arguments, **_: saves.append(arguments))
+    outcome, _, _ = await start(scene, ROW, is_remembered=is_remembered)
+    assert outcome.good
+    assert bool(saves) == is_remembered
