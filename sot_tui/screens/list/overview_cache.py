@@ -15,7 +15,7 @@ from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.lifecycle.status import is_phase_unknown
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
 from sot_tui.fleet.roster import JOINED_FIELDS, get_roster
-from sot_tui.fleet.status.unmerged import get_git_facts_of_task
+from sot_tui.fleet.status.unmerged import find_unmerged_work, get_git_facts_of_task
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values import Fleet, State
 
@@ -88,18 +88,14 @@ class OverviewCache:
         second = int(now)
         if fleet is self._fleet and marks is self._marks and second in self._valid_seconds:
             return self._overview
-        has_new_inputs = (
-            fleet.git is not self._fleet.git
-            or fleet.started_tasks is not self._fleet.started_tasks
-            or marks is not self._marks
-        )
+        affected = self._list_entries_that_may_have_new_inputs(fleet, marks)
         self._fleet = fleet
         self._marks = marks
         previous = self._roster
         self._roster = get_roster(fleet)
         shared_inputs = _get_data_shared_by_all_entries(fleet)
         has_clock_gone_back = second < self._valid_seconds.start
-        has_dropped_entries = has_new_inputs and self._drop_entries_with_new_inputs()
+        has_dropped_entries = self._drop_entries_with_new_inputs(affected)
         if shared_inputs != self._shared_inputs or has_clock_gone_back:
             self._shared_inputs = shared_inputs
             self._entries = {}
@@ -130,11 +126,22 @@ class OverviewCache:
         git_facts = get_git_facts_of_task(fleet, agent.work_folder)
         return mark, has_marks, git_facts, versions, is_phase_unknown(fleet, agent)
 
-    def _drop_entries_with_new_inputs(self) -> bool:
+    def _list_entries_that_may_have_new_inputs(self, fleet: Fleet, marks: UserMarks) -> list[_CachedEntry]:
+        if fleet.started_tasks is not self._fleet.started_tasks or marks is not self._marks:
+            return list(self._entries.values())
+        earlier = self._fleet.git
+        if fleet.git is earlier:
+            return []
+        # Each move of the cursor reads one folder's status, and must not cost a look at every entry's inputs.
+        folders = {folder for folder in {*earlier, *fleet.git} if earlier.get(folder) is not fleet.git.get(folder)}
+        # What a folder is stacked on also depends on the other folders.
+        restacked = find_unmerged_work(self._fleet).items() ^ find_unmerged_work(fleet).items()
+        folders.update(folder for folder, _ in restacked)
+        return [cached for cached in self._entries.values() if cached.agent.work_folder in folders]
+
+    def _drop_entries_with_new_inputs(self, candidates: list[_CachedEntry]) -> bool:
         """Drop the entries whose own inputs have changed, and return whether there are any."""
-        changed = [
-            cached for cached in self._entries.values() if cached.own_inputs != self._get_own_inputs(cached.agent)
-        ]
+        changed = [cached for cached in candidates if cached.own_inputs != self._get_own_inputs(cached.agent)]
         for cached in changed:
             cached.entry = None
         return bool(changed)

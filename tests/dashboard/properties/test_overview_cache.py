@@ -192,6 +192,18 @@ def test_marks_and_git_status_rebuild_only_the_entry_that_they_are_about():
     assert window.find_agent_list_entry("row:shop-wt-cart") is other
 
 
+def test_follower_stands_alone_once_the_task_below_it_is_merged():
+    scene = Night([(name, name, "+ Done", "") for name in ("tax", "cart")])
+    window = WindowState(scene)
+    below, above = find_folder("tax"), find_folder("cart")
+    git = dict(scene.fleet.git)
+    git[above] = git[above]._replace(base=git[below].branch)
+    scene.show(scene.fleet._replace(git=git))
+    assert window.find_agent_list_entry("row:shop-wt-cart").follows == below
+    scene.show(scene.fleet._replace(git={**git, below: git[below]._replace(can_merge=False, is_merged=True)}))
+    assert window.find_agent_list_entry("row:shop-wt-cart").follows == ""
+
+
 def test_entry_loses_its_phase_when_its_unseen_terminal_turns_out_to_have_a_task():
     git = GitStatus(NOW, "/src/api", "/src/.git", "api", base="/src/shop", version="v1")
     git = git._replace(totals=ChangedFileAndLineCounts(1, 1, 0), can_merge=True)
