@@ -70,7 +70,7 @@ def test_viewing_a_row_of_another_machine_asks_that_machine_to_clear_its_done(
     row = wing.start_row("shop")
     wing.type(row, "sot-tui status done built; echo over there $((40 + 2))")
     until(lambda: state(hub, "shop-wing") == "done", "it is done")
-    dashboard.wait_for_text("✓ shop built")
+    dashboard.wait_for_text("✓ shop@wing built")
     dashboard.wait_for_text("Nobody needs you")
     select(dashboard, "shop-wing")
     dashboard.press("Enter")
@@ -83,7 +83,7 @@ def test_viewing_a_row_of_another_machine_asks_that_machine_to_clear_its_done(
 
     wing.type(row, "sot-tui status done again")
     until(lambda: state(hub, "shop-wing") == "done", "it is done again")
-    dashboard.until(lambda: dashboard.has_text("✓ shop again"), "and so it says")
+    dashboard.until(lambda: dashboard.has_text("✓ shop@wing again"), "and so it says")
     dashboard.press("d")
     dashboard.until(lambda: dashboard.has_text("to mark @shop-wing as seen"), "it was asked")
     until(lambda: state(hub, "shop-wing") == "idle", "and has done so")

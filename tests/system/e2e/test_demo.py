@@ -175,7 +175,7 @@ def test_demo_opens_the_dashboard_in_a_terminal_and_closing_it_ends_everything(c
             "Crashed (exit 134)",
             "Every link works",
             "Waiting for CI",
-            "billing · Cents",
+            "billing Cents asks",
         )
         see("Coupon expiry", "Running pytest -q")  # only the transcripts have these
         select("limiter")
