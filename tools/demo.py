@@ -31,7 +31,7 @@ import demo_conversations
 import demo_night
 from demo_session import ROLES, USER_ADDRESS, has_joined, stale_lock_exists
 
-from sot_tui.base import paths
+from sot_tui.base import paths, processes
 from sot_tui.base.errors import SotError
 from sot_tui.base.process_proof import SystemProcessInfo, build_record_for_this_process
 from sot_tui.comm import mounts, registry_lock
@@ -60,6 +60,7 @@ ENGINE_START_TIMEOUT_SECS = 60.0
 """The time limit for the demo's engine to become ready to start terminals. It normally needs far less."""
 NIGHT_TIMEOUT_SECS = 120.0
 """If the night takes longer than this, the dashboard opens anyway and shows the rest of it."""
+WORKER_EXIT_SECS = 15.0
 EXIT_GRACE_SECS = 3.0
 """How long a process may take to exit before it is killed."""
 _REMOVED_ENV_PREFIXES = (
@@ -260,7 +261,19 @@ class Demo:
             self._dashboard.kill()
             self._dashboard.wait()
         asyncio.run(self._end_terminals())  # a terminal that was starting had no socket the first time
+        # A check's worker outlives its engine for a moment, and would create its lock in the removed folder.
+        deadline = time.monotonic() + WORKER_EXIT_SECS
+        while self._has_workers() and time.monotonic() < deadline:
+            time.sleep(POLL_SECS)
         shutil.rmtree(self.folder, ignore_errors=True)
+
+    def _has_workers(self) -> bool:
+        own_home = {"SOT_COMM_HOME": self.home.path}
+        for pid in processes.list_all_pids() or ():
+            is_worker = any(word.endswith(".worker") for word in processes.read_arguments(pid) or ())
+            if is_worker and processes.read_selected_env_vars(pid, own_home) == own_home:
+                return True
+        return False
 
 
 def _is_night_under_way(engine: Engine) -> bool:
