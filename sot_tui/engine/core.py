@@ -25,7 +25,7 @@ from sot_tui.engine.fleet_events import (
     ServiceRecovered,
     apply_event_to_fleet,
 )
-from sot_tui.engine.turn_events import TurnEvents
+from sot_tui.engine.turns.events import TurnEvents
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Self, TypeVar
 from sot_tui.base import about, config, paths, start_lock
 from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry_lock
-from sot_tui.engine import event_log, mail_commands, notifications, on_change, refreshing, row_commands
+from sot_tui.engine import event_log, mail_commands, notifications, refreshing, row_commands
 from sot_tui.engine.answers import away, commands as answer_commands, identical, services as answer_services
 from sot_tui.engine.checks import commands as check_commands
 from sot_tui.engine.checks.absence import AbsenceTracker
@@ -41,9 +41,9 @@ from sot_tui.engine.prompts import attaching, commands as prompt_commands, compl
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.pulls import commands as pull_request_commands
 from sot_tui.engine.service_supervisor import ServiceSupervisor, wait_for_event
-from sot_tui.engine.sessions import turn_numbers
 from sot_tui.engine.system import free_memory, machine_setup, priority
 from sot_tui.engine.terminals.services import TerminalServices
+from sot_tui.engine.turns import on_change, turn_numbers
 from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.fleet import snoozes
 from sot_tui.fleet.values import EngineRole, Fleet

@@ -20,7 +20,7 @@ from sot_tui.engine.lifecycle.versions import VersionTracker, read_version
 from sot_tui.engine.planned.earlier import EarlierTasks
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.service_supervisor import cancel_and_wait
-from sot_tui.engine.sessions.turn_numbers import number_turns
+from sot_tui.engine.turns.turn_numbers import number_turns
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.lifecycle.status import get_task_status, list_passed_tasks
 from sot_tui.fleet.merges import MergeQueueEntry

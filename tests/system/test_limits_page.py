@@ -10,7 +10,7 @@ from sot_tui.agents.transcripts.reading import entries, logs
 from sot_tui.base import config, crash_log, jsonline, log_file, paths
 from sot_tui.base.git.check import MAX_TRIES
 from sot_tui.comm import facts, names, poll_pages, questions, registry
-from sot_tui.engine import event_log, on_change, screen_verb, waking, window_state_store
+from sot_tui.engine import event_log, screen_verb, waking, window_state_store
 from sot_tui.engine.answers import hook_requests
 from sot_tui.engine.checks import jobs as check_jobs
 from sot_tui.engine.client import CONVERSATIONS_LIMIT, FINISHED_TASKS_LIMIT
@@ -27,6 +27,7 @@ from sot_tui.engine.prompts import completions, queues
 from sot_tui.engine.requests import pending as requests
 from sot_tui.engine.rows import capsule_protocol, emulation, run_folder
 from sot_tui.engine.rows.terminal_host import capsule_server
+from sot_tui.engine.turns import on_change
 from sot_tui.fleet.planned import values as planned
 from sot_tui.hooks import hook_input
 from sot_tui.notify import claims, decision_log, engine_pushes, quiet, sender, socket_lines

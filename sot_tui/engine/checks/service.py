@@ -25,8 +25,8 @@ from sot_tui.engine.features import add_service
 from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.service_supervisor import SHARED_TICK_SECS, wait_for_next_poll
 from sot_tui.engine.sessions.session_watch import create_session_watcher
-from sot_tui.engine.sessions.turn_numbers import TurnCounter
 from sot_tui.engine.terminals.services import TerminalServices
+from sot_tui.engine.turns.turn_numbers import TurnCounter
 from sot_tui.fleet.agent_keys import parse_terminal_id
 from sot_tui.fleet.checks.current import has_local_work, is_turn_unfinished
 from sot_tui.fleet.checks.morning import add_merge_order, read_cost

@@ -20,8 +20,8 @@ from sot_tui.engine.lifecycle.followers import FollowerTracker
 from sot_tui.engine.lifecycle.resolutions import follow_resolution
 from sot_tui.engine.lifecycle.store import DecisionStore
 from sot_tui.engine.planned.store import TaskStore
-from sot_tui.engine.sessions.turn_numbers import TurnCounter
 from sot_tui.engine.terminals.services import TerminalServices
+from sot_tui.engine.turns.turn_numbers import TurnCounter
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import has_local_work
 from sot_tui.fleet.roster import get_roster

@@ -21,8 +21,8 @@ from sot_tui.agents.terminal_status import ANY_AGENT, NO_TERMINAL_STATUS, Termin
 from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.engine.rows.row import RUNNING_PHASES, Row, TerminalPhase
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
-from sot_tui.engine.terminals.turn_outcomes import TurnOutcomes
-from sot_tui.engine.terminals.unfinished_turns import UnfinishedTurnStore
+from sot_tui.engine.turns.outcomes import TurnOutcomes
+from sot_tui.engine.turns.unfinished import UnfinishedTurnStore
 from sot_tui.fleet.values import RowSnapshot
 from sot_tui.wake import choices, dialog
 from sot_tui.wake.screen_lines import read_screen_lines

@@ -8,9 +8,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.engine import on_change
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.terminals.services import TerminalServices
+from sot_tui.engine.turns import on_change
 from tests.support.state_scene import make_fleet, make_row, running, scene
 
 __all__ = ["scene"]

@@ -17,7 +17,7 @@ from sot_tui.engine.rows.row import Row, TerminalPhase
 from sot_tui.engine.rows.terminal_values import TerminalSnapshot
 from sot_tui.engine.terminals import services
 from sot_tui.engine.terminals.row_evidence import TerminalStateTracker
-from sot_tui.engine.terminals.unfinished_turns import UnfinishedTurnStore
+from sot_tui.engine.turns.unfinished import UnfinishedTurnStore
 from sot_tui.fleet.reading import scan
 from sot_tui.fleet.turns.events import Turn
 from sot_tui.fleet.values import EngineRole
