@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Self, TypeVar
 from sot_tui.base import about, config, paths, start_lock
 from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry_lock
-from sot_tui.engine import event_log, mail_commands, notifications, refreshing, row_commands
+from sot_tui.engine import event_log, notifications, refreshing, row_commands
 from sot_tui.engine.answers import away, commands as answer_commands, identical, services as answer_services
 from sot_tui.engine.checks import commands as check_commands
 from sot_tui.engine.checks.absence import AbsenceTracker
@@ -34,7 +34,9 @@ from sot_tui.engine.home.initializer import MailFolderInitializer
 from sot_tui.engine.hosting import TAKE_OVER_RETRY_SECS, EngineWriteLock
 from sot_tui.engine.lifecycle import commands as lifecycle_commands, task_mail
 from sot_tui.engine.limits import continuing as limit_commands
+from sot_tui.engine.mail import commands as mail_commands
 from sot_tui.engine.mail.mail_service import create_mail_service
+from sot_tui.engine.mail.user_store import open_window_store
 from sot_tui.engine.merges import commands as merge_commands, send_back, unblocking
 from sot_tui.engine.planned import commands as planned_commands, stay_awake
 from sot_tui.engine.prompts import attaching, commands as prompt_commands, completions as prompt_completions
@@ -44,7 +46,6 @@ from sot_tui.engine.service_supervisor import ServiceSupervisor, wait_for_event
 from sot_tui.engine.system import free_memory, machine_setup, priority
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.turns import on_change, turn_numbers
-from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.fleet import snoozes
 from sot_tui.fleet.values import EngineRole, Fleet
 from sot_tui.session import ancestry
@@ -56,8 +57,8 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import TerminalViewer
-    from sot_tui.engine.control.links import HubLink
     from sot_tui.engine.control.server import ControlServer
+    from sot_tui.engine.mail.hub_link import HubLink
     from sot_tui.engine.rows.row_manager import RowManager
 
 T = TypeVar("T")
@@ -413,7 +414,7 @@ class Engine:
         The connection is made only if this machine needs one.
         """
         await self._scanner.wait_briefly_for_first_scan()
-        from sot_tui.engine.control.links import HubLink  # noqa: PLC0415  (not needed to draw the first list)
+        from sot_tui.engine.mail.hub_link import HubLink  # noqa: PLC0415  (not needed to draw the first list)
 
         if self._link is None:
             self._link = HubLink(

@@ -10,7 +10,7 @@ from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.checks.service import CheckService
 from sot_tui.engine.client import AnswerProjectQuestion, ReadDiff, ReadProjectQuestion
 from sot_tui.engine.git import commands, reviews, status
-from sot_tui.engine.window_state_store import open_window_store
+from sot_tui.engine.mail.user_store import open_window_store
 from sot_tui.fleet.values import EngineRole
 from sot_tui.work.changes import GitSnapshot
 from sot_tui.work.review.objects import ReviewDiffReader

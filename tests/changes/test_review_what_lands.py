@@ -10,8 +10,8 @@ from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.git.status import ChangedFile
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import LoadDrafts, LoadReview, ReadDiff, ReadFileLinesForDiff, SaveReviewComment
+from sot_tui.engine.mail.user_store import open_window_store
 from sot_tui.engine.service import Engine
-from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.work import diff
 from sot_tui.work.changes import GitSnapshot
 from sot_tui.work.review import views

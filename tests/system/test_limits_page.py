@@ -10,16 +10,16 @@ from sot_tui.agents.transcripts.reading import entries, logs
 from sot_tui.base import config, crash_log, jsonline, log_file, paths
 from sot_tui.base.git.check import MAX_TRIES
 from sot_tui.comm import facts, names, poll_pages, questions, registry
-from sot_tui.engine import event_log, screen_verb, waking, window_state_store
+from sot_tui.engine import event_log, screen_verb
 from sot_tui.engine.answers import hook_requests
 from sot_tui.engine.checks import jobs as check_jobs
 from sot_tui.engine.client import CONVERSATIONS_LIMIT, FINISHED_TASKS_LIMIT
 from sot_tui.engine.command_types import mail as mail_commands, prompts as prompt_commands
-from sot_tui.engine.control import hub, replay, server
+from sot_tui.engine.control import replay, server
 from sot_tui.engine.git import reviewers
 from sot_tui.engine.limits import auto_continue, hand_over_notes, successors
 from sot_tui.engine.machines import decoding
-from sot_tui.engine.mail import search
+from sot_tui.engine.mail import hub, search, user_store, waking
 from sot_tui.engine.merges import execution, queue as merge_queue
 from sot_tui.engine.ops import command_receipts, connection, rows as row_ops, terminal_relay, window_ops
 from sot_tui.engine.planned import recovery, resources
@@ -66,8 +66,8 @@ LIMITS = {
     "Open requests of one agent": [hook_requests.MAX_REQUESTS_PER_AGENT],
     "File in a proposed edit": [file_edits.MAX_BYTES],
     "Answer in words": [requests.MAX_ANSWER_CHARS],
-    "Draft": [window_state_store.DRAFT_CHARS],
-    "Drafts shown": [window_state_store.DRAFTS_LIMIT],
+    "Draft": [user_store.DRAFT_CHARS],
+    "Drafts shown": [user_store.DRAFTS_LIMIT],
     "Address": [names.HANDLE_LIMIT],
     "Message given to `send`": [send.BODY_LIMIT],
     "Question from `ask`": [questions.MAX_TEXT_CHARS, questions.MAX_CHOICES, questions.MAX_CHOICE_CHARS],
@@ -75,10 +75,10 @@ LIMITS = {
     "Status text": [facts.TEXT_LIMIT],
     "Message shown in the dashboard": [mail_commands.BODY_CHARS],
     "Paste into a message": [sanitized.PASTE_LIMIT],
-    "Text returned from your editor": [window_state_store.EDITOR_FILE_BYTES],
+    "Text returned from your editor": [user_store.EDITOR_FILE_BYTES],
     "Copy of a message": [message_list.MAX_COPY_BYTES],
     "Hits of a message search": [search.MAX_HITS_PER_INBOX, mail_search.MAX_RESULTS],
-    "Messages remembered as opened": [window_state_store.MARKS_LIMIT],
+    "Messages remembered as opened": [user_store.MARKS_LIMIT],
     "Notifications of mail remembered": [waking.SPANS_KEPT],
     "Terminal size": [capsule_protocol.COLUMNS[1], capsule_protocol.LINES[1]],
     "Scrollback": [emulation.HISTORY_LINES],

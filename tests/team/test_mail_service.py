@@ -10,7 +10,7 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames
 from sot_tui.engine.client import ResumeRow
 from sot_tui.engine.lifecycle import exchanges, task_mail
-from sot_tui.engine.terminals.mail_admission import admit_mail
+from sot_tui.engine.mail.admission import admit_mail
 from sot_tui.engine.terminals.places import RESERVATION_SECS, Places
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.waits import MAIL_SECS, NO_PLACE

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sot_tui.engine import waking
+from sot_tui.engine.mail import waking
 from sot_tui.engine.planned import resting, scheduler, time_limits
 from sot_tui.engine.prompts import routes
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.answers.unanswered import report_unanswered_questions
 from sot_tui.engine.features import add_service
+from sot_tui.engine.mail.unanswered import report_unanswered_questions
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.requests.pending import PendingRequests
 from sot_tui.engine.sessions.session_watch import create_session_watcher
@@ -32,7 +32,7 @@ async def _notify_agents_of_new_mail(core: EngineCore, mark_healthy: Callable[[]
     """Announce new mail to the agents that cannot be woken by typing into their terminal."""
     terminals = core.get(TerminalServices)
     await terminals.loaded.wait()
-    from sot_tui.engine.sessions.mail_notices import MailNoticeService  # noqa: PLC0415
+    from sot_tui.engine.mail.notices import MailNoticeService  # noqa: PLC0415
 
     await MailNoticeService(core, core.get(create_session_watcher), terminals.wake_pool.run).run(mark_healthy)
 

@@ -3,7 +3,7 @@
 A connection from another account is closed unread, and nothing is served before a hello (docs/reference/socket.md).
 Each request runs in its own task, so a slow one delays no other, and its response carries the same op and id. Events go
 to every connection; a slow reader is dropped and does not affect the others. Links from other machines connect here
-too, and messages for those machines go out over them (`engine.control.hub`). The socket is never taken from a live
+too, and messages for those machines go out over them (`engine.mail.hub`). The socket is never taken from a live
 daemon. At shutdown, running requests get a limited time to finish.
 """
 
@@ -25,10 +25,10 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import LocalEngine, PauseRegistryWrites
 from sot_tui.engine.control import listener as listeners
 from sot_tui.engine.control.file_changes import FileChangeBroadcaster
-from sot_tui.engine.control.hub import MailHub
 from sot_tui.engine.control.replay import EventReplayBuffer
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.mail.filer import InboxDeliverer
+from sot_tui.engine.mail.hub import MailHub
 from sot_tui.engine.ops import rows as row_ops, terminal_relay
 from sot_tui.engine.ops.admission import ClientHello, ClientRole, HandshakeRejection, HandshakeValidator
 from sot_tui.engine.ops.connection import ConnectionDropped, PeerConnection

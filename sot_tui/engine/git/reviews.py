@@ -17,8 +17,8 @@ from sot_tui.engine.core import SHUTDOWN_SECS, EngineCore
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.features import add_service
 from sot_tui.engine.git.status import GitStatusService
+from sot_tui.engine.mail.user_store import open_window_store
 from sot_tui.engine.service_supervisor import wait_for_event
-from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.work import checkout
 from sot_tui.work.review.comments import format_comments
 from sot_tui.work.review.objects import ReviewDiffReader

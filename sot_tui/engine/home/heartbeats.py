@@ -19,10 +19,10 @@ from typing import TYPE_CHECKING
 from sot_tui.base.clock import Clock, format_timestamp
 from sot_tui.comm import registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
-from sot_tui.engine import operator
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import ServiceFailed
+from sot_tui.engine.mail import operator
 from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
 from sot_tui.fleet import from_registry, notice_policy

@@ -12,8 +12,8 @@ from sot_tui.comm import mounts
 from sot_tui.comm.home import ensure_comm_home
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import FleetFieldsUpdated, ServiceFailed
+from sot_tui.engine.mail.user_store import open_window_store
 from sot_tui.engine.service_supervisor import wait_for_next_poll
-from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.fleet import former_names, snoozes
 from sot_tui.wire import topology
 

@@ -1,1 +1,1 @@
-"""The engine's mail handling: delivery to inboxes, links between machines, and the user's own messages."""
+"""Mail in the engine: filing it, relaying it between machines, waking its recipients, and the user's own."""

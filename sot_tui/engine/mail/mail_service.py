@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.text import sanitize_lines
 from sot_tui.comm import cursor, frames, inbox, inbox_pages, names, registry
-from sot_tui.engine import operator
 from sot_tui.engine.client import (
     BODY_CHARS,
     HEAD_CHARS,
@@ -28,7 +27,8 @@ from sot_tui.engine.client import (
     MessagePage,
     ReadInbox,
 )
-from sot_tui.engine.window_state_store import WindowStateStore, open_window_store
+from sot_tui.engine.mail import operator
+from sot_tui.engine.mail.user_store import WindowStateStore, open_window_store
 from sot_tui.fleet import unopened_mail
 from sot_tui.fleet.reading import scan
 from sot_tui.fleet.values import InboxSummary, MailCountStatus

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.engine.window_state_store import WindowStateStore
+    from sot_tui.engine.mail.user_store import WindowStateStore
 
 PART_BYTES = 1 << 20
 """Approximate bytes scanned per call: a few milliseconds of CPU, or tens if every line is a hit."""

@@ -22,6 +22,7 @@ from sot_tui.engine.client import (
     SendPromptResult,
 )
 from sot_tui.engine.features import add_service
+from sot_tui.engine.mail.user_store import open_window_store
 from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.attaching import Addressee, has_files_to_attach
 from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections
@@ -32,7 +33,6 @@ from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.hand_over_journal import HandOverJournal
 from sot_tui.engine.terminals.services import TerminalServices
-from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import parse_terminal_id
 from sot_tui.fleet.queue_file import BY_USER, INTERRUPTED, StoredPrompt, StoredPromptQueue

@@ -17,10 +17,10 @@ from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.features import add_service
 from sot_tui.engine.home.heartbeats import RegistryHeartbeatSender
 from sot_tui.engine.home.home_scan import MessageFolderScanner
+from sot_tui.engine.mail.admission import admit_mail
 from sot_tui.engine.rows.dialogs import TerminalDialogController
 from sot_tui.engine.rows.row import STARTUP_CONCURRENCY
 from sot_tui.engine.service_supervisor import wait_for_next_poll
-from sot_tui.engine.terminals.mail_admission import admit_mail
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.reading import scan
 
@@ -28,9 +28,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.mail.waking import WakeService
     from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.engine.terminals.row_evidence import TerminalStateTracker
-    from sot_tui.engine.waking import WakeService
     from sot_tui.fleet.values import RowSnapshot
 
 
@@ -149,7 +149,7 @@ class TerminalServices:
     async def wake_agents_with_mail(self, mark_healthy: Callable[[], None]) -> None:
         """Wake the agents that have unread mail, and record why any could not be woken (WAK-01)."""
         rows = await self.wait_for_rows()
-        from sot_tui.engine.waking import WakeService  # noqa: PLC0415  (not needed to draw the first list)
+        from sot_tui.engine.mail.waking import WakeService  # noqa: PLC0415  (not needed to draw the first list)
 
         self.wakes = WakeService(
             self._home,

@@ -10,7 +10,6 @@ import pytest
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm import inbox, registry
-from sot_tui.engine import mail_commands, operator
 from sot_tui.engine.client import (
     AnswerAgentRequest,
     CommandOutcome,
@@ -22,9 +21,9 @@ from sot_tui.engine.client import (
     YesNoUnknown,
 )
 from sot_tui.engine.commands import HANDLERS, CommandContext, CommandHandler
-from sot_tui.engine.mail import search
+from sot_tui.engine.mail import commands as mail_commands, operator, search
 from sot_tui.engine.mail.mail_service import MailService, create_mail_service
-from sot_tui.engine.window_state_store import WindowStateStore
+from sot_tui.engine.mail.user_store import WindowStateStore
 from sot_tui.fleet.values import Agent, EngineRole, InboxSummary, PendingAgentRequest
 from sot_tui.session import announced_mail
 

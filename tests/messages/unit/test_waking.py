@@ -12,8 +12,8 @@ from sot_tui.agents import conversations
 from sot_tui.base import paths
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import inbox
-from sot_tui.engine import waking
 from sot_tui.engine.client import YesNoUnknown
+from sot_tui.engine.mail import waking
 from sot_tui.engine.rows.row import Row, TerminalPhase
 from sot_tui.session import announced_mail
 from sot_tui.wake.prompt import WAKE_LINE

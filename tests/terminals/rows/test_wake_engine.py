@@ -14,8 +14,8 @@ import pytest
 from sot_tui import cli
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.home import CommHome
-from sot_tui.engine import waking
 from sot_tui.engine.client import ReadInbox, SendMessage, YesNoUnknown
+from sot_tui.engine.mail import waking
 from sot_tui.engine.rows.row import NewTerminalSpec, Row
 from sot_tui.engine.rows.terminal_values import KeyPress
 from sot_tui.engine.service import Engine

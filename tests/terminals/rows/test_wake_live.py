@@ -25,11 +25,11 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox, mounts, registry
 from sot_tui.comm.home import CommHome
 from sot_tui.comm.registry_lock import RegistryLockTimeout
-from sot_tui.engine import waking
 from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.mail import waking
+from sot_tui.engine.mail.waking import WakeService
 from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalPhase
 from sot_tui.engine.rows.terminal_values import KeyPress
-from sot_tui.engine.waking import WakeService
 from sot_tui.wake import policy
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.support.polling import eventually

@@ -13,7 +13,7 @@ from sot_tui.engine.client import LockRecoveryStatus
 from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.home.initializer import MailFolderInitializer
 from sot_tui.engine.home.registry_observer import RegistryAndLockReader
-from sot_tui.engine.window_state_store import open_window_store
+from sot_tui.engine.mail.user_store import open_window_store
 from sot_tui.fleet.values import EngineRole
 from tests.agents.unit.engine.registry_scene import forget_cleared_locks, load_registry, lock_registry
 from tests.support.state_scene import make_fleet, running, scene

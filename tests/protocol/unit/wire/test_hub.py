@@ -10,9 +10,9 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from sot_tui.base import paths
-from sot_tui.engine.control import hub
-from sot_tui.engine.control.links import HubLink
+from sot_tui.engine.mail import hub
 from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliverer, InboxDeliveryFailure, InboxDeliverySuccess
+from sot_tui.engine.mail.hub_link import HubLink
 from sot_tui.wire import client as wire, links
 from tests.protocol.unit.wire.stand_ins import SlowHandler, home
 from tests.support.control_client import DEADLINE_S
@@ -114,7 +114,7 @@ async def test_link_tells_the_hub_if_filing_an_offer_crashes(linked_home, monkey
 
 
 async def test_offers_beyond_the_limit_of_a_link_wait(linked_home, monkeypatch):
-    monkeypatch.setattr("sot_tui.engine.control.links.PENDING_LIMIT", 1)
+    monkeypatch.setattr("sot_tui.engine.mail.hub_link.PENDING_LIMIT", 1)
     monkeypatch.setattr(InboxDeliverer, "deliver_message", handler := SlowHandler(InboxDeliverySuccess()))
     frames = line("res", "hello", {}) + b"".join(
         line("req", "comm.file", MAIL.to_forwarding_payload(), number) for number in (8, 9)

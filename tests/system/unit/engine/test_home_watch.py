@@ -15,8 +15,8 @@ from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.home import home_watch
 from sot_tui.engine.mail.mail_service import MailService
+from sot_tui.engine.mail.user_store import WindowStateStore
 from sot_tui.engine.service_supervisor import cancel_and_wait
-from sot_tui.engine.window_state_store import WindowStateStore
 from tests.support.polling import eventually
 
 NAMES = [f"a.{number}" for number in range(200)]

@@ -17,8 +17,8 @@ import pytest
 
 from sot_tui.comm import inbox_lock
 from sot_tui.comm.inbox_lock import HeldInboxLock, LockMode
-from sot_tui.engine.control import links
-from sot_tui.engine.control.links import HubLink
+from sot_tui.engine.mail import hub_link
+from sot_tui.engine.mail.hub_link import HubLink
 from sot_tui.wire.links import LinkStatus
 from tests.protocol.contract.test_daemon_sentences import boxes, home_at, live
 from tests.support.control_client import request_like_script
@@ -291,7 +291,7 @@ def passes(monkeypatch: pytest.MonkeyPatch, seconds: float) -> None:
 async def test_link_to_a_silent_hub_is_dropped_and_retried(
     comm_home: Path, hub: Hub, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(links, "GREETING_SECS", 600)
+    monkeypatch.setattr(hub_link, "GREETING_SECS", 600)
     hub.welcome = None
     async with kept(home_at(comm_home)) as one:
         await hub.meet()
@@ -373,7 +373,7 @@ async def test_link_stays_up_if_the_hub_sends_an_irrelevant_frame(
 async def test_link_is_retried_if_the_hub_answers_no_ping(
     comm_home: Path, hub: Hub, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(links, "PING_SECS", 600)
+    monkeypatch.setattr(hub_link, "PING_SECS", 600)
     async with kept(home_at(comm_home)) as one:
         await hub.meet()
         for _ in range(3):
@@ -449,7 +449,7 @@ async def test_nothing_is_left_if_the_service_ends_while_waiting_for_a_lost_ssh(
     comm_home: Path, hub: Hub, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Whoever ends the duty cancels that patience, too: the ssh went on without anybody who knew of it."""
-    monkeypatch.setattr(links, "EXIT_WAIT_SECS", 20.0)
+    monkeypatch.setattr(hub_link, "EXIT_WAIT_SECS", 20.0)
     ssh_is(
         hub,
         'trap \'\' TERM; echo $$ >"$SAID"; exec 3<&0; (cat <&3 >/dev/null; echo eof >>"$SAID") & '

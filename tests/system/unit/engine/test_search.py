@@ -10,7 +10,7 @@ import pytest
 from sot_tui.comm import cursor, frames
 from sot_tui.engine.client import HEAD_CHARS, InboxMessage, MessageKind, SearchMail
 from sot_tui.engine.mail import search
-from sot_tui.engine.window_state_store import WindowStateStore
+from sot_tui.engine.mail.user_store import WindowStateStore
 from tests.support.mailbox import TS, mail_home
 
 if TYPE_CHECKING:

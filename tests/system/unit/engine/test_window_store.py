@@ -14,9 +14,9 @@ import pytest
 
 from sot_tui.base import json_file
 from sot_tui.comm.home import CommHome
-from sot_tui.engine import window_state_store
 from sot_tui.engine.client import EditorTempFile, InboxMessage, MessageBody, MessageKind, SavedDraft, SavedDraftList
-from sot_tui.engine.window_state_store import WindowStateStore
+from sot_tui.engine.mail import user_store
+from sot_tui.engine.mail.user_store import WindowStateStore
 from tests.prompts.prompt_scene import FillingDisk
 from tests.protocol.faults.disks import Crash, CrashingDisk, FailingDisk, record_steps
 from tests.support.fake_system import EPOCH, FakeMachine, JumpingClock
@@ -67,7 +67,7 @@ def test_mark_from_another_comm_home_does_not_apply(tmp_path: Path) -> None:
 
 
 def test_newest_marks_are_kept_if_there_are_too_many(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(window_state_store, "MARKS_LIMIT", 10)
+    monkeypatch.setattr(user_store, "MARKS_LIMIT", 10)
     here = store(tmp_path)
     for line in range(1, 30):
         assert here.mark_message_opened(replace(LETTER, line=line)) == ""
@@ -173,7 +173,7 @@ def test_corrupt_draft_file_is_named_and_left_alone(tmp_path: Path, garbage: byt
 
 @pytest.mark.guard
 def test_too_long_a_draft_or_too_many_drafts_are_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(window_state_store, "DRAFTS_LIMIT", 2)
+    monkeypatch.setattr(user_store, "DRAFTS_LIMIT", 2)
     here = store(tmp_path)
     assert here.save_draft(replace(DRAFT, text="x" * 1_000_001)) == (
         "this draft is not kept: it is longer than 1000000 characters"
@@ -256,7 +256,7 @@ def test_removed_or_huge_editor_file_is_reported_and_nothing_is_lost(tmp_path: P
     here = store(tmp_path)
     sheet = here.create_editor_file(b"x")
     with open(sheet.path, "wb") as file:
-        file.truncate(window_state_store.EDITOR_FILE_BYTES + 1)
+        file.truncate(user_store.EDITOR_FILE_BYTES + 1)
     assert here.read_and_remove_editor_file(sheet).fault.endswith(
         f"longer than 4194304 bytes; it stays in {sheet.path}"
     )
@@ -348,7 +348,7 @@ def test_unopened_messages_follow_the_changes_of_another_window(open_store):
 
 @pytest.mark.guard
 def test_editor_file_stays_if_it_is_not_ours_or_was_not_read_in_full(open_store, tmp_path, monkeypatch):
-    monkeypatch.setattr(window_state_store, "EDITOR_FILE_BYTES", 8)
+    monkeypatch.setattr(user_store, "EDITOR_FILE_BYTES", 8)
     store = open_store()
     long, short = map(store.create_editor_file, (b"far too long", b"short"))
     outside = tmp_path / "project/notes.txt"

@@ -12,7 +12,7 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.engine import core as core_module
-from sot_tui.engine.control import links
+from sot_tui.engine.mail import hub_link
 from sot_tui.engine.mail.filer import InboxDeliverer, InboxDeliverySuccess
 from sot_tui.engine.ops.connection import PeerConnection
 from sot_tui.engine.service import Engine
@@ -86,7 +86,7 @@ async def test_stopping_engine_waits_for_a_write_in_progress(home):
 
 async def test_link_that_stops_during_a_delivery_still_tells_the_hub(home, delivery):
     ours, hub = socket.socketpair()
-    with hub, closing(links.HubLink(home, os.environ, "me", lambda *_: None, print)) as link:
+    with hub, closing(hub_link.HubLink(home, os.environ, "me", lambda *_: None, print)) as link:
         hub.sendall(wire.encode_frame(1, "res", "hello", {}) + request("comm.file", MAIL))
         reader, writer = await asyncio.open_connection(sock=ours)
         ssh = SimpleNamespace(stdin=writer, stdout=reader, pid=0)

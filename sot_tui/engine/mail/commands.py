@@ -12,8 +12,8 @@ from sot_tui.engine.command_types import mail
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.mail import search
 from sot_tui.engine.mail.mail_service import create_mail_service
+from sot_tui.engine.mail.user_store import open_window_store
 from sot_tui.engine.terminals.services import TerminalServices
-from sot_tui.engine.window_state_store import open_window_store
 from sot_tui.fleet.roster import get_roster
 from sot_tui.session import announced_mail, scratch
 
