@@ -19,8 +19,8 @@ from sot_tui.comm import names, registry
 from sot_tui.engine.client import CommandOutcome, CreateRow, EventTopic, SetPromptQueuePaused, StartRowResult
 from sot_tui.engine.command_types import rows as command_types
 from sot_tui.engine.commands import CommandContext, command_handler
-from sot_tui.engine.conditions.prompt_intake import send_first_task
 from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
+from sot_tui.engine.prompts.prompt_intake import send_first_task
 from sot_tui.engine.remote_rows import RemoteScreenClient
 from sot_tui.engine.rows import launch, new_row, start_checks
 from sot_tui.engine.rows.environment import agent_environment, agent_shell, environment_origin

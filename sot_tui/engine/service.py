@@ -20,7 +20,6 @@ from sot_tui.engine.checks import commands as check_commands
 from sot_tui.engine.checks.absence import AbsenceTracker
 from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic, TerminalUnavailable
 from sot_tui.engine.commands import CommandContext
-from sot_tui.engine.conditions import prompt_intake, waiting_prompts
 from sot_tui.engine.core import LAST_SEEN_SECS, TICK_SECS, EngineCore, EngineOptions
 from sot_tui.engine.features import SERVICES
 from sot_tui.engine.fleet_events import ServiceFailed, ServiceRecovered
@@ -39,7 +38,13 @@ from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.engine.mail.user_store import open_window_store
 from sot_tui.engine.merges import commands as merge_commands, send_back, unblocking
 from sot_tui.engine.planned import commands as planned_commands, stay_awake
-from sot_tui.engine.prompts import attaching, commands as prompt_commands, completions as prompt_completions
+from sot_tui.engine.prompts import (
+    attaching,
+    commands as prompt_commands,
+    completions as prompt_completions,
+    prompt_intake,
+    waiting_prompts,
+)
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.pulls import commands as pull_request_commands
 from sot_tui.engine.service_supervisor import ServiceSupervisor, wait_for_event

@@ -8,7 +8,7 @@ import sys
 from importlib.machinery import PathFinder
 
 SECONDS = {
-    "sot_tui.engine.conditions.judge": {"POLL_SECS": 0.5},
+    "sot_tui.engine.planned.judge": {"POLL_SECS": 0.5},
     "sot_tui.engine.limits.auto_continue": {"FIRST_RETRY_SECS": 1.0},
     "sot_tui.engine.lifecycle.task_mail": {"POLL_SECS": 0.5, "RETRY_SECS": 5.0},
     "sot_tui.engine.planned.recovery": {"SETTLE_SECS": 4.0},

@@ -9,8 +9,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import paths
-from sot_tui.engine.conditions import judge
-from sot_tui.engine.terminals import places
+from sot_tui.engine.planned import judge, places
 from sot_tui.work import awaited
 from tests.support.polling import until
 from tests.unattended.night import GATE, git

@@ -10,9 +10,9 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.engine.answers.screen_dialogs import read_screen_dialogs_as_requests
 from sot_tui.engine.client import AllowRequests, AnswerAgentRequest, CommandOutcome, EventTopic
 from sot_tui.engine.commands import CommandContext, command_handler
-from sot_tui.engine.conditions.judge import POLL_SECS
 from sot_tui.engine.features import add_service
-from sot_tui.engine.terminals.places import Places
+from sot_tui.engine.planned.judge import POLL_SECS
+from sot_tui.engine.planned.places import Places
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.needs import dialog_contains_text
 from sot_tui.fleet.planned.permissions import find_command_request

@@ -16,8 +16,8 @@ from sot_tui.engine.client import EventTopic, ResumeRow
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.features import add_service
 from sot_tui.engine.lifecycle.exchanges import ExchangeWatch
+from sot_tui.engine.planned.places import Places
 from sot_tui.engine.service_supervisor import wait_for_next_poll
-from sot_tui.engine.terminals.places import Places
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels
 from sot_tui.fleet.lifecycle.phases import Cause, Phase

@@ -21,15 +21,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import UNSENT_PROMPT, EventTopic, HandOverPlan, HandOverWork, SavedDraft
 from sot_tui.engine.features import add_service
 from sot_tui.engine.limits import hand_over_notes
-from sot_tui.engine.mail.user_store import open_window_store
-from sot_tui.engine.prompts.dispatcher import PromptDispatcher, validate_prompt_text
-from sot_tui.engine.rows import launch, run_folder
-from sot_tui.engine.rows.environment import agent_accounts, agent_shell, environment_origin
-from sot_tui.engine.rows.resume import resuming
-from sot_tui.engine.rows.row import FINAL_PHASES, Row, TerminalRequestRefused
-from sot_tui.engine.sessions.session_watch import create_session_watcher
-from sot_tui.engine.terminals.conversation_excerpts import hand_over_folder
-from sot_tui.engine.terminals.hand_over_journal import (
+from sot_tui.engine.limits.hand_over_journal import (
     PROMPTING,
     RETURNING,
     STARTING,
@@ -38,6 +30,14 @@ from sot_tui.engine.terminals.hand_over_journal import (
     HandOver,
     HandOverJournal,
 )
+from sot_tui.engine.mail.user_store import open_window_store
+from sot_tui.engine.prompts.dispatcher import PromptDispatcher, validate_prompt_text
+from sot_tui.engine.rows import launch, run_folder
+from sot_tui.engine.rows.environment import agent_accounts, agent_shell, environment_origin
+from sot_tui.engine.rows.resume import resuming
+from sot_tui.engine.rows.row import FINAL_PHASES, Row, TerminalRequestRefused
+from sot_tui.engine.sessions.session_watch import create_session_watcher
+from sot_tui.engine.terminals.conversation_excerpts import hand_over_folder
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import make_terminal_agent_id

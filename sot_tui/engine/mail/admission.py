@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import WORKING
-from sot_tui.engine.terminals.places import Places
+from sot_tui.engine.planned.places import Places
 from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.lifecycle.status import decide_agent_phase, explain_why_mail_must_wait
 from sot_tui.fleet.lifecycle.waits import NO_PLACE

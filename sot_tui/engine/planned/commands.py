@@ -26,11 +26,11 @@ from sot_tui.engine.client import (
     TrialCount,
 )
 from sot_tui.engine.commands import CommandContext, command_handler
-from sot_tui.engine.conditions.judge import ConditionJudge
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.engine.planned import stay_awake
+from sot_tui.engine.planned.judge import ConditionJudge
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.rows.environment import planned_environment
 from sot_tui.fleet.planned.task_file import FAILED, WAITING, StoredTask

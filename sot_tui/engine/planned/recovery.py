@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import ResumeRow, SetPromptQueuePaused
 from sot_tui.engine.commands import CommandContext
+from sot_tui.engine.planned.places import Places
 from sot_tui.engine.planned.starting import build_first_prompt
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.rows.capsule_manager import CRASH_PAUSES
 from sot_tui.engine.rows.environment import planned_environment
 from sot_tui.engine.rows.row import TerminalPhase
-from sot_tui.engine.terminals.places import Places
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.lifecycle.facts import has_readable_conversation
 from sot_tui.fleet.lifecycle.phases import Cause, Step

@@ -10,11 +10,12 @@ from functools import cache, partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
-from sot_tui.engine.conditions.judge import POLL_SECS, ConditionJudge
 from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.jobs.runner import JobRunner
 from sot_tui.engine.planned import resources
+from sot_tui.engine.planned.judge import POLL_SECS, ConditionJudge
 from sot_tui.engine.planned.missing_programs import MissingPrograms
+from sot_tui.engine.planned.places import Places
 from sot_tui.engine.planned.recovery import TaskRecovery
 from sot_tui.engine.planned.starting import TaskStart
 from sot_tui.engine.planned.store import TaskStore
@@ -22,7 +23,6 @@ from sot_tui.engine.planned.trials.agents import AgentTrials
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_next_poll
 from sot_tui.engine.sessions.session_watch import create_session_watcher
-from sot_tui.engine.terminals.places import Places
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.lifecycle.first_starts import FirstStarts
 from sot_tui.fleet.lifecycle.holds import ListHolds

@@ -22,6 +22,7 @@ from sot_tui.engine.client import (
     SendPromptResult,
 )
 from sot_tui.engine.features import add_service
+from sot_tui.engine.limits.hand_over_journal import HandOverJournal
 from sot_tui.engine.mail.user_store import open_window_store
 from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.attaching import Addressee, has_files_to_attach
@@ -31,7 +32,6 @@ from sot_tui.engine.prompts.routes import PromptRouter
 from sot_tui.engine.prompts.worker import RETRY_SECS, TICK_SECS, PromptQueueWorker
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.engine.sessions.session_watch import create_session_watcher
-from sot_tui.engine.terminals.hand_over_journal import HandOverJournal
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import parse_terminal_id

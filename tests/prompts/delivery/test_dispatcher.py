@@ -10,10 +10,10 @@ import pytest
 from sot_tui.agents.report import BLOCKED, IDLE, WORKING, BackgroundTask
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.engine.client import PROMPT_CHARS, EditPrompt, InterruptTurn, SendPrompt, SetPromptQueuePaused
+from sot_tui.engine.limits.hand_over_journal import AgentLaunch, HandOver, HandOverJournal
 from sot_tui.engine.prompts import commands, keyboard, route
 from sot_tui.engine.prompts.dispatcher import GONE_SECS
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
-from sot_tui.engine.terminals.hand_over_journal import AgentLaunch, HandOver, HandOverJournal
 from sot_tui.fleet.queue_file import (
     BY_USER,
     INTERRUPTED,

@@ -4,9 +4,9 @@ import pytest
 
 from sot_tui.agents.report import BLOCKED, IDLE, WORKING
 from sot_tui.engine.client import ResumeRow, SetPromptQueuePaused
+from sot_tui.engine.planned.places import Places
 from sot_tui.engine.planned.recovery import MAX_RESTARTS, SETTLE_SECS, TaskRecovery
 from sot_tui.engine.planned.store import TaskStore
-from sot_tui.engine.terminals.places import Places
 from sot_tui.fleet.planned.task_file import RUNNING, StoredTask
 from sot_tui.fleet.values import Continuation, PromptQueue
 from tests.unattended.stand_ins import (

@@ -6,7 +6,8 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.transcripts.reading.entries import PROMPT
 from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError
-from sot_tui.engine.terminals import conversation_excerpts, hand_over_journal
+from sot_tui.engine.limits import hand_over_journal
+from sot_tui.engine.terminals import conversation_excerpts
 from sot_tui.fleet.roster import get_roster
 from tests.support.state_scene import NOW, make_fleet, make_row, scene, stamp
 

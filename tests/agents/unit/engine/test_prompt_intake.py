@@ -16,7 +16,7 @@ from sot_tui.engine.client import (
     SendPromptResult,
 )
 from sot_tui.engine.commands import HANDLERS, CommandContext, CommandHandler
-from sot_tui.engine.conditions import prompt_intake
+from sot_tui.engine.prompts import prompt_intake
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.fleet.planned.conditions import AT, StartCondition
 from sot_tui.fleet.roster import get_roster

@@ -7,10 +7,10 @@ import pytest
 
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.engine.checks.store import CheckStore
-from sot_tui.engine.conditions import waiting_prompts
-from sot_tui.engine.conditions.judge import SETTLE_SECS, ConditionJudge
+from sot_tui.engine.planned.judge import SETTLE_SECS, ConditionJudge
+from sot_tui.engine.planned.places import RESERVATION_SECS, Places
+from sot_tui.engine.prompts import waiting_prompts
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
-from sot_tui.engine.terminals.places import RESERVATION_SECS, Places
 from sot_tui.fleet.planned.conditions import AFTER, AT, IN_TURN, MERGED, RESET, ConditionVerdict, StartCondition
 from sot_tui.fleet.planned.values import STARTING_NOTE, PlannedTask
 from sot_tui.fleet.roster import get_roster

@@ -23,10 +23,10 @@ from sot_tui.engine.client import (
     SendPromptResult,
 )
 from sot_tui.engine.commands import CommandContext, command_handler
-from sot_tui.engine.conditions.waiting_prompts import resolve_condition
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.prompts.attaching import open_attachment_store
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
+from sot_tui.engine.prompts.waiting_prompts import resolve_condition
 from sot_tui.fleet.agent_keys import parse_terminal_id
 from sot_tui.fleet.roster import get_roster
 

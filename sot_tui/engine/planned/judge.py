@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.engine.checks.store import CheckStore
-from sot_tui.engine.terminals.places import Places
+from sot_tui.engine.planned.places import Places
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import get_current_check, has_local_work
 from sot_tui.fleet.lifecycle.phases import Phase

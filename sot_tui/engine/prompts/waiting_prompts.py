@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import CommandOutcome, EventTopic, ReschedulePrompt
 from sot_tui.engine.commands import CommandContext, command_handler
-from sot_tui.engine.conditions.judge import POLL_SECS, ConditionJudge
 from sot_tui.engine.features import add_service
+from sot_tui.engine.planned.judge import POLL_SECS, ConditionJudge
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.fleet.planned.conditions import IN_TURN
 from sot_tui.fleet.planned.readiness import can_take_prompt

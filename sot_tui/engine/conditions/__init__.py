@@ -1,1 +1,0 @@
-"""Decides whether the start condition of a task or a prompt holds."""
