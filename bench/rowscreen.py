@@ -21,8 +21,8 @@ from typing import TYPE_CHECKING
 from bench.shared.fleets import SimulatedAgents
 from bench.shared.measure import Figure, chain_independent_figures
 from bench.shared.pane import Pane
-from sot_tui.engine.rows.row import NewTerminalSpec, Row
 from sot_tui.engine.service import Engine
+from sot_tui.engine.terminals.row import NewTerminalSpec, Row
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

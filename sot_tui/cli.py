@@ -75,8 +75,8 @@ _SUBPACKAGES = {
 }
 """The subpackage of `verbs` for subcommands whose name does not include it."""
 EXTERNAL_MODULES = {
-    "screen": "sot_tui.engine.screen_verb",
-    "record": "sot_tui.engine.record_verb",
+    "screen": "sot_tui.engine.terminals.recordings.screen_verb",
+    "record": "sot_tui.engine.terminals.recordings.record_verb",
     "web": "sot_tui.web",
     "completion": "sot_tui.manual.completion",
     "man": "sot_tui.manual.man",

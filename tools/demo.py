@@ -37,8 +37,8 @@ from sot_tui.base.process_proof import SystemProcessInfo, build_record_for_this_
 from sot_tui.comm import mounts, registry_lock
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.client import CreateRow, PlanTasks
-from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
 from sot_tui.engine.service import Engine
+from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.planned.task_list import ListedTask
 from sot_tui.fleet.roster import get_roster

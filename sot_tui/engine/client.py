@@ -30,8 +30,8 @@ from sot_tui.engine.command_types.planned import *  # noqa: F403
 from sot_tui.engine.command_types.prompts import *  # noqa: F403
 from sot_tui.engine.command_types.pulls import *  # noqa: F403
 from sot_tui.engine.command_types.reviews import *  # noqa: F403
-from sot_tui.engine.command_types.rows import *  # noqa: F403
-from sot_tui.engine.rows.terminal_values import (
+from sot_tui.engine.command_types.terminals import *  # noqa: F403
+from sot_tui.engine.terminals.terminal_values import (
     KeyPress as KeyPress,
     MouseInput as MouseInput,
     ScrollbackPage as ScrollbackPage,
@@ -41,7 +41,7 @@ from sot_tui.engine.rows.terminal_values import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
-    from sot_tui.engine.rows.capsule_client import CapsuleClient
+    from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient
     from sot_tui.fleet.values import Fleet
     from sot_tui.wake.cells import Cell as Cell
     from sot_tui.wake.terminal import ScreenSnapshot

@@ -22,8 +22,8 @@ from sot_tui.base.json_file import JsonFile
 from sot_tui.comm import cursor, inbox, inbox_pages, questions
 from sot_tui.engine.checks.pushes import CheckPushes
 from sot_tui.engine.executors import SingleThreadExecutor
-from sot_tui.engine.rows.environment import agent_accounts
 from sot_tui.engine.service_supervisor import wait_for_event
+from sot_tui.engine.terminals.environment import agent_accounts
 from sot_tui.fleet.status import limit_notices
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.fleet.values import Fleet, MailCountStatus

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Self, TypeVar
 from sot_tui.base import about, config, paths, start_lock
 from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry_lock
-from sot_tui.engine import event_log, notifications, refreshing, row_commands
+from sot_tui.engine import event_log, notifications, refreshing
 from sot_tui.engine.answers import away, commands as answer_commands, identical, services as answer_services
 from sot_tui.engine.checks import commands as check_commands
 from sot_tui.engine.checks.absence import AbsenceTracker
@@ -49,6 +49,7 @@ from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.pulls import commands as pull_request_commands
 from sot_tui.engine.service_supervisor import ServiceSupervisor, wait_for_event
 from sot_tui.engine.system import free_memory, machine_setup, priority
+from sot_tui.engine.terminals import commands as row_commands
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.turns import on_change, turn_numbers
 from sot_tui.fleet import snoozes
@@ -64,7 +65,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import TerminalViewer
     from sot_tui.engine.control.server import ControlServer
     from sot_tui.engine.mail.hub_link import HubLink
-    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.terminals.row_manager import RowManager
 
 T = TypeVar("T")
 
@@ -265,7 +266,7 @@ class Engine:
 
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
         """Open a live view of an agent terminal (row). It connects to the terminal's process, bypassing the engine."""
-        from sot_tui.engine.open_terminal import open_terminal_viewer  # noqa: PLC0415  (not needed to draw the first list)
+        from sot_tui.engine.terminals.open_terminal import open_terminal_viewer  # noqa: PLC0415  (not needed to draw the first list)
 
         return await open_terminal_viewer(self._home.disk, self._environ, row, self.core.pool.run)
 

@@ -6,8 +6,8 @@ from html import escape
 from typing import TYPE_CHECKING
 from urllib.parse import quote
 
-from sot_tui.engine.rows.keys import encode_key
-from sot_tui.engine.rows.terminal_values import KeyPress, TerminalInputModes
+from sot_tui.engine.terminals.capsule.keys import encode_key
+from sot_tui.engine.terminals.terminal_values import KeyPress, TerminalInputModes
 from sot_tui.keys import table
 from sot_tui.keys.contexts import KeyContext
 from sot_tui.keys.settings import load_keymap

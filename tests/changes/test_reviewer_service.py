@@ -13,7 +13,7 @@ from sot_tui.base.git.check import CheckState
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import SaveReviewComment
 from sot_tui.engine.git import commands, reviewer_start, reviewers
-from sot_tui.engine.rows.environment import agent_shell
+from sot_tui.engine.terminals.environment import agent_shell
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.status.reviews import AFTER_CHECK, FAILED, RUNNING, read_reviews
 from sot_tui.work.review.reviewer_run import ReviewResult, ReviewTask

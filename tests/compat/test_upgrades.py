@@ -20,10 +20,10 @@ from sot_tui.engine.client import COMMANDS, CommandOutcome, CreateRow, SavedDraf
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.hosting import EngineWriteLock
 from sot_tui.engine.mail.user_store import WindowStateStore
-from sot_tui.engine.rows import run_folder
-from sot_tui.engine.rows.row import Row
-from sot_tui.engine.rows.store import TerminalRecordStore
 from sot_tui.engine.service import Engine
+from sot_tui.engine.terminals.capsule import run_folder
+from sot_tui.engine.terminals.row import Row
+from sot_tui.engine.terminals.store import TerminalRecordStore
 from sot_tui.fleet import snoozes, unopened_mail
 from sot_tui.fleet.reading import fleet_deltas
 from sot_tui.fleet.values import AgentStateWhenSnoozed, EngineRole, Fleet, ServiceFailure

@@ -19,8 +19,8 @@ from sot_tui.engine.prompts.continue_records import ContinueRecord, ContinueReco
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
 from sot_tui.engine.prompts.worker import RESET_MARGIN_SECS
-from sot_tui.engine.rows.environment import agent_accounts
-from sot_tui.engine.rows.row import TerminalRequestRefused
+from sot_tui.engine.terminals.environment import agent_accounts
+from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.fleet.queue_file import UNDELIVERED
 from sot_tui.fleet.values import Continuation, Fleet, RowSnapshot
 from tests.prompts.prompt_scene import API, ENDED, SESSION, make_prompt

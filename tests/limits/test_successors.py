@@ -26,7 +26,7 @@ from sot_tui.engine.client import HandOverWork, PlanHandOver
 from sot_tui.engine.limits import continuing, hand_over_notes, successors
 from sot_tui.engine.limits.hand_over_journal import RETURNING, STARTING, AgentLaunch, HandOver, HandOverJournal
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
-from sot_tui.engine.rows.row import TerminalPhase, TerminalRequestRefused
+from sot_tui.engine.terminals.row import TerminalPhase, TerminalRequestRefused
 from sot_tui.fleet.queue_file import AGENT_ENDED
 from sot_tui.fleet.values import Continuation
 from tests.prompts.prompt_scene import ENDED, SESSION, make_prompt

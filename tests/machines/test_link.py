@@ -13,8 +13,8 @@ from sot_tui.engine.client import CommandOutcome, KeyPress, SendPrompt, SendProm
 from sot_tui.engine.machines import client as machine_client, decoding, ssh_connection
 from sot_tui.engine.machines.remote_terminal import RemoteTerminal
 from sot_tui.engine.machines.ssh_connection import SshDaemonConnection
-from sot_tui.engine.rows import last_screen
-from sot_tui.engine.rows.capsule_client import CapsuleUnreachable
+from sot_tui.engine.terminals import last_screen
+from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
 from sot_tui.engine.window_client import CollectedReply, RequestNotSent
 from sot_tui.fleet.values import EngineRole
 from sot_tui.session import ancestry, user_check

@@ -14,8 +14,8 @@ from sot_tui.comm.home import CommHome
 from sot_tui.engine.mail.user_store import open_window_store
 from sot_tui.engine.prompts import dispatcher
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
-from sot_tui.engine.rows.row import Row, TerminalPhase
 from sot_tui.engine.sessions.session_watch import create_session_watcher
+from sot_tui.engine.terminals.row import Row, TerminalPhase
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.planned.conditions import AT, StartCondition
 from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue

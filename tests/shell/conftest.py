@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.engine.rows import launch
-from sot_tui.engine.rows.environment import agent_environment, agent_shell
-from sot_tui.engine.rows.row import Row
+from sot_tui.engine.terminals import launch
+from sot_tui.engine.terminals.environment import agent_environment, agent_shell
+from sot_tui.engine.terminals.row import Row
 from sot_tui.work.shell import running, variables
 from tests.changes.repos import repository
 from tests.support.isolation import SYSTEM_PATH

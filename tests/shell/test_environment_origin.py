@@ -7,7 +7,7 @@ import pytest
 
 from sot_tui.base import processes
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.engine.rows.environment import environment_origin
+from sot_tui.engine.terminals.environment import environment_origin
 from sot_tui.work.project_environment import strip_other_project_variables
 from sot_tui.work.shell import running
 from tests.shell.environments import direnv_diff, dump

@@ -6,7 +6,7 @@ import pytest
 
 from sot_tui.base import processes
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.engine.rows.environment import agent_shell, planned_environment
+from sot_tui.engine.terminals.environment import agent_shell, planned_environment
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.work.shell import variables

@@ -10,7 +10,7 @@ import pytest
 from sot_tui.base import processes
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
-from sot_tui.engine.rows.environment import environment_origin
+from sot_tui.engine.terminals.environment import environment_origin
 from sot_tui.work.project_environment import is_set_by
 from sot_tui.work.shell import running, variables
 from sot_tui.work.shell.commands import prepare_command

@@ -1,7 +1,7 @@
 """What the stand-ins for the manager of the terminals know about agents."""
 
 from sot_tui.agents import catalog
-from sot_tui.engine.rows.row_manager import RowManager
+from sot_tui.engine.terminals.row_manager import RowManager
 
 
 class KnowsBuiltInAgents:

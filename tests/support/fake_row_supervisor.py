@@ -7,8 +7,8 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from sot_tui.comm import names
-from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
-from sot_tui.engine.rows.terminal_values import TerminalSnapshot
+from sot_tui.engine.terminals.row import FINAL_PHASES, NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
+from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.wake.terminal import TerminalEmulator
 
 if TYPE_CHECKING:

@@ -55,7 +55,9 @@ CAPSULE = Weight(
     SCREEN | {"asyncio", "watchfiles", "logging", "dataclasses"}, frozenset({"base", "agents", "wake", "engine"})
 )
 """The process that every row has: what it loads, each of sixty pays for."""
-NOT_IN_A_CAPSULE = frozenset({"sot_tui.engine.service", "sot_tui.engine.client", "sot_tui.engine.rows.capsule_client"})
+NOT_IN_A_CAPSULE = frozenset(
+    {"sot_tui.engine.service", "sot_tui.engine.client", "sot_tui.engine.terminals.capsule.capsule_client"}
+)
 """The engine's own parts, which have no place in a row's process."""
 ON_DEMAND = ("sot_tui.base.process_backends.psutil_backend", "sot_tui.setup.self_test.")
 """Heavy modules in light packages. They load only on macOS or for `--self-test`, never with another module."""

@@ -10,7 +10,7 @@ from sot_tui.agents.transcripts.reading import entries, logs
 from sot_tui.base import config, crash_log, jsonline, log_file, paths
 from sot_tui.base.git.check import MAX_TRIES
 from sot_tui.comm import facts, names, poll_pages, questions, registry
-from sot_tui.engine import event_log, screen_verb
+from sot_tui.engine import event_log
 from sot_tui.engine.answers import hook_requests
 from sot_tui.engine.checks import jobs as check_jobs
 from sot_tui.engine.client import CONVERSATIONS_LIMIT, FINISHED_TASKS_LIMIT
@@ -21,12 +21,12 @@ from sot_tui.engine.limits import auto_continue, hand_over_notes, successors
 from sot_tui.engine.machines import decoding
 from sot_tui.engine.mail import hub, search, user_store, waking
 from sot_tui.engine.merges import execution, queue as merge_queue
-from sot_tui.engine.ops import command_receipts, connection, rows as row_ops, terminal_relay, window_ops
+from sot_tui.engine.ops import command_receipts, connection, terminal_relay, terminals as row_ops, window_ops
 from sot_tui.engine.planned import recovery, resources
 from sot_tui.engine.prompts import completions, queues
 from sot_tui.engine.requests import pending as requests
-from sot_tui.engine.rows import capsule_protocol, emulation, run_folder
-from sot_tui.engine.rows.terminal_host import capsule_server
+from sot_tui.engine.terminals.capsule import capsule_protocol, capsule_server, emulation, run_folder
+from sot_tui.engine.terminals.recordings import screen_verb
 from sot_tui.engine.turns import on_change
 from sot_tui.fleet.planned import values as planned
 from sot_tui.hooks import hook_input

@@ -15,7 +15,7 @@ from sot_tui.engine.client import CommandOutcome, SendPromptResult
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
-from sot_tui.engine.rows.environment import planned_environment
+from sot_tui.engine.terminals.environment import planned_environment
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.turns.turn_numbers import number_turns
 from sot_tui.fleet.planned import task_file

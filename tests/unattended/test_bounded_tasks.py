@@ -10,7 +10,7 @@ import pytest
 
 from sot_tui.base import processes
 from sot_tui.engine.planned import missing_programs, resting
-from sot_tui.engine.rows.environment import planned_environment
+from sot_tui.engine.terminals.environment import planned_environment
 from sot_tui.fleet.planned import task_file
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe

@@ -10,7 +10,7 @@ import pytest
 from sot_tui.base import processes
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.planned import recovery, stay_awake
-from sot_tui.engine.rows.environment import agent_shell, planned_environment
+from sot_tui.engine.terminals.environment import agent_shell, planned_environment
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.values import PlannedTask
 from tests.support.polling import until

@@ -13,8 +13,8 @@ from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.limits import successors
 from sot_tui.engine.limits.hand_over_journal import AgentLaunch
-from sot_tui.engine.rows import launch, sandboxing
-from sot_tui.engine.rows.environment.agent_shell import AgentShell
+from sot_tui.engine.terminals import launch, sandboxing
+from sot_tui.engine.terminals.environment.agent_shell import AgentShell
 from tests.terminals.unit.rows.test_row_arguments import HERE, HOME, row_of, write
 from tests.unattended.stand_ins import git, make_repository
 

@@ -12,8 +12,8 @@ from sot_tui.engine.client import CommandOutcome, EventTopic
 from sot_tui.engine.command_types import needs
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.mail.mail_service import create_mail_service
-from sot_tui.engine.remote_rows import RemoteScreenClient
 from sot_tui.engine.requests.pending import PendingRequests
+from sot_tui.engine.terminals.remote_screens import RemoteScreenClient
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import snoozes
 from sot_tui.fleet.roster import get_roster

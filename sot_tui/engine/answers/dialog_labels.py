@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.sessions import tmux_panes
-from sot_tui.engine.rows.capsule_client import CapsuleUnreachable
+from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
 from sot_tui.fleet.needs import dialog_contains_text
 from sot_tui.wake import choices
 from sot_tui.wake.terminal import TerminalEmulator
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.terminals.row_manager import RowManager
     from sot_tui.wake.terminal import ScreenSnapshot
 
 MAX_READS = 20

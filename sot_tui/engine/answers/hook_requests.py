@@ -41,8 +41,8 @@ if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.requests.pending import PendingRequests
-    from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.engine.sessions.session_watch import SessionWatcher
+    from sot_tui.engine.terminals.row_manager import RowManager
     from sot_tui.hooks.hook_input import HookInput
 
 CONFIRM_SECS = 10.0

@@ -13,8 +13,8 @@ from sot_tui.fleet.values import KEYS, PendingAgentRequest, State
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import AnswerAgentRequest
-    from sot_tui.engine.rows.dialogs import TerminalDialogController
-    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.terminals.dialogs import TerminalDialogController
+    from sot_tui.engine.terminals.row_manager import RowManager
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values import Fleet
 

@@ -7,7 +7,7 @@ from sot_tui.agents.transcripts.reading.entries import TranscriptEntry  # noqa: 
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
-from sot_tui.engine.command_types.rows import UsesCallerEnvironment
+from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
 
 CONVERSATIONS_LIMIT = 1000
 FINISHED_TASKS_LIMIT = 10_000

@@ -5,7 +5,7 @@ from __future__ import annotations
 from sot_tui.engine.command_types.command import USER_ONLY, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.merges import TaskToSendBack  # noqa: TC001  (the decoder reads annotations)
-from sot_tui.engine.command_types.rows import UsesCallerEnvironment
+from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
 
 
 @frozen

@@ -6,7 +6,7 @@ from sot_tui.base.git.landing import LandingForecast  # noqa: TC001  (the decode
 from sot_tui.engine.command_types import released_texts
 from sot_tui.engine.command_types.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
-from sot_tui.engine.command_types.rows import UsesCallerEnvironment
+from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
 
 
 @frozen

@@ -7,7 +7,7 @@ from typing import Self
 from sot_tui.agents import catalog
 from sot_tui.engine.command_types.command import READS, Command, CommandOutcome, CommandResult
 from sot_tui.engine.command_types.frozen_dataclass import frozen
-from sot_tui.engine.command_types.rows import UsesCallerEnvironment
+from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
 from sot_tui.fleet.planned.agents import TaskAgent  # noqa: TC001  (decoding uses it)
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.fleet.planned.task_list import ListedTask, ListReport, TaskList  # noqa: TC001  (decoding uses it)

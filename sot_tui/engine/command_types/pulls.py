@@ -13,7 +13,7 @@ from sot_tui.base.json_values import OMITTED_IF_EMPTY
 from sot_tui.engine.command_types import released_texts
 from sot_tui.engine.command_types.command import USER_ONLY, WRITES, Command, CommandOutcome, CommandResult
 from sot_tui.engine.command_types.frozen_dataclass import frozen
-from sot_tui.engine.command_types.rows import UsesCallerEnvironment
+from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
 
 MAX_PLAN_LINES = 1000
 """The longest plan that the dashboard accepts. A plan is never shortened, because it must list every commit."""

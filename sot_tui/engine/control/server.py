@@ -29,7 +29,7 @@ from sot_tui.engine.control.replay import EventReplayBuffer
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.mail.filer import InboxDeliverer
 from sot_tui.engine.mail.hub import MailHub
-from sot_tui.engine.ops import rows as row_ops, terminal_relay
+from sot_tui.engine.ops import terminal_relay, terminals as row_ops
 from sot_tui.engine.ops.admission import ClientHello, ClientRole, HandshakeRejection, HandshakeValidator
 from sot_tui.engine.ops.connection import ConnectionDropped, PeerConnection
 from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest
@@ -44,8 +44,8 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.mail.filer import OfferToLinks
-    from sot_tui.engine.rows.row import Row
-    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.terminals.row import Row
+    from sot_tui.engine.terminals.row_manager import RowManager
 
 HELLO_SECS = 10.0
 """How long a new connection has to send its hello (docs/reference/socket.md)."""

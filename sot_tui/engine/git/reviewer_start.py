@@ -9,7 +9,7 @@ from sot_tui.agents.definition import expand_home
 from sot_tui.agents.installed import find_installed_program
 from sot_tui.base import processes
 from sot_tui.base.errors import RefusedError
-from sot_tui.engine.rows.environment import agent_accounts, agent_environment, agent_shell
+from sot_tui.engine.terminals.environment import agent_accounts, agent_environment, agent_shell
 from sot_tui.session import start_defaults
 from sot_tui.work.project_environment import strip_other_project_variables
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.engine.rows.row import Row
+    from sot_tui.engine.terminals.row import Row
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.work.review.reviewer_run import ReviewTask
 

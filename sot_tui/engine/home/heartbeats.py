@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.comm.registry_json import Registry
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.terminals.row_manager import RowManager
 
 TICK_SECS = 2.0
 """How often to check which rows are running (docs/reference/socket.md)."""

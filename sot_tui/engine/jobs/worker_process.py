@@ -19,7 +19,7 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.json_values import decode_value, encode_value
 from sot_tui.engine.client import StopAgentTerminal
 from sot_tui.engine.commands import CommandContext
-from sot_tui.engine.rows.environment import environment_origin
+from sot_tui.engine.terminals.environment import environment_origin
 from sot_tui.fleet import labels, occupants
 from sot_tui.fleet.values import RegistryReadStatus
 

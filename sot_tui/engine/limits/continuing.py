@@ -33,8 +33,8 @@ from sot_tui.engine.limits.auto_continue import AutoContinuer
 from sot_tui.engine.limits.successors import HandOverService
 from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
-from sot_tui.engine.rows.environment import agent_accounts
-from sot_tui.engine.rows.row import Row, TerminalRequestRefused
+from sot_tui.engine.terminals.environment import agent_accounts
+from sot_tui.engine.terminals.row import Row, TerminalRequestRefused
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
@@ -51,7 +51,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.terminals.row_manager import RowManager
     from sot_tui.fleet.agent_view import AgentView
 
 

@@ -32,12 +32,13 @@ from sot_tui.engine.limits.hand_over_journal import (
 )
 from sot_tui.engine.mail.user_store import open_window_store
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher, validate_prompt_text
-from sot_tui.engine.rows import launch, run_folder
-from sot_tui.engine.rows.environment import agent_accounts, agent_shell, environment_origin
-from sot_tui.engine.rows.resume import resuming
-from sot_tui.engine.rows.row import FINAL_PHASES, Row, TerminalRequestRefused
 from sot_tui.engine.sessions.session_watch import create_session_watcher
+from sot_tui.engine.terminals import launch
+from sot_tui.engine.terminals.capsule import run_folder
 from sot_tui.engine.terminals.conversation_excerpts import hand_over_folder
+from sot_tui.engine.terminals.environment import agent_accounts, agent_shell, environment_origin
+from sot_tui.engine.terminals.resume import resuming
+from sot_tui.engine.terminals.row import FINAL_PHASES, Row, TerminalRequestRefused
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import make_terminal_agent_id

@@ -10,7 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.definition import expand_home
-from sot_tui.engine.rows.environment import agent_shell, environment_origin
+from sot_tui.engine.terminals.environment import agent_shell, environment_origin
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -14,8 +14,8 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.machines import decoding
 from sot_tui.engine.ops.terminal_relay import PUSHED_SCREEN_ID, UNACKNOWLEDGED_SCREENS
-from sot_tui.engine.rows import capsule_protocol
-from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
+from sot_tui.engine.terminals.capsule import capsule_protocol
+from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.wire.machines import untrusted
 from sot_tui.wire.machines.status import MachineUnreachable
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from sot_tui.engine.machines.ssh_connection import SshDaemonConnection
-    from sot_tui.engine.rows.terminal_values import KeyPress, MouseInput, TerminalSnapshot
+    from sot_tui.engine.terminals.terminal_values import KeyPress, MouseInput, TerminalSnapshot
 
 RESPONSE_SECS = 30.0
 """How long a request may take. It is generous, because a dead connection is noticed by its silence first."""

@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents import catalog, conversations
 from sot_tui.base import paths
-from sot_tui.engine.rows.environment import agent_accounts
+from sot_tui.engine.terminals.environment import agent_accounts
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.engine.rows.row import Row
+    from sot_tui.engine.terminals.row import Row
 
 SETTINGS_LIMIT = 1 << 24
 """The most bytes read from an agent's settings file."""

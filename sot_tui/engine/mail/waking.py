@@ -19,10 +19,10 @@ from sot_tui.comm import inbox, registry
 from sot_tui.comm.registry_json import Registry
 from sot_tui.engine.client import InboxMessage, MessageKind, YesNoUnknown
 from sot_tui.engine.mail.vim_settings import VimSettingsReader
-from sot_tui.engine.rows import keys
-from sot_tui.engine.rows.emulation import extract_input_modes
-from sot_tui.engine.rows.row import FINAL_PHASES, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_next_poll
+from sot_tui.engine.terminals.capsule import keys
+from sot_tui.engine.terminals.capsule.emulation import extract_input_modes
+from sot_tui.engine.terminals.row import FINAL_PHASES, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.fleet import mail_notice_failures
 from sot_tui.fleet.values import MailNoticeFailure
 from sot_tui.session import announced_mail as marks
@@ -50,8 +50,8 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.rows.row_manager import RowManager
-    from sot_tui.engine.rows.terminal_values import TerminalSnapshot
+    from sot_tui.engine.terminals.row_manager import RowManager
+    from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 
 TICK_SECS = 2.0
 """How often every row is checked (WAK-01)."""

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 from sot_tui.base import paths
 from sot_tui.engine.ops.admission import ClientRole
 from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest
-from sot_tui.engine.rows.capsule_protocol import PROTOCOL_VERSION
-from sot_tui.engine.rows.environment import agent_accounts
+from sot_tui.engine.terminals.capsule.capsule_protocol import PROTOCOL_VERSION
+from sot_tui.engine.terminals.environment import agent_accounts
 from sot_tui.wire.client import PROTOCOL
 
 if TYPE_CHECKING:

@@ -20,8 +20,8 @@ if TYPE_CHECKING:
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.mail.filer import InboxDeliverer
     from sot_tui.engine.ops.connection import PeerConnection
-    from sot_tui.engine.rows.row import TerminalRequestRefused
-    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.terminals.row import TerminalRequestRefused
+    from sot_tui.engine.terminals.row_manager import RowManager
     from sot_tui.wire.links import LinkStatus
 
 

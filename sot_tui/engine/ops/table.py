@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.ops import about, mail, remote_verbs, rows, terminal_relay, window_ops
+from sot_tui.engine.ops import about, mail, remote_verbs, terminal_relay, terminals, window_ops
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -21,13 +21,13 @@ def build_op_table() -> Mapping[str, Op]:
     return {
         "comm.file": mail.deliver_message_to_inbox,
         "agent.send": mail.broadcast_notice,
-        "agent.join": rows.assign_terminal_address,
-        "workspace.list": rows.list_rows,
-        "workspace.create": rows.create_row,
-        "workspace.destroy": rows.destroy_row,
-        "workspace.activate": rows.record_terminal_viewed,
-        "pty.input": rows.TerminalTypingHandler(),
-        "pty.screen": rows.read_row_screen,
+        "agent.join": terminals.assign_terminal_address,
+        "workspace.list": terminals.list_rows,
+        "workspace.create": terminals.create_row,
+        "workspace.destroy": terminals.destroy_row,
+        "workspace.activate": terminals.record_terminal_viewed,
+        "pty.input": terminals.TerminalTypingHandler(),
+        "pty.screen": terminals.read_row_screen,
         "ping": about.handle_ping,
         "version.query": about.get_daemon_info,
         "accounts.list": about.list_accounts,

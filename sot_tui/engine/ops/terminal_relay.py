@@ -20,8 +20,9 @@ from sot_tui.comm import names
 from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.engine.ops import window_ops
 from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest, build_error_reply
-from sot_tui.engine.rows import capsule_protocol, last_screen
 from sot_tui.engine.service_supervisor import wait_for_event
+from sot_tui.engine.terminals import last_screen
+from sot_tui.engine.terminals.capsule import capsule_protocol
 from sot_tui.wire import client as wire
 
 if TYPE_CHECKING:

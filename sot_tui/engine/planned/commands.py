@@ -32,7 +32,7 @@ from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolve
 from sot_tui.engine.planned import stay_awake
 from sot_tui.engine.planned.judge import ConditionJudge
 from sot_tui.engine.planned.store import TaskStore
-from sot_tui.engine.rows.environment import planned_environment
+from sot_tui.engine.terminals.environment import planned_environment
 from sot_tui.fleet.planned.task_file import FAILED, WAITING, StoredTask
 from sot_tui.fleet.planned.task_list import begins_with_command, quote_command
 from sot_tui.fleet.planned.values import (

@@ -16,7 +16,7 @@ from sot_tui.engine.planned.earlier import EarlierTasks
 from sot_tui.engine.planned.lacking_files import LackingFiles
 from sot_tui.engine.planned.lists.reading import EarlierTask, ListReading, ReadTask
 from sot_tui.engine.prompts.attaching import open_attachment_store
-from sot_tui.engine.rows import start_checks
+from sot_tui.engine.terminals import start_checks
 from sot_tui.fleet.agent_keys import make_planned_task_id
 from sot_tui.fleet.planned.conditions import AFTER, IN_TURN, StartCondition
 from sot_tui.fleet.planned.task_list import NESTINGS, RUNS, ListReport, TaskList, begins_with_command, quote_command

@@ -17,9 +17,9 @@ from sot_tui.engine.planned.places import Places
 from sot_tui.engine.planned.starting import build_first_prompt
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
-from sot_tui.engine.rows.capsule_manager import CRASH_PAUSES
-from sot_tui.engine.rows.environment import planned_environment
-from sot_tui.engine.rows.row import TerminalPhase
+from sot_tui.engine.terminals.capsule.capsule_manager import CRASH_PAUSES
+from sot_tui.engine.terminals.environment import planned_environment
+from sot_tui.engine.terminals.row import TerminalPhase
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.lifecycle.facts import has_readable_conversation
 from sot_tui.fleet.lifecycle.phases import Cause, Step

@@ -20,9 +20,9 @@ from sot_tui.engine.planned import leftovers
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.interrupting import TurnInterrupter
-from sot_tui.engine.rows.row import TerminalRequestRefused
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.engine.sessions.session_watch import create_session_watcher
+from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import make_terminal_agent_id

@@ -19,9 +19,9 @@ from sot_tui.engine.planned.places import Places
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.planned.trials import script
 from sot_tui.engine.prompts.prompt_intake import send_first_task
-from sot_tui.engine.rows import new_row
-from sot_tui.engine.rows.environment import planned_environment
-from sot_tui.engine.rows.row import FINAL_PHASES, TerminalPhase, TerminalRequestRefused
+from sot_tui.engine.terminals import new_row
+from sot_tui.engine.terminals.environment import planned_environment
+from sot_tui.engine.terminals.row import FINAL_PHASES, TerminalPhase, TerminalRequestRefused
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.terminals.starting import start_terminal
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.rows.row import Row
+    from sot_tui.engine.terminals.row import Row
     from sot_tui.fleet.planned.task_file import StoredTask
     from sot_tui.fleet.planned.values import PlannedTask
 

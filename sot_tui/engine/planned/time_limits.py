@@ -14,9 +14,9 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.engine.planned import leftovers
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.prompts.interrupting import TurnInterrupter
-from sot_tui.engine.rows.terminal_values import TerminalSnapshot
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.engine.terminals.services import TerminalServices
+from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.fleet.planned.readiness import is_at_work
 from sot_tui.fleet.planned.task_file import RUNNING
 from sot_tui.fleet.planned.values import format_time_limit

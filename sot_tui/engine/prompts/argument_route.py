@@ -10,11 +10,11 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
-from sot_tui.engine.rows.row import TerminalPhase, TerminalRequestRefused
+from sot_tui.engine.terminals.row import TerminalPhase, TerminalRequestRefused
 from sot_tui.wake import input_box, pastes
 
 if TYPE_CHECKING:
-    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.terminals.row_manager import RowManager
     from sot_tui.fleet.queue_file import StoredPrompt
 
 

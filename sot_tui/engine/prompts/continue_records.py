@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.terminals.row_manager import RowManager
     from sot_tui.fleet.agent_view import AgentView
 
 _KEPT_SECS = 8 * 86400.0

@@ -14,15 +14,15 @@ from sot_tui.comm.facts import USER
 from sot_tui.engine.prompts import keyboard, plugin_route, server_route
 from sot_tui.engine.prompts.keyboard import BY_KEYS
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
-from sot_tui.engine.rows.terminal_values import TerminalSnapshot
 from sot_tui.engine.terminals.conversation_excerpts import read_prompts_since
+from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.fleet.roster import get_roster
 from sot_tui.hooks.hook_events import classify_prompt_sender
 
 if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.engine.sessions.session_watch import SessionWatcher
+    from sot_tui.engine.terminals.row_manager import RowManager
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.queue_file import StoredPrompt
 

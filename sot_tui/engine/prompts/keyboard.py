@@ -20,12 +20,12 @@ from sot_tui.agents.sessions.session import INTERRUPTED
 from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness, PromptRoute
-from sot_tui.engine.rows import keys
-from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
-from sot_tui.engine.rows.capsule_protocol import QUEUE_LIMIT
-from sot_tui.engine.rows.emulation import extract_input_modes
-from sot_tui.engine.rows.row import TerminalRequestRefused
-from sot_tui.engine.rows.terminal_values import TerminalInputModes, TerminalSnapshot
+from sot_tui.engine.terminals.capsule import keys
+from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable
+from sot_tui.engine.terminals.capsule.capsule_protocol import QUEUE_LIMIT
+from sot_tui.engine.terminals.capsule.emulation import extract_input_modes
+from sot_tui.engine.terminals.row import TerminalRequestRefused
+from sot_tui.engine.terminals.terminal_values import TerminalInputModes, TerminalSnapshot
 from sot_tui.wake import dialog, input_box, pastes
 from sot_tui.wake.policy import USER_TYPING_SECS
 from sot_tui.wake.screen_lines import read_screen_lines
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.definition import AgentDefinition
     from sot_tui.agents.input_boxes import InputBoxStyle
-    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.terminals.row_manager import RowManager
     from sot_tui.fleet.queue_file import StoredPrompt
     from sot_tui.wake.terminal import ScreenSnapshot
 

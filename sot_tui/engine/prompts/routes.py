@@ -29,8 +29,8 @@ if TYPE_CHECKING:
     from sot_tui.agents.prompting.attachments import AttachmentStore
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.engine.sessions.session_watch import SessionWatcher
+    from sot_tui.engine.terminals.row_manager import RowManager
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.queue_file import StoredPrompt
     from sot_tui.fleet.values import RowSnapshot

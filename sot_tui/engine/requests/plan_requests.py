@@ -24,8 +24,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from sot_tui.agents.adapters.interface import ProposedPlan
-    from sot_tui.engine.rows.dialogs import TerminalDialogController
-    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.terminals.dialogs import TerminalDialogController
+    from sot_tui.engine.terminals.row_manager import RowManager
 
 
 class PlanApprovalTracker:

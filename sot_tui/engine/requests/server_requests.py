@@ -23,8 +23,8 @@ if TYPE_CHECKING:
     from sot_tui.agents.channels.request_form import ReplyToAgentRequest
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.rows.dialogs import TerminalDialogController
-    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.terminals.dialogs import TerminalDialogController
+    from sot_tui.engine.terminals.row_manager import RowManager
 
 
 class ServerRequestTracker:

@@ -1,1 +1,1 @@
-"""The agent terminals (rows) that this machine runs. Each is owned by its own host process (capsule)."""
+"""Holds only the path by which released daemons start a capsule. The code is in `engine/terminals/capsule/`."""

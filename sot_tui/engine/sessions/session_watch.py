@@ -41,8 +41,8 @@ if TYPE_CHECKING:
     from sot_tui.agents.adapters.server import AgentServer, ServerRequest
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.rows.dialogs import TerminalDialogController
-    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.terminals.dialogs import TerminalDialogController
+    from sot_tui.engine.terminals.row_manager import RowManager
     from sot_tui.fleet.values import Fleet
 
 P = ParamSpec("P")

@@ -10,7 +10,7 @@ from sot_tui.base import paths, processes
 from sot_tui.base.errors import SotError
 from sot_tui.base.git.check import CheckState
 from sot_tui.engine.features import add_service
-from sot_tui.engine.rows import run_folder
+from sot_tui.engine.terminals.capsule import run_folder
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import State
 from sot_tui.work import priority

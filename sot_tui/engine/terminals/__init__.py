@@ -1,1 +1,1 @@
-"""The services that run this machine's terminals, and follow what their agents report."""
+"""The terminals that this machine runs for its agents. The protocol calls one a row."""

@@ -18,9 +18,9 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import abilities, catalog, terminal_status
 from sot_tui.agents.report import DONE, NO_REPORT, REPORT, SCREEN, WORKING, StatusReport
 from sot_tui.agents.terminal_status import ANY_AGENT, NO_TERMINAL_STATUS, TerminalStatus
-from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable
-from sot_tui.engine.rows.row import RUNNING_PHASES, Row, TerminalPhase
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
+from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable
+from sot_tui.engine.terminals.row import RUNNING_PHASES, Row, TerminalPhase
 from sot_tui.engine.turns.outcomes import TurnOutcomes
 from sot_tui.engine.turns.unfinished import UnfinishedTurnStore
 from sot_tui.fleet.values import RowSnapshot
@@ -34,8 +34,8 @@ if TYPE_CHECKING:
     from sot_tui.agents.definition import AgentDefinition
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.rows.row_manager import RowManager
-    from sot_tui.engine.rows.terminal_values import TerminalSnapshot
+    from sot_tui.engine.terminals.row_manager import RowManager
+    from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 
 READ_SECS = 5.0
 """The interval between reads of a screen that keeps changing."""

@@ -18,9 +18,9 @@ from sot_tui.engine.features import add_service
 from sot_tui.engine.home.heartbeats import RegistryHeartbeatSender
 from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.mail.admission import admit_mail
-from sot_tui.engine.rows.dialogs import TerminalDialogController
-from sot_tui.engine.rows.row import STARTUP_CONCURRENCY
 from sot_tui.engine.service_supervisor import wait_for_next_poll
+from sot_tui.engine.terminals.dialogs import TerminalDialogController
+from sot_tui.engine.terminals.row import STARTUP_CONCURRENCY
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.reading import scan
 
@@ -29,8 +29,8 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.mail.waking import WakeService
-    from sot_tui.engine.rows.row_manager import RowManager
     from sot_tui.engine.terminals.row_evidence import TerminalStateTracker
+    from sot_tui.engine.terminals.row_manager import RowManager
     from sot_tui.fleet.values import RowSnapshot
 
 
@@ -94,9 +94,9 @@ class TerminalServices:
         if not self._core.fleet.host:
             raise UnreadableError("this machine has no host name, so it cannot run agents; set SOT_SELF_HOST")
         await self._scanner.wait_briefly_for_first_scan()
-        from sot_tui.engine.rows.environment import agent_environment  # noqa: PLC0415  (as below)
-        from sot_tui.engine.rows.row_manager import RowManager  # noqa: PLC0415  (not needed to draw the first list)
+        from sot_tui.engine.terminals.environment import agent_environment  # noqa: PLC0415  (as below)
         from sot_tui.engine.terminals.row_evidence import TerminalStateTracker  # noqa: PLC0415  (as below)
+        from sot_tui.engine.terminals.row_manager import RowManager  # noqa: PLC0415  (not needed to draw the first list)
 
         rows = RowManager(
             self._home,

@@ -13,15 +13,15 @@ from sot_tui.engine.client import (
     EventTopic,
     StartRowResult,
 )
-from sot_tui.engine.rows import new_row
-from sot_tui.engine.rows.row import TerminalRequestRefused
+from sot_tui.engine.terminals import new_row
+from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.session import spawning, start_defaults
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.terminals.row_manager import RowManager
 
 
 async def start_terminal(

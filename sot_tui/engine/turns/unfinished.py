@@ -13,7 +13,7 @@ from sot_tui.agents.report import DONE, ERROR, IDLE, REPORT, SETTING_UP, WORKING
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value
-from sot_tui.engine.rows.row import FINAL_PHASES, Row, TerminalPhase
+from sot_tui.engine.terminals.row import FINAL_PHASES, Row, TerminalPhase
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping

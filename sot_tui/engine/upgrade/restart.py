@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base import about, paths, peers, processes, runner
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.comm import names
-from sot_tui.engine.rows.environment import environment_origin
+from sot_tui.engine.terminals.environment import environment_origin
 from sot_tui.fleet.reading import scan
 from sot_tui.session import ancestry, user_check
 from sot_tui.setup import services

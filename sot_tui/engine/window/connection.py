@@ -191,7 +191,7 @@ class EngineConnection:
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
         """Open a live view of an agent terminal (row). It talks to the terminal's own process, not to the engine."""
         await self.wait_ready()
-        from sot_tui.engine.open_terminal import open_terminal_viewer  # noqa: PLC0415  (loaded with the engine)
+        from sot_tui.engine.terminals.open_terminal import open_terminal_viewer  # noqa: PLC0415  (loaded with the engine)
 
         return await open_terminal_viewer(self._home.disk, self._environ, row, self._pool.run)
 

@@ -10,7 +10,7 @@ from sot_tui.comm import registry
 from sot_tui.engine.answers import away, commands
 from sot_tui.engine.client import CommandOutcome, MarkTurnSeen, SnoozeWaitingAgent
 from sot_tui.engine.commands import CommandContext
-from sot_tui.engine.remote_rows import RemoteScreenClient
+from sot_tui.engine.terminals.remote_screens import RemoteScreenClient
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.values import AgentStateWhenSnoozed
 from tests.answers.request_scene import SESSION, core, returning, show_terminals

@@ -9,8 +9,8 @@ from hypothesis import given, strategies as st
 from textual import events
 
 from sot_tui.engine.client import KeyPress
-from sot_tui.engine.rows import keys
-from sot_tui.engine.rows.terminal_values import TerminalInputModes
+from sot_tui.engine.terminals.capsule import keys
+from sot_tui.engine.terminals.terminal_values import TerminalInputModes
 from sot_tui.screens.internals.key_parser import KeyParser, reinterpret_cursor_report_as_f3_key
 from sot_tui.screens.terminal import key_values
 

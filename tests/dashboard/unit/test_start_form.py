@@ -16,7 +16,7 @@ from sot_tui.engine.client import (
     ReadProjectQuestion,
     StartRowResult,
 )
-from sot_tui.engine.command_types.rows import released_texts
+from sot_tui.engine.command_types.terminals import released_texts
 from sot_tui.fleet.planned.values import PROMPT_CHARS
 from sot_tui.screens.dialogs import project, spawn, spawn_start, spawn_suggestions
 from sot_tui.screens.dialogs.spawn_form import HERE, WORKTREE, FormError, StartAgentForm

@@ -18,7 +18,7 @@ from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections, Missing
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
 from sot_tui.engine.prompts.routes import CONNECT_SECS, PromptRouter
 from sot_tui.engine.prompts.server_route import QueueCommandRoute, ServerRoute
-from sot_tui.engine.rows.terminal_values import TerminalSnapshot
+from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.fleet.queue_file import StoredPrompt
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.prompts.prompt_scene import SESSION, make_prompt

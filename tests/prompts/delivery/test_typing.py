@@ -9,9 +9,9 @@ from sot_tui.agents.report import BLOCKED, IDLE, NO_REPORT, REPORT, WORKING, Sta
 from sot_tui.agents.terminal_status import TerminalStatus
 from sot_tui.engine.prompts import keyboard, route
 from sot_tui.engine.prompts.route import DeliveryStatus, PromptReadiness
-from sot_tui.engine.rows.capsule_client import CapsuleUnreachable
-from sot_tui.engine.rows.row import TerminalRequestRefused
-from sot_tui.engine.rows.terminal_values import TerminalSnapshot
+from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
+from sot_tui.engine.terminals.row import TerminalRequestRefused
+from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.prompts.prompt_scene import ScriptedRoute, make_prompt
 from tests.support.definitions import KnowsBuiltInAgents

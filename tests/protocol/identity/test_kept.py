@@ -14,9 +14,9 @@ from sot_tui.base import paths
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import SavedDraft
 from sot_tui.engine.mail.user_store import WindowStateStore
-from sot_tui.engine.rows.row import Row
-from sot_tui.engine.rows.store import TerminalRecordStore
 from sot_tui.engine.service import Engine
+from sot_tui.engine.terminals.row import Row
+from sot_tui.engine.terminals.store import TerminalRecordStore
 from sot_tui.fleet import snoozes, unopened_mail
 from sot_tui.fleet.values import AgentStateWhenSnoozed
 from sot_tui.notify import settings

@@ -15,7 +15,7 @@ from sot_tui.base import paths, text
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.control.server import CONNECTIONS_LIMIT
 from sot_tui.engine.mail import operator
-from sot_tui.engine.rows.terminal_host.capsule_server import VIEWERS_LIMIT
+from sot_tui.engine.terminals.capsule.capsule_server import VIEWERS_LIMIT
 from sot_tui.fleet import unopened_mail
 from sot_tui.session import ancestry
 from sot_tui.wire import endpoints

@@ -99,7 +99,7 @@ def forked_subprocesses(monkeypatch):
     replacement = SimpleNamespace(**{**vars(subprocess), "Popen": popen, "run": run})
     for module in (
         "sot_tui.engine.jobs.worker_process",
-        "sot_tui.engine.rows.capsule_start",
+        "sot_tui.engine.terminals.capsule.capsule_start",
         "tests.terminals.capsule.process",
     ):
         monkeypatch.setattr(f"{module}.subprocess", replacement)

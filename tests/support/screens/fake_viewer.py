@@ -6,7 +6,7 @@ import json
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import KeyPress, ScrollbackPage, TerminalSnapshot
-from sot_tui.engine.rows.capsule_client import CapsuleStatus
+from sot_tui.engine.terminals.capsule.capsule_client import CapsuleStatus
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.terminals.unit.wake.test_terminal_recordings import FOLDER
 

@@ -18,9 +18,9 @@ from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.comm.registry import RegistryLockTimeout, RegistryWriteFailed
 from sot_tui.engine.core import LAST_SEEN_SECS, TICK_SECS
-from sot_tui.engine.rows.row import Row
-from sot_tui.engine.rows.store import TerminalRecordStore
 from sot_tui.engine.service import Engine
+from sot_tui.engine.terminals.row import Row
+from sot_tui.engine.terminals.store import TerminalRecordStore
 from sot_tui.screens.actions import format_key
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs import yes_no

@@ -17,8 +17,8 @@ from sot_tui.base.text import MAX_LINE_CHARS, UNSAFE_CODE_POINTS
 from sot_tui.comm import cursor, frames, names, registry_json
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.ops import admission
-from sot_tui.engine.rows import store
-from sot_tui.engine.rows.row import Row
+from sot_tui.engine.terminals import store
+from sot_tui.engine.terminals.row import Row
 from sot_tui.hooks import hook_input
 from sot_tui.notify import event as events, hook, socket_lines as requests
 from sot_tui.session import self_files

@@ -11,7 +11,7 @@ import pytest
 
 from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
-from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, TerminalRequestRefused
+from sot_tui.engine.terminals.row import FINAL_PHASES, NewTerminalSpec, TerminalRequestRefused
 from sot_tui.wake import dialog, input_box
 from sot_tui.wake.screen_lines import read_screen_lines
 from tests.support.polling import until

@@ -127,7 +127,7 @@ def test_spawned_agent_gets_the_environment_of_the_command_and_not_of_the_daemon
 def test_input_that_a_hung_agent_has_not_read_is_counted(any_system):
     program = """
 import time
-from sot_tui.engine.rows.agent_process import AgentProcess
+from sot_tui.engine.terminals.capsule.agent_process import AgentProcess
 agent = AgentProcess(["/bin/sleep", "600"], {}, 80, 24)
 agent.queue_input(b"unread\\n")
 deadline = time.monotonic() + 60

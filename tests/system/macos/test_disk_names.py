@@ -11,7 +11,7 @@ from sot_tui.base import real_paths
 from sot_tui.base.disk import Disk
 from sot_tui.comm.home import ensure_comm_home, get_current_comm_home
 from sot_tui.engine.client import CreateRow
-from sot_tui.engine.rows import new_row
+from sot_tui.engine.terminals import new_row
 from tests.support.e2e.cli_sandbox import CliSandbox
 
 

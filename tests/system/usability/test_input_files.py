@@ -8,7 +8,7 @@ from sot_tui import cli
 from sot_tui.base import config
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.engine import screen_verb
+from sot_tui.engine.terminals.recordings import screen_verb
 from sot_tui.fleet.queries import filters
 from sot_tui.hooks import settings
 from sot_tui.notify import settings as pushes

@@ -3,7 +3,7 @@
 import pytest
 
 from sot_tui.engine.client import FolderSuggestions
-from sot_tui.engine.rows import new_row
+from sot_tui.engine.terminals import new_row
 from sot_tui.screens.dialogs.spawn import StartAgentForm
 
 

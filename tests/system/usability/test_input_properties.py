@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from sot_tui.base import config, options, text_encoding, user_input
 from sot_tui.comm import facts, frames, inbox
-from sot_tui.engine import screen_verb
+from sot_tui.engine.terminals.recordings import screen_verb
 from sot_tui.wake import asciicast
 from tests.support.examples import given_few_or_many
 from tests.support.mailbox import mail_home

@@ -13,10 +13,10 @@ from sot_tui import cli
 from sot_tui.agents import catalog
 from sot_tui.base import program
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.engine.rows import launch
-from sot_tui.engine.rows.environment import agent_environment
-from sot_tui.engine.rows.environment.agent_shell import AgentShell
-from sot_tui.engine.rows.row import Row
+from sot_tui.engine.terminals import launch
+from sot_tui.engine.terminals.environment import agent_environment
+from sot_tui.engine.terminals.environment.agent_shell import AgentShell
+from sot_tui.engine.terminals.row import Row
 from sot_tui.setup import services
 from tests.support.e2e.cli_sandbox import CliSandbox
 from tests.support.isolation import SYSTEM_PATH

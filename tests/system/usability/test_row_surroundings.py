@@ -14,8 +14,8 @@ from hypothesis import given, strategies as st
 
 from sot_tui.base import processes
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.engine.rows.environment import environment_origin
-from sot_tui.engine.rows.row import NewTerminalSpec, TerminalPhase
+from sot_tui.engine.terminals.environment import environment_origin
+from sot_tui.engine.terminals.row import NewTerminalSpec, TerminalPhase
 from sot_tui.work import project_environment
 from sot_tui.work.shell import running
 from tests.support.e2e.cli_sandbox import CliSandbox

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.engine.rows import capsule_protocol, run_folder
+from sot_tui.engine.terminals.capsule import capsule_protocol, run_folder
 from tests.support.polling import until
 
 if TYPE_CHECKING:

@@ -20,8 +20,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.engine.rows import capsule_start, run_folder
-from sot_tui.engine.rows.capsule import EXIT_ROW_LOCKED
+from sot_tui.engine.terminals.capsule import capsule_start, run_folder
+from sot_tui.engine.terminals.capsule.main import EXIT_ROW_LOCKED
 from tests.support.polling import until
 from tests.terminals.capsule.process import CapsuleConnection, alive, new_run_id
 
@@ -34,10 +34,10 @@ BROKEN_MODEL = """\
 import os, signal, sys, time
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
-from sot_tui.engine.rows.agent_process import AgentProcess
-from sot_tui.engine.rows.emulation import QueuedEmulator
-from sot_tui.engine.rows.terminal_host.agent_run import AgentRun
-from sot_tui.engine.rows.run_folder import AgentRunRecord, RunFolderWriter
+from sot_tui.engine.terminals.capsule.agent_process import AgentProcess
+from sot_tui.engine.terminals.capsule.emulation import QueuedEmulator
+from sot_tui.engine.terminals.capsule.agent_run import AgentRun
+from sot_tui.engine.terminals.capsule.run_folder import AgentRunRecord, RunFolderWriter
 from sot_tui.wake.terminal import TerminalEmulator
 
 class Broken(TerminalEmulator):
@@ -99,13 +99,13 @@ LOOP = """\
 import os, sys, time
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
-from sot_tui.engine.rows.terminal_host import capsule_server
-from sot_tui.engine.rows.terminal_host.capsule_requests import CapsuleIdentity
-from sot_tui.engine.rows.agent_process import AgentProcess
-from sot_tui.engine.rows.emulation import QueuedEmulator
-from sot_tui.engine.rows.terminal_host.agent_run import AgentRun
-from sot_tui.engine.rows.terminal_host.capsule_loop import CapsuleLoop
-from sot_tui.engine.rows.run_folder import AgentRunRecord, RunFolderWriter
+from sot_tui.engine.terminals.capsule import capsule_server
+from sot_tui.engine.terminals.capsule.capsule_requests import CapsuleIdentity
+from sot_tui.engine.terminals.capsule.agent_process import AgentProcess
+from sot_tui.engine.terminals.capsule.emulation import QueuedEmulator
+from sot_tui.engine.terminals.capsule.agent_run import AgentRun
+from sot_tui.engine.terminals.capsule.capsule_loop import CapsuleLoop
+from sot_tui.engine.terminals.capsule.run_folder import AgentRunRecord, RunFolderWriter
 
 class Faulty(AgentRun):
     def read_output(self, **how):

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.engine.rows.agent_process import READ_BYTES
-from sot_tui.engine.rows.emulation import LAG_LIMIT
+from sot_tui.engine.terminals.capsule.agent_process import READ_BYTES
+from sot_tui.engine.terminals.capsule.emulation import LAG_LIMIT
 from tests.support.polling import until
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.engine.rows import capsule_protocol, run_folder
+from sot_tui.engine.terminals.capsule import capsule_protocol, run_folder
 from tests.support.polling import until
 
 if TYPE_CHECKING:

@@ -15,10 +15,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from sot_tui.engine.rows import capsule_protocol
-from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
-from sot_tui.engine.rows.terminal_host import capsule_server
-from sot_tui.engine.rows.terminal_values import KeyPress, MouseInput
+from sot_tui.engine.terminals.capsule import capsule_protocol, capsule_server
+from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
+from sot_tui.engine.terminals.terminal_values import KeyPress, MouseInput
 from tests.support.polling import until
 from tests.terminals.capsule.process import CapsuleConnection, alive
 

@@ -18,8 +18,9 @@ from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm.home import CommHome
-from sot_tui.engine.rows import last_screen, run_folder
-from sot_tui.engine.rows.capsule import EXIT_REFUSED, EXIT_ROW_LOCKED
+from sot_tui.engine.terminals import last_screen
+from sot_tui.engine.terminals.capsule import run_folder
+from sot_tui.engine.terminals.capsule.main import EXIT_REFUSED, EXIT_ROW_LOCKED
 from sot_tui.session import ancestry
 from tests.support.polling import until
 from tests.terminals.capsule.process import CapsuleRow, alive, new_run_id
@@ -493,7 +494,7 @@ def test_last_screen_of_an_ended_agent_is_saved_in_the_runs_folder(row: CapsuleR
 SLOW_STARTER = """\
 import os, select
 from ptyprocess import PtyProcess
-from sot_tui.engine.rows.agent_process import AgentProcess
+from sot_tui.engine.terminals.capsule.agent_process import AgentProcess
 def late(*given, spawn=PtyProcess.spawn, **named):
     process = spawn(*given, **named)
     select.select([process.fd], [], [])

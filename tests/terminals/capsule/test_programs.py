@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.engine.rows import capsule_protocol, run_folder
+from sot_tui.engine.terminals.capsule import capsule_protocol, run_folder
 from tests.support.oracles import RESET_SEQUENCE, Tmux, capture_screen
 from tests.support.polling import until
 from tests.support.programs import require_program

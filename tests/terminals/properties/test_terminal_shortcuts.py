@@ -6,7 +6,7 @@ from random import Random
 import pytest
 from wcwidth import wcwidth
 
-from sot_tui.engine.rows.emulation import BATCH_BYTES, QueuedEmulator
+from sot_tui.engine.terminals.capsule.emulation import BATCH_BYTES, QueuedEmulator
 from sot_tui.wake.cells import WIDTHS
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.support.examples import few_or_many

@@ -10,12 +10,12 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.engine.rows import capsule_manager, capsule_start, run_folder
-from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleStatus, CapsuleUnreachable
-from sot_tui.engine.rows.environment import agent_environment
-from sot_tui.engine.rows.row import NewTerminalSpec, Row
-from sot_tui.engine.rows.row_manager import RowManager
-from sot_tui.engine.rows.row_monitor import RowMonitor
+from sot_tui.engine.terminals.capsule import capsule_manager, capsule_start, run_folder
+from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleStatus, CapsuleUnreachable
+from sot_tui.engine.terminals.environment import agent_environment
+from sot_tui.engine.terminals.row import NewTerminalSpec, Row
+from sot_tui.engine.terminals.row_manager import RowManager
+from sot_tui.engine.terminals.row_monitor import RowMonitor
 from tests.support.fake_system import JumpingClock
 from tests.support.isolation import SYSTEM_PATH
 from tests.support.simulated_engine import run_inline

@@ -13,8 +13,8 @@ import pytest
 
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.executors import SingleThreadExecutor
-from sot_tui.engine.rows.environment import agent_environment
-from sot_tui.engine.rows.row_manager import RowManager
+from sot_tui.engine.terminals.environment import agent_environment
+from sot_tui.engine.terminals.row_manager import RowManager
 from tests.support.programs import QUOTED_PYTHON
 
 if TYPE_CHECKING:

@@ -10,8 +10,8 @@ import pytest
 from sot_tui.agents import conversations
 from sot_tui.base import paths
 from sot_tui.comm.home import CommHome
-from sot_tui.engine.rows.row import NewTerminalSpec
 from sot_tui.engine.service import Engine
+from sot_tui.engine.terminals.row import NewTerminalSpec
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from tests.support.polling import eventually
 

@@ -8,11 +8,12 @@ import pytest
 
 from sot_tui.agents import claude
 from sot_tui.base.errors import SotError
-from sot_tui.engine.open_terminal import open_terminal_viewer
-from sot_tui.engine.rows import capsule_manager, last_screen, orphans
-from sot_tui.engine.rows.capsule_client import CapsuleUnreachable, CapsuleVersionMismatch
-from sot_tui.engine.rows.capsule_start import CapsuleStartFailure
-from sot_tui.engine.rows.row import TerminalPhase as Phase
+from sot_tui.engine.terminals import last_screen
+from sot_tui.engine.terminals.capsule import capsule_manager, orphans
+from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable, CapsuleVersionMismatch
+from sot_tui.engine.terminals.capsule.capsule_start import CapsuleStartFailure
+from sot_tui.engine.terminals.open_terminal import open_terminal_viewer
+from sot_tui.engine.terminals.row import TerminalPhase as Phase
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.support.simulated_engine import run_inline, settle
 from tests.terminals.rows.fake_capsules import bench, monitored

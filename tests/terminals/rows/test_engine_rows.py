@@ -12,8 +12,8 @@ import pytest
 
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import PauseRegistryWrites
-from sot_tui.engine.rows.row import NewTerminalSpec, Row
 from sot_tui.engine.service import Engine
+from sot_tui.engine.terminals.row import NewTerminalSpec, Row
 from tests.support.polling import eventually
 from tests.terminals.rows.real_rows import find_capsules_under
 

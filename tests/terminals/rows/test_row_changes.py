@@ -12,14 +12,13 @@ from sot_tui.agents.conversations import PastConversation
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base import paths
 from sot_tui.comm import registry
-from sot_tui.engine import row_commands
 from sot_tui.engine.client import CreateRow, SetPromptQueuePaused, StartRowResult
-from sot_tui.engine.command_types.rows import ListFolders, OpenShell, ResumeRow, StopAgentTerminal
+from sot_tui.engine.command_types.terminals import ListFolders, OpenShell, ResumeRow, StopAgentTerminal
 from sot_tui.engine.commands import HANDLERS
-from sot_tui.engine.rows import row_handles
-from sot_tui.engine.rows.capsule_start import CapsuleStartFailure
-from sot_tui.engine.rows.environment import planned_environment
-from sot_tui.engine.rows.row import TerminalPhase as Phase
+from sot_tui.engine.terminals import commands as row_commands, row_handles
+from sot_tui.engine.terminals.capsule.capsule_start import CapsuleStartFailure
+from sot_tui.engine.terminals.environment import planned_environment
+from sot_tui.engine.terminals.row import TerminalPhase as Phase
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.values import Fleet
 from tests.support.simulated_engine import run_inline, settle

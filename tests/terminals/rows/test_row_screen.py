@@ -12,7 +12,7 @@ import pytest
 from textual import events
 
 from sot_tui.engine.client import TerminalUnavailable
-from sot_tui.engine.rows.row import NewTerminalSpec, Row
+from sot_tui.engine.terminals.row import NewTerminalSpec, Row
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from tests.support.screens.real_engine import OpenDashboard, joined_dashboard, put_entries
 

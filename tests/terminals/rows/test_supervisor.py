@@ -15,16 +15,16 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.process_proof import SystemProcessInfo
-from sot_tui.engine.rows import orphans
-from sot_tui.engine.rows.row import FINAL_PHASES, NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
-from sot_tui.engine.rows.row_screens import TerminalInputResult
+from sot_tui.engine.terminals.capsule import orphans
+from sot_tui.engine.terminals.row import FINAL_PHASES, NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
+from sot_tui.engine.terminals.row_screens import TerminalInputResult
 from tests.support.polling import eventually
 from tests.terminals.rows.real_rows import find_capsules_under
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.terminals.row_manager import RowManager
     from tests.terminals.rows.real_rows import RowManagerFactory
 
 pytestmark = pytest.mark.e2e

@@ -14,9 +14,10 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.engine.client import TerminalUnavailable
-from sot_tui.engine.open_terminal import open_terminal_viewer
-from sot_tui.engine.rows import last_screen, run_folder
-from sot_tui.engine.rows.capsule_client import PASTE_CHARS, CapsuleClient
+from sot_tui.engine.terminals import last_screen
+from sot_tui.engine.terminals.capsule import run_folder
+from sot_tui.engine.terminals.capsule.capsule_client import PASTE_CHARS, CapsuleClient
+from sot_tui.engine.terminals.open_terminal import open_terminal_viewer
 from tests.support.polling import until
 from tests.terminals.capsule.process import CapsuleRow, alive
 
@@ -147,7 +148,7 @@ async def test_paste_longer_than_one_request_arrives_whole(row: CapsuleRow) -> N
 async def test_paste_says_how_much_was_sent_if_the_agent_stops_reading(
     row: CapsuleRow, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("sot_tui.engine.rows.capsule_client.PASTE_WAIT_SECS", 0.3)
+    monkeypatch.setattr("sot_tui.engine.terminals.capsule.capsule_client.PASTE_WAIT_SECS", 0.3)
     row.start_and_connect("sh", "-c", "stty raw -echo; echo up; exec sleep 1000").wait_for_text("up")
     lane = await live()
     said = await lane.paste("x" * 1_000_000)

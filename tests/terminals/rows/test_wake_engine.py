@@ -16,9 +16,9 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import ReadInbox, SendMessage, YesNoUnknown
 from sot_tui.engine.mail import waking
-from sot_tui.engine.rows.row import NewTerminalSpec, Row
-from sot_tui.engine.rows.terminal_values import KeyPress
 from sot_tui.engine.service import Engine
+from sot_tui.engine.terminals.row import NewTerminalSpec, Row
+from sot_tui.engine.terminals.terminal_values import KeyPress
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.support.polling import eventually, until
 from tests.terminals.rows.real_rows import install_scripted_agents

@@ -28,8 +28,8 @@ from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.mail import waking
 from sot_tui.engine.mail.waking import WakeService
-from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalPhase
-from sot_tui.engine.rows.terminal_values import KeyPress
+from sot_tui.engine.terminals.row import NewTerminalSpec, Row, TerminalPhase
+from sot_tui.engine.terminals.terminal_values import KeyPress
 from sot_tui.wake import policy
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.support.polling import eventually
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping
 
     from sot_tui.comm.registry_json import Registry
-    from sot_tui.engine.rows.row_manager import RowManager
+    from sot_tui.engine.terminals.row_manager import RowManager
     from sot_tui.fleet.values import MailNoticeFailure
     from tests.terminals.rows.real_rows import RowManagerFactory
 

@@ -7,8 +7,8 @@ import pytest
 from sot_tui.agents.report import WORKING, BackgroundTask
 from sot_tui.engine.planned import resting
 from sot_tui.engine.planned.store import TaskStore
-from sot_tui.engine.rows.row import TerminalRequestRefused
-from sot_tui.engine.rows.terminal_values import TerminalSnapshot
+from sot_tui.engine.terminals.row import TerminalRequestRefused
+from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.fleet.planned.task_file import RUNNING, StoredTask
 from sot_tui.fleet.values import InboxSummary
 from sot_tui.wake.terminal import TerminalEmulator

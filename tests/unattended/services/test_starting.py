@@ -13,8 +13,8 @@ from sot_tui.engine.git.reviewers import ReviewerService
 from sot_tui.engine.limits.auto_continue import AutoContinuer
 from sot_tui.engine.planned import resources, scheduler, starting
 from sot_tui.engine.planned.places import Places
-from sot_tui.engine.rows.row import TerminalPhase, TerminalRequestRefused
 from sot_tui.engine.service_supervisor import cancel_and_wait
+from sot_tui.engine.terminals.row import TerminalPhase, TerminalRequestRefused
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.conditions import IN_TURN, ConditionVerdict, StartCondition
 from sot_tui.fleet.planned.task_file import FAILED, RUNNING, STARTING, WAITING, StoredTask, TaskFileContents

@@ -10,9 +10,9 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.engine.planned import time_limits
 from sot_tui.engine.planned.places import Places
 from sot_tui.engine.prompts.interrupting import TurnInterrupter
-from sot_tui.engine.rows.row import TerminalRequestRefused
-from sot_tui.engine.rows.terminal_values import TerminalSnapshot
 from sot_tui.engine.service_supervisor import cancel_and_wait
+from sot_tui.engine.terminals.row import TerminalRequestRefused
+from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.fleet.planned.task_file import RUNNING, STARTING, StoredTask
 from sot_tui.fleet.values import MAIL, InboxSummary, PendingAgentRequest
 from tests.lifecycle.test_waits import ENTRY

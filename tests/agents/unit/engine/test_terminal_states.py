@@ -12,11 +12,10 @@ from sot_tui.agents.terminal_status import TerminalStatus
 from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.commands import EngineUnavailable
-from sot_tui.engine.rows import row_manager
-from sot_tui.engine.rows.row import Row, TerminalPhase
-from sot_tui.engine.rows.terminal_values import TerminalSnapshot
-from sot_tui.engine.terminals import services
+from sot_tui.engine.terminals import row_manager, services
+from sot_tui.engine.terminals.row import Row, TerminalPhase
 from sot_tui.engine.terminals.row_evidence import TerminalStateTracker
+from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.engine.turns.unfinished import UnfinishedTurnStore
 from sot_tui.fleet.reading import scan
 from sot_tui.fleet.turns.events import Turn

@@ -8,7 +8,7 @@ from types import MappingProxyType
 import pytest
 
 from sot_tui.base.clock import format_timestamp
-from sot_tui.engine.rows.row import Row, generate_run_id
+from sot_tui.engine.terminals.row import Row, generate_run_id
 from sot_tui.fleet import as_json, overview
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.explanation import explain_agent_state

@@ -15,10 +15,10 @@ from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.core import EngineCore
 from sot_tui.engine.requests.pending import PendingRequests
-from sot_tui.engine.rows.dialogs import TerminalDialogController
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.sessions import session_watch
 from sot_tui.engine.sessions.process_exits import ProcessExitWatcher
+from sot_tui.engine.terminals.dialogs import TerminalDialogController
 from sot_tui.fleet.values import EngineRole, Fleet
 from tests.support.polling import eventually
 

@@ -12,8 +12,8 @@ import pytest
 from sot_tui import cli
 from sot_tui.base import paths
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.engine import record_verb, screen_verb
-from sot_tui.engine.record_verb import RecordingFailed
+from sot_tui.engine.terminals.recordings import record_verb, screen_verb
+from sot_tui.engine.terminals.recordings.record_verb import RecordingFailed
 
 FIELDS = ("dialog", "dialog_line", "state", "evidence", "prompt", "reason", "wake")
 

@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.engine.rows import agent_process, capsule_protocol
-from sot_tui.engine.rows.agent_process import AgentProcess
+from sot_tui.engine.terminals.capsule import agent_process, capsule_protocol
+from sot_tui.engine.terminals.capsule.agent_process import AgentProcess
 
 pytestmark = pytest.mark.guard
 

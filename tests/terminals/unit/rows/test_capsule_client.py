@@ -9,8 +9,8 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.base import peers
-from sot_tui.engine.rows import capsule_client
-from sot_tui.engine.rows.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
+from sot_tui.engine.terminals.capsule import capsule_client
+from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
 
 pytestmark = [pytest.mark.guard, pytest.mark.shorten(capsule_client, PASTE_CHARS=2, PASTE_PAUSE_SECS=0)]
 

@@ -12,8 +12,8 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.engine.rows import agent_process, capsule, capsule_start, run_folder
-from sot_tui.engine.rows.agent_process import find_program
+from sot_tui.engine.terminals.capsule import agent_process, capsule_start, main as capsule, run_folder
+from sot_tui.engine.terminals.capsule.agent_process import find_program
 from tests.terminals.rows.fake_capsules import BreakableDisk
 
 pytestmark = [pytest.mark.guard, pytest.mark.shorten(capsule, LOCK_PAUSE_SECS=0)]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.rows.emulation import BATCH_BYTES, LAG_LIMIT, QueuedEmulator, extract_input_modes
+from sot_tui.engine.terminals.capsule.emulation import BATCH_BYTES, LAG_LIMIT, QueuedEmulator, extract_input_modes
 from sot_tui.wake.terminal import TerminalEmulator
 
 if TYPE_CHECKING:

@@ -7,9 +7,9 @@ import json
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.engine.rows import capsule_protocol
-from sot_tui.engine.rows.capsule_protocol import MalformedCapsuleMessage
-from sot_tui.engine.rows.terminal_values import KeyPress, MouseInput
+from sot_tui.engine.terminals.capsule import capsule_protocol
+from sot_tui.engine.terminals.capsule.capsule_protocol import MalformedCapsuleMessage
+from sot_tui.engine.terminals.terminal_values import KeyPress, MouseInput
 from sot_tui.wake.cells import Cell
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.support.examples import given_few_or_many

@@ -9,7 +9,7 @@ import pytest
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UnreadableError
-from sot_tui.engine.rows import last_screen
+from sot_tui.engine.terminals import last_screen
 from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 
 if TYPE_CHECKING:

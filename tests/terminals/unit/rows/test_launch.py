@@ -26,9 +26,10 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.client import CreateRow
-from sot_tui.engine.rows import launch, new_row, start_checks, systemd_scope
-from sot_tui.engine.rows.environment.agent_shell import AgentShell
-from sot_tui.engine.rows.row import NewTerminalSpec, Row, TerminalPhase
+from sot_tui.engine.terminals import launch, new_row, start_checks
+from sot_tui.engine.terminals.capsule import systemd_scope
+from sot_tui.engine.terminals.environment.agent_shell import AgentShell
+from sot_tui.engine.terminals.row import NewTerminalSpec, Row, TerminalPhase
 from sot_tui.work.shell.agent_call import AgentCall
 from sot_tui.work.shell.variables import ShellVariables
 from tests.support.fake_system import JumpingClock

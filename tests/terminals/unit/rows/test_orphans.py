@@ -11,9 +11,9 @@ import pytest
 from sot_tui.base.disk import Disk
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.base.processes import UNKNOWN
-from sot_tui.engine.rows import orphans, run_folder
-from sot_tui.engine.rows.orphans import stop_orphan_and_record_exit, stop_orphaned_agent
-from sot_tui.engine.rows.run_folder import AgentRunRecord, RunFolderWriter
+from sot_tui.engine.terminals.capsule import orphans, run_folder
+from sot_tui.engine.terminals.capsule.orphans import stop_orphan_and_record_exit, stop_orphaned_agent
+from sot_tui.engine.terminals.capsule.run_folder import AgentRunRecord, RunFolderWriter
 from tests.support.fake_system import JumpingClock
 
 if TYPE_CHECKING:

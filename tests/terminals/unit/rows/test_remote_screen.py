@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.comm.home import CommHome
-from sot_tui.engine import remote_rows
+from sot_tui.engine.terminals import remote_screens
 from sot_tui.wire import client as wire
 from sot_tui.wire.topology import NoRouteToMachine
 
@@ -28,7 +28,7 @@ class Remote:
         self.route = "route"
         self.answer = reply(lines=["hi"])
         self.operations = []
-        self.client = remote_rows.RemoteScreenClient(SimpleNamespace(home=CommHome("/nowhere"), environ={}))
+        self.client = remote_screens.RemoteScreenClient(SimpleNamespace(home=CommHome("/nowhere"), environ={}))
 
     def send_request(self, _clock, _endpoint, _caller, operation, *_, **__):
         self.operations.append(operation)
@@ -43,7 +43,7 @@ class Remote:
 def remote(monkeypatch):
     remote = Remote()
     monkeypatch.setattr(wire, "send_request", remote.send_request)
-    monkeypatch.setattr(remote_rows.endpoints, "read_route_to_machine", lambda *_: remote.route)
+    monkeypatch.setattr(remote_screens.endpoints, "read_route_to_machine", lambda *_: remote.route)
     yield remote
     remote.client.close()
 

@@ -14,10 +14,10 @@ from sot_tui.agents.doors import own_server
 from sot_tui.agents.installed import AgentUnavailable
 from sot_tui.base import paths
 from sot_tui.comm.home import CommHome
-from sot_tui.engine.rows import launch
-from sot_tui.engine.rows.environment import agent_environment
-from sot_tui.engine.rows.environment.agent_shell import AgentShell
-from sot_tui.engine.rows.row import Row, generate_run_id
+from sot_tui.engine.terminals import launch
+from sot_tui.engine.terminals.environment import agent_environment
+from sot_tui.engine.terminals.environment.agent_shell import AgentShell
+from sot_tui.engine.terminals.row import Row, generate_run_id
 
 HERE = agent_environment.EngineLocations("/h/.sot-comm", "box", "/run/user/1/sot/sessions/sot.sock", "/opt/sot/bin")
 ROW = Row("ws-api-1", "api", "api", "/src/api", 1, agent="claude", agent_name="api-box")

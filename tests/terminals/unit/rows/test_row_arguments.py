@@ -17,10 +17,10 @@ from sot_tui.agents import arguments, catalog, conversations, permission_modes, 
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
 from sot_tui.comm.home import CommHome
-from sot_tui.engine.rows import launch, store
-from sot_tui.engine.rows.environment import agent_environment
-from sot_tui.engine.rows.environment.agent_shell import AgentShell
-from sot_tui.engine.rows.row import Row
+from sot_tui.engine.terminals import launch, store
+from sot_tui.engine.terminals.environment import agent_environment
+from sot_tui.engine.terminals.environment.agent_shell import AgentShell
+from sot_tui.engine.terminals.row import Row
 from sot_tui.session import start_defaults
 from sot_tui.work import new_worktree
 from tests.changes.repos import repository

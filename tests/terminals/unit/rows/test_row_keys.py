@@ -5,8 +5,15 @@ from __future__ import annotations
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.engine.rows.keys import BUTTONS, NAMED_KEYS, TEXT_LIMIT, encode_key, encode_mouse, encode_paste
-from sot_tui.engine.rows.terminal_values import KeyPress, MouseInput, TerminalInputModes
+from sot_tui.engine.terminals.capsule.keys import (
+    BUTTONS,
+    NAMED_KEYS,
+    TEXT_LIMIT,
+    encode_key,
+    encode_mouse,
+    encode_paste,
+)
+from sot_tui.engine.terminals.terminal_values import KeyPress, MouseInput, TerminalInputModes
 
 PLAIN = TerminalInputModes()
 APPLICATION = TerminalInputModes(application_cursor=True)

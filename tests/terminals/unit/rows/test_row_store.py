@@ -13,8 +13,8 @@ from hypothesis import given, strategies as st
 
 from sot_tui.base import paths
 from sot_tui.comm.home import CommHome
-from sot_tui.engine.rows import store
-from sot_tui.engine.rows.row import Row, TerminalPhase
+from sot_tui.engine.terminals import store
+from sot_tui.engine.terminals.row import Row, TerminalPhase
 from tests.protocol.faults.disks import CountingDisk, Crash, CrashingDisk, FailingDisk
 
 ROW = Row(

@@ -16,9 +16,10 @@ from sot_tui.base import config
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UnreadableError
 from sot_tui.comm.home import CommHome
-from sot_tui.engine.rows import last_session, orphans, run_folder, store
-from sot_tui.engine.rows.row import Row
-from sot_tui.engine.rows.run_folder import AgentRunRecord, RunFolderWriter, TerminalAlreadyRunning
+from sot_tui.engine.terminals import last_session, store
+from sot_tui.engine.terminals.capsule import orphans, run_folder
+from sot_tui.engine.terminals.capsule.run_folder import AgentRunRecord, RunFolderWriter, TerminalAlreadyRunning
+from sot_tui.engine.terminals.row import Row
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.protocol.faults.disks import FailingDisk, record_steps
 from tests.support.fake_system import JumpingClock

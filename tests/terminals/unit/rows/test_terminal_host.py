@@ -14,10 +14,17 @@ from sot_tui.agents.report import REPORT
 from sot_tui.agents.terminal_status import NO_TERMINAL_STATUS
 from sot_tui.base import paths, peers, processes
 from sot_tui.base.disk import Disk
-from sot_tui.engine.rows import capsule_protocol, emulation
-from sot_tui.engine.rows.agent_process import AgentExitStatus
-from sot_tui.engine.rows.run_folder import AgentRunRecord, AsciicastRecorder
-from sot_tui.engine.rows.terminal_host import agent_run, capsule_loop, capsule_requests, capsule_server, foreground
+from sot_tui.engine.terminals.capsule import (
+    agent_run,
+    capsule_loop,
+    capsule_protocol,
+    capsule_requests,
+    capsule_server,
+    emulation,
+    foreground,
+)
+from sot_tui.engine.terminals.capsule.agent_process import AgentExitStatus
+from sot_tui.engine.terminals.capsule.run_folder import AgentRunRecord, AsciicastRecorder
 from tests.support.fake_system import JumpingClock
 
 pytestmark = pytest.mark.guard

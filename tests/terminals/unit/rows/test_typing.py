@@ -5,11 +5,12 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.engine.command_types.needs import AnswerDialog
-from sot_tui.engine.rows import capsule_client, dialogs
-from sot_tui.engine.rows.capsule_client import CapsuleUnreachable
-from sot_tui.engine.rows.row import Row, TerminalPhase
-from sot_tui.engine.rows.row_screens import RowScreens
-from sot_tui.engine.rows.terminal_values import TerminalSnapshot
+from sot_tui.engine.terminals import dialogs
+from sot_tui.engine.terminals.capsule import capsule_client
+from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
+from sot_tui.engine.terminals.row import Row, TerminalPhase
+from sot_tui.engine.terminals.row_screens import RowScreens
+from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.wake.choices import OptionSelectionMethod, ParsedDialog
 from tests.support.fake_system import JumpingClock
 

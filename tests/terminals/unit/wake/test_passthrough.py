@@ -5,7 +5,7 @@ import os
 
 import pytest
 
-from sot_tui.engine.rows import capsule_protocol
+from sot_tui.engine.terminals.capsule import capsule_protocol
 from sot_tui.wake import passthrough
 from sot_tui.wake.terminal import TerminalEmulator
 

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from sot_tui import cli
-from sot_tui.engine import screen_verb
+from sot_tui.engine.terminals.recordings import screen_verb
 from sot_tui.wake.policy import WakeAction
 from sot_tui.wake.prompt import InputBoxAvailability
 from sot_tui.wake.replay import RecordingPlayer, ReplaySnapshot

@@ -1,0 +1,388 @@
+"""Builds the command line of a terminal's agent, selects the conversation to resume, and prepares the agent's files.
+
+A missing program is reported before the start, with the folders that were searched.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+import uuid
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import (
+    arguments,
+    catalog,
+    conversations,
+    custom_agents,
+    permission_modes,
+    poll_command,
+    program_help,
+)
+from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.agents.doors import own_server
+from sot_tui.agents.installed import AgentUnavailable, find_installed_program, find_program, is_executable
+from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
+from sot_tui.base import paths
+from sot_tui.base.errors import SotError
+from sot_tui.comm import names
+from sot_tui.engine.terminals import sandboxing
+from sot_tui.engine.terminals.environment.agent_environment import (
+    EngineLocations,
+    build_environment,
+    get_helper_scripts_folder,
+)
+from sot_tui.engine.terminals.resume import resuming
+from sot_tui.hooks import install_targets, row_setup
+from sot_tui.setup import scripts
+from sot_tui.work import earlier_changes, project_environment
+from sot_tui.work.shell.running import COMMANDS_VARIABLE
+from sot_tui.work.working_copy import setup_command
+from sot_tui.work.working_copy.environment import find_working_copy
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.agents.definition import AgentDefinition, Argv
+    from sot_tui.agents.sandboxes.interface import AgentSandbox, SandboxPlace
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.terminals.environment.agent_shell import AgentShell
+    from sot_tui.engine.terminals.row import Row
+
+_JOIN_FIRST = 'bin=$1 name=$2; shift 2; "$bin" join --name "$name"; exec "$@"'
+"""Wrapper for an agent without a join hook: joins under the row's handle, then replaces itself with the agent."""
+
+
+@dataclass(frozen=True, slots=True)
+class LaunchPlan:
+    """The command line, environment and conversation for one start of an agent."""
+
+    argv: tuple[str, ...]
+    """The command line, with an absolute path to the program."""
+    environ: dict[str, str]
+    conversation: str = ""
+    """The conversation id; empty if the agent chooses it."""
+    agent_argv: tuple[str, ...] = ()
+    """The agent's own command line, without the wrappers and setup arguments that we add."""
+    loads_conversation: bool = False
+    """As in `Row`."""
+
+    @property
+    def display_command(self) -> str:
+        """The command line that starts the agent, shell-quoted for display, with PATH's value shown as `$PATH`."""
+        return shlex.join(self.agent_argv or self.argv).replace(self.environ["PATH"], "$PATH")
+
+
+def plan_launch(
+    home: CommHome,
+    row: Row,
+    shell: AgentShell,
+    engine_info: EngineLocations,
+    *,
+    resumes: bool,
+    project_env: Mapping[str, str] | None = None,
+) -> LaunchPlan:
+    """Work out how to start an agent, without writing anything. Raises AgentUnavailable.
+
+    With `resumes`, the agent continues the terminal's previous conversation, unless that conversation is empty.
+    `project_env` is the environment of its worktree, if it has one.
+    """
+    environ = shell.call.environ
+    definition = _load_agent_definition(home, environ, row.agent)
+    agent_env = build_environment(row, definition, environ, engine_info, project_env)
+    own_env = project_environment.strip_other_project_variables(environ, row.root)
+    # The program is looked for on more paths than the agent inherits.
+    searched = (own_env.get("PATH", ""), environ.get("PATH", os.defpath), shell.caller_path, engine_info.path)
+    environ = {**environ, "PATH": ":".join(searched)}
+    if not definition.program:
+        return LaunchPlan(_build_command_or_shell_argv(row, definition, environ), agent_env)
+
+    # Choose the conversation, and the arguments that select it.
+    row_folder = paths.row_folder(environ, row.id)
+    continues = resumes or row.past is not None
+    old_conversation = _select_conversation_to_resume(home, row, definition, agent_env, row_folder) if continues else ""
+    forks = row.past is not None and row.past.fork
+    extra = arguments.select_arguments_for_restart(definition, row.arguments) if continues else row.arguments
+    added = _select_arguments_of_alias(definition, shell.call.arguments, extra, is_first=not continues)
+    script = _choose_shell_script(definition, shell, agent_env, row.account)
+    if not script:  # the script runs the user's function, which adds these arguments itself
+        extra = (*added, *extra)
+    selector = _build_conversation_arguments(
+        definition, extra, is_old=bool(old_conversation), resumes=resumes, forks=forks
+    )
+    conversation = old_conversation
+    if not conversation and any("{id}" in word for word in (*definition.start, *selector)):
+        conversation = str(uuid.uuid4())
+
+    def fill_argv_placeholders(argv: Argv) -> Argv:
+        return tuple(word.replace("{id}", conversation).replace("{path}", agent_env["PATH"]) for word in argv)
+
+    # Build the agent's own command line.
+    extra, positional = arguments.split_at_double_dash(extra)
+    options = (*fill_argv_placeholders(definition.start), *extra)
+    if old_conversation:
+        mode = resuming.find_last_permission_mode(
+            home, definition, agent_env, old_conversation, "" if row.past else row_folder
+        )
+        options = permission_modes.build_resume_arguments(definition, options, mode)
+    program = script or find_program(
+        shell.call.program or row.program or definition.program, environ, *definition.search
+    )
+    server_flag = _get_dedicated_server_flag(definition, program, options, agent_env)
+    head = (program, *server_flag, *options, *fill_argv_placeholders(selector))
+    tail = (*_build_prompt_arguments(definition, row.task_argument), *positional)
+
+    # Add the variables and arguments that connect the agent to sot-tui.
+    agent_env["PATH"] = row_setup.put_poll_script_first(definition, agent_env)
+    # Only the opencode that has this flag is known to add our rule to the user's, and not to replace one of theirs.
+    allowed = poll_command.list_auto_approvable_poll_commands(agent_env, row.cwd) if server_flag else []
+    agent_env |= row_setup.build_launch_env_variables(
+        home, definition, agent_env, allows_poll=poll_command.SCRIPT in allowed
+    )
+    if _find_sandbox(row):
+        agent_env[SANDBOX_VARIABLE] = "1"
+    setup = _build_setup_arguments(home, row, definition._replace(start=(*added, *options)), agent_env, conversation)
+    agent_argv = (*head, *tail)
+    argv = (*head, *setup, *_pass_on_trust(row, agent_env), *tail)
+    if definition.server:
+        argv = _add_server_arguments(definition, argv, agent_argv[1:], row_folder)
+    if definition.joins_as:
+        name = row.agent_name or generate_default_agent_address(row, definition.joins_as, engine_info)
+        argv = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{engine_info.program}/sot-tui", name, *argv)
+    loads_conversation = bool(old_conversation) and definition.loads_conversation_late
+    # The agent chooses the id of a fork itself.
+    return LaunchPlan(argv, agent_env, "" if forks else conversation, agent_argv, loads_conversation)
+
+
+def _build_prompt_arguments(definition: AgentDefinition, task: str | None) -> Argv:
+    if task is None:
+        return (definition.first_prompt,) if definition.first_prompt else ()
+    if task.startswith("-"):  # it would be taken for an option
+        task = f" {task}"
+    return tuple(word.replace("{task}", task) for word in definition.task)
+
+
+def _load_agent_definition(home: CommHome, environ: Mapping[str, str], name: str) -> AgentDefinition:
+    """Return a built-in or custom agent's definition. Raises AgentUnavailable if it is missing or has an error."""
+    known = custom_agents.load_agent_definitions(home.disk, environ)
+    definition = known.tables.get(name)
+    if definition is None or (name in known.errors and definition is not catalog.SHELL):
+        error = known.errors.get(name)
+        raise AgentUnavailable(error or f"there is no {catalog.custom_agents_folder(environ)}/{name}.toml")
+    return definition
+
+
+def _build_command_or_shell_argv(row: Row, definition: AgentDefinition, environ: Mapping[str, str]) -> Argv:
+    """Return what a terminal without an agent runs: the user's command if it has one, or else a shell."""
+    if row.command:
+        program, *rest = row.command
+        return (find_program(program, environ, *definition.search), *rest)
+    user_shell = environ.get("SHELL", "")
+    return (user_shell if is_executable(user_shell) else "/bin/sh",)
+
+
+def _build_setup_arguments(
+    home: CommHome, row: Row, definition: AgentDefinition, agent_env: Mapping[str, str], conversation: str
+) -> Argv:
+    """Return the arguments for our hooks and for the sandbox. `definition.start` has all of the agent's own options."""
+    sandbox = _find_sandbox(row)
+    if sandbox is None:
+        return row_setup.build_launch_arguments(home, definition, agent_env, row.cwd, conversation)
+    # The sandbox's settings would be taken for the user's own, which leave no room for ours.
+    own = sandbox.remove_settings(definition.start)
+    setup = row_setup.build_launch_arguments(home, definition._replace(start=own), agent_env, row.cwd, conversation)
+    return sandbox.complete(setup, _find_sandbox_place(row), agent_env)
+
+
+def _find_sandbox(row: Row) -> AgentSandbox | None:
+    sandbox = get_adapter(row.agent).load_sandbox()
+    return sandbox if sandbox and sandbox.is_in(row.arguments) else None
+
+
+def _find_sandbox_place(row: Row) -> SandboxPlace:
+    try:
+        return sandboxing.find_sandbox_place(row)
+    except SotError as error:
+        raise AgentUnavailable(f"its sandbox could not be set up: {error.message}") from error
+
+
+def _add_server_arguments(definition: AgentDefinition, argv: Argv, agent_arguments: Argv, row_folder: str) -> Argv:
+    """Return the command line that gives the agent its own server, or that runs it without one."""
+    if arguments.has_option_or_subcommand(
+        definition, agent_arguments, " ".join((*definition.serverless, definition.client[0]))
+    ):
+        return argv  # the user has already chosen
+    if _must_run_without_agent_server(definition, agent_arguments):
+        return (argv[0], *definition.serverless, *argv[1:])
+    return (*own_server.build_private_server_argv_prefix(definition.key, paths.answer_socket_path(row_folder)), *argv)
+
+
+def _select_arguments_of_alias(definition: AgentDefinition, added: Argv, own: Argv, *, is_first: bool) -> Argv:
+    """Return the arguments from the user's alias that apply. A mode chosen for this start replaces the alias's."""
+    if arguments.has_option_or_subcommand(definition, own, definition.options.modes):
+        added = arguments.strip_permission_mode(definition, added)
+    return added if is_first else arguments.select_arguments_for_restart(definition, added)
+
+
+def _choose_shell_script(
+    definition: AgentDefinition, shell: AgentShell, agent_env: Mapping[str, str], account: str
+) -> str:
+    """Return the program that runs the user's function for an agent, unless it would change the chosen account."""
+    name = definition.folder_variable
+    call = shell.call
+    is_account_chosen = bool(account) or agent_env.get(name) != call.environ.get(name)
+    if not (name and is_account_chosen and name in shell.variables.definition):
+        return call.script
+    if call.is_wrapped:
+        raise AgentUnavailable(
+            f"your shell's {definition.program} sets {name} itself, so it cannot use another account"
+        )
+    return ""
+
+
+def _pass_on_trust(row: Row, agent_env: Mapping[str, str]) -> Argv:
+    """Return the arguments with which an agent trusts a worktree that we made, if it trusts the repository."""
+    root = os.path.realpath(row.root)
+    repository = sandboxing.find_repository_of_own_worktree(root)
+    if not repository:
+        return ()
+    return get_adapter(row.agent).pass_on_trust(agent_env, repository, (root, os.path.realpath(row.cwd)))
+
+
+def _build_conversation_arguments(
+    definition: AgentDefinition, extra: Argv, *, is_old: bool, resumes: bool, forks: bool
+) -> Argv:
+    """Return the command-line arguments that make an agent start, resume or fork a conversation.
+
+    For a new conversation, the result is empty if the user's own arguments (`extra`) already choose a conversation or
+    batch mode.
+    """
+    # A custom agent may resume without an id, as with `--continue`.
+    needs_no_id = (
+        resumes and definition.resume and not any("{id}" in word for word in (*definition.start, *definition.resume))
+    )
+    if is_old or needs_no_id:
+        return definition.fork if forks else definition.resume
+    if arguments.has_option_or_subcommand(
+        definition, extra, f"{definition.options.selectors} {definition.options.batch}"
+    ):
+        return ()
+    return definition.new
+
+
+def _must_run_without_agent_server(definition: AgentDefinition, argv: Argv) -> bool:
+    """Return whether these arguments require the agent to run without its background server.
+
+    When it runs as a client of that server, it rejects some arguments, and it cannot resume a conversation in a
+    different permission mode.
+    """
+    options = definition.options
+    selects_conversation = arguments.has_option_or_subcommand(definition, argv, options.selectors)
+    if selects_conversation and arguments.has_option_or_subcommand(definition, argv, options.modes):
+        return True
+    return arguments.has_option_or_subcommand(definition, argv, options.local)
+
+
+def _get_dedicated_server_flag(
+    definition: AgentDefinition, program: str, options: Argv, environ: Mapping[str, str]
+) -> Argv:
+    """Return the command-line option that makes the agent run its own server instead of a shared one.
+
+    The option is `private_server` in the agent's definition. The result is empty if the installed version lacks it, or
+    if the user has chosen a server.
+    """
+    option = definition.private_server
+    if not option or arguments.has_option_or_subcommand(definition, options, f"{option} {definition.options.local}"):
+        return ()
+    return (option,) if program_help.program_supports_option(program, option, environ) else ()
+
+
+def generate_default_agent_address(row: Row, joins_as: str, engine_info: EngineLocations) -> str:
+    """Return the mail address (handle) to give an agent that will not get one in any other way (NAM-09).
+
+    It is for an agent that was started without an address and has no hook to register one.
+    """
+    return (
+        f"{names.sanitize_name_for_handle(os.path.basename(row.root), names.BASE_LIMIT)}-"
+        f"{joins_as}-{names.build_handle_host_suffix(engine_info.host)}"
+    )
+
+
+def prepare_launch(
+    home: CommHome, row: Row, shell: AgentShell, engine_info: EngineLocations, *, resumes: bool
+) -> LaunchPlan:
+    """Plan a launch and write the files that it needs. Raises AgentUnavailable and OSError."""
+    environ = shell.call.environ
+    project_env, prefix = _prepare_checkout(row, environ, resumes=resumes)
+    launch = plan_launch(home, row, shell, engine_info, resumes=resumes, project_env=project_env)
+    scripts.write_scripts_to_private_folder(home, get_helper_scripts_folder(environ))
+    row_setup.write_agent_launch_files(home, catalog.get_agent_definition(row.agent), launch.environ)
+    if sandbox := _find_sandbox(row):
+        place = _find_sandbox_place(row)
+        sandboxing.create_writable_folders(place)
+        sandbox.prepare(place, launch.environ)
+    if row.account:
+        install_targets.install_hooks_for_new_account(
+            home, catalog.get_agent_definition(row.agent), environ, row.account
+        )
+    if row.agent != catalog.SHELL.key:
+        extra = arguments.select_arguments_for_restart(catalog.get_agent_definition(row.agent), row.arguments)
+        conversations.store_extra_arguments(
+            home, paths.row_folder(environ, row.id), row.agent, launch.conversation, extra
+        )
+        conversations.store_conversation_id(home, paths.row_folder(environ, row.id), row.agent, launch.conversation)
+    if row.past:
+        conversations.store_reported_conversation_id(
+            home, paths.row_folder(environ, row.id), row.agent, launch.conversation, row.past.folder
+        )
+    for_setup = {COMMANDS_VARIABLE: environ.get(COMMANDS_VARIABLE, "")} if prefix else {}
+    return replace(launch, argv=(*prefix, *launch.argv), environ=launch.environ | for_setup)
+
+
+def _prepare_checkout(row: Row, environ: Mapping[str, str], *, resumes: bool) -> tuple[dict[str, str] | None, Argv]:
+    """Return the environment of a terminal's worktree, if it is in one, and the wrapper that runs its set-up."""
+    with suppress(SotError):  # where git fails, the user needs a terminal all the more
+        copy = find_working_copy(row.cwd)
+        if copy:
+            project_env = copy.adapt_environment(environ)
+            # A side shell leaves the set-up to its agent's terminal.
+            return project_env, (() if row.beside else setup_command.build_command_prefix(row.root))
+        if row.agent != catalog.SHELL.key and not (resumes or row.past or row.run):  # a successor inherits the work
+            earlier_changes.record_earlier_changes(row.root)
+    return None, ()
+
+
+def list_available_agents(
+    known: custom_agents.LoadedAgentDefinitions, environ: Mapping[str, str]
+) -> tuple[tuple[str, str], ...]:
+    """Return the key and name of each agent that is installed or defined by the user."""
+    agents = {key: key for key in known.errors if names.is_file_safe_handle(key)}
+    for key, definition in known.tables.items():
+        is_ours = key in catalog.BUILT_IN or key in catalog.SHIPPED_FILES
+        if not is_ours or find_installed_program(definition, environ):
+            agents[key] = definition.name
+    return tuple(agents.items())
+
+
+def _select_conversation_to_resume(
+    home: CommHome, row: Row, definition: AgentDefinition, agent_env: dict[str, str], row_folder: str
+) -> str:
+    """Return the id of the conversation to resume, or "" if there is none.
+
+    Also changes `agent_env` to point at the folder that stores the conversation.
+    """
+    if row.past:
+        if not any("{id}" in word for word in (definition.fork if row.past.fork else definition.resume)):
+            raise AgentUnavailable(
+                f"your {definition.key}.toml has no {{id}} in {'fork' if row.past.fork else 'resume'}"
+            )
+        conversations.set_config_folder_variable(definition, agent_env, row.past.folder)
+        return row.past.id
+    try:
+        return resuming.find_latest_conversation_id(home, row, definition, agent_env, row_folder)
+    except OSError as error:
+        raise AgentUnavailable(
+            f"which conversation it had could not be read in {row_folder}: {error.strerror}"
+        ) from error

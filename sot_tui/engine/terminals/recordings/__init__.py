@@ -1,0 +1,1 @@
+"""The subcommands that record a terminal's output and replay it."""

@@ -1,0 +1,82 @@
+"""Determines which conversation a restarted agent resumes, and that conversation's last permission mode."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import conversations, permission_modes, unreported_conversations
+from sot_tui.base.errors import UnreadableError
+from sot_tui.engine.terminals import last_screen
+from sot_tui.engine.terminals.capsule import run_folder
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.agents.definition import AgentDefinition
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.terminals.row import Row
+
+_UNFLUSHED_SECS = 60.0
+"""How many seconds at the end of a recording a power failure may lose."""
+
+
+def find_latest_conversation_id(
+    home: CommHome, row: Row, definition: AgentDefinition, agent_env: dict[str, str], row_folder: str
+) -> str:
+    """Return the id of an agent terminal's newest conversation, or "" if it has none. Raises OSError.
+
+    `agent_env` is modified to point at the folder that stores the conversation.
+    """
+    folder = definition.config_folder(agent_env)
+    stored_id = conversations.read_conversation_id(home, row_folder, row.agent)
+    moved_folder = conversations.read_stored_agent_config_folder(home, row_folder, row.agent) or folder
+    if definition.farewell:  # such an agent never reports a new conversation, so the stored id may be out of date
+        newest = _find_last_run_conversation_id(home, row, definition, agent_env, row_folder)
+        if newest is not None:
+            return newest if definition.resume else ""
+    if stored_id is None:
+        return conversations.find_conversation_for_legacy_row(definition, folder, row.root, row.created)
+    if conversations.can_resume_conversation(definition, folder, stored_id):
+        return stored_id
+    # A wrapper script may have given the last run another config folder.
+    if not conversations.can_resume_conversation(definition, moved_folder, stored_id):
+        return ""
+    conversations.set_config_folder_variable(definition, agent_env, moved_folder)
+    return stored_id
+
+
+def find_last_permission_mode(
+    home: CommHome, definition: AgentDefinition, agent_env: Mapping[str, str], conversation: str, row_folder: str
+) -> str | None:
+    """Return the permission mode that a conversation last used, or None if it is unknown.
+
+    Pass an empty `row_folder` for a conversation that ran outside sot-tui's terminals.
+    """
+    if not definition.modes:
+        return None
+    transcripts = conversations.find_transcript_files(definition, definition.config_folder(agent_env), conversation)
+    return permission_modes.find_last_permission_mode(home.disk, definition, transcripts, row_folder)
+
+
+def _find_last_run_conversation_id(
+    home: CommHome, row: Row, definition: AgentDefinition, agent_env: Mapping[str, str], row_folder: str
+) -> str | None:
+    """Infer the last run's conversation from its final screen and its time span. None means that it is unknown."""
+    record = None
+    screen = None
+    with suppress(UnreadableError):  # fall back to the stored conversation id
+        run = run_folder.read_current_run_id(home.disk, row_folder)
+        if run:
+            record = run_folder.read_run_record(home.disk, row_folder, run)
+            screen = last_screen.read_last_screen(home.disk, run_folder.run_folder_path(row_folder, run))
+    if record is None:
+        return None
+    lines = ["".join(cell.data for cell in cells) for cells in screen.rows] if screen else []
+    # After a crash no end is recorded. The recording's last write then shows about when the agent stopped.
+    ended = record.ended or home.clock.now()
+    with suppress(OSError):
+        ended = min(
+            ended, home.disk.stat(run_folder.recording_file_path(row_folder, record.run)).st_mtime + _UNFLUSHED_SECS
+        )
+    return unreported_conversations.find_last_conversation(definition, agent_env, row.cwd, (record.began, ended), lines)

@@ -1,0 +1,95 @@
+"""Reads the screens of agent terminals (rows), and types into them. It takes no lock and changes no row."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable, wait_for_stable_screen
+from sot_tui.engine.terminals.row import (
+    Row,
+    TerminalPhase,
+    TerminalRequestRefused,
+    build_unknown_terminal_refusal,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.base.clock import Clock
+    from sot_tui.engine.terminals.row_table import ManagedTerminal
+    from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
+
+
+@dataclass(frozen=True, slots=True)
+class TerminalInputResult:
+    """The result of typing into an agent's terminal: the number of bytes, and whether Enter was sent."""
+
+    count: int
+    enter: str
+    """`sent`, `not_sent` or `unknown` (docs/reference/socket.md)."""
+
+
+class RowScreens:
+    """The screens and keyboards of all rows. `find` returns the row with an id or a short name."""
+
+    def __init__(self, find: Callable[[str], ManagedTerminal | None], clock: Clock) -> None:
+        self._find = find
+        self._clock = clock
+
+    async def type_input(self, key: str, data: bytes, *, enter: bool) -> TerminalInputResult | TerminalRequestRefused:
+        """Type bytes into an agent's terminal. With `enter`, press Enter once the screen has stopped changing.
+
+        See docs/reference/socket.md.
+        """
+        managed = self._find(key)
+        if managed is None:
+            return build_unknown_terminal_refusal(key)
+        if managed.row.phase is not TerminalPhase.READY or managed.client is None:
+            return _build_not_ready_refusal(managed.row)
+        client = managed.client
+        try:
+            error_message = await client.send_raw_input(data) if data else ""
+            if error_message:
+                return TerminalRequestRefused("capsule_input_failed", error_message)
+        except CapsuleUnreachable as error:
+            phase = (("phase", managed.row.phase.value), ("submitted", False))
+            return TerminalRequestRefused("capsule_input_unknown", error.message, phase)
+        if not enter:
+            return TerminalInputResult(len(data), "not_sent")
+        try:
+            await wait_for_stable_screen(client, self._clock)
+            refused = await client.send_raw_input(b"\r")
+        except CapsuleUnreachable:
+            return TerminalInputResult(len(data), "unknown")
+        return TerminalInputResult(len(data), "not_sent" if refused else "sent")
+
+    async def read_screen(self, key: str) -> TerminalSnapshot | TerminalRequestRefused:
+        managed = self._find(key)
+        if managed is None:
+            return build_unknown_terminal_refusal(key)
+        if managed.client is None:
+            return _build_not_ready_refusal(managed.row)
+        try:
+            return await managed.client.fetch_screen_snapshot()
+        except CapsuleUnreachable as error:
+            return TerminalRequestRefused("capsule_screen_failed", error.message)
+
+    async def type_if_screen_unchanged(self, key: str, data: bytes, snapshot: TerminalSnapshot) -> str | None:
+        """Type bytes into an agent's terminal only if its screen still matches a snapshot.
+
+        Returns "" on success, an error message on refusal, or None if the capsule did not respond and the
+        outcome is unknown.
+        """
+        managed = self._find(key)
+        if managed is None or managed.row.phase is not TerminalPhase.READY or managed.client is None:
+            return "the row is not ready"
+        try:
+            return await managed.client.type_if_screen_unchanged(data, snapshot)
+        except CapsuleUnreachable:
+            return None
+
+
+def _build_not_ready_refusal(row: Row) -> TerminalRequestRefused:
+    phase = row.phase.value
+    return TerminalRequestRefused("capsule_not_ready", f"capsule row not ready (phase: {phase})", (("phase", phase),))

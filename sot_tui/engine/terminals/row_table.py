@@ -1,0 +1,69 @@
+"""This machine's agent terminals (rows) as the engine holds them in memory, and who listens for their changes."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from sot_tui.engine.executors import ThreadRunner
+    from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleStatus
+    from sot_tui.engine.terminals.row import Row
+    from sot_tui.engine.terminals.store import TerminalRecordStore
+
+
+@dataclass(slots=True)
+class ManagedTerminal:
+    """An agent terminal (row), with the engine's runtime state for the process that owns it."""
+
+    row: Row
+    lock: asyncio.Lock = field(default_factory=asyncio.Lock)
+    client: CapsuleClient | None = None
+    status: CapsuleStatus | None = None
+    failures: int = 0
+    """How many polls in a row have failed."""
+    crashes: deque[float] = field(default_factory=deque)
+    """The monotonic times of the recent crashes, which limit the restarts."""
+    poll_now: asyncio.Event = field(default_factory=asyncio.Event)
+    monitor_task: asyncio.Task[None] | None = None
+    environ: Mapping[str, str] = field(default_factory=dict, repr=False)
+    """The environment of the last start, reused for a restart after a crash."""
+    size: tuple[int, int] | None = None
+
+
+class RowTable:
+    """The terminals by id. It applies changes to them, in memory or also on disk, and notifies the listeners."""
+
+    def __init__(self, store: TerminalRecordStore, blocking: ThreadRunner) -> None:
+        self._store = store
+        self._blocking = blocking
+        self.by_id: dict[str, ManagedTerminal] = {}
+        self.listeners: list[Callable[[str, Row], None]] = []
+
+    def find(self, key: str) -> ManagedTerminal | None:
+        """Return the terminal with this id or short name (slug)."""
+        by_slug = (managed for managed in self.by_id.values() if managed.row.slug == key)
+        return self.by_id.get(key) or next(by_slug, None)
+
+    async def save_changes(self, managed: ManagedTerminal, **changes: Any) -> None:
+        """Save changes to an agent terminal's settings, and apply them in memory only if that succeeds."""
+        updated = replace(managed.row, **changes)
+        await self._blocking(lambda: self._store.save(updated))
+        # Other fields may have changed during the save, so `updated` itself could be out of date.
+        managed.row = replace(managed.row, **changes)
+
+    def update(self, managed: ManagedTerminal, **changes: object) -> None:
+        """Change fields of a terminal in memory, and notify the listeners if anything changed."""
+        updated = replace(managed.row, **changes)  # type: ignore[arg-type]  # the names are those of a row
+        if updated != managed.row:
+            managed.row = updated
+            if self.by_id.get(updated.id) is managed:
+                self.notify_listeners("run_changed", updated)
+
+    def notify_listeners(self, action: str, row: Row) -> None:
+        for listener in tuple(self.listeners):
+            listener(action, row)

@@ -1,0 +1,52 @@
+"""Finds where an agent in its vendor's sandbox works, and which parts of git it must be able to write."""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING
+
+from sot_tui.agents.sandboxes.interface import SandboxPlace
+from sot_tui.base import paths
+from sot_tui.work import git, side_folders, worktrees
+
+if TYPE_CHECKING:
+    from sot_tui.engine.terminals.row import Row
+
+_OPTIONAL_FOLDERS = ("reftable", "rr-cache", "lfs")
+"""A commit or a merge also writes to these, in a repository that has them."""
+
+
+def find_repository_of_own_worktree(root: str) -> str:
+    """Return the main checkout if `root`, a real path, is a worktree that we made; else ""."""
+    repository = paths.split_worktree_path(root)[1]
+    # Any folder can have such a name, so the repository itself must list it.
+    if repository and root in map(os.path.realpath, worktrees.list_created_worktrees(repository)):
+        return repository
+    return ""
+
+
+def find_sandbox_place(row: Row) -> SandboxPlace:
+    """Raises RefusedError if git fails."""
+    place = SandboxPlace(os.path.realpath(row.root), os.path.realpath(row.cwd))
+    repository = find_repository_of_own_worktree(place.root)
+    if not repository:
+        return place
+    place = place._replace(cache=f"{side_folders.get_path(side_folders.CACHES, place.root)}/tools")
+    # The agent can write to its worktree's git folder, so nothing in there may choose what else it gets.
+    common = git.find_common_git_folder(repository)
+    own = os.path.realpath(worktrees.read_gitdir_from_dot_git_file(place.root))
+    if os.path.dirname(own) != f"{common}/worktrees":
+        return place
+    names = ["objects", *(name for name in _OPTIONAL_FOLDERS if os.path.isdir(f"{common}/{name}"))]
+    if "reftable" not in names:
+        branches = f"refs/heads/{worktrees.BRANCH_PREFIX}".rstrip("/")
+        names += (branches, f"logs/{branches}")
+    return place._replace(git_folders=(own, *(f"{common}/{name}" for name in names)))
+
+
+def create_writable_folders(place: SandboxPlace) -> None:
+    for folder in place.git_folders:  # git removes a folder of branches once it has packed them
+        os.makedirs(folder, exist_ok=True)
+    if place.cache:
+        side_folders.create(side_folders.CACHES, place.root)
+        os.makedirs(place.cache, exist_ok=True)
