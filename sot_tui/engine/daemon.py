@@ -22,7 +22,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.engine import event_log
 from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.client import ReadEventLog
-from sot_tui.engine.control import listener
+from sot_tui.engine.control_socket import listener
 from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.hand_over import is_daemon_needed_after_exit
 from sot_tui.engine.hosting import EngineWriteLock

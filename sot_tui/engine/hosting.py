@@ -17,7 +17,7 @@ from sot_tui.base import json_file, machine_name, paths
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
-from sot_tui.engine.control import listener
+from sot_tui.engine.control_socket import listener
 from sot_tui.engine.fleet_events import EngineRoleDecided
 from sot_tui.fleet.values import EngineRole
 from sot_tui.session import ancestry

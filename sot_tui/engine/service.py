@@ -63,7 +63,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import TerminalViewer
-    from sot_tui.engine.control.server import ControlServer
+    from sot_tui.engine.control_socket.server import ControlServer
     from sot_tui.engine.mail.hub_link import HubLink
     from sot_tui.engine.terminals.row_manager import RowManager
 
@@ -382,7 +382,7 @@ class Engine:
         It first waits for the agent terminals to load, because requests about mail addresses depend on them.
         """
         rows = await self._terminals.wait_for_rows()
-        from sot_tui.engine.control.server import ControlServer, ControlServerConfig  # noqa: PLC0415  (not needed for the first list; no client connects earlier)
+        from sot_tui.engine.control_socket.server import ControlServer, ControlServerConfig  # noqa: PLC0415  (not needed for the first list; no client connects earlier)
 
         site = ControlServerConfig(
             self._home, self._environ, self.fleet.host, self._hosting.path, about.get_package_version()

@@ -9,7 +9,7 @@ import pytest
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import read_registry
 from sot_tui.engine.checks import lapses
-from sot_tui.engine.ops import window_ops
+from sot_tui.engine.control_socket.ops import window_ops
 from sot_tui.engine.planned import resting
 from sot_tui.fleet.reading import current, scan
 from tests.nights import wall_clock

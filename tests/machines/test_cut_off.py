@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from sot_tui.engine.client import AnswerAgentRequest, SetAwayMode, format_command_failure
+from sot_tui.engine.control_socket.ops import command_receipts
+from sot_tui.engine.control_socket.ops.command_receipts import CommandRunStatus, RemoteCommandResultCache
 from sot_tui.engine.machines import client as client_module
-from sot_tui.engine.ops import command_receipts
-from sot_tui.engine.ops.command_receipts import CommandRunStatus, RemoteCommandResultCache
 from tests.support.machine import DEADLINE_SECS
 from tests.support.polling import eventually, until
 from tests.support.programs import QUOTED_PYTHON

@@ -15,13 +15,19 @@ from sot_tui.engine.answers import hook_requests
 from sot_tui.engine.checks import jobs as check_jobs
 from sot_tui.engine.client import CONVERSATIONS_LIMIT, FINISHED_TASKS_LIMIT
 from sot_tui.engine.command_types import mail as mail_commands, prompts as prompt_commands
-from sot_tui.engine.control import replay, server
+from sot_tui.engine.control_socket import replay, server
+from sot_tui.engine.control_socket.ops import (
+    command_receipts,
+    connection,
+    terminal_relay,
+    terminals as row_ops,
+    window_ops,
+)
 from sot_tui.engine.git import reviewers
 from sot_tui.engine.limits import auto_continue, hand_over_notes, successors
 from sot_tui.engine.machines import decoding
 from sot_tui.engine.mail import hub, search, user_store, waking
 from sot_tui.engine.merges import execution, queue as merge_queue
-from sot_tui.engine.ops import command_receipts, connection, terminal_relay, terminals as row_ops, window_ops
 from sot_tui.engine.planned import recovery, resources
 from sot_tui.engine.prompts import completions, queues
 from sot_tui.engine.requests import pending as requests

@@ -1,6 +1,6 @@
 """A live view of an agent's terminal on another machine, over one channel of the connection to its daemon.
 
-The daemon pushes screens (`engine/ops/terminal_relay.py`), and keys are sent without waiting for their responses. So a
+The daemon pushes screens (`engine/control_socket/ops/terminal_relay.py`), and keys are sent without waiting for their responses. So a
 typed key appears on screen after one round trip, even while earlier keys are still in transit.
 """
 
@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any, cast
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
+from sot_tui.engine.control_socket.ops.terminal_relay import PUSHED_SCREEN_ID, UNACKNOWLEDGED_SCREENS
 from sot_tui.engine.machines import decoding
-from sot_tui.engine.ops.terminal_relay import PUSHED_SCREEN_ID, UNACKNOWLEDGED_SCREENS
 from sot_tui.engine.terminals.capsule import capsule_protocol
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.wire.machines import untrusted

@@ -22,8 +22,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from sot_tui.comm.home import CommHome
+    from sot_tui.engine.control_socket.ops.connection import PeerConnection
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.ops.connection import PeerConnection
 
 OFFERS_LIMIT = 64
 """Maximum concurrent offers per link. Further offers wait for a slot until their own timeout."""

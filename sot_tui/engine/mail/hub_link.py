@@ -15,11 +15,11 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import runner
 from sot_tui.base.text import sanitize_line
+from sot_tui.engine.control_socket.ops import mail
+from sot_tui.engine.control_socket.ops.connection import PENDING_LIMIT, ConnectionDropped, PeerConnection
+from sot_tui.engine.control_socket.ops.request import InvalidRequestPayload
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.mail.filer import InboxDeliverer
-from sot_tui.engine.ops import mail
-from sot_tui.engine.ops.connection import PENDING_LIMIT, ConnectionDropped, PeerConnection
-from sot_tui.engine.ops.request import InvalidRequestPayload
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.wire import client as wire, links, topology
 

@@ -17,8 +17,8 @@ import pytest
 from sot_tui.base.clock import SystemClock, format_timestamp
 from sot_tui.comm import inbox_lock, mounts
 from sot_tui.comm.inbox_lock import HeldInboxLock, LockMode
+from sot_tui.engine.control_socket.ops import admission
 from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliverer, InboxDeliveryFailure, InboxDeliverySuccess
-from sot_tui.engine.ops import admission
 from sot_tui.engine.terminals.row import TerminalPhase, TerminalRequestRefused
 from sot_tui.wire import client as wire
 from sot_tui.wire.client import NOT_LISTENING

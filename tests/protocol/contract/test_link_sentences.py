@@ -366,7 +366,7 @@ async def test_link_that_pings_and_then_goes_silent_is_no_longer_linked(
     one: InProcessDaemon, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Only a link that has pinged is dropped for silence (docs/reference/socket.md)."""
-    monkeypatch.setattr("sot_tui.engine.control.server.SILENCE_SECS", 0.3)
+    monkeypatch.setattr("sot_tui.engine.control_socket.server.SILENCE_SECS", 0.3)
     async with linked(one, "quiet", "lab") as (quiet, lab):
         assert await lab.ask("ping", {}) == OK
         assert await lab.read_to_eof() == b""

@@ -16,7 +16,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.text import MAX_LINE_CHARS, UNSAFE_CODE_POINTS
 from sot_tui.comm import cursor, frames, names, registry_json
 from sot_tui.comm.home import CommHome
-from sot_tui.engine.ops import admission
+from sot_tui.engine.control_socket.ops import admission
 from sot_tui.engine.terminals import store
 from sot_tui.engine.terminals.row import Row
 from sot_tui.hooks import hook_input

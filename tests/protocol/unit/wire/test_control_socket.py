@@ -10,9 +10,9 @@ import pytest
 
 from sot_tui.base import peers
 from sot_tui.base.errors import RefusedError
-from sot_tui.engine.control import listener, server
-from sot_tui.engine.ops.admission import ClientHello, HandshakeValidator
-from sot_tui.engine.ops.request import OpReply
+from sot_tui.engine.control_socket import listener, server
+from sot_tui.engine.control_socket.ops.admission import ClientHello, HandshakeValidator
+from sot_tui.engine.control_socket.ops.request import OpReply
 from sot_tui.wire import client as wire
 from tests.protocol.unit.wire.stand_ins import SlowHandler, home
 from tests.support.control_client import ControlClient, hello, request, request_like_script
@@ -60,7 +60,7 @@ async def test_server_survives_a_missing_registry_or_a_failed_connection_or_hand
 
 
 async def test_requests_beyond_the_connections_limit_wait_and_a_refusal_keeps_its_text(home, monkeypatch):
-    monkeypatch.setattr("sot_tui.engine.ops.connection.PENDING_LIMIT", 1)
+    monkeypatch.setattr("sot_tui.engine.control_socket.ops.connection.PENDING_LIMIT", 1)
     ops = {"slow": SlowHandler(OpReply({})), "refused": AsyncMock(side_effect=RefusedError("not now"))}
     monkeypatch.setattr(server, "build_op_table", lambda: ops)
     async with daemon(home) as running, ControlClient(running.path) as client:

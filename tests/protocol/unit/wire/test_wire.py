@@ -14,7 +14,7 @@ import pytest
 from sot_tui.base import processes
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.errors import UsageError
-from sot_tui.engine.control import listener
+from sot_tui.engine.control_socket import listener
 from sot_tui.wire import client as wire
 from sot_tui.wire.client import NOT_LISTENING, ClientIdentity, DaemonResponse, NoResponse
 from sot_tui.wire.endpoints import SshEndpoint

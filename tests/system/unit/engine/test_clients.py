@@ -43,9 +43,9 @@ from sot_tui.engine.client import (
     SnoozeWaitingAgent,
     TerminalUnavailable,
 )
+from sot_tui.engine.control_socket.ops import window_ops
+from sot_tui.engine.control_socket.ops.request import OpReply
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.ops import window_ops
-from sot_tui.engine.ops.request import OpReply
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import EngineRole, RegistryLockPhase, RegistryReadStatus
 from tests.support.control_client import request_like_script

@@ -13,11 +13,11 @@ from sot_tui.agents.report import BLOCKED, REPORT, StatusReport
 from sot_tui.base import json_values, paths, peers, processes
 from sot_tui.engine import event_log
 from sot_tui.engine.client import CommandOutcome, EventTopic, SendPrompt
+from sot_tui.engine.control_socket.ops import command_receipts, terminal_relay, window_ops
+from sot_tui.engine.control_socket.ops.admission import ClientHello, ClientRole
+from sot_tui.engine.control_socket.ops.request import OpContext, OpRequest
+from sot_tui.engine.control_socket.ops.table import build_op_table
 from sot_tui.engine.mail.filer import InboxDeliverySuccess
-from sot_tui.engine.ops import command_receipts, terminal_relay, window_ops
-from sot_tui.engine.ops.admission import ClientHello, ClientRole
-from sot_tui.engine.ops.request import OpContext, OpRequest
-from sot_tui.engine.ops.table import build_op_table
 from sot_tui.fleet.reading import fleet_deltas
 from sot_tui.fleet.values import Agent, Fleet, RowSnapshot, ServiceFailure
 from sot_tui.session import ancestry, start_defaults, user_check

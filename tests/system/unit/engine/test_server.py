@@ -17,8 +17,8 @@ import pytest
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import CommHome
-from sot_tui.engine.control import file_changes, listener, replay, server
-from sot_tui.engine.ops import connection
+from sot_tui.engine.control_socket import file_changes, listener, replay, server
+from sot_tui.engine.control_socket.ops import connection
 from sot_tui.engine.terminals.row import TerminalPhase
 from tests.support.control_client import ControlClient, hello, request, request_like_script
 from tests.support.fake_system import MountedDisk

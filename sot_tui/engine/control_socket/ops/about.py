@@ -7,8 +7,8 @@ import os
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
-from sot_tui.engine.ops.admission import ClientRole
-from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest
+from sot_tui.engine.control_socket.ops.admission import ClientRole
+from sot_tui.engine.control_socket.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest
 from sot_tui.engine.terminals.capsule.capsule_protocol import PROTOCOL_VERSION
 from sot_tui.engine.terminals.environment import agent_accounts
 from sot_tui.wire.client import PROTOCOL
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.engine.ops.connection import PeerConnection
+    from sot_tui.engine.control_socket.ops.connection import PeerConnection
 
 TOPOLOGY_BYTES = 1 << 20
 """How many bytes of hosts.toml are hashed."""

@@ -30,8 +30,14 @@ from sot_tui.engine.client import (
     ReadKeyboardOnlyDialogs,
     UsesCallerEnvironment,
 )
-from sot_tui.engine.ops.command_receipts import CommandRunStatus, RemoteCommandOutcome
-from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest, build_error_reply
+from sot_tui.engine.control_socket.ops.command_receipts import CommandRunStatus, RemoteCommandOutcome
+from sot_tui.engine.control_socket.ops.request import (
+    InvalidRequestPayload,
+    OpContext,
+    OpReply,
+    OpRequest,
+    build_error_reply,
+)
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet import as_json
 from sot_tui.fleet.needs import list_items_needing_user
@@ -46,7 +52,7 @@ from sot_tui.wire import client as wire
 from sot_tui.wire.local_engine import NOT_A_PERSON
 
 if TYPE_CHECKING:
-    from sot_tui.engine.ops.connection import PeerConnection
+    from sot_tui.engine.control_socket.ops.connection import PeerConnection
 
 PART_CHARS = 1 << 18
 """Characters of text in one reply. Each takes at most two bytes there, and a frame holds one mebibyte."""

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.ops import about, mail, remote_verbs, terminal_relay, terminals, window_ops
+from sot_tui.engine.control_socket.ops import about, mail, remote_verbs, terminal_relay, terminals, window_ops
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
-    from sot_tui.engine.ops.request import OpContext, OpReply, OpRequest
+    from sot_tui.engine.control_socket.ops.request import OpContext, OpReply, OpRequest
 
     Op = Callable[[OpContext, OpRequest], Awaitable[OpReply]]
 

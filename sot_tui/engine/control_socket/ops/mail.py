@@ -11,8 +11,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.text import sanitize_line
-from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliveryFailure, InboxDeliverySuccess
-from sot_tui.engine.ops.request import (
+from sot_tui.engine.control_socket.ops.request import (
     OpContext,
     OpReply,
     OpRequest,
@@ -20,7 +19,8 @@ from sot_tui.engine.ops.request import (
     get_bool_field,
     get_string_field,
 )
-from sot_tui.engine.ops.window_ops import identify_command_sender
+from sot_tui.engine.control_socket.ops.window_ops import identify_command_sender
+from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliveryFailure, InboxDeliverySuccess
 from sot_tui.session import operators
 
 if TYPE_CHECKING:

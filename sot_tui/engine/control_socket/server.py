@@ -23,17 +23,17 @@ from sot_tui.base import paths, peers, processes
 from sot_tui.base.errors import SotError, UnreadableError
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.client import LocalEngine, PauseRegistryWrites
-from sot_tui.engine.control import listener as listeners
-from sot_tui.engine.control.file_changes import FileChangeBroadcaster
-from sot_tui.engine.control.replay import EventReplayBuffer
+from sot_tui.engine.control_socket import listener as listeners
+from sot_tui.engine.control_socket.file_changes import FileChangeBroadcaster
+from sot_tui.engine.control_socket.ops import terminal_relay, terminals as row_ops
+from sot_tui.engine.control_socket.ops.admission import ClientHello, ClientRole, HandshakeRejection, HandshakeValidator
+from sot_tui.engine.control_socket.ops.connection import ConnectionDropped, PeerConnection
+from sot_tui.engine.control_socket.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest
+from sot_tui.engine.control_socket.ops.table import build_op_table
+from sot_tui.engine.control_socket.replay import EventReplayBuffer
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.mail.filer import InboxDeliverer
 from sot_tui.engine.mail.hub import MailHub
-from sot_tui.engine.ops import terminal_relay, terminals as row_ops
-from sot_tui.engine.ops.admission import ClientHello, ClientRole, HandshakeRejection, HandshakeValidator
-from sot_tui.engine.ops.connection import ConnectionDropped, PeerConnection
-from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest
-from sot_tui.engine.ops.table import build_op_table
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.session import ancestry
 from sot_tui.wire import client as wire, endpoints, links

@@ -6,7 +6,7 @@ import asyncio
 from typing import TYPE_CHECKING
 
 from sot_tui.comm import registry
-from sot_tui.engine.ops.about import hash_hosts_file
+from sot_tui.engine.control_socket.ops.about import hash_hosts_file
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

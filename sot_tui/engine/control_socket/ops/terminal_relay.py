@@ -18,15 +18,21 @@ from typing import TYPE_CHECKING
 from sot_tui.base import paths, peers
 from sot_tui.comm import names
 from sot_tui.engine.client import TerminalUnavailable
-from sot_tui.engine.ops import window_ops
-from sot_tui.engine.ops.request import InvalidRequestPayload, OpContext, OpReply, OpRequest, build_error_reply
+from sot_tui.engine.control_socket.ops import window_ops
+from sot_tui.engine.control_socket.ops.request import (
+    InvalidRequestPayload,
+    OpContext,
+    OpReply,
+    OpRequest,
+    build_error_reply,
+)
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.engine.terminals import last_screen
 from sot_tui.engine.terminals.capsule import capsule_protocol
 from sot_tui.wire import client as wire
 
 if TYPE_CHECKING:
-    from sot_tui.engine.ops.connection import PeerConnection
+    from sot_tui.engine.control_socket.ops.connection import PeerConnection
 
 CHANNELS_LIMIT = 64
 """The most terminals that one connection may have open."""

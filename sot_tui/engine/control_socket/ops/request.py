@@ -10,16 +10,16 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
-from sot_tui.engine.ops.command_receipts import RemoteCommandResultCache
+from sot_tui.engine.control_socket.ops.command_receipts import RemoteCommandResultCache
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import LocalEngine
+    from sot_tui.engine.control_socket.ops.connection import PeerConnection
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.mail.filer import InboxDeliverer
-    from sot_tui.engine.ops.connection import PeerConnection
     from sot_tui.engine.terminals.row import TerminalRequestRefused
     from sot_tui.engine.terminals.row_manager import RowManager
     from sot_tui.wire.links import LinkStatus
