@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Protocol, TypeAlias, TypeVar
 
+from sot_tui.engine.command_types.answers import *  # noqa: F403
 from sot_tui.engine.command_types.checks import *  # noqa: F403
 from sot_tui.engine.command_types.command import *  # noqa: F403
 from sot_tui.engine.command_types.command import (
@@ -25,7 +26,6 @@ from sot_tui.engine.command_types.locks import *  # noqa: F403
 from sot_tui.engine.command_types.machine_setup import *  # noqa: F403
 from sot_tui.engine.command_types.mail import *  # noqa: F403
 from sot_tui.engine.command_types.merges import *  # noqa: F403
-from sot_tui.engine.command_types.needs import *  # noqa: F403
 from sot_tui.engine.command_types.planned import *  # noqa: F403
 from sot_tui.engine.command_types.prompts import *  # noqa: F403
 from sot_tui.engine.command_types.pulls import *  # noqa: F403

@@ -23,12 +23,12 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import CONVERSATION, UserMarks, UserPreferencesFile
 from sot_tui.fleet.values import EngineRole, Fleet, State
 from sot_tui.screens.actions import key_label_for
+from sot_tui.screens.answers.ticks import TickedOptions
 from sot_tui.screens.checks.line_text import describe_unchecked_tasks
 from sot_tui.screens.checks.pauses import InputPauses
 from sot_tui.screens.list.overview_cache import OverviewCache
 from sot_tui.screens.merging.progress_text import format_merge_queue_status
 from sot_tui.screens.messages.drafts import Draft, DraftStore
-from sot_tui.screens.requests.ticks import TickedOptions
 from sot_tui.screens.terminal.reserved_keys import KeysReservedForDashboard
 
 if TYPE_CHECKING:

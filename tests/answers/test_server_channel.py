@@ -5,9 +5,9 @@ import os
 from sot_tui.agents.adapters.server import ServerRequest
 from sot_tui.agents.channels import server_forms
 from sot_tui.comm.home import CommHome
+from sot_tui.engine.answers.pending import PendingRequests
+from sot_tui.engine.answers.server_requests import ServerRequestTracker
 from sot_tui.engine.core import EngineCore
-from sot_tui.engine.requests.pending import PendingRequests
-from sot_tui.engine.requests.server_requests import ServerRequestTracker
 from sot_tui.fleet.values import Fleet
 
 

@@ -11,7 +11,7 @@ from sot_tui.base import config, crash_log, jsonline, log_file, paths
 from sot_tui.base.git.check import MAX_TRIES
 from sot_tui.comm import facts, names, poll_pages, questions, registry
 from sot_tui.engine import event_log
-from sot_tui.engine.answers import hook_requests
+from sot_tui.engine.answers import hook_requests, pending as requests
 from sot_tui.engine.checks import jobs as check_jobs
 from sot_tui.engine.client import CONVERSATIONS_LIMIT, FINISHED_TASKS_LIMIT
 from sot_tui.engine.command_types import mail as mail_commands, prompts as prompt_commands
@@ -30,7 +30,6 @@ from sot_tui.engine.mail import hub, search, user_store, waking
 from sot_tui.engine.merges import execution, queue as merge_queue
 from sot_tui.engine.planned import recovery, resources
 from sot_tui.engine.prompts import completions, queues
-from sot_tui.engine.requests import pending as requests
 from sot_tui.engine.terminals.capsule import capsule_protocol, capsule_server, emulation, run_folder
 from sot_tui.engine.terminals.recordings import screen_verb
 from sot_tui.engine.turns import on_change

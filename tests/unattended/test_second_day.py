@@ -11,8 +11,8 @@ import pytest
 from sot_tui.engine.client import PlanTasks
 from sot_tui.fleet.planned.task_list import TaskList
 from sot_tui.fleet.planned.values import RESEMBLES
+from sot_tui.screens.answers.guards import PAUSE_SECS
 from sot_tui.screens.planned.plan_dialog import PlanDialog
-from sot_tui.screens.requests.guards import PAUSE_SECS
 from sot_tui.verbs.shared.planning.plan_text import print_plan
 from tests.support.polling import until
 from tests.support.screens.pilot import patient_pilot

@@ -1,1 +1,1 @@
-"""Engine code that lists agents' questions, passes the user's answers back, and tells agents about new mail."""
+"""Collects the permissions and questions that await the user, and passes the answers back to the agents."""

@@ -8,11 +8,11 @@ from sot_tui.agents.report import DONE
 from sot_tui.agents.sessions import seen_turns
 from sot_tui.comm import registry
 from sot_tui.engine.answers import away, mail_questions, screen_dialogs
+from sot_tui.engine.answers.pending import PendingRequests
 from sot_tui.engine.client import CommandOutcome, EventTopic
-from sot_tui.engine.command_types import needs
+from sot_tui.engine.command_types import answers
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.mail.mail_service import create_mail_service
-from sot_tui.engine.requests.pending import PendingRequests
 from sot_tui.engine.terminals.remote_screens import RemoteScreenClient
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import snoozes
@@ -24,8 +24,8 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 
-@command_handler(needs.AnswerAgentRequest, log=EventTopic.ANSWER)
-async def _answer_agent_request(context: CommandContext, command: needs.AnswerAgentRequest) -> CommandOutcome:
+@command_handler(answers.AnswerAgentRequest, log=EventTopic.ANSWER)
+async def _answer_agent_request(context: CommandContext, command: answers.AnswerAgentRequest) -> CommandOutcome:
     """Deliver the user's answer to the agent's request that has the given id.
 
     The id is looked up among pending requests first, then questions sent by mail, then dialogs on agents' screens.
@@ -41,49 +41,49 @@ async def _answer_agent_request(context: CommandContext, command: needs.AnswerAg
     )
 
 
-@command_handler(needs.AnswerDialog, log=EventTopic.ROW)
-async def _answer_dialog(context: CommandContext, command: needs.AnswerDialog) -> CommandOutcome:
+@command_handler(answers.AnswerDialog, log=EventTopic.ROW)
+async def _answer_dialog(context: CommandContext, command: answers.AnswerDialog) -> CommandOutcome:
     terminals = context.get(TerminalServices)
     return await terminals.dialogs.answer_dialog(terminals.require_rows(), command)
 
 
-@command_handler(needs.ReadTerminalDialog, rescan=False)
+@command_handler(answers.ReadTerminalDialog, rescan=False)
 async def _read_dialog_on_agent_screen(
-    context: CommandContext, command: needs.ReadTerminalDialog
-) -> needs.TerminalDialogContent:
+    context: CommandContext, command: answers.ReadTerminalDialog
+) -> answers.TerminalDialogContent:
     terminals = context.get(TerminalServices)
     return await terminals.dialogs.read_dialog(terminals.require_rows(), command.row, enlarge=False)
 
 
-@command_handler(needs.ReadDialogInEnlargedTerminal)
+@command_handler(answers.ReadDialogInEnlargedTerminal)
 async def _enlarge_and_read_dialog(
-    context: CommandContext, command: needs.ReadDialogInEnlargedTerminal
-) -> needs.TerminalDialogContent:
+    context: CommandContext, command: answers.ReadDialogInEnlargedTerminal
+) -> answers.TerminalDialogContent:
     terminals = context.get(TerminalServices)
     return await terminals.dialogs.read_dialog(terminals.require_rows(), command.row, enlarge=True)
 
 
-@command_handler(needs.ReadKeyboardOnlyDialogs)
+@command_handler(answers.ReadKeyboardOnlyDialogs)
 async def _read_keyboard_only_dialogs(
-    context: CommandContext, _command: needs.ReadKeyboardOnlyDialogs
-) -> needs.KeyboardOnlyDialogs:
+    context: CommandContext, _command: answers.ReadKeyboardOnlyDialogs
+) -> answers.KeyboardOnlyDialogs:
     terminals = context.get(TerminalServices)
     rows = terminals.rows
     if rows is None:
-        return needs.KeyboardOnlyDialogs()
+        return answers.KeyboardOnlyDialogs()
     requests = await screen_dialogs.read_screen_dialogs_as_requests(
         terminals.dialogs, rows, context.core.fleet, context.home.clock.now()
     )
-    return needs.KeyboardOnlyDialogs(tuple(requests.items()))
+    return answers.KeyboardOnlyDialogs(tuple(requests.items()))
 
 
-@command_handler(needs.SetAwayMode, log=EventTopic.OPERATOR)
-async def _set_away_mode(context: CommandContext, command: needs.SetAwayMode) -> CommandOutcome:
+@command_handler(answers.SetAwayMode, log=EventTopic.OPERATOR)
+async def _set_away_mode(context: CommandContext, command: answers.SetAwayMode) -> CommandOutcome:
     return await away.set_away_mode(context.core, away=command.away)
 
 
-@command_handler(needs.MarkTurnSeen, log=EventTopic.DONE)
-async def _mark_turn_seen(context: CommandContext, command: needs.MarkTurnSeen) -> CommandOutcome:
+@command_handler(answers.MarkTurnSeen, log=EventTopic.DONE)
+async def _mark_turn_seen(context: CommandContext, command: answers.MarkTurnSeen) -> CommandOutcome:
     """Record that the user has seen an agent's finished turn.
 
     For a remote agent, the command is forwarded to its machine. For a local agent, this updates `tui/seen.json` or the
@@ -128,8 +128,8 @@ async def _mark_turn_seen(context: CommandContext, command: needs.MarkTurnSeen) 
     return CommandOutcome(good=True, sentence=f"marked {name} as seen")
 
 
-@command_handler(needs.SnoozeWaitingAgent, log=EventTopic.ASIDE, rescan=False)
-async def _snooze_waiting_agent(context: CommandContext, command: needs.SnoozeWaitingAgent) -> CommandOutcome:
+@command_handler(answers.SnoozeWaitingAgent, log=EventTopic.ASIDE, rescan=False)
+async def _snooze_waiting_agent(context: CommandContext, command: answers.SnoozeWaitingAgent) -> CommandOutcome:
     core = context.core
     fleet = context.core.fleet
     handle = command.handle

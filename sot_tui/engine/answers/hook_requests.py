@@ -24,8 +24,8 @@ from sot_tui.agents.sessions.session import CachedFileReader, get_nested_text, p
 from sot_tui.base import processes
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.answers.dialog_labels import DialogLabelReader
+from sot_tui.engine.answers.pending import NOT_CONFIRMED, TOO_LATE, PendingRequest
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.requests.pending import NOT_CONFIRMED, TOO_LATE, PendingRequest
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.fleet import needs
 from sot_tui.fleet.values import HOOK
@@ -38,9 +38,9 @@ if TYPE_CHECKING:
     from sot_tui.agents.channels.request_form import ReplyToAgentRequest, RequestForm
     from sot_tui.agents.report import StatusReport
     from sot_tui.agents.sessions.session import Session
+    from sot_tui.engine.answers.pending import PendingRequests
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.engine.requests.pending import PendingRequests
     from sot_tui.engine.sessions.session_watch import SessionWatcher
     from sot_tui.engine.terminals.row_manager import RowManager
     from sot_tui.hooks.hook_input import HookInput

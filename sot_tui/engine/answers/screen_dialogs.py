@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
+from sot_tui.engine.answers.pending import parse_chosen_option_indexes
 from sot_tui.engine.client import AnswerDialog, CommandOutcome
-from sot_tui.engine.requests.pending import parse_chosen_option_indexes
 from sot_tui.fleet import needs
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import KEYS, PendingAgentRequest, State

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.engine.answers.pending import PendingRequests
 from sot_tui.engine.features import add_service
 from sot_tui.engine.mail.unanswered import report_unanswered_questions
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
-from sot_tui.engine.requests.pending import PendingRequests
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.services import TerminalServices
 

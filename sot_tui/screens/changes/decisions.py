@@ -11,6 +11,8 @@ from sot_tui.fleet.lifecycle.phases import Cause, Phase, Step
 from sot_tui.fleet.merges import find_unresolved_merge
 from sot_tui.fleet.values import State
 from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.screens.answers import sending
+from sot_tui.screens.answers.questions import TERMINAL_KEY, find_reported_question
 from sot_tui.screens.base_screen import OPENING, ActionGroup, BaseScreen, in_worker
 from sot_tui.screens.changes.review_pass import ReviewPass, Verdict
 from sot_tui.screens.checks.dialog import CheckDialog
@@ -24,8 +26,6 @@ from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary
 from sot_tui.screens.prompts.recipients import can_write_to, get_prompt_draft
 from sot_tui.screens.prompts.sending import wait_until_queued
 from sot_tui.screens.pulls.feedback_dialog import PullRequestFeedbackDialog
-from sot_tui.screens.requests import sending
-from sot_tui.screens.requests.questions import TERMINAL_KEY, find_reported_question
 
 if TYPE_CHECKING:
     import asyncio

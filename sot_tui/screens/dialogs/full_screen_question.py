@@ -14,10 +14,10 @@ from sot_tui.agents.channels.effects import DENY
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.answers import guards, rows, sending
+from sot_tui.screens.answers.questions import FREE_TEXT, NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK, AgentQuestion
+from sot_tui.screens.answers.view import AgentQuestionView
 from sot_tui.screens.base_screen import BaseScreen
-from sot_tui.screens.requests import guards, rows, sending
-from sot_tui.screens.requests.questions import FREE_TEXT, NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK, AgentQuestion
-from sot_tui.screens.requests.view import AgentQuestionView
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, list_actions_for_key_hints
 
 if TYPE_CHECKING:

@@ -14,9 +14,9 @@ from sot_tui.agents.channels.request_form import PERMISSION
 from sot_tui.engine.client import UNSENT_PROMPT
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.screens.answers import sending
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.prompts.recipients import make_draft_for_agent
-from sot_tui.screens.requests import sending
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.status_lines import KeyHintLine, list_actions_for_key_hints
 
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
 
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.requests.questions import AgentQuestion
+    from sot_tui.screens.answers.questions import AgentQuestion
     from sot_tui.screens.window_state import WindowState
 
 

@@ -19,9 +19,9 @@ from textual.events import Key, Resize, Show
 from textual.widgets import Button
 
 from sot_tui.screens import actions
+from sot_tui.screens.answers import guards
+from sot_tui.screens.answers.guards import PAUSE_SECS
 from sot_tui.screens.base_screen import Dialog
-from sot_tui.screens.requests import guards
-from sot_tui.screens.requests.guards import PAUSE_SECS
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

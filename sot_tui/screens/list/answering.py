@@ -15,9 +15,9 @@ from sot_tui.agents.channels.request_form import PERMISSION
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.fleet.values import State
 from sot_tui.screens.actions import key_label_for
+from sot_tui.screens.answers import guards, rows, sending
+from sot_tui.screens.answers.questions import FREE_TEXT, NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
 from sot_tui.screens.list import wording
-from sot_tui.screens.requests import guards, rows, sending
-from sot_tui.screens.requests.questions import FREE_TEXT, NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
 from sot_tui.screens.terminal.question_placement import ShownQuestionState
 
 if TYPE_CHECKING:
@@ -26,9 +26,9 @@ if TYPE_CHECKING:
     from textual.content import Content
 
     from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.answers.questions import AgentQuestion, AnswerOption
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.list.selection import AgentSelection
-    from sot_tui.screens.requests.questions import AgentQuestion, AnswerOption
     from sot_tui.screens.terminal.pane import AgentPane
 
 _JUST_APPEARED = "This question has only just appeared. Read it, then answer again"

@@ -16,6 +16,7 @@ from textual.events import DescendantFocus, Key, TextSelected
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, find_action
+from sot_tui.screens.answers.questions import SUBMIT_KEY
 from sot_tui.screens.base_screen import BaseScreen
 from sot_tui.screens.list import wording
 from sot_tui.screens.list.agent_actions import AgentActions
@@ -31,7 +32,6 @@ from sot_tui.screens.list.seen import SeenWorkTracker
 from sot_tui.screens.list.selection import AgentSelection
 from sot_tui.screens.list.terminal_focus import TerminalFocusController
 from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary
-from sot_tui.screens.requests.questions import SUBMIT_KEY
 from sot_tui.screens.terminal.pane import AgentPane
 from sot_tui.screens.terminal.view import TerminalView
 from sot_tui.screens.widgets.filter import FilterLine

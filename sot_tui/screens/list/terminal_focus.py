@@ -14,9 +14,9 @@ from sot_tui.engine.client import EnterTask
 from sot_tui.fleet.terminals import classify_terminal_program
 from sot_tui.fleet.values import State
 from sot_tui.screens.actions import key_label_for
+from sot_tui.screens.answers import guards
 from sot_tui.screens.base_screen import BaseScreen, Dialog
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
-from sot_tui.screens.requests import guards
 from sot_tui.screens.terminal import reserved_keys
 from sot_tui.screens.widgets.status_lines import GAP, format_key_hint
 

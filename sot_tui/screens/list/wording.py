@@ -30,8 +30,8 @@ from sot_tui.fleet.terminals import ACTIVE_PHASES, ENDED_BY_USER
 from sot_tui.fleet.values import Fleet, RegistryReadStatus, RowSnapshot, State
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
+from sot_tui.screens.answers.edits import shorten_summary
 from sot_tui.screens.planned.wording import format_planned_task
-from sot_tui.screens.requests.edits import shorten_summary
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -11,8 +11,8 @@ from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.planned.values import TRUST
 from sot_tui.fleet.values import State
 from sot_tui.screens.actions import key_label_for
+from sot_tui.screens.answers import sending
 from sot_tui.screens.dialogs.full_screen_question import FullScreenQuestionScreen
-from sot_tui.screens.requests import sending
 
 if TYPE_CHECKING:
     from typing import Any

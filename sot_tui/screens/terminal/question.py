@@ -8,7 +8,7 @@ from rich.cells import cell_len
 
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import TerminalDialogContent
-from sot_tui.screens.requests import questions
+from sot_tui.screens.answers import questions
 from sot_tui.wake.screen_lines import read_screen_lines
 
 if TYPE_CHECKING:

@@ -17,9 +17,9 @@ from textual.content import Content
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.values import MAIL, State
 from sot_tui.screens import show
+from sot_tui.screens.answers.questions import question_from_request
+from sot_tui.screens.answers.rows import render_answer_hints_below_dialog
 from sot_tui.screens.list import wording
-from sot_tui.screens.requests.questions import question_from_request
-from sot_tui.screens.requests.rows import render_answer_hints_below_dialog
 from sot_tui.screens.terminal.question import detect_dialog_on_screen
 
 if TYPE_CHECKING:
@@ -29,9 +29,9 @@ if TYPE_CHECKING:
 
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import Fleet
+    from sot_tui.screens.answers.questions import AgentQuestion
+    from sot_tui.screens.answers.view import AgentQuestionView
     from sot_tui.screens.conversation.view import ConversationView
-    from sot_tui.screens.requests.questions import AgentQuestion
-    from sot_tui.screens.requests.view import AgentQuestionView
     from sot_tui.screens.terminal.question import DetectedTerminalDialog
     from sot_tui.screens.terminal.view import TerminalView
     from sot_tui.screens.window_state import WindowState

@@ -20,12 +20,12 @@ from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.screens.answers import questions, rows
 from sot_tui.screens.base_screen import BaseScreen
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.list import wording
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
-from sot_tui.screens.requests import questions, rows
 from sot_tui.screens.terminal.live import AutoConnectingTerminalView
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 

@@ -8,10 +8,10 @@ from textual.content import Content
 
 from sot_tui.engine import client as commands
 from sot_tui.fleet.values import State
+from sot_tui.screens.answers import guards, questions, sending
 from sot_tui.screens.dialogs import full_screen_question
 from sot_tui.screens.dialogs.own_words import TextAnswerDialog
 from sot_tui.screens.machines.status import MachineOutage
-from sot_tui.screens.requests import guards, questions, sending
 from sot_tui.screens.terminal.question_placement import PaneState
 from sot_tui.screens.terminal.view import TerminalView
 from tests.answers.screens.opening import hold_replies, showing

@@ -7,8 +7,8 @@ import pytest
 from sot_tui.agents.channels.request_form import NO, STOP, WHY_NOT, YES
 from sot_tui.agents.report import StatusReport
 from sot_tui.agents.sessions.session import Session
+from sot_tui.engine.answers.pending import TOO_LATE
 from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, CommandOutcome, KeyPress, SetAwayMode
-from sot_tui.engine.requests.pending import TOO_LATE
 from sot_tui.fleet.values import PendingAgentRequest
 from sot_tui.screens.terminal import question
 from tests.agents.screens.test_evidence_screens import text

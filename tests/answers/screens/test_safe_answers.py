@@ -6,9 +6,9 @@ from textual.events import MouseDown, MouseUp
 from sot_tui.agents.channels.request_form import OWN_WORDS
 from sot_tui.base.errors import SotError
 from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, CommandOutcome, TerminalDialogContent
+from sot_tui.screens.answers import questions, rows
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.own_words import TextAnswerDialog
-from sot_tui.screens.requests import questions, rows
 from sot_tui.screens.terminal import question
 from sot_tui.session.replying import SentAnswer
 from tests.answers.screens.test_requests import ASKED, asking

@@ -4,8 +4,8 @@ import pytest
 
 from sot_tui.agents.channels import effects
 from sot_tui.fleet.values import PendingAgentRequest
-from sot_tui.screens.requests import confirmations, edits, plan, questions, rows
-from sot_tui.screens.requests.ticks import TickedOptions
+from sot_tui.screens.answers import confirmations, edits, plan, questions, rows
+from sot_tui.screens.answers.ticks import TickedOptions
 
 pytestmark = pytest.mark.guard
 

@@ -6,8 +6,8 @@ from sot_tui.agents.channels.effects import ALLOW_ONCE, DENY
 from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, TerminalDialogContent
 from sot_tui.fleet.values import PendingAgentRequest
+from sot_tui.screens.answers import questions
 from sot_tui.screens.list import replying
-from sot_tui.screens.requests import questions
 from sot_tui.screens.terminal.question_placement import ShownQuestionState
 from tests.dashboard.unit.list_window import Window, change, change_row, clock
 from tests.support.screens.fleets import DIALOG, NOW

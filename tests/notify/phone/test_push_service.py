@@ -13,7 +13,7 @@ from sot_tui.comm.questions import AgentToAgentQuestion
 from sot_tui.engine import notifications, pushing
 from sot_tui.engine.answers import phone as phone_service
 from sot_tui.engine.client import AnswerAgentRequest, CommandOutcome
-from sot_tui.engine.command_types.needs import KeyboardOnlyDialogs
+from sot_tui.engine.command_types.answers import KeyboardOnlyDialogs
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import capture_state_for_snooze
 from sot_tui.fleet.values import InboxSummary, MailCountStatus, PendingAgentRequest

@@ -8,7 +8,7 @@ from textual._xterm_parser import XTermParser
 from sot_tui.base import config
 from sot_tui.engine.client import AnswerDialog, FolderSuggestions, KeyPress, ListFolders, OpenShell, SendPrompt
 from sot_tui.screens import key_queue
-from sot_tui.screens.requests import guards
+from sot_tui.screens.answers import guards
 from sot_tui.screens.terminal import question, reserved_keys
 from tests.support.screens.scenes import Scene, open_scene, press
 

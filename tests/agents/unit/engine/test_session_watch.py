@@ -14,7 +14,7 @@ from sot_tui.agents.report import FILE, StatusReport
 from sot_tui.agents.sessions import seen_turns
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base import paths
-from sot_tui.engine.requests.pending import PendingRequests
+from sot_tui.engine.answers.pending import PendingRequests
 from sot_tui.engine.sessions import process_exits, session_watch
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import EngineRole

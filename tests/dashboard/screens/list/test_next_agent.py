@@ -6,8 +6,8 @@ import pytest
 
 from sot_tui.base.git.status import GitStatus
 from sot_tui.engine.client import AnswerDialog
+from sot_tui.screens.answers.confirmations import describe_lasting_answer
 from sot_tui.screens.list.selection import NextAgentCandidate, NextAgentChoice, choose_next_agent
-from sot_tui.screens.requests.confirmations import describe_lasting_answer
 from tests.support.screens.scenes import Scene, open_scene, press
 
 NEEDS = {"ask1": "? make", "ask2": "? make", "done1": "+ ok", "done2": "+ ok", "quiet": "o"}
@@ -33,7 +33,7 @@ async def answer_second_question(opened):
 async def test_answer_selects_an_open_question_above_but_a_hasty_digit_does_not_answer_it(
     monkeypatch,
 ):
-    monkeypatch.setattr("sot_tui.screens.requests.guards.is_too_soon_to_answer", lambda *_: True)
+    monkeypatch.setattr("sot_tui.screens.answers.guards.is_too_soon_to_answer", lambda *_: True)
     async with open_scene(NEEDS) as opened:
         await answer_second_question(opened)
         assert opened.nav.selected_entry.name == "ask1"
@@ -137,7 +137,7 @@ async def test_agent_stays_selected_for_its_next_question_after_a_startup_questi
 
 
 async def test_digit_does_not_answer_the_neighbour_of_an_agent_that_just_left_the_list(monkeypatch):
-    monkeypatch.setattr("sot_tui.screens.requests.guards.is_too_soon_to_answer", lambda *_: True)
+    monkeypatch.setattr("sot_tui.screens.answers.guards.is_too_soon_to_answer", lambda *_: True)
     async with open_scene({"ask1": "? make", "ask2": "? make", "ask3": "? make"}) as opened:
         await press(opened, "j")
         fleet = opened.engine.fleet

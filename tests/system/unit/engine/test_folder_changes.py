@@ -10,8 +10,8 @@ import pytest
 
 from sot_tui.comm.home import CommHome
 from sot_tui.engine import folder_changes
+from sot_tui.engine.answers.pending import PendingRequests
 from sot_tui.engine.core import EngineCore
-from sot_tui.engine.requests.pending import PendingRequests
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.sessions.session_watch import SessionWatcher
 from sot_tui.engine.terminals.dialogs import TerminalDialogController

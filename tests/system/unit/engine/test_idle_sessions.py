@@ -13,8 +13,8 @@ import pytest
 from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.comm.home import CommHome
+from sot_tui.engine.answers.pending import PendingRequests
 from sot_tui.engine.core import EngineCore
-from sot_tui.engine.requests.pending import PendingRequests
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.sessions import session_watch
 from sot_tui.engine.sessions.process_exits import ProcessExitWatcher

@@ -15,13 +15,13 @@ from textual.content import Content
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens import show
 from sot_tui.screens.actions import format_answer_key
-from sot_tui.screens.requests.edits import shorten_edit
-from sot_tui.screens.requests.questions import NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
+from sot_tui.screens.answers.edits import shorten_edit
+from sot_tui.screens.answers.questions import NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Sequence
 
-    from sot_tui.screens.requests.questions import AgentQuestion, AnswerOption
+    from sot_tui.screens.answers.questions import AgentQuestion, AnswerOption
 
 _INDENT = " " * 4
 _FRAME = " ─╌╭╮╰╯"
@@ -101,7 +101,7 @@ def _render_diff(lines: Sequence[str], room: int, *, tinted: bool) -> Iterator[C
 
 
 def _render_markdown(lines: Sequence[str], room: int) -> list[Content]:
-    from sot_tui.screens.requests import plan  # noqa: PLC0415  (the parser is slow to import)
+    from sot_tui.screens.answers import plan  # noqa: PLC0415  (the parser is slow to import)
 
     return plan.render_plan("\n".join(lines), room) or _render_plain_text(lines, room)
 

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 from sot_tui.agents.channels.effects import NO_NUMBER
 from sot_tui.agents.channels.request_form import ReplyToAgentRequest, RequestForm
 from sot_tui.base.errors import RefusedError
+from sot_tui.engine.answers.pending import TOO_LATE, PendingRequest, PendingRequests
 from sot_tui.engine.client import AnswerDialog
-from sot_tui.engine.requests.pending import TOO_LATE, PendingRequest, PendingRequests
 from sot_tui.fleet import needs
 from sot_tui.fleet.values import KEYS, Fleet
 from sot_tui.wake.choices import ParsedDialog

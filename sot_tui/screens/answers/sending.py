@@ -13,12 +13,12 @@ from sot_tui.engine.client import (
     ReadTerminalDialog,
 )
 from sot_tui.fleet.values import State
-from sot_tui.screens.requests.edits import make_relative
-from sot_tui.screens.requests.questions import question_from_dialog
+from sot_tui.screens.answers.edits import make_relative
+from sot_tui.screens.answers.questions import question_from_dialog
 
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.requests.questions import AgentQuestion
+    from sot_tui.screens.answers.questions import AgentQuestion
     from sot_tui.screens.window_state import WindowState
 
 

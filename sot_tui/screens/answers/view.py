@@ -10,8 +10,8 @@ from textual.message import Message
 
 from sot_tui.base.plurals import pluralize
 from sot_tui.screens import show
-from sot_tui.screens.requests import rows
-from sot_tui.screens.requests.questions import TERMINAL_KEY
+from sot_tui.screens.answers import rows
+from sot_tui.screens.answers.questions import TERMINAL_KEY
 from sot_tui.screens.terminal.view import WHEEL_LINES
 
 if TYPE_CHECKING:
@@ -19,8 +19,8 @@ if TYPE_CHECKING:
 
     from textual.events import Click, MouseScrollDown, MouseScrollUp
 
-    from sot_tui.screens.requests.questions import AgentQuestion
-    from sot_tui.screens.requests.rows import RenderedQuestionLine
+    from sot_tui.screens.answers.questions import AgentQuestion
+    from sot_tui.screens.answers.rows import RenderedQuestionLine
 
 _MIN_TEXT_ROWS = 2
 """With less room for the text than this, the answers scroll with it."""

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from sot_tui.fleet.values import PendingAgentRequest
-    from sot_tui.screens.requests.questions import AgentQuestion
+    from sot_tui.screens.answers.questions import AgentQuestion
 
 _MAX_REQUESTS = 100
 

@@ -10,8 +10,8 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.channels.effects import DENY
+from sot_tui.engine.answers.pending import NOT_CONFIRMED, TOO_LATE, PendingRequest, PendingRequests
 from sot_tui.engine.client import AnswerDialog
-from sot_tui.engine.requests.pending import NOT_CONFIRMED, TOO_LATE, PendingRequest, PendingRequests
 from sot_tui.fleet import needs
 from sot_tui.fleet.values import SERVER
 from sot_tui.wake.choices import ParsedDialog

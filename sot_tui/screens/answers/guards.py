@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.screens.actions import key_label_for
-from sot_tui.screens.requests.questions import NO_KEY
+from sot_tui.screens.answers.questions import NO_KEY
 from sot_tui.screens.terminal import question as dialogs
 
 if TYPE_CHECKING:
-    from sot_tui.screens.requests.questions import AgentQuestion
+    from sot_tui.screens.answers.questions import AgentQuestion
     from sot_tui.screens.window_state import WindowState
 
 PAUSE_SECS = 0.7

@@ -1,1 +1,0 @@
-"""Collects the permissions and questions that await the user's answer."""
