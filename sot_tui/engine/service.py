@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Self, TypeVar
 from sot_tui.base import about, config, paths, start_lock
 from sot_tui.base.errors import SotError
 from sot_tui.comm import names, registry_lock
-from sot_tui.engine import event_log, notifications, refreshing
+from sot_tui.engine import event_log, refreshing
 from sot_tui.engine.answers import away, commands as answer_commands, identical, services as answer_services
 from sot_tui.engine.checks import commands as check_commands
 from sot_tui.engine.checks.absence import AbsenceTracker
@@ -37,6 +37,7 @@ from sot_tui.engine.mail import commands as mail_commands
 from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.engine.mail.user_store import open_window_store
 from sot_tui.engine.merges import commands as merge_commands, send_back, unblocking
+from sot_tui.engine.notify import services as notifications
 from sot_tui.engine.planned import commands as planned_commands, stay_awake
 from sot_tui.engine.prompts import (
     attaching,

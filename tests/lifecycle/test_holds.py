@@ -6,11 +6,11 @@ from sot_tui.agents.report import BLOCKED, DONE, ERROR, WORKING
 from sot_tui.base.git.turn_mark import TurnMark
 from sot_tui.engine.client import ContinueStoppedAgents, SendPromptResult
 from sot_tui.engine.limits.continuing import UsageLimitHandler
+from sot_tui.engine.notify.pushing import PushService
 from sot_tui.engine.planned import missing_programs
 from sot_tui.engine.planned.missing_programs import MissingProgram, MissingPrograms
 from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections
-from sot_tui.engine.pushing import PushService
 from sot_tui.fleet.lifecycle.holds import ListHolds
 from sot_tui.fleet.overview import AgentListSection
 from sot_tui.fleet.planned.readiness import takes_a_place

@@ -19,10 +19,10 @@ import pytest
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import CommHome
-from sot_tui.engine import notifications, pushing
 from sot_tui.engine.client import EventTopic, ReadEventLog
-from sot_tui.engine.notifications import NotificationServices
-from sot_tui.engine.pushing import PushService
+from sot_tui.engine.notify import pushing, services as notifications
+from sot_tui.engine.notify.pushing import PushService
+from sot_tui.engine.notify.services import NotificationServices
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import EngineRole, Fleet, InboxSummary, MailCountStatus, RegistryLockPhase, RegistryLockState
 from sot_tui.notify import (

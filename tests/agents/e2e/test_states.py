@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from sot_tui.engine import pushing
+from sot_tui.engine.notify import pushing
 from tests.notify import ntfy
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.polling import until

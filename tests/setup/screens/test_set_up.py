@@ -9,7 +9,7 @@ from sot_tui.base import paths
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.engine.notifications import NotificationServices
+from sot_tui.engine.notify.services import NotificationServices
 from sot_tui.notify import running_senders, settings
 from sot_tui.screens.dialogs import set_up
 from sot_tui.setup import other_terminals

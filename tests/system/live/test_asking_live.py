@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from sot_tui.engine import pushing
+from sot_tui.engine.notify import pushing
 from sot_tui.notify import unhooked_needs
 from tests.answers.questions.conftest import claude, phone, server, start_daemon
 from tests.answers.questions.ntfy_server import button_labels

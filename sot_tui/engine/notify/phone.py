@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
 
     from sot_tui.engine.core import EngineCore
-    from sot_tui.engine.pushing import PushService
+    from sot_tui.engine.notify.pushing import PushService
 
 
 REAPPEAR_SECS = 20.0

@@ -17,7 +17,7 @@ from sot_tui.engine.service_supervisor import wait_for_next_poll
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.engine.pushing import PushService
+    from sot_tui.engine.notify.pushing import PushService
 
 SENDER_SECS = 30.0
 """Interval between checks for a usable push sender while there is none. Its secret file may appear later."""
@@ -62,7 +62,7 @@ class NotificationServices:
         while (push_target := await self._core.run_in_thread("storage", target)) is None:
             await wait_for_next_poll(SENDER_SECS, self._decided)
             self._decided.clear()
-        from sot_tui.engine.pushing import PushService  # noqa: PLC0415  (most users have no push notifications)
+        from sot_tui.engine.notify.pushing import PushService  # noqa: PLC0415  (most users have no push notifications)
 
         if self._pusher is None:
             self._pusher = PushService(
@@ -115,7 +115,7 @@ class NotificationServices:
             pusher.switched.clear()
             if pusher.switch:
                 self._keep_user_reachable()
-                from sot_tui.engine.answers import phone  # noqa: PLC0415  (off for most users)
+                from sot_tui.engine.notify import phone  # noqa: PLC0415  (off for most users)
 
                 await phone.run_phone_button_service(self._core, self._run_command, pusher, mark_healthy)
             mark_healthy()
