@@ -15,7 +15,6 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import names
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.engine import socket_client
 from sot_tui.engine.client import COMMANDS, CommandOutcome, CreateRow, SavedDraft, SnoozeWaitingAgent
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.hosting import EngineWriteLock
@@ -24,6 +23,7 @@ from sot_tui.engine.service import Engine
 from sot_tui.engine.terminals.capsule import run_folder
 from sot_tui.engine.terminals.row import Row
 from sot_tui.engine.terminals.store import TerminalRecordStore
+from sot_tui.engine.window import socket_client
 from sot_tui.fleet import snoozes, unopened_mail
 from sot_tui.fleet.reading import fleet_deltas
 from sot_tui.fleet.values import AgentStateWhenSnoozed, EngineRole, Fleet, ServiceFailure

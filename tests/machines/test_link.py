@@ -15,7 +15,7 @@ from sot_tui.engine.machines.remote_terminal import RemoteTerminal
 from sot_tui.engine.machines.ssh_connection import SshDaemonConnection
 from sot_tui.engine.terminals import last_screen
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
-from sot_tui.engine.window_client import CollectedReply, RequestNotSent
+from sot_tui.engine.window.window_client import CollectedReply, RequestNotSent
 from sot_tui.fleet.values import EngineRole
 from sot_tui.session import ancestry, user_check
 from sot_tui.wake.terminal import TerminalEmulator

@@ -22,7 +22,7 @@ from sot_tui.engine.machines import decoding
 from sot_tui.engine.machines.remote_terminal import OPENING_REQUESTS, RemoteTerminal
 from sot_tui.engine.machines.ssh_connection import MachineListeners, SshDaemonConnection
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
-from sot_tui.engine.window_client import CollectedReply, DaemonRefusal, RequestNotSent, UnknownToDaemon
+from sot_tui.engine.window.window_client import CollectedReply, DaemonRefusal, RequestNotSent, UnknownToDaemon
 from sot_tui.fleet.values import EngineRole, Fleet
 from sot_tui.session import ancestry, user_check
 from sot_tui.wire.machines import command_log, handshake

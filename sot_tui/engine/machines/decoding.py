@@ -14,7 +14,7 @@ from sot_tui.wire.machines import untrusted
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.engine.window_client import CollectedReply
+    from sot_tui.engine.window.window_client import CollectedReply
     from sot_tui.fleet.values import Fleet
 
 ENTRIES_LIMIT = 5000

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar
 from sot_tui.base import json_values
 from sot_tui.engine.machines import decoding
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
-from sot_tui.engine.window_client import RequestNotSent, WindowClient
+from sot_tui.engine.window.window_client import RequestNotSent, WindowClient
 from sot_tui.wire.machines import ssh, untrusted
 from sot_tui.wire.machines.ssh import read_ssh_timeouts
 from sot_tui.wire.machines.status import MachineUnreachable

@@ -24,8 +24,8 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import Command, TerminalUnavailable, TerminalViewer
     from sot_tui.engine.service import Engine
-    from sot_tui.engine.socket_client import EngineSocketClient
     from sot_tui.engine.window.host_or_client import EngineProvider
+    from sot_tui.engine.window.socket_client import EngineSocketClient
 
 T = TypeVar("T")
 

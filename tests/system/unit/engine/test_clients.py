@@ -12,7 +12,7 @@ import pytest
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import CommHome
-from sot_tui.engine import commands, fleet_events, socket_client
+from sot_tui.engine import commands, fleet_events
 from sot_tui.engine.client import (
     ClearStaleRegistryLock,
     CommandOrigin,
@@ -47,6 +47,7 @@ from sot_tui.engine.control_socket.ops import window_ops
 from sot_tui.engine.control_socket.ops.request import OpReply
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service import Engine
+from sot_tui.engine.window import socket_client
 from sot_tui.fleet.values import EngineRole, RegistryLockPhase, RegistryReadStatus
 from tests.support.control_client import request_like_script
 from tests.support.polling import eventually

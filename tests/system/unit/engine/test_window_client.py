@@ -7,7 +7,7 @@ import json
 
 import pytest
 
-from sot_tui.engine.window_client import RequestNotSent, WindowClient
+from sot_tui.engine.window.window_client import RequestNotSent, WindowClient
 from sot_tui.wire.machines.status import MachineUnreachable
 
 

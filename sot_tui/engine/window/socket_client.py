@@ -18,7 +18,13 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
-from sot_tui.engine.window_client import DaemonRefusal, RequestNotSent, UnknownToDaemon, WindowClient, raise_if_refused
+from sot_tui.engine.window.window_client import (
+    DaemonRefusal,
+    RequestNotSent,
+    UnknownToDaemon,
+    WindowClient,
+    raise_if_refused,
+)
 from sot_tui.fleet.reading import fleet_deltas
 from sot_tui.fleet.values import EngineRole, Fleet, ServiceFailure
 from sot_tui.wire import client as wire, versions
