@@ -281,7 +281,7 @@ def _upgrade_daemon() -> str | None:
             return None
     except (OSError, SotError):
         return None  # no engine has run yet, or the verb reports what is wrong
-    from sot_tui.engine.upgrade import restart
+    from sot_tui.engine.daemon import restart
 
     return restart.upgrade_daemon(home, os.environ)
 

@@ -202,15 +202,15 @@ def _run_daemon(extra: list[str], values: dict[str, str]) -> int:
     if extra or (socket and not socket.startswith("/")):
         raise UsageError(f"unexpected word {extra[0]}" if extra else "the path of a socket is absolute")
     with start_lock.holding(os.environ):
-        from sot_tui.engine import daemon  # noqa: PLC0415  (slow to import)
+        from sot_tui.engine.daemon import foreground  # noqa: PLC0415  (slow to import)
 
-        return daemon.main(
+        return foreground.main(
             get_current_comm_home(), socket, while_rows="--while-rows" in values, replace="--replace" in values
         )
 
 
 def _run_stop_restart_or_moved_command(args: list[str]) -> int:
-    from sot_tui.engine.upgrade import moving, restart  # noqa: PLC0415  (slow to import)
+    from sot_tui.engine.daemon import moving, restart  # noqa: PLC0415  (slow to import)
 
     match args:
         case ["stop"]:
@@ -230,7 +230,7 @@ def _run_stdio_bridge(extra: list[str], values: dict[str, str]) -> int:
         raise UsageError("stdio-bridge takes one of --endpoint and --host, or --start")
     path = _resolve_socket_path_for_bridge(values)
     if "--start" in values:
-        from sot_tui.engine.upgrade import restart  # noqa: PLC0415  (slow to import)
+        from sot_tui.engine.daemon import restart  # noqa: PLC0415  (slow to import)
 
         restart.start_daemon_if_absent(get_current_comm_home(), os.environ)
     from sot_tui.wire import bridge  # noqa: PLC0415  (no other command needs it)

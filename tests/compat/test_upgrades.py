@@ -16,8 +16,8 @@ from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import names
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import COMMANDS, CommandOutcome, CreateRow, SavedDraft, SnoozeWaitingAgent
+from sot_tui.engine.daemon.hosting import EngineWriteLock
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.hosting import EngineWriteLock
 from sot_tui.engine.mail.user_store import WindowStateStore
 from sot_tui.engine.service import Engine
 from sot_tui.engine.terminals.capsule import run_folder

@@ -227,7 +227,7 @@ class EngineConnection:
         try:
             home = self._home
             environ = self._environ
-            from sot_tui.engine.upgrade import restart  # noqa: PLC0415  (slow: after the first frame)
+            from sot_tui.engine.daemon import restart  # noqa: PLC0415  (slow: after the first frame)
             from sot_tui.engine.window.host_or_client import EngineProvider  # noqa: PLC0415  (see above)
 
             if not self._readonly:

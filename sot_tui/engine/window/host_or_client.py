@@ -14,9 +14,9 @@ from contextlib import asynccontextmanager, closing
 from typing import TYPE_CHECKING
 
 from sot_tui.base import processes, start_lock
+from sot_tui.engine.daemon.hand_over import DaemonHandover
+from sot_tui.engine.daemon.hosting import EngineWriteLock, get_read_only_reason
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.hand_over import DaemonHandover
-from sot_tui.engine.hosting import EngineWriteLock, get_read_only_reason
 from sot_tui.engine.service import Engine
 from sot_tui.engine.service_supervisor import wait_for_any_event, wait_for_event
 from sot_tui.engine.window import socket_client

@@ -21,7 +21,7 @@ pytestmark = [pytest.mark.daemon, pytest.mark.e2e]
 SLOW_START = """\
 import os, pathlib, sys, time
 from sot_tui import cli, sotd
-from sot_tui.engine.hosting import EngineWriteLock
+from sot_tui.engine.daemon.hosting import EngineWriteLock
 
 def lock_late(self, lock=EngineWriteLock.try_lock_and_decide_role):
     pathlib.Path({folder!r}, "starting").touch()

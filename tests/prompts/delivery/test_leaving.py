@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.comm.home import CommHome
-from sot_tui.engine import hand_over
+from sot_tui.engine.daemon import hand_over
 from sot_tui.fleet.merges import MergeQueueEntry
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.status.reviews import RUNNING, AgentReview

@@ -41,7 +41,7 @@ print([next(answers) for _ in sys.argv[2].splitlines()][-1])
 """
 STANCE = """
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.engine.hosting import get_read_only_reason
+from sot_tui.engine.daemon.hosting import get_read_only_reason
 print(get_read_only_reason(get_current_comm_home(), requested=False))
 """
 LANE_HELLO = b'{"id":1,"op":"hello","lane":1}\n'

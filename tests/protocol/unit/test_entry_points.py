@@ -12,7 +12,7 @@ import pytest
 from sot_tui import cli, sotd
 from sot_tui.agents import catalog
 from sot_tui.base import config, options, paths, processes
-from sot_tui.engine.upgrade import moving, restart
+from sot_tui.engine.daemon import moving, restart
 from sot_tui.setup import libraries
 from sot_tui.wire import bridge, topology, versions
 
@@ -49,7 +49,7 @@ def must_not_run(*_args):
     ],
 )
 def test_sotd_explains_bad_input_and_does_nothing(monkeypatch, capfd, command, code, message):
-    monkeypatch.setattr("sot_tui.engine.daemon.main", must_not_run)
+    monkeypatch.setattr("sot_tui.engine.daemon.foreground.main", must_not_run)
     monkeypatch.setattr(restart, "stop_daemon", must_not_run)
     monkeypatch.setattr(restart, "start_daemon_if_absent", must_not_run)
     monkeypatch.setattr(moving, "rewrite_paths_after_folder_move", must_not_run)

@@ -71,7 +71,7 @@ def _import_commands_and_daemon():
     from sot_tui.base import preload
 
     preload.import_reachable_modules = functools.cache(preload.import_reachable_modules)  # a fork need not search again
-    for module in ("sot_tui.engine.daemon", *MAIN_MODULES):
+    for module in ("sot_tui.engine.daemon.foreground", *MAIN_MODULES):
         preload.import_reachable_modules(module)
     package = Path(importlib.import_module("sot_tui.sotd").__file__).parent
     for file in (package / "cli.py", *(f for name in _COMMAND_PACKAGES for f in (package / name).rglob("[a-z]*.py"))):

@@ -11,9 +11,10 @@ import pytest
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.engine import folder_changes, hand_over
+from sot_tui.engine import folder_changes
 from sot_tui.engine.client import KeyPress
 from sot_tui.engine.core import EngineCore
+from sot_tui.engine.daemon import hand_over
 from sot_tui.engine.planned import stay_awake
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.fleet.values import Agent, Fleet

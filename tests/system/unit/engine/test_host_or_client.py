@@ -18,10 +18,10 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import CommHome
 from sot_tui.engine import fleet_events
 from sot_tui.engine.client import CommandOutcome, EventTopic, MarkTurnSeen, ReadEventLog, SnoozeWaitingAgent
-from sot_tui.engine.daemon import stop_when_idle
+from sot_tui.engine.daemon.foreground import stop_when_idle
+from sot_tui.engine.daemon.hand_over import DaemonHandover
+from sot_tui.engine.daemon.hosting import READ_ONLY_REQUESTED, TAKE_OVER_RETRY_SECS
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.hand_over import DaemonHandover
-from sot_tui.engine.hosting import READ_ONLY_REQUESTED, TAKE_OVER_RETRY_SECS
 from sot_tui.engine.service import Engine
 from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.engine.window.host_or_client import RACE_SECS, RECONNECT_SECS
@@ -207,7 +207,7 @@ ROW = RowSnapshot("ws-a-1", "a", "a", "/a", "claude", "ready")
 
 @pytest.fixture(autouse=True)
 def _patient_hand_over(monkeypatch):
-    monkeypatch.setattr("sot_tui.engine.hand_over.DAEMON_START_SECS", DEADLINE_SECS)
+    monkeypatch.setattr("sot_tui.engine.daemon.hand_over.DAEMON_START_SECS", DEADLINE_SECS)
 
 
 @pytest.fixture

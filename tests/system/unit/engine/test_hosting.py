@@ -20,7 +20,7 @@ from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.base.processes import UNKNOWN
 from sot_tui.comm import frames, inbox, registry
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.engine import client, hosting
+from sot_tui.engine import client
 from sot_tui.engine.client import (
     BroadcastResult,
     ClearStaleRegistryLock,
@@ -42,6 +42,7 @@ from sot_tui.engine.client import (
     SendMessage,
     SnoozeWaitingAgent,
 )
+from sot_tui.engine.daemon import hosting
 from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import AgentStateWhenSnoozed, EngineRole, MailCountStatus, RegistryReadStatus
 from tests.support.fake_system import MountedDisk

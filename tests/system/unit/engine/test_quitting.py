@@ -7,8 +7,9 @@ import pytest
 
 from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import CommHome
-from sot_tui.engine import daemon, hand_over, service_supervisor
-from sot_tui.engine.hosting import EngineWriteLock
+from sot_tui.engine import service_supervisor
+from sot_tui.engine.daemon import foreground, hand_over
+from sot_tui.engine.daemon.hosting import EngineWriteLock
 from sot_tui.engine.service import Engine
 from sot_tui.engine.window import connection, host_or_client
 from sot_tui.wire import daemon_lock
@@ -100,7 +101,7 @@ def test_daemon_outwaits_only_the_dashboard_that_started_it(comm_home, monkeypat
 
         def sleep(self, secs):
             self.elapsed += secs
-            if self.elapsed > 3 * daemon.PREDECESSOR_SECS:
+            if self.elapsed > 3 * foreground.PREDECESSOR_SECS:
                 dashboard.release()
 
     home = CommHome(str(comm_home), clock=Clock())
@@ -109,7 +110,7 @@ def test_daemon_outwaits_only_the_dashboard_that_started_it(comm_home, monkeypat
     if is_parent:
         monkeypatch.setattr(os, "getppid", os.getpid)
     waiting = EngineWriteLock(home, os.environ, "", process_kind="daemon")
-    error = daemon._acquire_daemon_lock(home, waiting)
+    error = foreground._acquire_daemon_lock(home, waiting)
     dashboard.release()
     waiting.release()
     assert (error == "") is is_parent

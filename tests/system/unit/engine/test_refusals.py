@@ -9,8 +9,8 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.control_socket.ops.command_receipts import RemoteCommandResultCache
 from sot_tui.engine.core import EngineCore
+from sot_tui.engine.daemon import restart
 from sot_tui.engine.limits.successors import HandOverService
-from sot_tui.engine.upgrade import restart
 from sot_tui.fleet.values import Fleet
 from sot_tui.work.review.store import ReviewStore
 from sot_tui.work.review.values import ReviewComment

@@ -10,7 +10,7 @@ import pytest
 from sot_tui.base import about, paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import CommHome
-from sot_tui.engine.upgrade import restart
+from sot_tui.engine.daemon import restart
 from sot_tui.setup import services
 from sot_tui.wire.daemon_lock import DaemonLockHolder
 from tests.support.fake_system import JumpingClock

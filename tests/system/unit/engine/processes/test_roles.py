@@ -10,9 +10,9 @@ import pytest
 
 from sot_tui.base import machine_name, paths, processes
 from sot_tui.comm.home import CommHome
-from sot_tui.engine import daemon, hosting
 from sot_tui.engine.client import SendPrompt, SetAwayMode
 from sot_tui.engine.core import EngineCore
+from sot_tui.engine.daemon import foreground, hosting
 from sot_tui.engine.window import connection, host_or_client, socket_client
 from sot_tui.fleet.values import EngineRole, Fleet
 from sot_tui.session import user_check
@@ -58,15 +58,17 @@ def test_upgrade_does_not_kill_a_holder_that_is_a_dashboard_newer_or_gone(home, 
     upcoming = iter(holders)
     monkeypatch.setattr(versions.about, "read_commit_time", lambda: "2")
     monkeypatch.setattr(daemon_lock, "find_current_lock_holder", lambda *_: next(upcoming))
-    monkeypatch.setattr(daemon, "os", SimpleNamespace(environ=os.environ, kill=lambda _, number: sent.append(number)))
-    daemon._replace_older_daemon(home, stand_in_lock(EngineRole.HOST))
+    monkeypatch.setattr(
+        foreground, "os", SimpleNamespace(environ=os.environ, kill=lambda _, number: sent.append(number))
+    )
+    foreground._replace_older_daemon(home, stand_in_lock(EngineRole.HOST))
     assert sent == signals
     assert not versions.is_engine_older_than_client(OLD._replace(process_kind="something else"))
 
 
 def test_daemon_refuses_to_start_if_another_listens_on_its_socket(home):
     lock = stand_in_lock(EngineRole.VIEWER, is_other_daemon_listening=True, path="/sot.sock")
-    assert "already listening" in daemon._acquire_daemon_lock(home, lock)
+    assert "already listening" in foreground._acquire_daemon_lock(home, lock)
 
 
 async def test_daemon_stops_if_its_lock_file_is_removed(home):
@@ -74,7 +76,7 @@ async def test_daemon_stops_if_its_lock_file_is_removed(home):
     stop = asyncio.Event()
     assert lock.try_lock_and_decide_role().role is EngineRole.HOST
     os.unlink(paths.daemon_lock_path(os.environ))
-    await daemon._stop_when_lock_lost(lock, stop)
+    await foreground._stop_when_lock_lost(lock, stop)
     lock.release()
     assert stop.is_set()
 
@@ -87,11 +89,11 @@ async def test_idle_daemon_stays_while_it_is_needed(home, monkeypatch, need):
             raise asyncio.CancelledError
 
     loop = SimpleNamespace(time=home.clock.monotonic)
-    monkeypatch.setattr(daemon, "asyncio", SimpleNamespace(sleep=sleep, get_running_loop=lambda: loop))
+    monkeypatch.setattr(foreground, "asyncio", SimpleNamespace(sleep=sleep, get_running_loop=lambda: loop))
     core = SimpleNamespace(home=home, get=lambda _: SimpleNamespace(is_running=need == "base check"))
     engine = SimpleNamespace(windows=int(need == "window"), fleet=Fleet(away=need == "away"), core=core)
     stop = asyncio.Event()
-    await asyncio.gather(daemon.stop_when_idle(engine, stop), return_exceptions=True)
+    await asyncio.gather(foreground.stop_when_idle(engine, stop), return_exceptions=True)
     assert stop.is_set() == (need is None)
 
 

@@ -13,10 +13,10 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.engine import core as core_module
 from sot_tui.engine.control_socket.ops.connection import PeerConnection
+from sot_tui.engine.daemon import restart
 from sot_tui.engine.mail import hub_link
 from sot_tui.engine.mail.filer import InboxDeliverer, InboxDeliverySuccess
 from sot_tui.engine.service import Engine
-from sot_tui.engine.upgrade import restart
 from sot_tui.engine.window import host_or_client
 from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.fleet.values import Fleet

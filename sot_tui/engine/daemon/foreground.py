@@ -23,12 +23,12 @@ from sot_tui.engine import event_log
 from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.client import ReadEventLog
 from sot_tui.engine.control_socket import listener
+from sot_tui.engine.daemon.hand_over import is_daemon_needed_after_exit
+from sot_tui.engine.daemon.hosting import EngineWriteLock
+from sot_tui.engine.daemon.restart import EXIT_TIMEOUT_SECS
 from sot_tui.engine.executors import SingleThreadExecutor
-from sot_tui.engine.hand_over import is_daemon_needed_after_exit
-from sot_tui.engine.hosting import EngineWriteLock
 from sot_tui.engine.service import Engine
 from sot_tui.engine.service_supervisor import wait_for_any_event, wait_for_event, wait_for_next_poll
-from sot_tui.engine.upgrade.restart import EXIT_TIMEOUT_SECS
 from sot_tui.fleet.values import EngineRole
 from sot_tui.wire import daemon_lock, versions
 

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import paths, program
 from sot_tui.base.git.check import CheckState
+from sot_tui.engine.daemon import restart
 from sot_tui.engine.terminals.row import TerminalPhase
-from sot_tui.engine.upgrade import restart
 from sot_tui.fleet.merges import count_pending_merges
 from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.roster import get_roster

@@ -1,0 +1,1 @@
+"""Which process runs the engine: starting, stopping and replacing a daemon, and handing over to one."""

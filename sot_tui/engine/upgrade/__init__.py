@@ -1,1 +1,0 @@
-"""Replaces a running daemon, and updates stored paths after a folder has moved."""
