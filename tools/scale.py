@@ -25,7 +25,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.comm.registry import Registry, RegistryWriteSucceeded, update_registry
 from sot_tui.comm.registry_lock import POLL_S, RegistryLockTimeout
-from sot_tui.engine.home.heartbeats import PASS_SECS
+from sot_tui.engine.comm.heartbeats import PASS_SECS
 from sot_tui.hooks.heartbeat import MIN_INTERVAL_SECS
 from sot_tui.hooks.hook_events import STATUS_REFRESH_SECS
 

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.checks.service import CheckService
+from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.git.status import GitStatusService
-from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.lifecycle.versions import VersionTracker
 from sot_tui.engine.pulls.polling import PullRequestPoller
 from sot_tui.engine.sessions.session_watch import create_session_watcher

@@ -19,6 +19,10 @@ from sot_tui.engine.answers import away, commands as answer_commands, identical,
 from sot_tui.engine.checks import commands as check_commands
 from sot_tui.engine.checks.absence import AbsenceTracker
 from sot_tui.engine.client import IN_PROCESS, Command, CommandOrigin, EventTopic, TerminalUnavailable
+from sot_tui.engine.comm import commands as home_commands
+from sot_tui.engine.comm.heartbeats import RegistryHeartbeatSender
+from sot_tui.engine.comm.home_scan import MessageFolderScanner
+from sot_tui.engine.comm.initializer import MailFolderInitializer
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.core import LAST_SEEN_SECS, TICK_SECS, EngineCore, EngineOptions
 from sot_tui.engine.daemon.hosting import TAKE_OVER_RETRY_SECS, EngineWriteLock
@@ -27,10 +31,6 @@ from sot_tui.engine.fleet_events import ServiceFailed, ServiceRecovered
 from sot_tui.engine.git import commands as git_commands
 from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.history import service as history_commands
-from sot_tui.engine.home import commands as home_commands
-from sot_tui.engine.home.heartbeats import RegistryHeartbeatSender
-from sot_tui.engine.home.home_scan import MessageFolderScanner
-from sot_tui.engine.home.initializer import MailFolderInitializer
 from sot_tui.engine.lifecycle import commands as lifecycle_commands, task_mail
 from sot_tui.engine.limits import continuing as limit_commands
 from sot_tui.engine.mail import commands as mail_commands

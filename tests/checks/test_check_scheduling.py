@@ -15,7 +15,7 @@ from sot_tui.engine.checks import base_trial, commands, jobs, service
 from sot_tui.engine.checks.service import CheckService
 from sot_tui.engine.checks.store import CheckRecord, CheckRequest
 from sot_tui.engine.client import ReadCheckOutput, RunCheck
-from sot_tui.engine.home.home_scan import MessageFolderScanner
+from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.jobs.worker_process import WorkerDiedError
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.sessions.session_watch import create_session_watcher

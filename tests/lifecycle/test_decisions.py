@@ -13,7 +13,7 @@ from sot_tui.base.git.check import TurnEnd
 from sot_tui.base.git.decision_file import read_decisions
 from sot_tui.base.text import short_hash
 from sot_tui.engine.client import AcceptTask, RejectTask, ReopenTask, StopAgentTerminal
-from sot_tui.engine.home.home_scan import MessageFolderScanner
+from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.lifecycle import commands, versions
 from sot_tui.engine.lifecycle.store import DecisionStore
 from sot_tui.engine.lifecycle.versions import VersionTracker, read_version

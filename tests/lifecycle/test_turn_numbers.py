@@ -10,7 +10,7 @@ from sot_tui.agents.report import BLOCKED, DONE, ERROR, IDLE, WORKING
 from sot_tui.base import paths
 from sot_tui.base.git.decisions import Decision
 from sot_tui.base.git.turn_mark import TurnMark
-from sot_tui.engine.home.home_scan import MessageFolderScanner
+from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.turns.turn_numbers import TurnCounter
 from sot_tui.fleet.lifecycle.facts import identify_stop

@@ -9,7 +9,7 @@ from sot_tui.agents.transcripts.summaries.summary import EMPTY
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.git.check import TurnEnd
 from sot_tui.base.git.decisions import Decision
-from sot_tui.engine.home.heartbeats import find_resting_tasks
+from sot_tui.engine.comm.heartbeats import find_resting_tasks
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.status import explain_why_mail_must_wait
 from sot_tui.fleet.planned import readiness

@@ -21,8 +21,8 @@ from sot_tui.engine.checks.jobs import CheckJobs
 from sot_tui.engine.checks.lapses import LapseDetector
 from sot_tui.engine.checks.merged_tasks import MergedTaskTracker
 from sot_tui.engine.checks.store import CheckRecord, CheckStore
+from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.features import add_service
-from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.service_supervisor import SHARED_TICK_SECS, wait_for_next_poll
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.services import TerminalServices

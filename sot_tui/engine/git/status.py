@@ -12,9 +12,9 @@ from time import monotonic
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.checks.service import CheckService
+from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.features import add_service
-from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.lifecycle.status import decide_agent_phase

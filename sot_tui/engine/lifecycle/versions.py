@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.git.decisions import DecidedWork, Decision, Resolution
 from sot_tui.base.git.status import GitStatus
+from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.features import add_service
 from sot_tui.engine.git.status import GitStatusService
-from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.lifecycle.followers import FollowerTracker
 from sot_tui.engine.lifecycle.resolutions import follow_resolution
 from sot_tui.engine.lifecycle.store import DecisionStore

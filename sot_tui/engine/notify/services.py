@@ -7,11 +7,11 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import CommandOrigin, CommandOriginChannel, EventTopic
+from sot_tui.engine.comm.heartbeats import RegistryHeartbeatSender
+from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.core import SHUTDOWN_SECS, EngineCore
 from sot_tui.engine.features import add_service
-from sot_tui.engine.home.heartbeats import RegistryHeartbeatSender
-from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 
 if TYPE_CHECKING:

@@ -10,7 +10,7 @@ from functools import cache, partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
-from sot_tui.engine.home.home_scan import MessageFolderScanner
+from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.jobs.runner import JobRunner
 from sot_tui.engine.planned import resources
 from sot_tui.engine.planned.judge import POLL_SECS, ConditionJudge

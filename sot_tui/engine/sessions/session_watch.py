@@ -24,9 +24,9 @@ from sot_tui.engine import folder_changes
 from sot_tui.engine.answers.pending import PendingRequests
 from sot_tui.engine.answers.plan_requests import PlanApprovalTracker
 from sot_tui.engine.answers.server_requests import ServerRequestTracker, SubagentDialogCloser
+from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import ServiceFailed, ServiceRecovered
-from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
 from sot_tui.engine.sessions.process_exits import ProcessExitWatcher
 from sot_tui.engine.terminals.services import TerminalServices

@@ -12,11 +12,11 @@ from sot_tui.agents import conversations
 from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.client import EventTopic
+from sot_tui.engine.comm.heartbeats import RegistryHeartbeatSender
+from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.commands import EngineUnavailable
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.features import add_service
-from sot_tui.engine.home.heartbeats import RegistryHeartbeatSender
-from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.mail.admission import admit_mail
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.engine.terminals.dialogs import TerminalDialogController

@@ -66,7 +66,7 @@ async def test_no_row_is_stamped_while_a_recover_dialog_is_open(
     """Duties that write the registry rest while a recover dialog is open: every writer reclaims a dead lock."""
     del start_row_manager
     monkeypatch.setenv("SOT_SELF_HOST", "box")
-    monkeypatch.setattr("sot_tui.engine.home.heartbeats.TICK_SECS", 0.05)
+    monkeypatch.setattr("sot_tui.engine.comm.heartbeats.TICK_SECS", 0.05)
     project = comm_home.parent / "api"
     project.mkdir()
     async with Engine(CommHome(str(comm_home)), os.environ) as engine:

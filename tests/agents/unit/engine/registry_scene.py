@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.comm import registry_lock
-from sot_tui.engine.home.registry_observer import RegistryAndLockReader
+from sot_tui.engine.comm.registry_observer import RegistryAndLockReader
 from tests.support.state_scene import make_fleet
 
 

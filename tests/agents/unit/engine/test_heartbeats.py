@@ -8,11 +8,11 @@ import pytest
 import sot_tui.engine.service  # noqa: F401  (it registers the handlers of the commands)
 from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.client import RemoveStaleAddress
+from sot_tui.engine.comm.heartbeats import DEAD_LOCK_SECS, PASS_SECS, RegistryHeartbeatSender
+from sot_tui.engine.comm.registry_observer import RegistryAndLockReader
 from sot_tui.engine.command_types.locks import PauseRegistryWrites
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.fleet_events import RegistryLoadFailed
-from sot_tui.engine.home.heartbeats import DEAD_LOCK_SECS, PASS_SECS, RegistryHeartbeatSender
-from sot_tui.engine.home.registry_observer import RegistryAndLockReader
 from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.fleet.values import RegistryReadResult, RegistryReadStatus
 from tests.agents.unit.engine.registry_scene import forget_cleared_locks, load_registry, lock_registry

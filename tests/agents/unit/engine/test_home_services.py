@@ -10,9 +10,9 @@ import pytest
 from sot_tui.base.errors import UnreadableError
 from sot_tui.comm import registry_lock
 from sot_tui.engine.client import LockRecoveryStatus
-from sot_tui.engine.home.home_scan import MessageFolderScanner
-from sot_tui.engine.home.initializer import MailFolderInitializer
-from sot_tui.engine.home.registry_observer import RegistryAndLockReader
+from sot_tui.engine.comm.home_scan import MessageFolderScanner
+from sot_tui.engine.comm.initializer import MailFolderInitializer
+from sot_tui.engine.comm.registry_observer import RegistryAndLockReader
 from sot_tui.engine.mail.user_store import open_window_store
 from sot_tui.fleet.values import EngineRole
 from tests.agents.unit.engine.registry_scene import forget_cleared_locks, load_registry, lock_registry

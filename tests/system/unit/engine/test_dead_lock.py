@@ -12,8 +12,8 @@ from sot_tui.base import paths
 from sot_tui.base.clock import SystemClock
 from sot_tui.comm import registry
 from sot_tui.engine.client import ClearStaleRegistryLock, MarkTurnSeen
+from sot_tui.engine.comm import heartbeats
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.home import heartbeats
 from sot_tui.engine.service import Engine
 from tests.support.forking import preloaded
 from tests.support.polling import eventually

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.engine.home.initializer import MailFolderInitializer
+from sot_tui.engine.comm.initializer import MailFolderInitializer
 from sot_tui.engine.service import Engine
 from tests.support.polling import eventually
 

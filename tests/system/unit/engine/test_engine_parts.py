@@ -14,10 +14,10 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.client import ANOTHER_WRITER, LockRecoveryStatus
+from sot_tui.engine.comm import home_watch
+from sot_tui.engine.comm.registry_observer import RegistryAndLockReader
 from sot_tui.engine.executors import GrowingThreadPool, SingleThreadExecutor
 from sot_tui.engine.fleet_events import FleetEvent, ServiceFailed, ServiceRecovered
-from sot_tui.engine.home import home_watch
-from sot_tui.engine.home.registry_observer import RegistryAndLockReader
 from sot_tui.engine.mail import operator
 from sot_tui.engine.service_supervisor import (
     FIRST_BACKOFF_SECS,

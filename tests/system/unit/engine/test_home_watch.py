@@ -11,9 +11,9 @@ import pytest
 
 from sot_tui.comm import frames, inbox, mounts
 from sot_tui.comm.home import CommHome, ensure_comm_home
+from sot_tui.engine.comm import home_watch
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.executors import SingleThreadExecutor
-from sot_tui.engine.home import home_watch
 from sot_tui.engine.mail.mail_service import MailService
 from sot_tui.engine.mail.user_store import WindowStateStore
 from sot_tui.engine.service_supervisor import cancel_and_wait

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.engine.home import heartbeats
+from sot_tui.engine.comm import heartbeats
 from tests.support.fake_system import EPOCH, JumpingClock, MountedDisk
 
 if TYPE_CHECKING:

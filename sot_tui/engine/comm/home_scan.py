@@ -14,10 +14,10 @@ from sot_tui.base.errors import describe_error
 from sot_tui.base.git.shell_landings import read_landing_folders
 from sot_tui.comm import registry
 from sot_tui.engine.client import EventTopic
+from sot_tui.engine.comm.home_watch import MailboxChangeTracker, watch_mail_folder
+from sot_tui.engine.comm.registry_observer import RegistryAndLockReader
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import ServiceFailed, ServiceRecovered, UnreadCountsUpdated
-from sot_tui.engine.home.home_watch import MailboxChangeTracker, watch_mail_folder
-from sot_tui.engine.home.registry_observer import RegistryAndLockReader
 from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
 from sot_tui.fleet.reading.scan import LOCK_RECHECK_SECS

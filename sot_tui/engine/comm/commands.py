@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
 from sot_tui.engine.client import CommandOutcome, EventLogPage, EventTopic, ReadEventLog, RemoveStaleAddress
+from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.command_types import locks
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.fleet_events import RegistryLockInspected
-from sot_tui.engine.home.home_scan import MessageFolderScanner
 from sot_tui.engine.mail import operator
 from sot_tui.engine.mail.mail_service import create_mail_service
 
