@@ -31,7 +31,7 @@ import sys
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work.checks.run import TurnCheck
 from sot_tui.work.checks.values import CheckDetails
-from sot_tui.work.merge.context import MergeContext
+from sot_tui.work.merges.context import MergeContext
 from sot_tui.work.working_copy import question, values
 question.save_answer(sys.argv[1], values.ProjectRecipe(check=sys.argv[2]))
 context = MergeContext(get_current_comm_home(), list, print, len)

@@ -16,7 +16,7 @@ from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import changes, git
 from sot_tui.work.branches import landed, refs, start_point
-from sot_tui.work.merge import records
+from sot_tui.work.merges import records
 from sot_tui.work.pulls import matching, tracking
 from sot_tui.work.timed_process import GitReader
 

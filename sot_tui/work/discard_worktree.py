@@ -13,7 +13,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.task_text import make_worktree_name
 from sot_tui.work import git, new_worktree, remove_worktree, worktree_journal, worktrees
 from sot_tui.work.branches import landed, refs
-from sot_tui.work.merge import target as targets, uncommitted
+from sot_tui.work.merges import target as targets, uncommitted
 
 if TYPE_CHECKING:
     from sot_tui.work.git import Repository

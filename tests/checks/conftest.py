@@ -1,9 +1,9 @@
 import pytest
 
 from sot_tui.comm.home import CommHome
-from sot_tui.work.merge.context import MergeContext
+from sot_tui.work.merges.context import MergeContext
 from tests.checks.workshop import Workshop
-from tests.merging.conftest import box, forked_subprocesses, machine, open_dashboard, project
+from tests.merges.conftest import box, forked_subprocesses, machine, open_dashboard, project
 from tests.support.fake_system import JumpingClock
 from tests.unattended.stand_ins import NOW
 

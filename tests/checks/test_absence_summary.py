@@ -19,7 +19,7 @@ from sot_tui.fleet.checks import morning
 from sot_tui.fleet.checks.morning import LONG_ABSENCE_SECS
 from sot_tui.fleet.merges import MergedTask, MergeQueueEntry, MergeState
 from sot_tui.fleet.values import Absence, Fleet
-from sot_tui.work.merge import records
+from sot_tui.work.merges import records
 from tests.support.simulated_engine import settle
 from tests.unattended.stand_ins import (
     AGENT,

@@ -6,8 +6,8 @@ import pytest
 
 from sot_tui.engine.checks import lapses
 from tests.checks.workshop import wait_for_check
-from tests.merging.queue.test_merge_queue import wait_until_gone
-from tests.merging.queue_driver import restart_after_kill
+from tests.merges.queue.test_merge_queue import wait_until_gone
+from tests.merges.queue_driver import restart_after_kill
 from tests.support.polling import until
 
 

@@ -18,7 +18,7 @@ from sot_tui.engine.client import ReadCheckOutput, RemovePrompt, RunCheck, StopT
 from sot_tui.fleet.values import PromptQueue, QueuedPrompt
 from sot_tui.work.checks.run import TurnCheck
 from sot_tui.work.checks.values import CheckDetails
-from sot_tui.work.merge.context import MergeContext
+from sot_tui.work.merges.context import MergeContext
 from tests.checks.without_workers import AFTER_TURN, CHECKING, FAILED, INPUTS, NEXT_TURN, NOT_RUN, PASSED, checks
 from tests.unattended.stand_ins import AGENT, EXITED, FINISHED, FOLDER, engine, make_agent, make_queue
 

@@ -12,7 +12,7 @@ from sot_tui.fleet.values import Absence, Fleet
 from sot_tui.screens.checks.pauses import InputPauses
 from tests.checks.test_tries import heard, start_task
 from tests.checks.workshop import wait_for_check
-from tests.merging.queue_driver import restart_after_kill
+from tests.merges.queue_driver import restart_after_kill
 from tests.support.polling import until
 from tests.support.screens.real_engine import put_entries
 from tests.system.live.conftest import topic

@@ -6,7 +6,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.git.check import CheckState
 from sot_tui.work import changes, new_worktree
 from sot_tui.work.conflict_forecast import ConflictForecaster
-from tests.merging.queue_driver import enqueue, states, wait_for_batch
+from tests.merges.queue_driver import enqueue, states, wait_for_batch
 
 
 def list_changes(tree):

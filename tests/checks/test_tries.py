@@ -3,7 +3,7 @@
 import pytest
 
 from tests.checks.workshop import request_tries, wait_for_check
-from tests.merging.queue_driver import restart_after_kill
+from tests.merges.queue_driver import restart_after_kill
 from tests.support.polling import until
 from tests.support.programs import build_shebang
 from tests.unattended.short_waits import NO_PLUGIN

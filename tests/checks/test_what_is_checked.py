@@ -14,7 +14,7 @@ from sot_tui.work.checks.output import pick_failure_line
 from sot_tui.work.checks.steps import keep_only_tests
 from sot_tui.work.checks.stray_files import list_main_checkout_changes
 from sot_tui.work.checks.values import CheckDetails, CheckInputs
-from sot_tui.work.merge import locking
+from sot_tui.work.merges import locking
 from sot_tui.work.working_copy import approval, question
 from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.checks.workshop import stop

@@ -14,10 +14,10 @@ from sot_tui.fleet.values import Fleet
 from sot_tui.work import new_worktree
 from sot_tui.work.checks.run import TurnCheck
 from sot_tui.work.checks.values import CheckDetails
-from sot_tui.work.merge.context import MergeContext, MergeFailureReason, MergeStoppedError
+from sot_tui.work.merges.context import MergeContext, MergeFailureReason, MergeStoppedError
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
-from tests.merging.project import LONG_AGO
+from tests.merges.project import LONG_AGO
 from tests.support.polling import until
 
 NO_EARLIER_CHECK = CheckDetails()

@@ -18,7 +18,7 @@ from sot_tui.verbs import send
 from sot_tui.verbs.questions import wait
 from sot_tui.verbs.shared import agent_lookup, attaching
 from sot_tui.verbs.worktree import asking
-from sot_tui.work.merge.context import MergeResult
+from sot_tui.work.merges.context import MergeResult
 from sot_tui.work.review.store import ReviewStore
 from sot_tui.work.review.values import ReviewComment
 from tests.support.fake_system import JumpingClock

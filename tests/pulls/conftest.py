@@ -1,6 +1,6 @@
 import pytest
 
-from tests.merging.conftest import box, machine, project
+from tests.merges.conftest import box, machine, project
 from tests.pulls.local_github import github
 from tests.support.forking.preloaded import forked_subprocesses
 

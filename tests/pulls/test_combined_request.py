@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.github.values import CombinedTask
 from sot_tui.work.pulls.combined import links, text
-from tests.merging.queue_driver import read_merges, restart_after_kill, wait_for_batch
+from tests.merges.queue_driver import read_merges, restart_after_kill, wait_for_batch
 from tests.pulls.local_gitea import gitea
 from tests.pulls.local_github import git, let_a_minute_pass
 from tests.support.polling import until

@@ -16,8 +16,8 @@ from sot_tui.github.cache import PullRequestCache
 from sot_tui.github.values import MERGED, PullRequestStatus
 from sot_tui.verbs.worktree import merge, pull_request
 from sot_tui.work import remove_worktree, worktrees
-from sot_tui.work.merge import cleanup, workbench
-from sot_tui.work.merge.context import MergeContext, MergeFailureReason, MergeStoppedError
+from sot_tui.work.merges import cleanup, workbench
+from sot_tui.work.merges.context import MergeContext, MergeFailureReason, MergeStoppedError
 from sot_tui.work.project import ProjectSettings
 from sot_tui.work.pulls import plan as plans, push, steps, wording
 from sot_tui.work.pulls.description import PullRequestText

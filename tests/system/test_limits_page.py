@@ -49,7 +49,7 @@ from sot_tui.wire import client as socket_client
 from sot_tui.wire.machines import stored, untrusted
 from sot_tui.work import changes, diff, project
 from sot_tui.work.checks import changed_tests
-from sot_tui.work.merge import passed_trees
+from sot_tui.work.merges import passed_trees
 from sot_tui.work.pulls import feedback, query
 from sot_tui.work.review import reviewer_run
 from sot_tui.work.working_copy import teardown

@@ -24,7 +24,7 @@ from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.queue_file import StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import Fleet, PromptQueue, QueuedPrompt, RowSnapshot
-from sot_tui.work.merge import records
+from sot_tui.work.merges import records
 from tests.support.definitions import KnowsBuiltInAgents
 from tests.support.fake_system import EPOCH as NOW
 from tests.support.simulated_engine import simulate

@@ -7,7 +7,7 @@ from sot_tui.work import new_worktree
 from sot_tui.work.branches import base_branch, refs, stacked
 from sot_tui.work.timed_process import GitReader
 from sot_tui.work.worktrees import ORIGIN_FILE, WorktreeOrigin
-from tests.merging.prepared import repo
+from tests.merges.prepared import repo
 
 __all__ = ["repo"]
 

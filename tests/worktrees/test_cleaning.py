@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from tests.merging.conftest import box, project
+from tests.merges.conftest import box, project
 from tests.support.machine import AgentInRow, machine
 from tests.support.polling import until
 

@@ -6,7 +6,7 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.work.branches import landed, patches, stacked
 from sot_tui.work.timed_process import GitReader
 from tests.changes.repos import files_below
-from tests.merging.prepared import repo
+from tests.merges.prepared import repo
 
 __all__ = ["repo"]
 

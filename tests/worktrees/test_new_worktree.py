@@ -9,7 +9,7 @@ from sot_tui.work import changes, git, new_worktree, worktree_hooks, worktree_st
 from sot_tui.work.branches import start_point
 from sot_tui.work.working_copy import disposable, setup_command
 from sot_tui.work.worktree_journal import CREATION
-from tests.merging.prepared import repo
+from tests.merges.prepared import repo
 from tests.worktrees.linked import fail_git, interrupt, list_unfinished, tree
 
 __all__ = ["repo", "tree"]

@@ -27,7 +27,7 @@ from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.checks.wording import describe_check
 from sot_tui.work.checks.inputs import read_inputs_again
 from sot_tui.work.checks.values import CheckDetails, CheckReport
-from sot_tui.work.merge.context import MergeStage
+from sot_tui.work.merges.context import MergeStage
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -70,7 +70,7 @@ class MergedTaskTracker:
 
 def _find_merge_commit(home: CommHome, task: MergedTask) -> str:
     """Return the commit with which a task's last turn was merged, or "" if it is not known to be merged."""
-    from sot_tui.work.merge import records  # noqa: PLC0415  (not in the first frame)
+    from sot_tui.work.merges import records  # noqa: PLC0415  (not in the first frame)
 
     folder = os.path.realpath(task.folder)
     check = task.check

@@ -16,7 +16,7 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.peer_mail import count_senders
 from sot_tui.work.checks.inputs import find_repository_without_git
 from sot_tui.work.checks.values import CheckReport
-from sot_tui.work.merge.prompts import build_unlanded_work_note
+from sot_tui.work.merges.prompts import build_unlanded_work_note
 
 if TYPE_CHECKING:
     from sot_tui.base.git.check import WorkCheck

@@ -13,7 +13,7 @@ from sot_tui.work.checks.base import try_base
 from sot_tui.work.checks.run import TurnCheck
 from sot_tui.work.checks.untested import advance_search
 from sot_tui.work.checks.values import CheckDetails
-from sot_tui.work.merge.context import MergeContext
+from sot_tui.work.merges.context import MergeContext
 from sot_tui.work.priority import NICENESS
 
 SEARCH_NICENESS = 19

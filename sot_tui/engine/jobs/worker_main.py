@@ -18,7 +18,7 @@ from sot_tui.work import project
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.work.merge.context import MergeStage
+    from sot_tui.work.merges.context import MergeStage
 
 _REPORT_SECS = 0.1
 

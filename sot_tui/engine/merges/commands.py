@@ -44,7 +44,7 @@ from sot_tui.github.cache import PullRequestCache
 from sot_tui.github.values import RequestEnd
 from sot_tui.history.agent_task import read_task
 from sot_tui.work import git, removal, worktrees
-from sot_tui.work.merge.context import MergeFailureReason
+from sot_tui.work.merges.context import MergeFailureReason
 from sot_tui.work.pulls import description
 
 if TYPE_CHECKING:

@@ -1,4 +1,4 @@
-"""Turns a stored merge or undo back into a plan for `work/merge/` to execute, in the worker process.
+"""Turns a stored merge or undo back into a plan for `work/merges/` to execute, in the worker process.
 
 When a queued merge starts, it is planned again, and runs only if the new plan matches what the user confirmed. A merge
 is safe to retry, and is never made twice. If the first attempt already committed the agent's uncommitted files (called
@@ -15,9 +15,9 @@ from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.git.landing import NO_COMMITS
 from sot_tui.github.cache import PullRequestCache
 from sot_tui.work import git
-from sot_tui.work.merge import landing, locking, messages, plan as plans, planning, records, steps, uncommitted, undo
-from sot_tui.work.merge.context import MergeContext, MergeResult, MergeStoppedError
-from sot_tui.work.merge.upstream import UpstreamFetcher
+from sot_tui.work.merges import landing, locking, messages, plan as plans, planning, records, steps, uncommitted, undo
+from sot_tui.work.merges.context import MergeContext, MergeResult, MergeStoppedError
+from sot_tui.work.merges.upstream import UpstreamFetcher
 from sot_tui.work.pulls.combined import sending
 from sot_tui.work.remove_worktree import RemovalConsent
 

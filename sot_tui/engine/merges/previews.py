@@ -24,8 +24,8 @@ from sot_tui.fleet.queries.branch_titles import replace_branches
 from sot_tui.github.cache import PullRequestCache
 from sot_tui.work import gh, git, worktrees
 from sot_tui.work.checks.inputs import find_unapproved_command
-from sot_tui.work.merge import cleanup, messages, order, passed_trees, plan as plans, planning, undo, wording
-from sot_tui.work.merge.upstream import UpstreamFetcher
+from sot_tui.work.merges import cleanup, messages, order, passed_trees, plan as plans, planning, undo, wording
+from sot_tui.work.merges.upstream import UpstreamFetcher
 from sot_tui.work.pulls.combined import following
 from sot_tui.work.pulls.combined.plan import explain_unseen_work, group_by_target, plan_combined_request, uses_gh
 from sot_tui.work.remove_worktree import RemovalConsent
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.comm.home import CommHome
-    from sot_tui.work.merge.plan import MergePlan
+    from sot_tui.work.merges.plan import MergePlan
 
 
 class AgentToMerge(NamedTuple):

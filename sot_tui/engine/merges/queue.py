@@ -32,7 +32,7 @@ from sot_tui.fleet.merges import UNDOING, MergeQueueEntry, MergeState, count_pen
 from sot_tui.fleet.queries import branch_titles
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import mark_present
-from sot_tui.work.merge.context import MergeResult
+from sot_tui.work.merges.context import MergeResult
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

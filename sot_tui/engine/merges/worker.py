@@ -21,7 +21,7 @@ from sot_tui.engine.merges.store import MergeJob
 from sot_tui.github.values import CombinedRequest
 from sot_tui.work import removal
 from sot_tui.work.decisions import obstacles
-from sot_tui.work.merge.context import MergeContext, MergeResult
+from sot_tui.work.merges.context import MergeContext, MergeResult
 from sot_tui.work.pulls.combined import following
 from sot_tui.work.remove_worktree import RemovalConsent
 

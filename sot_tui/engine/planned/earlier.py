@@ -19,7 +19,7 @@ from sot_tui.fleet.planned.task_list import fingerprint
 from sot_tui.fleet.planned.values import RESEMBLES, PlanWarning
 from sot_tui.work import git
 from sot_tui.work.branches import landed
-from sot_tui.work.merge import records
+from sot_tui.work.merges import records
 from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:

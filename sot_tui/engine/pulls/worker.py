@@ -25,7 +25,7 @@ from sot_tui.engine.command_types.pulls import (
 from sot_tui.engine.command_types.released_texts import NO_GITHUB_REMOTE
 from sot_tui.engine.jobs.worker_main import ProgressReporter, WorkerConnection, receive_and_run_one_task
 from sot_tui.work import checkout
-from sot_tui.work.merge.context import MergeContext
+from sot_tui.work.merges.context import MergeContext
 from sot_tui.work.pulls import description, feedback, steps, wording
 from sot_tui.work.pulls.plan import PullRequestPlan, PullRequestStep, plan_pull_request
 from sot_tui.work.pulls.remotes import NotOnGitHubError

@@ -20,7 +20,7 @@ from sot_tui.screens.checks.line_text import prefers_pull_request
 from sot_tui.screens.checks.sending import send_failure
 from sot_tui.screens.dialogs.full_screen_question import FullScreenQuestionScreen
 from sot_tui.screens.list import accepted, answering
-from sot_tui.screens.merging import follow_up, obstacle_text, unblocking
+from sot_tui.screens.merges import follow_up, obstacle_text, unblocking
 from sot_tui.screens.planned import task_actions
 from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary
 from sot_tui.screens.prompts.recipients import can_write_to, get_prompt_draft

@@ -29,7 +29,7 @@ from sot_tui.screens.changes.open_task import OpenTask, ReviewSurface
 from sot_tui.screens.changes.read_ahead import TaskReading
 from sot_tui.screens.changes.review_request import request_or_cancel_review
 from sot_tui.screens.list import accepted
-from sot_tui.screens.merging.opening import open_merge_dialog
+from sot_tui.screens.merges.opening import open_merge_dialog
 from sot_tui.screens.results.page import lay_out_page
 from sot_tui.screens.text_box.attaching import Destination
 from sot_tui.screens.text_box.box import TextBox

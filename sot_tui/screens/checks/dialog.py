@@ -17,7 +17,7 @@ from sot_tui.screens.base_screen import OPENING, Dialog
 from sot_tui.screens.checks.sending import send_failure
 from sot_tui.screens.dialogs.project import open_project_dialog
 from sot_tui.screens.list.accepted import is_rejected
-from sot_tui.screens.merging import follow_up
+from sot_tui.screens.merges import follow_up
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
 

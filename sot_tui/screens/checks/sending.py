@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.screens.merging import follow_up
+from sot_tui.screens.merges import follow_up
 from sot_tui.screens.prompts.sending import start_sending, wait_until_queued
 
 if TYPE_CHECKING:

@@ -18,7 +18,7 @@ from sot_tui.screens.changes import status_text
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.list import accepted, pane_actions, replying, wording
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
-from sot_tui.screens.merging import obstacle_text
+from sot_tui.screens.merges import obstacle_text
 from sot_tui.screens.planned import wording as planned
 from sot_tui.screens.prompts.recipients import can_write_to
 

@@ -15,7 +15,7 @@ from sot_tui.screens import show
 from sot_tui.screens.changes import status_text
 from sot_tui.screens.checks.line_text import format_check_badge, format_check_summary, format_headline, is_told_by_check
 from sot_tui.screens.list import wording
-from sot_tui.screens.merging import obstacle_text, progress_text
+from sot_tui.screens.merges import obstacle_text, progress_text
 from sot_tui.screens.prompts.bar import format_queued_prompt_count
 from sot_tui.screens.widgets.lines import StyledTextSpan
 

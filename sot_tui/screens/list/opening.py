@@ -107,7 +107,7 @@ class OpeningActions(ActionGroup):
         self._screen.start_worker(lambda: request_or_cancel_review(self._screen, machine, line))
 
     def action_merge(self) -> None:
-        from sot_tui.screens.merging.opening import open_merge_dialog
+        from sot_tui.screens.merges.opening import open_merge_dialog
 
         lines = self._selection.entries_to_merge or [self._selection.get_selected_entry_or_raise()]
         open_merge_dialog(self._screen.app, self.window_state, lines)
@@ -126,13 +126,13 @@ class OpeningActions(ActionGroup):
 
     @in_worker(OPENING)
     async def _unblock(self, machine: WindowState, line: AgentListEntry) -> None:
-        from sot_tui.screens.merging.unblocking import unblock
+        from sot_tui.screens.merges.unblocking import unblock
 
         _, outcome = await unblock(machine, line)
         machine.show_command_result(outcome)
 
     def action_merge_queue(self) -> None:
-        from sot_tui.screens.merging.queue_dialog import MergeQueueDialog
+        from sot_tui.screens.merges.queue_dialog import MergeQueueDialog
 
         self._open(MergeQueueDialog(self.window_state))
 

@@ -24,7 +24,7 @@ from sot_tui.engine.client import (
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
-from sot_tui.screens.merging import follow_up
+from sot_tui.screens.merges import follow_up
 from sot_tui.screens.pulls import jobs
 from sot_tui.screens.pulls.paged_text import MustReadTextView
 from sot_tui.screens.text_box.sanitized import SanitizedTextArea

@@ -17,7 +17,7 @@ from sot_tui.engine.client import CommandOutcome, MarkPullRequestFeedbackHandled
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
-from sot_tui.screens.merging import follow_up
+from sot_tui.screens.merges import follow_up
 from sot_tui.screens.pulls import jobs
 from sot_tui.screens.pulls.paged_text import MustReadTextView
 from sot_tui.screens.widgets.status_lines import KeyHintLine

@@ -30,7 +30,7 @@ _BRANCH_UPKEEP_PROMPT = re.compile(
     r"|Earlier commits of your branch \S+ were merged into "
     r"|Please commit your work on \S+, so that "
 )
-"""Matches the start of the prompts in `work/merge/prompts.py` that ask for no new work."""
+"""Matches the start of the prompts in `work/merges/prompts.py` that ask for no new work."""
 _COMMAND = r"`(?s:.*?)`"
 """A project's command in backticks. It may have several lines."""
 _FAILS_IN_LANDING = r".* fails on (?:a clean checkout of|\S+ merged with) "

@@ -20,8 +20,8 @@ from sot_tui.screens.changes import status_text
 from sot_tui.screens.changes.threads import run_in_daemon_thread
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.list.wording import quote_task_in_folder
-from sot_tui.screens.merging import obstacle_text
-from sot_tui.screens.merging.progress_text import format_merge_summary_for_agent_list
+from sot_tui.screens.merges import obstacle_text
+from sot_tui.screens.merges.progress_text import format_merge_summary_for_agent_list
 from sot_tui.screens.results.exchanges import Exchange, describe_failure_in_prompt, read_first_and_last_exchange
 from sot_tui.screens.results.messages import describe_messages, read_task_messages
 from sot_tui.screens.widgets.lines import StyledTextSpan

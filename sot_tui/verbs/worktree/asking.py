@@ -16,7 +16,7 @@ from sot_tui.verbs.shared.console import print_result
 from sot_tui.wire import endpoints
 from sot_tui.wire.local_engine import NOT_JOINED, NOT_RUNNING, EngineRefusal, LocalEngineClient
 from sot_tui.wire.prompts import send_prompt
-from sot_tui.work.merge.context import MergeFailureReason, MergeResult
+from sot_tui.work.merges.context import MergeFailureReason, MergeResult
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

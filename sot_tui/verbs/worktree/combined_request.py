@@ -14,8 +14,8 @@ from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.github.cache import PullRequestCache
 from sot_tui.verbs.shared.console import print_result, print_stderr
 from sot_tui.work import git, project
-from sot_tui.work.merge import order, plan as plans, planning
-from sot_tui.work.merge.upstream import UpstreamFetcher
+from sot_tui.work.merges import order, plan as plans, planning
+from sot_tui.work.merges.upstream import UpstreamFetcher
 from sot_tui.work.pulls.combined import following
 from sot_tui.work.pulls.combined.plan import CombinedRequestPlan, group_by_target, plan_combined_request, uses_gh
 
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values import Fleet
     from sot_tui.verbs.worktree.merge_plan_text import PlannedMerge
-    from sot_tui.work.merge.context import MergeContext
+    from sot_tui.work.merges.context import MergeContext
 
 _SENT = frozenset({Phase.LANDING, Phase.LANDED})
 _OTHER_METHODS = ("--merge", "--squash", "--rebase", "--on-github")

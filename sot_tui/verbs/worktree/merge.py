@@ -43,9 +43,9 @@ from sot_tui.wire import endpoints
 from sot_tui.wire.local_engine import NO_ENGINE
 from sot_tui.wire.machines.ssh import TERMINAL_VARIABLE
 from sot_tui.work import git
-from sot_tui.work.merge import landing, messages, order, plan as plans, planning, wording
-from sot_tui.work.merge.context import MergeContext, MergeFailureReason, MergeResult, MergeStage
-from sot_tui.work.merge.upstream import UpstreamFetcher
+from sot_tui.work.merges import landing, messages, order, plan as plans, planning, wording
+from sot_tui.work.merges.context import MergeContext, MergeFailureReason, MergeResult, MergeStage
+from sot_tui.work.merges.upstream import UpstreamFetcher
 from sot_tui.work.pulls import description
 from sot_tui.work.pulls.combined import sending
 from sot_tui.work.pulls.combined.plan import explain_unseen_work

@@ -9,9 +9,9 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet.queries.branch_titles import add_titles_to_branches, collect_task_titles_by_folder, get_title
 from sot_tui.verbs.shared.console import write_stdout
-from sot_tui.work.merge import order, passed_trees, wording
-from sot_tui.work.merge.plan import PULL_REQUEST
-from sot_tui.work.merge.wording import FactRole
+from sot_tui.work.merges import order, passed_trees, wording
+from sot_tui.work.merges.plan import PULL_REQUEST
+from sot_tui.work.merges.wording import FactRole
 from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from sot_tui.base.git.landing import LandingForecast
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values import Fleet
-    from sot_tui.work.merge.plan import MergeOptions, MergePlan
+    from sot_tui.work.merges.plan import MergeOptions, MergePlan
 
 
 class PlannedMerge(NamedTuple):

@@ -16,7 +16,7 @@ from sot_tui.verbs.shared import agent_lookup
 from sot_tui.verbs.shared.console import print_result
 from sot_tui.verbs.worktree.asking import find_engine_for_user
 from sot_tui.verbs.worktree.merge_plan_text import print_plan
-from sot_tui.work.merge import undo
+from sot_tui.work.merges import undo
 from sot_tui.work.pulls.combined import following
 
 if TYPE_CHECKING:
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
     from sot_tui.github.values import CombinedRequest
     from sot_tui.wire.local_engine import LocalEngineClient
-    from sot_tui.work.merge.context import MergeContext
+    from sot_tui.work.merges.context import MergeContext
 
 _UNDO_SECS = 600.0
 """How long to wait for the engine to undo a merge."""

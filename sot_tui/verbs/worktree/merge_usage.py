@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sot_tui.base import user_input
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.work.merge.plan import METHODS
+from sot_tui.work.merges.plan import METHODS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

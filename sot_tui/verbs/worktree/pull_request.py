@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.sessions.session import Session
     from sot_tui.base.options import ParsedArgs
-    from sot_tui.work.merge.context import MergeContext
+    from sot_tui.work.merges.context import MergeContext
 
 _PREFIX = "sot-tui merge:"
 _METHODS = ("merge", "squash", "rebase")

@@ -10,12 +10,12 @@ from sot_tui.work.branches import start_point
 from sot_tui.work.checks import inputs
 from sot_tui.work.checks.output import pick_failure_line
 from sot_tui.work.checks.values import FRESH_SECS, BaseResult
-from sot_tui.work.merge import locking, passed_trees, planning, workbench
-from sot_tui.work.merge.context import MergeFailureReason, MergeStoppedError
+from sot_tui.work.merges import locking, passed_trees, planning, workbench
+from sot_tui.work.merges.context import MergeFailureReason, MergeStoppedError
 
 if TYPE_CHECKING:
-    from sot_tui.work.merge.context import MergeContext
-    from sot_tui.work.merge.plan import MergePlan
+    from sot_tui.work.merges.context import MergeContext
+    from sot_tui.work.merges.plan import MergePlan
 
 
 def try_base(context: MergeContext, folder: str, base: str | None = None) -> BaseResult:

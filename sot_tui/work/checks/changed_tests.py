@@ -13,14 +13,14 @@ from sot_tui.base.git.check import BaseTestResult
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git, tree_edits
 from sot_tui.work.checks import hunks, output
-from sot_tui.work.merge.inspection import ABSENT_MODE, SUBMODULE_MODE, list_changed_paths
-from sot_tui.work.merge.workbench import Workbench
+from sot_tui.work.merges.inspection import ABSENT_MODE, SUBMODULE_MODE, list_changed_paths
+from sot_tui.work.merges.workbench import Workbench
 from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
-    from sot_tui.work.merge.context import MergeContext
-    from sot_tui.work.merge.inspection import ChangedPath
-    from sot_tui.work.merge.plan import MergePlan
+    from sot_tui.work.merges.context import MergeContext
+    from sot_tui.work.merges.inspection import ChangedPath
+    from sot_tui.work.merges.plan import MergePlan
 
 MAX_NAMES = 20
 _DELETE_FILE = ""

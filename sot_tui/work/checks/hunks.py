@@ -13,7 +13,7 @@ from sot_tui.work import git
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.work.merge.inspection import ChangedPath
+    from sot_tui.work.merges.inspection import ChangedPath
 
 _HEADER = re.compile(r"(?m)^@@ -(\d+)(?:,(\d+))? \+(\d+)(?:,(\d+))? @@")
 """The header of a diff hunk, such as `@@ -10,2 +10,3 @@`."""

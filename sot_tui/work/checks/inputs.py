@@ -8,7 +8,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
 from sot_tui.work import git, project, worktrees
 from sot_tui.work.checks.values import CheckInputs
-from sot_tui.work.merge import uncommitted
+from sot_tui.work.merges import uncommitted
 from sot_tui.work.project_environment import find_checkout_above
 from sot_tui.work.working_copy import approval
 

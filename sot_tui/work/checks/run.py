@@ -21,17 +21,17 @@ from sot_tui.work.checks.output import SUMMARY_CHARS, pick_failure_line
 from sot_tui.work.checks.stray_files import list_main_checkout_changes
 from sot_tui.work.checks.values import CheckInputs, CheckReport
 from sot_tui.work.conflict_forecast import MAX_LISTED_PATHS
-from sot_tui.work.merge import locking, passed_trees, planning, prompts, uncommitted, wording, workbench
-from sot_tui.work.merge.context import MergeFailureReason, MergeStage, MergeStoppedError
-from sot_tui.work.merge.dry_run import TrialMergeResult
+from sot_tui.work.merges import locking, passed_trees, planning, prompts, uncommitted, wording, workbench
+from sot_tui.work.merges.context import MergeFailureReason, MergeStage, MergeStoppedError
+from sot_tui.work.merges.dry_run import TrialMergeResult
 from sot_tui.work.timed_process import GitReader
 from sot_tui.work.working_copy.approval import HOW_TO_ANSWER
 from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from sot_tui.work.checks.values import CheckDetails
-    from sot_tui.work.merge.context import MergeContext, MergeResult
-    from sot_tui.work.merge.plan import MergePlan
+    from sot_tui.work.merges.context import MergeContext, MergeResult
+    from sot_tui.work.merges.plan import MergePlan
 
 
 class TurnCheck:

@@ -18,7 +18,7 @@ from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.work import git
 from sot_tui.work.checks.changed_tests import MAX_NAMES
-from sot_tui.work.merge.uncommitted import read_uncommitted_files
+from sot_tui.work.merges.uncommitted import read_uncommitted_files
 
 _FILE = "sot-tui-main-checkout.json"
 _SLACK_SECS = 1.0

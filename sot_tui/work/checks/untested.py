@@ -20,10 +20,10 @@ from sot_tui.work import git, tree_edits
 from sot_tui.work.checks import hunks, inputs
 from sot_tui.work.checks.changed_tests import CheckFiles
 from sot_tui.work.checks.steps import keep_only_tests
-from sot_tui.work.merge import locking, passed_trees, planning
-from sot_tui.work.merge.context import MergeFailureReason, MergeStoppedError
-from sot_tui.work.merge.inspection import ABSENT_MODE, list_changed_paths
-from sot_tui.work.merge.workbench import Workbench
+from sot_tui.work.merges import locking, passed_trees, planning
+from sot_tui.work.merges.context import MergeFailureReason, MergeStoppedError
+from sot_tui.work.merges.inspection import ABSENT_MODE, list_changed_paths
+from sot_tui.work.merges.workbench import Workbench
 from sot_tui.work.review.views import classify_generated_files
 from sot_tui.work.timed_process import GitReader
 
@@ -32,8 +32,8 @@ if TYPE_CHECKING:
 
     from sot_tui.base.git.check import Hunk
     from sot_tui.work.checks.values import CheckDetails
-    from sot_tui.work.merge.context import MergeContext
-    from sot_tui.work.merge.plan import MergePlan
+    from sot_tui.work.merges.context import MergeContext
+    from sot_tui.work.merges.plan import MergePlan
 
 MAX_CHANGES = 200
 _MAX_FILE_CHARS = 1 << 20

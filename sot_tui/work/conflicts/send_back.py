@@ -11,7 +11,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
 from sot_tui.work.branches import base_branch
 from sot_tui.work.conflicts.changelog import is_changelog
-from sot_tui.work.merge import prompts
+from sot_tui.work.merges import prompts
 from sot_tui.work.review.objects import ReviewDiffReader
 from sot_tui.work.review.store import ReviewStore
 from sot_tui.work.review.values import ReviewedVersion

@@ -12,7 +12,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, remove_worktree, worktrees
 from sot_tui.work.branches import base_branch, landed, refs, stacked
-from sot_tui.work.merge import dry_run, prompts, uncommitted
+from sot_tui.work.merges import dry_run, prompts, uncommitted
 from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:

@@ -12,13 +12,13 @@ from sot_tui.work.branches import refs
 from sot_tui.work.decisions import recording
 from sot_tui.work.decisions.moving import FollowerMove
 from sot_tui.work.decisions.rejected import RejectedWorkFinder
-from sot_tui.work.merge import dry_run, locking, planning, prompts, uncommitted
-from sot_tui.work.merge.target import list_agents_and_shells_in_checkout
+from sot_tui.work.merges import dry_run, locking, planning, prompts, uncommitted
+from sot_tui.work.merges.target import list_agents_and_shells_in_checkout
 from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
     from sot_tui.work.checkout import Checkout
-    from sot_tui.work.merge.context import MergeContext
+    from sot_tui.work.merges.context import MergeContext
 
 
 class MovedTask(NamedTuple):

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.work import git
-from sot_tui.work.merge import dry_run
+from sot_tui.work.merges import dry_run
 from sot_tui.work.timed_process import GitReader
 
 

@@ -17,7 +17,7 @@ from sot_tui.work import checkout as checkouts, gh, git, project, worktrees
 from sot_tui.work.branches.stray_work import list_stray_work
 from sot_tui.work.decisions.clearance import Clearance
 from sot_tui.work.decisions.guard import read_clearance, read_rejection
-from sot_tui.work.merge import plan as merge_plans, planning
+from sot_tui.work.merges import plan as merge_plans, planning
 from sot_tui.work.pulls import description, matching, push, remotes, tracking
 from sot_tui.work.pulls.description import ConversationSummary, PullRequestText
 from sot_tui.work.pulls.tracking import PullRequestTracker

@@ -8,7 +8,7 @@ from __future__ import annotations
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git
 from sot_tui.work.branches import refs
-from sot_tui.work.merge import dry_run
+from sot_tui.work.merges import dry_run
 from sot_tui.work.timed_process import GitReader
 from sot_tui.work.worktrees import join_names_with_limit
 

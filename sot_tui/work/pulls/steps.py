@@ -13,15 +13,15 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.github.values import FAILED_CHECK, MERGED, PullRequest
 from sot_tui.work import gh, remove_worktree
 from sot_tui.work.branches.landed import SQUASHED_REFS
-from sot_tui.work.merge import cleanup, workbench
-from sot_tui.work.merge.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
-from sot_tui.work.merge.records import log_merge_event
+from sot_tui.work.merges import cleanup, workbench
+from sot_tui.work.merges.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
+from sot_tui.work.merges.records import log_merge_event
 from sot_tui.work.pulls import description, feedback, opening, push, remotes, wording
 from sot_tui.work.pulls.plan import PUSHING_STEPS, PullRequestStep, plan_clean_up_after_merge, plan_pull_request
 from sot_tui.work.pulls.tracking import PullRequestTracker
 
 if TYPE_CHECKING:
-    from sot_tui.work.merge.context import MergeContext
+    from sot_tui.work.merges.context import MergeContext
     from sot_tui.work.pulls.plan import PullRequestPlan
 
 _GH_DECORATION = re.compile(r"^(?:X|GraphQL:|Message:) |, Locations: .*")

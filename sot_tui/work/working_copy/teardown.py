@@ -7,7 +7,7 @@ import time
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.work import git, project
-from sot_tui.work.merge.context import OutputTail
+from sot_tui.work.merges.context import OutputTail
 from sot_tui.work.shell.commands import prepare_command
 from sot_tui.work.working_copy import approval, disposable, environment, setup_command
 from sot_tui.work.working_copy.approval import HOW_TO_ANSWER

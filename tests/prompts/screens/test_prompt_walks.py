@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.merging.conftest import box, machine, open_dashboard, project
+from tests.merges.conftest import box, machine, open_dashboard, project
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.machine import AgentInRow
 from tests.support.polling import until

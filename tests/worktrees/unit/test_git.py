@@ -13,7 +13,7 @@ from sot_tui.base import processes
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.work import checkout, git, worktree_journal
 from sot_tui.work.worktrees import Worktree
-from tests.merging.prepared import raising, repo
+from tests.merges.prepared import raising, repo
 from tests.support.isolation import SYSTEM_PATH
 
 __all__ = ["repo"]

@@ -19,8 +19,8 @@ from sot_tui.github.values import CLOSED, MERGED, RequestEnd, ReturnedTask
 from sot_tui.work import git
 from sot_tui.work.branches import landed, refs, stacked
 from sot_tui.work.branches.start_point import FETCH_TIMEOUT_S
-from sot_tui.work.merge import locking, plan as plans, planning, steps, upstream
-from sot_tui.work.merge.records import log_merge_event
+from sot_tui.work.merges import locking, plan as plans, planning, steps, upstream
+from sot_tui.work.merges.records import log_merge_event
 from sot_tui.work.pulls import matching, push
 from sot_tui.work.pulls.combined.verdicts import UpstreamSearch
 from sot_tui.work.remove_worktree import RemovalConsent
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.github.values import CombinedRequest, CombinedTask, PullRequest
-    from sot_tui.work.merge.context import MergeContext
+    from sot_tui.work.merges.context import MergeContext
 
 
 def fetch_upstream(request: CombinedRequest) -> str:

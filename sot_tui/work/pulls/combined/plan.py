@@ -6,7 +6,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.work import gh, git
-from sot_tui.work.merge import wording
+from sot_tui.work.merges import wording
 from sot_tui.work.pulls import push, query, remotes
 from sot_tui.work.worktrees import join_names_with_limit
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sot_tui.github.values import CombinedRequest, GitHubRepository
-    from sot_tui.work.merge.plan import MergePlan
+    from sot_tui.work.merges.plan import MergePlan
 
 
 class Destination(NamedTuple):

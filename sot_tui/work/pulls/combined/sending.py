@@ -15,9 +15,9 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.github.cache import PullRequestCache
 from sot_tui.github.values import CombinedRequest, CombinedTask, PullRequest
 from sot_tui.work import gh, git
-from sot_tui.work.merge import landing, locking, wording
-from sot_tui.work.merge.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
-from sot_tui.work.merge.records import log_merge_event
+from sot_tui.work.merges import landing, locking, wording
+from sot_tui.work.merges.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
+from sot_tui.work.merges.records import log_merge_event
 from sot_tui.work.pulls import description, opening, push, shared_branch
 from sot_tui.work.pulls.combined import following, links, text
 from sot_tui.work.pulls.combined.plan import choose_title, group_by_target, plan_combined_request, was_sent_as_accepted
@@ -26,9 +26,9 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
     from sot_tui.github.values import GitHubRepository
-    from sot_tui.work.merge.context import MergeContext
-    from sot_tui.work.merge.landing import MergeTask
-    from sot_tui.work.merge.moving import BuiltTask
+    from sot_tui.work.merges.context import MergeContext
+    from sot_tui.work.merges.landing import MergeTask
+    from sot_tui.work.merges.moving import BuiltTask
     from sot_tui.work.pulls.combined.plan import CombinedRequestPlan
 
 BRANCH_PREFIX = "tasks/"

@@ -7,7 +7,7 @@ import pytest
 
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
-from tests.merging import queue_driver
+from tests.merges import queue_driver
 from tests.support.polling import until
 from tests.system.live.fake_api import ToolCall
 from tests.unattended.night import Night, git

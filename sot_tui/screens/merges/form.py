@@ -1,0 +1,192 @@
+"""The fields of the merge dialog: method, target, uncommitted work, messages and clean-up."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+from typing import TYPE_CHECKING
+
+from textual import on
+from textual.containers import Horizontal, Vertical, VerticalScroll
+from textual.content import Content
+from textual.widgets import Input
+
+from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.screens.dialogs.yes_no import ActionButton
+from sot_tui.screens.merges import file_choice
+from sot_tui.screens.merges.plan_text import LABEL_CELLS
+from sot_tui.screens.merges.proposal import VERBS
+from sot_tui.screens.widgets.field import TextField
+from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
+from sot_tui.work.merges.plan import MERGE, SQUASH
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from textual.app import ComposeResult
+    from textual.widget import Widget
+
+    from sot_tui.screens.merges.proposal import MergeProposal
+
+_LEFTOVERS = (RadioOption("leave", "leave out"), RadioOption("commit", "commit first"))
+_CLEAN_UP = (RadioOption("clean", "clean up"), RadioOption("keep", "keep working"))
+_IGNORED = (RadioOption("keep", "keep worktree"), RadioOption("delete", "delete its ignored files"))
+_MAX_MESSAGE_ROWS = 3
+"""Must match the style sheet."""
+
+
+def _build_labelled_form_row(label: str, *fields: Widget) -> Horizontal:
+    label_text = show.SanitizedTextWidget(show.make_sanitized_content(label), classes="merge-label")
+    return Horizontal(label_text, *fields, classes="merge-line")
+
+
+class MergeForm(Vertical):
+    """The merge dialog's option fields. Each edit updates the `MergeProposal`, and calls `changed` or `replan`."""
+
+    def __init__(self, proposal: MergeProposal, changed: Callable[[], None], replan: Callable[[], None]) -> None:
+        super().__init__(id="merge-form")
+        self._proposal = proposal
+        self._changed = changed
+        self._replan = replan
+        self._files = file_choice.FileChoice(self._set_files)
+        self._ignored = RadioGroup(
+            _IGNORED, "keep", self._set_ignored_files_choice, self._focus_next_field, id="merge-ignored"
+        )
+        self._method = RadioGroup(
+            self._list_available_merge_methods(), MERGE, self._set_method, self._focus_next_field, id="merge-how"
+        )
+        self._leftovers = RadioGroup(
+            _LEFTOVERS, "leave", self._set_uncommitted_work_choice, self._focus_next_field, id="merge-work"
+        )
+        self._clean_up = RadioGroup(
+            _CLEAN_UP, "clean", self._set_worktree_clean_up_choice, self._focus_next_field, id="merge-then"
+        )
+        self._target = ActionButton("", "target", id="merge-target")
+        self._message = TextField(placeholder="made from the commits' messages", id="merge-message", compact=True)
+        self._commit_messages = VerticalScroll(id="merge-commit-messages", can_focus=False)
+        self._commit_lines: dict[str, Horizontal] = {}
+        self._lines = {
+            field: _build_labelled_form_row(label, field)
+            for label, field in (
+                ("Method", self._method),
+                ("Message", self._message),
+                ("Target", self._target),
+                ("Then", self._clean_up),
+                ("Clean-up", self._ignored),
+                ("Uncommitted", self._leftovers),
+                ("Files", self._files),
+            )
+        }
+
+    def compose(self) -> ComposeResult:
+        yield from self._lines.values()
+        yield self._commit_messages
+
+    def show_applicable_fields(self, width: int) -> int:
+        """Show only the fields that are relevant to the planned merges, and return their total height in lines."""
+        proposal = self._proposal
+        if proposal.is_summary:
+            return 0
+        is_queued = not proposal.hands_over
+        methods = self._list_available_merge_methods()
+        self._method.add_options(methods)
+        self._method.set_selected(proposal.method)
+        self._leftovers.set_selected("commit" if proposal.commits_leftovers else "leave")
+        self._clean_up.set_selected("clean" if proposal.clean else "keep")
+        target = show.sanitize(proposal.target_branches_text) or "choose …"
+        if target != str(self._target.label):
+            self._target.label = Content(target)
+            self._target.refresh(layout=True)
+        visible = {
+            self._method: proposal.has_commits,
+            self._message: proposal.has_commits and proposal.is_for_single_agent and proposal.method == SQUASH,
+            self._target: any(preview.branches for preview in proposal.previews),
+            self._clean_up: is_queued and proposal.has_commits and proposal.can_remove_a_worktree,
+            self._leftovers: is_queued and bool(proposal.previews_with_uncommitted_work),
+            self._ignored: is_queued and proposal.clean and proposal.has_ignored_files,
+        }
+        if proposal.is_in_place:
+            visible = dict.fromkeys(visible, False) | {self._target: len(proposal.previews[0].branches) > 1}
+        files = (
+            proposal.previews[0].files
+            if proposal.is_for_single_agent and is_queued and proposal.commits_leftovers
+            else ()
+        )
+        self._files.show_files(files)
+        visible[self._files] = bool(files)
+        for field, line in self._lines.items():
+            line.display = visible[field]
+        method_cells = sum(len(option.label) + 5 for option in methods) - 3
+        rows = sum(visible.values()) + self._show_commit_messages()
+        if files:
+            rows += min(len(files), file_choice.MAX_ROWS) - 1  # its first row is counted already
+        if visible[self._method] and method_cells > width - LABEL_CELLS:
+            rows += 1  # the methods wrap
+        return rows
+
+    def _show_commit_messages(self) -> int:
+        """Show a message field for each agent whose uncommitted work will be committed. Return the rows they take.
+
+        A field that is no longer needed is only hidden, so it keeps its text.
+        """
+        proposal = self._proposal
+        wanted = (
+            proposal.previews_with_uncommitted_work if proposal.commits_leftovers and not proposal.hands_over else []
+        )
+        for preview in wanted:
+            if preview.agent not in self._commit_lines:
+                text = show.sanitize(proposal.commit_messages[preview.agent])
+                field = TextField(text, name=preview.agent, compact=True)
+                hint = show.SanitizedTextWidget(
+                    Content(f" {key_label_for('up', KeyContext.MERGE)} to edit"), classes="merge-hint"
+                )
+                line = _build_labelled_form_row(
+                    "Commit as" if proposal.is_for_single_agent else proposal.get_name(preview), field, hint
+                )
+                self._commit_messages.mount(self._commit_lines.setdefault(preview.agent, line))
+        for agent, line in self._commit_lines.items():
+            line.display = any(preview.agent == agent for preview in wanted)
+        self._commit_messages.set_class(not proposal.is_for_single_agent, "several")
+        self._commit_messages.display = bool(wanted)
+        return min(len(wanted), _MAX_MESSAGE_ROWS)
+
+    def _list_available_merge_methods(self) -> list[RadioOption]:
+        return [RadioOption(method, VERBS[method].lower()) for method in self._proposal.available_methods]
+
+    def select_next_method(self) -> None:
+        self._set_method(dict(pairwise(self._proposal.available_methods)).get(self._proposal.method, MERGE))
+
+    def _set_method(self, method: str) -> None:
+        self._proposal.method = method
+        if self._proposal.needs_request_plans == self._proposal.is_planned_for_request:
+            self._changed()
+        else:
+            self._replan()
+
+    def _set_uncommitted_work_choice(self, key: str) -> None:
+        self._proposal.commits_leftovers = key == "commit"
+        self._changed()
+
+    def _set_worktree_clean_up_choice(self, key: str) -> None:
+        self._proposal.clean = key == "clean"
+        self._changed()
+
+    def _set_ignored_files_choice(self, key: str) -> None:
+        self._proposal.deletes_ignored = key == "delete"
+        self._replan()
+
+    def _set_files(self, names: tuple[str, ...]) -> None:
+        self._proposal.files = names
+        self._replan()
+
+    @on(Input.Changed)
+    def _store_typed_commit_message(self, event: Input.Changed) -> None:
+        if event.input.name:
+            self._proposal.commit_messages[event.input.name] = event.value
+        else:
+            self._proposal.message = event.value
+        self._changed()
+
+    @on(Input.Submitted)
+    def _focus_next_field(self) -> None:
+        self.screen.focus_next()

@@ -1,0 +1,91 @@
+"""Decides which dialog the merge key (`M`) opens for the selected or marked agents."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.fleet import labels
+from sot_tui.fleet.lifecycle.facts import is_landing_from_shell
+from sot_tui.fleet.lifecycle.phases import Phase
+from sot_tui.fleet.merges import find_unresolved_merge
+from sot_tui.github.values import CLOSED
+from sot_tui.screens.merges.other_marked import OtherMarkedAgents
+from sot_tui.screens.merges.plan_dialog import MergeDialog
+from sot_tui.screens.merges.queue_dialog import MergeQueueDialog
+from sot_tui.screens.pulls.dialog import PullRequestDialog
+from sot_tui.work.merges.plan import MERGE
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from textual.app import App
+
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.window_state import WindowState
+
+
+def _has_next_step_on_github(entry: AgentListEntry) -> bool:
+    """Return whether the merge key leads to the agent's pull request instead of a new merge plan."""
+    decision = entry.agent.decision
+    if entry.is_blocked or (decision and decision.is_acceptance_outdated):
+        return False  # the plan has the key that leads on
+    status = entry.agent.pull_request
+    if status.pull is None or status.part is None:
+        return status.pull is not None and status.pull.state != CLOSED
+    # The task is one part of a combined request. Unless that can be merged as it is, the plan opens, to update it.
+    is_as_sent = entry.task is not None and entry.task.phase is Phase.LANDING
+    return is_as_sent and status.pull.is_ready_to_merge
+
+
+def open_merge_dialog(
+    app: App[None], window_state: WindowState, entries: Sequence[AgentListEntry], started: Sequence[str] = ()
+) -> None:
+    """Show the merge plan for these agents, one machine at a time. If all are already queued, show the queue.
+
+    For a single agent whose pull request is open or merged, show the pull request dialog instead. `started` are the
+    agents of the machines whose plans the user has already confirmed.
+    """
+    by_machine: dict[str, list[AgentListEntry]] = {}
+    already_queued = []
+    for entry in entries:
+        fleet = window_state.machine_state_for_entry(entry).fleet
+        if is_landing_from_shell(fleet, entry.agent):
+            window_state.show_error(f"{labels.display_name(fleet, entry.agent)} is being merged from the command line")
+            return
+        merge = find_unresolved_merge(fleet.merges, entry.agent.id)
+        if merge and merge.is_pending:
+            already_queued.append(entry)
+        else:
+            by_machine.setdefault(entry.machine, []).append(entry)
+    if not by_machine:
+        app.push_screen(MergeQueueDialog(window_state, started))
+        return
+    first, *others = by_machine.values()
+    identities = [entry.identity for entry in first]
+
+    machine = window_state.machine_state_for_entry(first[0])
+    if len(entries) == 1 and _has_next_step_on_github(first[0]):
+        # From a combined request's merge, the way back leads to its update.
+        method = "" if first[0].agent.pull_request.part else MERGE
+
+        def open_plan() -> None:
+            app.push_screen(MergeDialog(machine, identities[0], method=method))
+
+        app.push_screen(PullRequestDialog(machine, identities[0], "", open_plan, was_chosen=False))
+        return
+
+    def continue_with_next_machine(was_queued: bool | None) -> None:
+        if was_queued:
+            window_state.marked.difference_update(identities)
+            window_state.last_outcome = None  # the status line still explains the marks
+            open_merge_dialog(
+                app, window_state, [entry for group in others for entry in group], [*started, *identities]
+            )
+
+    dialog = MergeDialog(
+        machine,
+        *identities,
+        follow=len(entries) == 1,
+        other_marked=OtherMarkedAgents(others, already_queued),
+    )
+    app.push_screen(dialog, continue_with_next_machine)

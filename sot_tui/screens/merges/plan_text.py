@@ -1,0 +1,220 @@
+"""Renders a `MergeProposal` as the text of the merge dialog. No I/O.
+
+A plan consists of "facts": (label, text) pairs such as `("Check", "make test")`. Its digest says, by their positions,
+which facts are commands, which are conflicts, and which are routine and shown only with the details.
+"""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING
+
+from textual.content import Content
+
+from sot_tui.base.git.landing import describe_check, list_conflicts_between_requests, summarize_landing
+from sot_tui.base.plurals import pluralize
+from sot_tui.fleet.overview import quote_title
+from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.work.merges.plan import PULL_REQUEST
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from sot_tui.screens.merges.proposal import MergeProposal, PlannedMerge
+
+LABEL_CELLS = 12
+_COUNT_CELLS = 4
+"""The width of the summary's first column: a count of up to three digits, and a space."""
+_DIVIDER_CELLS = 4
+"""The cells that a divider needs beside its title."""
+_MAX_FACT_LINES = 12
+_MAX_OUTCOME_LINES = 5
+_MAX_NOTE_LINES = 3
+
+_NEWLINE = Content("\n")
+
+
+def render_outcome(proposal: MergeProposal, width: int) -> Content:
+    """Render the sentences that lead the dialog. Several merges have a summary in the plan instead."""
+    if not proposal.is_for_single_agent or proposal.method == PULL_REQUEST:
+        return Content("")
+    merges = proposal.planned_merges
+    return _render_outcome_of(proposal, merges[0], width) if merges else Content("")
+
+
+def render_plan(proposal: MergeProposal, width: int) -> Content:
+    """Render the merge plan for the dialog.
+
+    For several agents, it shows the commands that the user has not approved, a summary, and on request the details.
+    """
+    if proposal.hands_over:
+        return _render_hand_over(proposal, width)
+    commands = _list_command_facts(proposal)
+    request_facts = dict.fromkeys(fact for preview in proposal.previews for fact in preview.request_facts)
+    lines = _render_facts([*commands, *request_facts], width)
+    if proposal.is_planned_for_request or not proposal.is_for_single_agent:
+        lines += _render_summary(proposal, width)
+    if not proposal.is_summary:
+        for merge in proposal.planned_merges:
+            if not proposal.is_for_single_agent:
+                lines += _render_task_heading(proposal, merge, width)
+            facts = [fact for fact in _list_visible_facts(proposal, merge) if fact not in commands]
+            lines += _render_facts(facts, width)
+    return _NEWLINE.join(lines)
+
+
+def do_commands_fit(proposal: MergeProposal, width: int, rows: int) -> bool:
+    """Return whether the set-up and check commands are fully visible in the merge plan's first `rows` lines."""
+    # Wrapping to one line more than the plan allows reveals a command that the plan would cut short.
+    heights = [
+        len(show.format_with_hanging_indent(label, text, width, LABEL_CELLS, _MAX_FACT_LINES + 1).split())
+        for label, text in _list_command_facts(proposal)
+    ]
+    return sum(heights) <= rows and max(heights, default=0) <= _MAX_FACT_LINES
+
+
+def _list_command_facts(proposal: MergeProposal) -> list[tuple[str, str]]:
+    """Return the set-up and check commands to show, each once. A summary omits those that the user has approved."""
+    facts: list[tuple[str, str]] = []
+    for merge in proposal.planned_merges:
+        if proposal.is_summary and merge.preview.are_commands_approved:
+            continue
+        positions = merge.description.get_digest().commands
+        facts += [fact for position, fact in enumerate(merge.description.facts) if position in positions]
+    return list(dict.fromkeys(facts))
+
+
+def _list_visible_facts(proposal: MergeProposal, merge: PlannedMerge) -> list[tuple[str, str]]:
+    """Return the facts of one planned merge, without those that are hidden or that the summary already has."""
+    digest = merge.description.get_digest()
+    hidden: set[int] = set()
+    if not proposal.shows_details:
+        hidden.update(digest.routine)
+    if not proposal.is_for_single_agent:  # the summary has the conflicts
+        hidden.update(digest.conflicts)
+    facts = [fact for position, fact in enumerate(merge.description.facts) if position not in hidden]
+    if proposal.is_planned_for_request and proposal.is_for_single_agent:  # the summary has its warning and upstream
+        return [(label, text) for label, text in facts if label != "Upstream"]
+    if merge.preview.headline:
+        facts.insert(0, ("Report", merge.preview.headline))
+    if merge.preview.doubts:
+        return [("Warning", merge.preview.doubts), *facts]
+    return facts
+
+
+def _render_facts(facts: Iterable[tuple[str, str]], width: int) -> list[Content]:
+    return [show.format_with_hanging_indent(label, text, width, LABEL_CELLS, _MAX_FACT_LINES) for label, text in facts]
+
+
+def _render_task_heading(proposal: MergeProposal, merge: PlannedMerge, width: int) -> list[Content]:
+    """Render the lines that begin the details of one of several tasks: a gap, a divider and the outcome."""
+    heading = proposal.format_heading(merge)
+    if merge.preview.agent not in proposal.titled:
+        heading = f"{proposal.get_name(merge.preview)}: {heading}"
+    title = show.fit_to_width(show.sanitize(heading), width - _DIVIDER_CELLS).rstrip()
+    lines = [Content(""), show.render_titled_divider(title, width)]
+    outcome = _render_outcome_of(proposal, merge, width)
+    if outcome:
+        lines.append(outcome)
+    return lines
+
+
+def _render_outcome_of(proposal: MergeProposal, merge: PlannedMerge, width: int) -> Content:
+    if proposal.shows_details:
+        return Content("")
+    text = _describe_outcome(merge, is_titled=merge.preview.agent in proposal.titled)
+    return _render_paragraph(text, width, _MAX_OUTCOME_LINES) if text else Content("")
+
+
+def _describe_outcome(merge: PlannedMerge, *, is_titled: bool) -> str:
+    """Return what the target gains and what becomes of the worktree. Empty if it is blocked or only commits."""
+    description = merge.description
+    target = merge.shown.target
+    digest = description.get_digest()
+    if description.blocker or digest.is_in_place:
+        return ""
+    sentences = []
+    if digest.added:
+        commits, size = digest.added
+        sentences.append(f"Adds {commits} to {target} ({size}).")
+    elif description.commits_leftovers:
+        sentences.append(f"Adds the uncommitted work to {target}.")
+    if not description.removes_worktree:
+        sentences.append("Keeps the branch and its folder.")
+    elif digest.ends:
+        names = digest.ends.split(", ")
+        if is_titled:  # the heading calls the task by its title, so the agent's name would mean nothing here
+            names = ["its agent" if name == merge.preview.name else name for name in names]
+        sentences.append(f"Removes the branch and its worktree, and ends {', '.join(names)}.")
+    else:
+        sentences.append("Removes the branch and its worktree.")
+    return " ".join(sentences)
+
+
+def _render_hand_over(proposal: MergeProposal, width: int) -> Content:
+    """Render the text that replaces the plan if confirming only opens the pull request dialogs."""
+    if proposal.is_for_single_agent:
+        text = "The next step shows what will be pushed, and lets you edit the text."
+        return show.make_sanitized_content(text, "$second")
+    warnings = list_conflicts_between_requests(proposal.forecasts, _quote_names(proposal))
+    lines = [show.format_with_hanging_indent("Warning", text, width, LABEL_CELLS, _MAX_NOTE_LINES) for text in warnings]
+    text = "The next steps show what each one pushes, one after the other."
+    lines.append(show.make_sanitized_content(text, "$second"))
+    return _NEWLINE.join(lines)
+
+
+def _render_summary(proposal: MergeProposal, width: int) -> list[Content]:
+    """Render how many tasks will land and how, followed by the notes on those tasks."""
+    forecasts = proposal.forecasts
+    merges = proposal.planned_merges
+    summary = summarize_landing(
+        forecasts, _quote_names(proposal), _describe_manner(merges), for_request=proposal.is_planned_for_request
+    )
+    lines = [
+        show.format_with_hanging_indent(f"{count:>3}", text, width, _COUNT_CELLS, _MAX_FACT_LINES, "b")
+        for count, text in summary
+    ]
+    landing = [merge for merge in merges if not forecasts[merge.preview.agent].stays]
+    notes = _list_notes(proposal, landing)
+    return lines + [_render_paragraph(note, width, _MAX_NOTE_LINES).stylize_before("$second") for note in notes]
+
+
+def _describe_manner(merges: list[PlannedMerge]) -> str:
+    """Return the words that say how several tasks land, such as "after one check"."""
+    # Only an older engine makes no forecast, and it merges the tasks one after the other.
+    if not all(merge.preview.forecast for merge in merges):
+        return "in turn, as that machine's version does"
+    is_checked = any(merge.shown.check for merge in merges)
+    secs = max((merge.preview.check_secs for merge in merges), default=0)
+    return describe_check(is_checked=is_checked, secs=secs)
+
+
+def _list_notes(proposal: MergeProposal, landing: list[PlannedMerge]) -> list[str]:
+    """Return notes on the tasks that will land: doubts about them, left-out files, removed worktrees, reports."""
+    names = _quote_names(proposal)
+    notes = [f"{names[merge.preview.agent]}: {merge.preview.doubts}" for merge in landing if merge.preview.doubts]
+    notes += [f"{names[preview.agent]} leaves out {work}" for preview, _, _ in landing for work in preview.stray_work]
+    projects = dict.fromkeys(merge.shown.repository for merge in landing)
+    if len(projects) > 1:  # a filter of the list may hide some of them
+        notes.append(f"They are in {len(projects)} projects: {', '.join(map(os.path.basename, projects))}")
+    with_leftovers = [merge for merge in landing if proposal.can_commit(merge.preview)]
+    if with_leftovers and not proposal.commits_leftovers:
+        tasks = pluralize(len(with_leftovers), "task")
+        key = key_label_for("commit", KeyContext.MERGE)
+        notes.append(f"The uncommitted files of {tasks} are left out; {key} includes them")
+    removed = [merge for merge in landing if merge.description.removes_worktree]
+    if removed:
+        when = "Once it is merged," if proposal.is_planned_for_request else "Then"
+        notes.append(f"{when} removes {pluralize(len(removed), 'worktree')}, and ends the agents there")
+    # These come last, so that a long landing pushes no warning out of sight.
+    reported = (merge.preview for merge in landing if merge.preview.headline)
+    return notes + [f"{names[preview.agent]} reports: {preview.headline}" for preview in reported]
+
+
+def _render_paragraph(text: str, width: int, max_lines: int) -> Content:
+    return show.format_with_hanging_indent("", text, width, label_cells=0, lines=max_lines)
+
+
+def _quote_names(proposal: MergeProposal) -> dict[str, str]:
+    return {preview.agent: quote_title(proposal.get_name(preview)) for preview in proposal.previews}

@@ -1,0 +1,399 @@
+"""The merge dialog's model: the merge plans, the user's choices, and the requests that they result in. No I/O."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, NamedTuple
+
+from sot_tui.base.git.landing import LandingForecast, format_landing_title
+from sot_tui.engine.client import ConfirmedMergeRequest, UserMergeOptions
+from sot_tui.fleet.overview import quote_title
+from sot_tui.fleet.queries.branch_titles import replace_branches
+from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.work.merges.plan import MERGE, PULL_REQUEST, REBASE, SQUASH
+
+if TYPE_CHECKING:
+    from sot_tui.engine.client import MergePreview, MergeVariantPreview, UserConfirmedMergePlan
+
+ONE_EACH = "each"
+"""The choice of a pull request for each of several tasks, where `PULL_REQUEST` sends them as one."""
+VERBS = {MERGE: "Merge", SQUASH: "Squash", REBASE: "Rebase", PULL_REQUEST: "Pull request", ONE_EACH: "One each"}
+GO_ON = "Go on"
+"""The confirm button's label when confirming merges nothing yet, and only opens the next dialog."""
+
+
+class PlannedMerge(NamedTuple):
+    """The planned merge of one agent's branch, with the options currently chosen in the merge dialog."""
+
+    preview: MergePreview
+    shown: UserConfirmedMergePlan
+    description: MergeVariantPreview
+
+    @property
+    def has_commits_or_removes_worktree(self) -> bool:
+        return self.description.has_commits or self.description.removes_worktree
+
+
+@dataclass
+class MergeProposal:
+    """The merge plans for one or more agents, plus the options chosen for all of them, such as the merge method.
+
+    The engine sends one preview for each agent. A preview describes the variants of the merge, by method, clean-up and
+    whether uncommitted files ("leftovers") are committed first, so `planned_merges` only has to pick the variant that
+    matches the options. A preview's `shown` is the plan that the user confirms, and is None if the agent cannot be
+    merged.
+    """
+
+    previews: tuple[MergePreview, ...] = ()
+    method: str = ""
+    """Empty until the first plans have arrived and the defaults are chosen."""
+    clean: bool = True
+    commits_leftovers: bool = False
+    message: str = ""
+    commit_messages: dict[str, str] = field(default_factory=dict)
+    """The message for each agent's uncommitted work, by the agent's key."""
+    deletes_ignored: bool = False
+    """Whether the clean-up may delete ignored files that would otherwise keep a worktree."""
+    files: tuple[str, ...] | None = None
+    """The main checkout's files that the user has ticked; None until they change the choice."""
+    shows_details: bool = False
+    names: dict[str, str] = field(default_factory=dict)
+    """What the list calls each agent."""
+    titled: set[str] = field(default_factory=set)
+    """The agents whose entry in `names` is the title of a task."""
+    is_planned_for_request: bool = False
+    """Whether `previews` are the plans of a combined pull request."""
+    carried: set[str] = field(default_factory=set)
+    """Agents that the user did not select, but whose work is in the combined pull request that is being updated.
+
+    Their uncommitted files are never committed.
+    """
+    unchanged: set[str] = field(default_factory=set)
+    """Accepted tasks that changed nothing. The user did not select them; the landing only cleans them up."""
+
+    def get_name(self, preview: MergePreview) -> str:
+        return self.names.get(preview.agent) or preview.name
+
+    def _is_called_by_title(self, preview: MergePreview, plan: UserConfirmedMergePlan) -> bool:
+        """Return whether a task's title replaces its branch in texts. A target such as `main` keeps its own name."""
+        return preview.agent in self.titled and plan.branch != plan.target
+
+    def _name_tasks_in(self, text: str) -> str:
+        """Return a text from the engine with the tasks' titles in place of their branches."""
+        titles = {
+            preview.shown.branch: self.get_name(preview)
+            for preview in self.previews
+            if preview.shown and self._is_called_by_title(preview, preview.shown)
+        }
+        return replace_branches(text, titles)
+
+    def format_heading(self, merge: PlannedMerge) -> str:
+        """Return a plan's heading, with the task's title in place of its branch."""
+        heading = merge.description.title
+        if not self._is_called_by_title(merge.preview, merge.shown):
+            return heading
+        title = quote_title(self.get_name(merge.preview))
+        # The spaces make the branch match only as a whole word, even at either end of the heading.
+        return f" {heading} ".replace(f" {merge.shown.branch} ", f" {title} ", 1).strip()
+
+    def set_merge_previews(self, previews: tuple[MergePreview, ...]) -> None:
+        """Replace the merge plans, keeping the options that the user has chosen. The first call sets their defaults."""
+        # A task in `unchanged` is included only to be cleaned up, so it is dropped if that turns out to be impossible.
+        self.previews = tuple(
+            preview for preview in previews if preview.agent not in self.unchanged or _is_only_removed(preview)
+        )
+        for preview in self.previews:
+            if not self.commit_messages.get(preview.agent):
+                self.commit_messages[preview.agent] = preview.commit_message
+        if self.is_in_place and self.method:
+            self.commits_leftovers = True
+        mergeable = [preview for preview in self.previews if preview.shown]
+        if mergeable and not self.method:
+            self.method = self._choose_default_method(mergeable)
+            # Uncommitted files may be the user's own, or scratch files, so they are left out unless there is a reason.
+            self.commits_leftovers = not self.has_commits or any(map(_needs_leftovers, self.planned_merges))
+
+    def _choose_default_method(self, previews: list[MergePreview]) -> str:
+        methods = [preview.default_method for preview in previews if preview.default_method in VERBS]
+        if PULL_REQUEST not in methods:
+            # A task with nothing to merge always says "merge", whatever its project's method is, so any other wins.
+            return next((method for method in methods if method != MERGE), MERGE)
+        # An older engine cannot combine several tasks in one pull request.
+        offers_only_one_each = ONE_EACH in self.available_methods and PULL_REQUEST not in self.available_methods
+        return ONE_EACH if offers_only_one_each else PULL_REQUEST
+
+    def differs_apart_from_own_commit(self, previews: tuple[MergePreview, ...]) -> bool:
+        """Return whether newer plans differ from these, other than by the commit that "commit first" asked for.
+
+        That commit stays on the branch even if the merge then fails, so the next plan is expected to have it.
+        """
+        committing = [merge.shown for merge in self.planned_merges if merge.description.commits_leftovers]
+
+        def is_expected(old: UserConfirmedMergePlan | None, new: UserConfirmedMergePlan | None) -> bool:
+            if old == new:
+                return True
+            if old is None or new is None or old not in committing:
+                return False
+            committed = replace(old, head=new.head, commit_count=old.commit_count + 1, uncommitted="", files=new.files)
+            return new == committed
+
+        if len(previews) != len(self.previews):
+            return True
+        return not all(is_expected(old.shown, new.shown) for old, new in zip(self.previews, previews, strict=True))
+
+    @property
+    def planned_merges(self) -> list[PlannedMerge]:
+        """The variant of each agent's merge that matches the chosen options."""
+        # The engine describes no variant for a pull request, so the squash stands in for it.
+        is_request = self.is_planned_for_request or self.method in {PULL_REQUEST, ONE_EACH}
+        method = SQUASH if is_request else self.method
+        merges = []
+        for preview in self.previews:
+            if not preview.shown:
+                continue
+            commits_leftovers = self.commits_leftovers and self.can_commit(preview)
+            chosen_options = (method, self.clean, commits_leftovers)
+            merges += [
+                PlannedMerge(preview, preview.shown, variant)
+                for variant in preview.descriptions
+                if (variant.method, variant.clean, variant.commits_leftovers) == chosen_options
+            ]
+        return merges
+
+    @property
+    def is_for_single_agent(self) -> bool:
+        return len(self.previews) == 1
+
+    @property
+    def is_in_place(self) -> bool:
+        """Whether files of the main checkout are committed to its own branch, and nothing is merged."""
+        shown = self.previews[0].shown if self.is_for_single_agent else None
+        return shown is not None and shown.branch == shown.target
+
+    @property
+    def has_ignored_files(self) -> bool:
+        return any(preview.ignored_files for preview in self.previews)
+
+    @property
+    def has_commits(self) -> bool:
+        return any(merge.description.has_commits for merge in self.planned_merges)
+
+    @property
+    def previews_with_uncommitted_work(self) -> list[MergePreview]:
+        """The plans of the agents that have uncommitted work."""
+        return [preview for preview in self.previews if self.can_commit(preview)]
+
+    def can_commit(self, preview: MergePreview) -> bool:
+        """Return whether an agent has uncommitted work that this dialog may commit."""
+        return bool(preview.shown and preview.shown.uncommitted) and preview.agent not in self.carried
+
+    @property
+    def can_remove_a_worktree(self) -> bool:
+        """Whether a clean-up would remove any worktree. Variants that commit first count only if that is chosen."""
+        variants = [variant for preview in self.previews for variant in preview.descriptions]
+        if not self.commits_leftovers:
+            variants = [variant for variant in variants if not variant.commits_leftovers]
+        return any(variant.removes_worktree for variant in variants)
+
+    @property
+    def available_methods(self) -> list[str]:
+        """The methods to offer. Several tasks can share a pull request only if the engine can combine them."""
+        methods = [MERGE, SQUASH, REBASE]
+        can_combine = any(preview.can_combine for preview in self.previews)
+        can_push = can_combine or any(preview.can_open_pull_request for preview in self.previews)
+        if can_combine or (can_push and self.is_for_single_agent):
+            methods.append(PULL_REQUEST)
+        if can_push and not self.is_for_single_agent and not self.carried:
+            methods.append(ONE_EACH)
+        return methods
+
+    @property
+    def hands_over(self) -> bool:
+        """Whether confirming opens each task's own pull request dialog, and queues nothing."""
+        if self.method not in self.available_methods:
+            return False
+        if self.method == PULL_REQUEST:
+            is_alone_on_github = self.is_for_single_agent and self.previews[0].uses_gh
+            return is_alone_on_github and not self.is_planned_for_request
+        return self.method == ONE_EACH
+
+    @property
+    def needs_request_plans(self) -> bool:
+        """Whether the chosen method is a combined pull request, which is planned differently."""
+        return self.method == PULL_REQUEST and self.method in self.available_methods and not self.hands_over
+
+    @property
+    def target_branches_text(self) -> str:
+        return ", ".join(dict.fromkeys(merge.shown.target for merge in self.planned_merges))
+
+    @property
+    def dialog_title(self) -> str:
+        """The dialog's question, for the chosen method and the number of tasks."""
+        merges = self.planned_merges
+        if not merges:
+            return "Merge"
+        if self.method == ONE_EACH:
+            count = sum(preview.agent not in self.unchanged for preview in self.previews)
+            return f"Open a pull request for each of {count} tasks?"
+        if not self.is_for_single_agent:
+            return f"{format_landing_title(self.method, self.forecasts.values(), self.target_branches_text)}?"
+        merge = merges[0]
+        if self.method != PULL_REQUEST:
+            return self.format_heading(merge)
+        if merge.preview.agent in self.titled:
+            subject = f"for {quote_title(self.get_name(merge.preview))}"
+        else:
+            subject = f"from {merge.shown.branch}"
+        return f"Pull request {subject} into {self.target_branches_text}"
+
+    @property
+    def is_summary(self) -> bool:
+        """Whether several tasks are shown in a few lines, without the form."""
+        return len(self.previews) > 1 and not self.shows_details
+
+    @property
+    def forecasts(self) -> dict[str, LandingForecast]:
+        """What becomes of each of several tasks, with the options that are chosen now."""
+        # A task that cannot be merged has no planned merge, and keeps its error as its forecast.
+        forecasts = {
+            preview.agent: LandingForecast(problem=self._name_tasks_in(preview.error)) for preview in self.previews
+        }
+        for merge in self.planned_merges:
+            forecast = self._get_forecast(merge)
+            forecasts[merge.preview.agent] = forecast._replace(problem=self._name_tasks_in(forecast.problem))
+        return forecasts
+
+    def _get_forecast(self, merge: PlannedMerge) -> LandingForecast:
+        preview, _, description = merge
+        forecast = preview.forecast_if_committed if self.commits_leftovers else preview.forecast
+        if forecast is None:
+            # An older engine makes no forecast, so one is built from its warning.
+            warning = preview.warning_if_committed if self.commits_leftovers else preview.warning
+            return LandingForecast(problem=description.blocker or warning, has_changes=description.has_commits)
+        # On conflicts the forecast decides, because it has tried the task on top of the earlier ones.
+        if forecast.stays or description.has_conflicts:
+            return forecast
+        # The forecast tries a plain merge, so it misses problems that only the chosen method has.
+        return forecast._replace(problem=description.blocker)
+
+    @property
+    def reason_no_merge_can_start(self) -> str:
+        """Why no merge can start, or "". With several agents, one that cannot be merged does not block the others."""
+        if self.is_for_single_agent and self.previews[0].error:
+            return self.previews[0].error
+        needs_review = self.is_for_single_agent and self.previews[0].needs_review
+        if self.hands_over and not needs_review:
+            return ""
+        if self.method == PULL_REQUEST and self.method not in self.available_methods:
+            key = key_label_for("method", KeyContext.MERGE)
+            return f"This project lands by pull request, but has no remote to push to. {key} chooses another method"
+        blocker = next((preview.request_blocker for preview in self.previews if preview.request_blocker), "")
+        if blocker:
+            return self._name_tasks_in(blocker)
+        unseen = next(filter(None, map(self.explain_unseen_work, self.previews)), None)
+        if unseen:
+            return self._name_tasks_in(unseen)
+        if self.is_for_single_agent:
+            blocker = "".join(merge.description.blocker for merge in self.planned_merges)
+            if blocker:
+                return self._name_tasks_in(blocker)
+        if self.commits_leftovers:
+            for preview in self.previews_with_uncommitted_work:
+                if not self.commit_messages[preview.agent].strip():
+                    return f"Write a commit message for {self.get_name(preview)}"
+        return ""
+
+    def explain_unseen_work(self, preview: MergePreview) -> str | None:
+        return preview.blocker_if_carried if preview.agent in self.carried else None
+
+    @property
+    def can_any_land(self) -> bool:
+        if self.reason_no_merge_can_start:
+            return False
+        return self.is_for_single_agent or not all(forecast.stays for forecast in self.forecasts.values())
+
+    @property
+    def confirm_label(self) -> str:
+        """What confirming does, unless it repeats a merge that has failed."""
+        none_can_land = not self.is_for_single_agent and all(forecast.stays for forecast in self.forecasts.values())
+        if none_can_land:
+            return GO_ON  # to the dialog from which they are sent back to their agents
+        if self.method == ONE_EACH:
+            return GO_ON  # to the first task's own plan
+        if self.needs_request_plans:
+            return "Push"
+        return "Commit" if self.is_in_place else VERBS.get(self.method, "")
+
+    def explain_why_option_unavailable(self, name: str) -> str:
+        """Return why the dialog's action `name` has nothing to change in these plans, or ""."""
+        match name:
+            case "details" if self.is_in_place or not self.planned_merges:
+                return "There are no more details"
+            case "method" if self.is_in_place or not self.has_commits:
+                return "There is nothing to merge"
+            case "commit" if self.is_in_place:
+                return "Tick the files to commit"
+            case "commit" if not self.previews_with_uncommitted_work:
+                return "Everything is committed"
+            case "set_up_project" if not self.previews or not self.previews[0].folder:
+                return "That agent has no folder here"
+            case "target" if not any(preview.branches for preview in self.previews):
+                return "There is no other branch"
+            case "undo" if not self.folder_to_undo:
+                return "Select one agent to undo a merge"
+            case _:
+                return ""
+
+    @property
+    def folder_to_undo(self) -> str:
+        """The folder of the selected agent, or "" if several are selected. Agents in `carried` do not count."""
+        chosen = [preview for preview in self.previews if preview.agent not in self.carried]
+        return chosen[0].folder if len(chosen) == 1 else ""
+
+    def build_merge_requests(self) -> tuple[ConfirmedMergeRequest, ...]:
+        """Return what confirming sends to the merge queue. Merges that would have no effect are left out."""
+        return tuple(
+            ConfirmedMergeRequest(merge.shown, self._build_options(merge))
+            for merge in self.planned_merges
+            if merge.has_commits_or_removes_worktree
+        )
+
+    def _build_options(self, merge: PlannedMerge) -> UserMergeOptions:
+        # Text that was typed into a field that is hidden now must not be sent.
+        shows_message = self.is_for_single_agent and self.method == SQUASH
+        message = self.message.strip() if shows_message else ""
+        commit_message = ""
+        if merge.description.commits_leftovers:
+            commit_message = self.commit_messages[merge.preview.agent].strip()
+        return UserMergeOptions(
+            method=self.method,
+            clean=self.clean,
+            commit_message=commit_message,
+            message=message,
+            removal_shown=merge.description.removes_worktree,
+        )
+
+    def explain_how_to_include_uncommitted_files(self) -> str:
+        if self.is_in_place:
+            return "To include them, tick them"
+        action = "merge again" if self.commits_leftovers else f"press {key_label_for('commit', KeyContext.MERGE)}"
+        return f"To include uncommitted files, {action}"
+
+
+def _needs_leftovers(merge: PlannedMerge) -> bool:
+    """Return whether there is a reason to commit an agent's uncommitted files by default.
+
+    There is if they are all its work, if they may fix the check that its last commit failed, or if the work was
+    accepted or passed its check with them.
+    """
+    if merge.preview.is_accepted and merge.shown.uncommitted:
+        return True
+    has_nothing_else = bool(merge.shown.uncommitted) and not merge.description.has_commits
+    return has_nothing_else or merge.preview.has_edits_since_failed_check or merge.preview.passed_with_uncommitted_files
+
+
+def _is_only_removed(preview: MergePreview) -> bool:
+    """Return whether a task has no work at all, and its worktree can be removed."""
+    shown = preview.shown
+    is_empty = shown is not None and not (shown.commit_count or shown.uncommitted)
+    return is_empty and any(description.removes_worktree for description in preview.descriptions)

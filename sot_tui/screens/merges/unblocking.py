@@ -1,0 +1,43 @@
+"""Takes the step that leads on from a task that cannot land. The list, the review and the merge dialog share it."""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING
+
+from sot_tui.engine.client import CommandOutcome, SendBackTasks, UnblockTask
+from sot_tui.fleet.lifecycle.phases import Step
+from sot_tui.screens.merges import follow_up
+
+if TYPE_CHECKING:
+    from sot_tui.engine.client import TaskToSendBack
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.window_state import WindowState
+
+
+async def unblock(machine: WindowState, line: AgentListEntry) -> tuple[Step, CommandOutcome]:
+    """Move a task off rejected work or send it back. Return which of the two was tried, and the outcome."""
+    result = await machine.client.run_command(UnblockTask(line.agent.id))
+    if result.fault:
+        return Step.NONE, CommandOutcome.failure(result.fault)
+    if result.send_back is None:
+        await machine.poll_briefly_until_true(lambda: not _is_still_blocked(machine, line))
+        return Step.MOVE, CommandOutcome(good=True, sentence=result.sentence)
+    is_move = line.task is not None and line.task.step is Step.MOVE
+    reason = "It does not apply without the rejected work. " if is_move else ""
+    machine.show_success(f"{reason}Sending it back …")  # an agent that rests takes some seconds to resume
+    outcome = await _send_back(machine, result.send_back)
+    return Step.SEND_BACK, CommandOutcome(outcome.good, reason + outcome.sentence)
+
+
+def _is_still_blocked(machine: WindowState, line: AgentListEntry) -> bool:
+    current = machine.find_agent_list_entry(line.identity)
+    return current is not None and current.is_blocked
+
+
+async def _send_back(machine: WindowState, task: TaskToSendBack) -> CommandOutcome:
+    source = os.urandom(8).hex()
+    line = machine.find_agent_list_entry(task.agent)
+    if line and line.agent.accepts_prompts:  # only this way keeps an acceptance, and has the result checked
+        return await machine.client.run_command(SendBackTasks(source, (task,)))
+    return await follow_up.send_fix_prompt(machine, task.agent, task.prompt, source, from_merge=False)

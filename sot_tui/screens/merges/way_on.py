@@ -1,0 +1,48 @@
+"""Chooses what the merge dialog offers when nothing in it can land, and no agent has anything to fix. No I/O."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+from sot_tui.fleet.lifecycle.phases import Phase
+from sot_tui.fleet.queries.branch_titles import find_agent_on_branch
+from sot_tui.screens.merges import obstacle_text
+
+if TYPE_CHECKING:
+    from sot_tui.engine.client import MergePreview
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.merges.proposal import MergeProposal
+    from sot_tui.screens.window_state import WindowState
+
+
+class WayOn(NamedTuple):
+    """The task that the dialog's button unblocks or else opens in the review, and the button's label."""
+
+    line: AgentListEntry
+    label: str
+    unblocks: bool = False
+
+
+def find_way_on(machine: WindowState, proposal: MergeProposal) -> WayOn | None:
+    for preview in proposal.previews:
+        line = machine.find_agent_list_entry(preview.agent)
+        if line is None:
+            continue
+        if line.is_blocked:
+            return WayOn(line, obstacle_text.label_key(line).capitalize(), unblocks=True)
+        if preview.needs_review or proposal.explain_unseen_work(preview):
+            return WayOn(line, "Review it")
+        predecessor = _find_undecided_predecessor(machine, line, preview)
+        if predecessor:
+            return WayOn(predecessor, "Review the task before it")
+    return None
+
+
+def _find_undecided_predecessor(
+    machine: WindowState, line: AgentListEntry, preview: MergePreview
+) -> AgentListEntry | None:
+    agent = find_agent_on_branch(machine.fleet, line.agent, preview.follows) if preview.follows else None
+    predecessor = machine.find_agent_list_entry(agent.id) if agent else None
+    if predecessor is None or predecessor.task is None or predecessor.task.phase is Phase.ACCEPTED:
+        return None
+    return predecessor

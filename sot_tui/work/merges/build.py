@@ -1,0 +1,295 @@
+"""Builds one merge, squash or rebase in the scratch worktree, with git's hooks and settings.
+
+The plan holds a trial merge. Its tree, `plan.result.tree`, is called the predicted tree, and is empty if the trial
+conflicted. Where sot-tui resolves a file itself, as with a changelog, the build takes the file from that tree.
+"""
+
+from __future__ import annotations
+
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work import git
+from sot_tui.work.merges import dry_run, hooks, inspection, messages, prompts, wording
+from sot_tui.work.merges.context import MergeFailureReason, MergeStoppedError
+from sot_tui.work.merges.plan import MERGE, REBASE, SQUASH
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.work.merges.context import CommandExitAndOutput
+    from sot_tui.work.merges.plan import MergeOptions, MergePlan
+    from sot_tui.work.merges.scratch import ScratchWorktree
+
+
+class BuiltMergeCommit(NamedTuple):
+    """The commit that a merge has built. It is in the user's repository, but on no branch."""
+
+    commit: str
+    """The target's own commit if the branch changes nothing."""
+    tree: str
+    changes: Sequence[inspection.ChangedPath]
+    used_rerere: bool = False
+
+
+def is_plain_fast_forward(plan: MergePlan, options: MergeOptions) -> bool:
+    """Return whether the result is certain to be the branch's own tip, so that nothing needs to be built."""
+    if plan.choose_method(options) != MERGE or plan.will_create_merge_or_squash_commit(options):
+        return False
+    # These settings can make git refuse the merge or use another strategy, so git itself must run.
+    if "merge.verifysignatures" in plan.config or "pull.twohead" in plan.config:
+        return False
+    if plan.configured_git_merge_options:
+        return False
+    return not plan.is_in_place and not plan.commits.earlier_tips
+
+
+def build_commit_refused_error(
+    plan: MergePlan, folder: str, outcome: CommandExitAndOutput, hook: str | None
+) -> MergeStoppedError:
+    """Return the error for a commit that git would not make in `folder`. `hook` names the hook that refused it."""
+    if hook:
+        prompt = prompts.build_failed_hook_prompt(plan, hook, outcome.output)
+        return MergeStoppedError(
+            MergeFailureReason.REJECTED, f"The {hook} hook refused the commit", prompt, outcome.output
+        )
+    if not git.run(folder, "var", "GIT_COMMITTER_IDENT").ok:
+        message = "Git does not know who you are. Set user.name and user.email with git config"
+    else:
+        message = f"Git refused: {_summarize_git_error(outcome)}"
+    return MergeStoppedError(MergeFailureReason.REJECTED, message, output=outcome.output)
+
+
+def _summarize_git_error(outcome: CommandExitAndOutput) -> str:
+    """Return git's first error, or else its last line, without a prefix such as `fatal: `."""
+    if not outcome.output:
+        return f"exit {outcome.code}"
+    errors = (line for line in outcome.output if line.startswith(("fatal:", "error:")))
+    line = next(errors, outcome.output[-1])
+    return line.split(": ", 1)[-1]
+
+
+class MergeCommitBuilder:
+    """Builds a plan's commit in a scratch worktree at `plan.commits.start`. Failures raise MergeStoppedError."""
+
+    def __init__(self, scratch: ScratchWorktree, plan: MergePlan, options: MergeOptions) -> None:
+        self._scratch = scratch
+        self._plan = plan
+        self._options = options
+        self._runs_hooks = bool(plan.hooks_to_run(options))
+        self._no_verify = () if options.hooks else ("--no-verify",)
+        self._used_rerere = False
+
+    def build(self) -> BuiltMergeCommit:
+        """Make the commit by the chosen method, and copy it into the user's repository.
+
+        The plan has already inspected the predicted tree, so the result is inspected only if it differs from that.
+        """
+        plan = self._plan
+        scratch = self._scratch
+        method = plan.choose_method(self._options)
+        if plan.is_in_place:
+            self._stage_predicted_tree()
+            self._run_git_commit("--file", scratch.write_message_file(self._options.commit_message))
+        elif method == SQUASH:
+            self._squash()
+        elif method == REBASE:
+            self._rebase()
+        else:
+            self._create_merge_commit()
+        commit, tree = scratch.read_git_output("rev-parse", "HEAD", "HEAD^{tree}").split()
+        if commit == plan.commits.start:  # no commit was made, because the branch changes nothing
+            return BuiltMergeCommit(plan.onto, tree, ())
+        if commit != plan.source.head:
+            scratch.copy_objects_to_repository(commit)
+        if tree == plan.result.tree:
+            return BuiltMergeCommit(commit, tree, plan.changes, self._used_rerere)
+        changes = self._validate_unpredicted_merge_commit(commit)
+        return BuiltMergeCommit(commit, tree, changes, self._used_rerere)
+
+    def _stage_predicted_tree(self) -> None:
+        self._scratch.run_git_without_hooks("read-tree", "--reset", "-u", self._plan.result.tree)
+
+    def _create_merge_commit(self) -> None:
+        """Merge the branch, with a merge commit or as a fast-forward.
+
+        A stacked branch has only its own commits copied first. If those conflict one by one, it is squashed instead.
+        """
+        plan = self._plan
+        scratch = self._scratch
+        options = self._options
+        is_replayed = plan.replays_commits(options)
+        if is_replayed:
+            if not self._replay_commits():
+                self._squash()
+                return
+            if scratch.read_git_output("rev-parse", plan.source.branch) == plan.commits.start:
+                return  # the target already has all of its changes
+        args: tuple[str, ...] = ()
+        if plan.will_create_merge_or_squash_commit(options):
+            message = options.message or messages.default_merge_message(plan, options)
+            leaves_squash_to_git = "--squash" in plan.configured_git_merge_options and not options.message
+            if not leaves_squash_to_git:
+                args = ("--no-ff", "--file", scratch.write_message_file(message))
+        self._merge_branch(*args, use_prediction=not is_replayed)
+        # A resolution, or `--no-commit` in the branch's mergeOptions, leaves the commit to the user.
+        if scratch.read_git_output("rev-parse", "HEAD") == plan.commits.start:
+            cleanup = ["--cleanup=strip"] if self._used_rerere else []  # git has listed the conflicts as comments
+            self._run_git_commit("--no-edit", *cleanup)
+
+    def _squash(self) -> None:
+        plan = self._plan
+        scratch = self._scratch
+        # Git can refuse a squash because of the user's `merge.ff` setting, which `--ff` overrides.
+        self._merge_branch("--squash", "--ff")
+        staged = scratch.read_git_output(
+            "diff-index", "--cached", "--name-only", "--ignore-submodules=none", "HEAD", "--"
+        )
+        if staged:
+            message = self._options.message or messages.default_squash_message(plan, self._options)
+            self._run_git_commit("--file", scratch.write_message_file(messages.add_squash_trailer(plan, message)))
+
+    def _merge_branch(self, *args: str, use_prediction: bool = True) -> None:
+        if use_prediction and self._plan.result.differs_from_git and self._plan.result.tree:
+            # `ours` makes git record the merge without merging any file. The files come from the prediction.
+            self._run_git_merge(*args, "--no-commit", "--strategy=ours")
+            self._stage_predicted_tree()
+        else:
+            self._run_git_merge(*args)
+
+    def _rebase(self) -> None:
+        if not self._replay_commits():
+            message = f"The commits of {self._plan.source.branch} conflict when replayed one by one. Merge or squash"
+            prompt = prompts.build_resolve_conflicts_prompt(self._plan, (), REBASE)
+            raise MergeStoppedError(MergeFailureReason.CONFLICT, message, prompt)
+        self._run_git_merge("--ff-only", "--no-squash")
+
+    def _replay_commits(self) -> bool:
+        """Copy the branch's commits onto the target. Return False if one conflicts although the whole branch fits."""
+        plan = self._plan
+        scratch = self._scratch
+        try:
+            self._run_git_rebase()
+        except MergeStoppedError as stopped:
+            if stopped.result.failure is not MergeFailureReason.CONFLICT or not plan.result.tree:
+                raise
+            scratch.run_git_without_hooks("rebase", "--abort")
+            scratch.run_git_without_hooks("switch", "--quiet", plan.target)
+            return False
+        # Git can merge a changelog cleanly and still misplace its entries, so such files come from the predicted tree.
+        if self._stage_resolved_files(plan.result.resolved_files):
+            has_new_commits = scratch.read_git_output("rev-parse", "HEAD") != plan.commits.start
+            if has_new_commits:
+                self._run_git_commit("--amend", "--no-edit", "--no-verify")
+            else:  # amending would rewrite the target's own commit
+                self._run_git_commit("--reuse-message", plan.source.head, "--no-verify")
+        scratch.run_git_without_hooks("switch", "--quiet", plan.target)
+        return True
+
+    def _run_git_rebase(self) -> None:
+        """Rebase the branch onto the target, going on past each conflict that the plan or rerere has resolved."""
+        plan = self._plan
+        upstream = [plan.target]
+        start = plan.commits.start
+        earlier = plan.commits.earlier_tips
+        if earlier:
+            # Git takes only one upstream, so a throwaway commit joins all the commits that must be left out.
+            parents = (start, *earlier)
+            boundary = dry_run.commit_tree(plan.source.path, start, *parents)
+            upstream = ["--onto", plan.target, boundary]
+        outcome = self._run_git(
+            "rebase", "--quiet", "--reapply-cherry-picks", *self._no_verify, *upstream, plan.source.branch
+        )
+        seen_positions = set()
+        while outcome.code:
+            position = git.read_output_or_empty(self._scratch.path, "rev-parse", "HEAD", "REBASE_HEAD")
+            if position in seen_positions:  # continuing made no progress
+                raise self._build_commit_refused_error(outcome)
+            seen_positions.add(position)
+            unmerged = self._list_unmerged_files()
+            if unmerged and set(unmerged) <= set(plan.result.resolved_files):
+                self._stage_resolved_files(unmerged)
+            else:
+                self._recover_with_rerere_or_raise(outcome)
+            outcome = self._run_git("rebase", "--continue")
+
+    def _stage_resolved_files(self, paths: Sequence[str]) -> bool:
+        """Take these files from the predicted tree, and return whether anything is staged then."""
+        tree = self._plan.result.tree
+        if not paths or not tree:
+            return False
+        self._scratch.run_git_without_hooks("--literal-pathspecs", "checkout", tree, "--", *paths)
+        return bool(self._scratch.read_git_output("diff-index", "--cached", "--name-only", "HEAD", "--"))
+
+    def _list_unmerged_files(self) -> tuple[str, ...]:
+        # An entry is `MODE ID STAGE<tab>PATH`, and a conflicted path has one for each stage.
+        stages = filter(None, self._scratch.read_git_output("ls-files", "--unmerged", "-z").split("\0"))
+        return tuple(dict.fromkeys(entry.partition("\t")[2] for entry in stages))
+
+    def _run_git_merge(self, *args: str) -> None:
+        common = ("--quiet", "--no-stat", "--no-edit", *self._no_verify)
+        outcome = self._run_git("merge", *common, *args, self._plan.source.branch)
+        if outcome.code:
+            self._recover_with_rerere_or_raise(outcome)
+
+    def _run_git_commit(self, *args: str) -> None:
+        outcome = self._run_git("commit", "--quiet", *self._no_verify, *args)
+        if outcome.code:
+            raise self._build_commit_refused_error(outcome)
+
+    def _run_git(self, *args: str) -> CommandExitAndOutput:
+        return self._scratch.run_git_with_hooks(*args, show_output=self._runs_hooks)
+
+    def _recover_with_rerere_or_raise(self, outcome: CommandExitAndOutput) -> None:
+        """Stage the conflicts that rerere resolved, after a git command has failed.
+
+        Raises MergeStoppedError if conflicts remain, or if git failed for another reason.
+        """
+        plan = self._plan
+        scratch = self._scratch
+        unmerged = self._list_unmerged_files()
+        if hooks.read_failed_hook_name(scratch.hooks_folder):
+            raise self._build_commit_refused_error(outcome)
+        had_conflicts = unmerged or scratch.read_git_output("ls-files", "--resolve-undo")  # rerere may have staged them
+        if plan.uses_rerere and had_conflicts and not scratch.read_git_output("rerere", "remaining"):
+            scratch.run_git_without_hooks("add", "--update")
+            self._used_rerere = True
+        elif unmerged or any(line.startswith("CONFLICT") for line in outcome.output):
+            raise MergeStoppedError(
+                MergeFailureReason.CONFLICT,
+                wording.describe_conflict(plan, unmerged),
+                prompts.build_resolve_conflicts_prompt(plan, unmerged, self._options.method),
+            )
+        else:
+            raise self._build_commit_refused_error(outcome)
+
+    def _build_commit_refused_error(self, outcome: CommandExitAndOutput) -> MergeStoppedError:
+        scratch = self._scratch
+        return build_commit_refused_error(
+            self._plan, scratch.path, outcome, hooks.read_failed_hook_name(scratch.hooks_folder)
+        )
+
+    def _validate_unpredicted_merge_commit(self, commit: str) -> list[inspection.ChangedPath]:
+        """Check a merge commit whose files differ from what the plan predicted, and return the paths that it changes.
+
+        A hook, a merge option or a rebase can cause the difference. Raises MergeStoppedError if the commit has conflict
+        markers or unpushed submodule commits, or if a rebase would drop changes made in merge commits.
+        """
+        plan = self._plan
+        top = self._plan.source.path
+        changes = inspection.list_changed_paths(top, plan.onto, commit)
+        defects = inspection.find_merge_result_defects(top, plan.checkout, plan.commits.start, commit)
+        if defects.files_with_markers or defects.unreachable_submodules:
+            raise MergeStoppedError(
+                MergeFailureReason.UNFIT,
+                wording.describe_merge_result_defects(plan, defects),
+                prompts.build_fix_defects_prompt(plan, defects),
+            )
+        is_rebase = plan.choose_method(self._options) == REBASE
+        if is_rebase and plan.result.tree and self._branch_has_merge_commits():
+            message = f"A rebase would drop changes made in the merge commits of {plan.source.branch}. Merge or squash"
+            raise MergeStoppedError(MergeFailureReason.BLOCKED, message)
+        return changes
+
+    def _branch_has_merge_commits(self) -> bool:
+        plan = self._plan
+        own_commits = f"{plan.commits.start}..{plan.source.head}"
+        return bool(git.read_output(plan.source.path, "rev-list", "--merges", "-n1", own_commits, "--"))

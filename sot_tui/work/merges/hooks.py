@@ -1,0 +1,114 @@
+"""Finds the repository's git hooks, and runs those that can reject a commit in the scratch worktree.
+
+Hooks that run after a commit, such as `post-commit`, may push or deploy it. So they never run on an unchecked merge,
+only in the user's checkout once the target branch has moved.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+
+from sot_tui.base.disk import Disk
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work import git
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from sot_tui.work.merges.inspection import ChangedPath
+
+COMMIT_HOOKS = ("pre-commit", "prepare-commit-msg", "commit-msg")
+MERGE_HOOKS = ("pre-merge-commit", "prepare-commit-msg", "commit-msg")
+REBASE_HOOKS = ("pre-rebase", "prepare-commit-msg")
+_SCRATCH_HOOKS = frozenset((*COMMIT_HOOKS, *MERGE_HOOKS, *REBASE_HOOKS))
+_ALL_HOOKS = (*sorted(_SCRATCH_HOOKS), "post-commit", "post-merge", "post-rewrite")
+_FAILED_FILE = "failed"
+_WRAPPER_LINE = '{hook} "$@" || {{ code=$?; echo {name} >{failed}; exit $code; }}\n'
+_CONFIGURED_HOOK = re.compile(r"hook\.(.+)\.event")
+"""Captures the hook's name in a git config key such as `hook.lint.event`."""
+
+
+class GitHook(NamedTuple):
+    """An executable file in the hooks folder, or a command from git's config (since git 2.54)."""
+
+    name: str
+    path: str = ""
+    """Relative to the top of the work tree if the hook is tracked, so that the merged version runs, as in git."""
+    command: str = ""
+
+    @property
+    def argv(self) -> tuple[str, ...]:
+        """Runs the hook with any further arguments. A file that is gone or not executable is skipped, as in git."""
+        if self.command:
+            return ("/bin/sh", "-c", f'{self.command} "$@"', self.command)
+        return ("/bin/sh", "-c", '[ -x "$0" ] || exit 0; "$0" "$@"', self.path)
+
+
+def list_configured_hook_names(config: Mapping[str, str]) -> list[str]:
+    """Return the names under which git's config defines hooks, for any event."""
+    return [match[1] for match in map(_CONFIGURED_HOOK.fullmatch, config) if match]
+
+
+def _find_configured_hooks(checkout: str, config: Mapping[str, str], event: str) -> list[GitHook]:
+    if not list_configured_hook_names(config):
+        return []
+    # Git knows their order and which are switched off. An older git lists none, and runs none.
+    names = os.fsdecode(git.run(checkout, "hook", "list", "-z", event).out).split("\0")
+    commands = (config.get(f"hook.{name}.command") for name in names)
+    return [GitHook(event, command=command) for command in commands if command]
+
+
+def find_hooks(
+    checkout: str, common: str, config: Mapping[str, str], onto: str, changes: Sequence[ChangedPath]
+) -> tuple[GitHook, ...]:
+    """Return the git hooks that `checkout` would have after `changes` are applied to the commit `onto`.
+
+    A merge can add hooks, because `core.hooksPath` may name a folder that git tracks.
+    """
+    folder = os.path.expanduser(config.get("core.hookspath", f"{common}/hooks"))
+    modes: dict[str, str] = {}
+    if not os.path.isabs(folder) and not os.path.normpath(folder).startswith(".."):
+        folder = os.path.normpath(folder)
+        listing = git.read_nul_separated_output(
+            checkout, "--literal-pathspecs", "ls-tree", "-z", onto, "--", f"{folder}/"
+        )
+        modes = {entry.partition("\t")[2]: entry.split()[0] for entry in listing}
+        modes |= {change.name: change.mode for change in changes if change.mode in {"100755", "120000"}}
+    hooks = []
+    for name in _ALL_HOOKS:
+        hooks += _find_configured_hooks(checkout, config, name)
+        path = os.path.normpath(f"{folder}/{name}")
+        absolute = os.path.join(checkout, path)
+        if modes.get(path) in {"100755", "120000"}:
+            hooks.append(GitHook(name, f"./{path}"))
+        elif os.access(absolute, os.X_OK):  # such as husky's ignored `.husky/_`
+            hooks.append(GitHook(name, absolute))
+    return tuple(hooks)
+
+
+def write_hook_wrappers(folder: str, hooks: Sequence[GitHook], *, announce: bool = False) -> None:
+    """Create a folder for `core.hooksPath`, with one script per git hook that runs it and records if it fails.
+
+    By default they are for the scratch worktree, and only the hooks that run before a commit are included.
+    With `announce` they are for a real checkout: all hook files are included, and git runs the configured hooks itself.
+    """
+    os.mkdir(folder)
+    failed = shlex.quote(f"{folder}/{_FAILED_FILE}")
+    scripts: dict[str, str] = {}
+    for hook in hooks:
+        is_wanted = bool(hook.path) if announce else hook.name in _SCRATCH_HOOKS
+        if is_wanted:
+            line = _WRAPPER_LINE.format(hook=shlex.join(hook.argv), name=hook.name, failed=failed)
+            scripts[hook.name] = scripts.get(hook.name, "#!/bin/sh\n") + line
+    for name, script in scripts.items():
+        with open(f"{folder}/{name}", "wb") as file:
+            file.write(os.fsencode(script))
+        os.chmod(f"{folder}/{name}", 0o700)
+
+
+def read_failed_hook_name(folder: str) -> str | None:
+    """Return the name of the last git hook that failed, as recorded by the wrapper scripts in `folder`, or None."""
+    name = Disk().read_if_exists(f"{folder}/{_FAILED_FILE}")
+    return None if name is None else name.decode("ascii").strip()

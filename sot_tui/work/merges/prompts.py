@@ -1,0 +1,169 @@
+"""The prompts that ask an agent to fix what stopped its merge. No I/O.
+
+`screens/results/exchanges.py` tells these prompts from the user's own by their first words.
+"""
+
+from __future__ import annotations
+
+import shlex
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize_line
+from sot_tui.work.conflicts.changelog import is_changelog
+from sot_tui.work.merges.plan import REBASE
+from sot_tui.work.worktrees import join_names_with_limit
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.work.merges.inspection import MergeResultDefects
+    from sot_tui.work.merges.plan import MergePlan
+
+RETURN_TO_BRANCH = (
+    "Your work is on a detached head, so it cannot be merged. Please put it on your branch, without changing any file."
+)
+_MAX_LISTED_FILES = 50
+_CHANGELOG_REQUEST = " Keep all entries of the changelog, and put none of yours under a released version."
+
+
+def build_resolve_conflicts_prompt(plan: MergePlan, files: Sequence[str], method: str) -> str:
+    files = list(dict.fromkeys((*files, *plan.result.changelogs))) if files else files  # git stops at those too
+    listing = f":\n{_format_file_list(files)}\n\n" if files else ". "
+    if plan.conflicts_with_dropped_work:
+        command = f"git rebase --onto {shlex.quote(plan.target)} {plan.commits.earlier_tips[-1]}"
+        request = f"Please commit your work, run `{command}`, resolve the conflicts, and finish the rebase."
+        return (
+            f"Your branch {plan.source.branch} builds on work that has changed or was dropped since{listing}{request}"
+        )
+    request = _build_catch_up_request(plan.target, method, has_uncommitted=bool(plan.uncommitted_files))
+    if plan.upstream.is_newer:  # the target catches up only if another task lands
+        command = shlex.join(("git", REBASE if method == REBASE else "merge", plan.upstream.name))
+        request += f" {plan.target} may be behind {plan.upstream.name}, so do the same with `{command}`."
+    if any(map(is_changelog, (*files, *plan.result.changelogs))):
+        request += _CHANGELOG_REQUEST
+    return f"Your branch {plan.source.branch} conflicts with {plan.target}{listing}{request}"
+
+
+def build_follow_prompt(branch: str, method: str, problem: str, *, has_changelog: bool) -> str:
+    """Return the prompt that puts a task on top of the one that lands before it. `problem` asks for a further fix."""
+    request = _build_catch_up_request(branch, method, has_uncommitted=True)
+    if has_changelog:
+        request += _CHANGELOG_REQUEST
+    if problem:
+        request += f"\n\nThen there is this: {problem}"
+    reason = (
+        f"Your branch is to land after {branch}, which has the newer commits of the target and changes the same files."
+    )
+    return f"{reason}\n\n{request}"
+
+
+def _build_catch_up_request(branch: str, method: str, *, has_uncommitted: bool) -> str:
+    command, finish = ("rebase", "finish the rebase") if method == REBASE else ("merge", "commit")
+    first = "commit your work, " if has_uncommitted else ""
+    return (
+        f"Please {first}run `git {command} {shlex.quote(branch)}` in your folder, "
+        f"resolve the conflicts so that both changes keep working, and {finish}. Do not change {branch} itself."
+    )
+
+
+def build_move_prompt(branch: str, onto: str, boundary: str, files: Sequence[str]) -> str:
+    """Return the prompt for a follower of rejected work. Its own commits are those that `boundary` lacks."""
+    return (
+        f"Your branch {branch} builds on work that I have rejected. Without that work, your own change does not "
+        f"apply to:\n{_format_file_list(files)}\n\n"
+        f"Please commit your work, run `git rebase --onto {onto} {boundary}`, resolve the conflicts, and finish the "
+        "rebase. Keep your own change working, and do not bring the rejected work back. "
+        "If your task makes no sense without it, say so instead."
+    )
+
+
+def build_finish_operation_prompt(operation: str) -> str:
+    return (
+        f"Your work cannot be merged while {operation} is under way in your folder. Please read `git status`, "
+        "resolve any conflicts so that both changes keep working, and finish it."
+    )
+
+
+def build_commit_work_prompt(plan: MergePlan) -> str:
+    return f"Please commit your work on {plan.source.branch}, so that it can be merged into {plan.target}."
+
+
+def build_restore_reverted_work_prompt(plan: MergePlan) -> str:
+    return (
+        f"Earlier commits of your branch {plan.source.branch} were merged into {plan.target} and then reverted there, "
+        f"so another merge would leave them out. Please run `git merge {shlex.quote(plan.target)}` in your folder, "
+        "read why they were reverted, restore what is still needed by reverting that revert, and commit. "
+        f"Do not change {plan.target} itself."
+    )
+
+
+def build_fix_defects_prompt(plan: MergePlan, defects: MergeResultDefects) -> str:
+    """Return a prompt that asks the agent to remove conflict markers, or to push the submodule commits it uses."""
+    if defects.files_with_markers:
+        return (
+            f"Your branch {plan.source.branch} adds conflict markers "
+            f"to:\n{_format_file_list(defects.files_with_markers)}"
+            "\n\nPlease finish resolving those conflicts so that both changes keep working, and commit."
+        )
+    return (
+        f"Your branch {plan.source.branch} points at submodule commits that nobody else can fetch:\n"
+        f"{_format_file_list(defects.unreachable_submodules)}\n\n"
+        "Please point each at a commit that its remote has, or tell me what has to be pushed there first. "
+        "If one is a nested repository that was added by mistake, remove it from the branch."
+    )
+
+
+def build_failed_command_prompt(plan: MergePlan, command: str, output: Sequence[str]) -> str:
+    """Return a prompt that asks the agent to fix a command that failed on the merged result.
+
+    `command` is the text by which the prompt refers to that command.
+    """
+    branch = plan.source.branch
+    target = plan.target
+    if plan.is_in_place:
+        request = f"{command} fails on a clean checkout of {branch} with your changes. Please fix that."
+    elif target == branch or not plan.commits_behind_target:
+        request = f"{command} fails on a clean checkout of {branch}. Please fix that and commit."
+    else:
+        request = (
+            f"{command} fails on {branch} merged with {target}, which has newer commits. Please run "
+            f"`git merge {shlex.quote(target)}` in your folder, fix the failure and commit. "
+            f"Do not change {target} itself."
+        )
+    if plan.uncommitted_files and not plan.is_in_place:
+        names = join_names_with_limit([sanitize_line(name) for name in plan.uncommitted_files])
+        request += f" It ran without your uncommitted changes to {names}."
+    return _append_command_output(request, output)
+
+
+def build_failed_check_prompt(plan: MergePlan, message: str, command: str, output: Sequence[str]) -> str:
+    """Return the prompt for a check at a turn's end. It asks for no commit, which a sandbox may forbid."""
+    merged = f", merged with the newer commits of {plan.target}" if plan.commits_behind_target else ""
+    return _append_command_output(
+        f"{sanitize_line(message)}. `{command}` ran on a clean copy of your work, uncommitted files included{merged}. "
+        "Please fix the cause in your folder, without weakening the tests or the check.",
+        output,
+    )
+
+
+def build_unlanded_work_note(senders: Sequence[str]) -> str:
+    return (
+        f"You have had mail from {sanitize_line(' and '.join(senders))}, whose changes are neither in your folder nor "
+        "in this check. If it fails only for lack of them, change nothing and say so: I can merge the work together."
+    )
+
+
+def build_failed_hook_prompt(plan: MergePlan, hook: str, output: Sequence[str]) -> str:
+    return _append_command_output(
+        f"The repository's {hook} hook refuses your work on {plan.source.branch}, so it cannot be merged into "
+        f"{plan.target}. Please fix what it reports and commit, without changing or skipping the hook.",
+        output,
+    )
+
+
+def _append_command_output(request: str, output: Sequence[str]) -> str:
+    return "\n> ".join((f"{request} From its output:\n", *map(sanitize_line, output))) if output else request
+
+
+def _format_file_list(names: Sequence[str]) -> str:
+    return join_names_with_limit([f"- {sanitize_line(name)}" for name in names], _MAX_LISTED_FILES, "\n")

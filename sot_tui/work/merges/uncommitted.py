@@ -1,0 +1,179 @@
+"""Lists and commits the files that an agent left uncommitted. A commit that fails leaves its index as it was."""
+
+from __future__ import annotations
+
+import os
+from contextlib import contextmanager, suppress
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work import git, project, remove_worktree
+from sot_tui.work.merges import hooks
+from sot_tui.work.merges.context import run_cancellable_command
+from sot_tui.work.working_copy import disposable
+from sot_tui.work.working_copy.environment import find_working_copy
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterator, Sequence
+
+    from sot_tui.work.merges.context import CommandExitAndOutput, MergeContext
+    from sot_tui.work.worktrees import Worktree
+
+_VERB_BY_STATUS = dict.fromkeys(("??", "A ", "AM", " A"), "Add") | dict.fromkeys(("D ", " D", "MD"), "Remove")
+
+
+class UncommittedFiles(NamedTuple):
+    """A worktree's changed and untracked files."""
+
+    names: tuple[str, ...] = ()
+    fingerprint: str = ""
+    """A hash that changes once any of the files has been edited."""
+    partly_staged: bool = False
+    """Whether the index holds a version of some file that is neither in the last commit nor on disk."""
+    verb: str = "Update"
+    """How a commit message starts: "Add" if all the files are new, "Remove" if all are deleted."""
+
+
+class FailedCommit(NamedTuple):
+    """A failed `git commit`: its exit code and output, and the hook that refused the commit, if any."""
+
+    outcome: CommandExitAndOutput
+    hook: str | None
+
+
+def read_uncommitted_files(top: str) -> UncommittedFiles:
+    """List a checkout's uncommitted work. Untracked caches and what the set-up wrote are not work."""
+    options = ("--porcelain=v1", "-z", "--no-renames", "--untracked-files=all", "--ignore-submodules=dirty")
+    entries = git.read_nul_separated_output(top, "status", *options)
+    if any(entry.startswith("??") for entry in entries):
+        rules = disposable.DisposableFiles(top)
+        entries = [entry for entry in entries if not (entry.startswith("??") and rules.covers_untracked(entry[3:]))]
+    partly_staged = any(entry[0] not in " ?" and entry[1] != " " for entry in entries)
+    names = tuple(dict.fromkeys(entry[3:] for entry in entries))
+    verbs = {_VERB_BY_STATUS.get(entry[:2], "Update") for entry in entries}
+    return UncommittedFiles(
+        names, fingerprint_files(top, names), partly_staged, verbs.pop() if len(verbs) == 1 else "Update"
+    )
+
+
+def fingerprint_files(top: str, names: Sequence[str]) -> str:
+    import hashlib  # noqa: PLC0415  (slow to import)
+
+    digest = hashlib.sha256()
+    for name in names:
+        digest.update(os.fsencode(f"{name}\0"))
+        with suppress(OSError):
+            status = os.lstat(f"{top}/{name}")
+            digest.update(f"{status.st_size} {status.st_mtime_ns} {status.st_mode}\0".encode())
+    return digest.hexdigest()
+
+
+def save_partly_staged_files(tree: Worktree) -> None:
+    """Save the index under a ref if it holds a version of a file that committing all files would replace."""
+    if read_uncommitted_files(tree.path).partly_staged:
+        staged = git.read_output(tree.path, "write-tree")
+        saved = git.read_output(tree.path, "commit-tree", "-p", tree.head, "-m", "Staged changes", staged)
+        remove_worktree.save_commit_as_backup_ref(tree.path, remove_worktree.REFLOG_REFS, tree.branch, saved)
+
+
+def commit_files(
+    context: MergeContext,
+    tree: Worktree,
+    names: Sequence[str],
+    message: str,
+    installed_hooks: Sequence[hooks.GitHook],
+    *,
+    verify: bool,
+) -> FailedCommit | None:
+    """Commit the files `names` in a worktree. Return None on success, or the failure.
+
+    The git hooks in `installed_hooks` run even if the worktree itself does not have them.
+    """
+    save_partly_staged_files(tree)
+    with _stage_in_temporary_index(tree.path, names) as index:
+        wrappers = f"{os.path.dirname(index)}/hooks"
+        hooks.write_hook_wrappers(wrappers, installed_hooks, announce=True)
+        argv = ["git", "-c", f"core.hooksPath={wrappers}", "commit", "--quiet", f"--message={message}"]
+        if not verify:
+            argv.append("--no-verify")
+        copy = find_working_copy(tree.path) if installed_hooks else None
+        environ = copy.build_environment(os.environ) if copy else project.environ_without_git_repo_variables()
+        environ["GIT_INDEX_FILE"] = index
+        try:
+            outcome = run_cancellable_command(context, argv, tree.path, environ)
+        finally:
+            # The commit used a temporary index, so the real one must catch up, even after a cancellation.
+            if git.read_output(tree.path, "rev-parse", "HEAD") != tree.head:
+                listing = ("diff-tree", "-r", "-z", "--name-only", tree.head, "HEAD", "--")
+                reset_index(tree.path, "HEAD", {*names, *git.read_nul_separated_output(tree.path, *listing)})
+        return FailedCommit(outcome, hooks.read_failed_hook_name(wrappers)) if outcome.code else None
+
+
+def create_preview_commit(tree: Worktree, names: Sequence[str], message: str, *, may_sign: bool = True) -> str:
+    """Create a commit of the files `names` and return its id. The branch does not move, and no hook runs."""
+    files = write_tree(tree.path, names)
+    sign = list_signing_options(tree.path) if may_sign else []
+    return git.read_output(
+        tree.path, "commit-tree", *sign, "-p", tree.head, files, stdin_data=os.fsencode(f"{message}\n")
+    )
+
+
+def list_signing_options(folder: str) -> list[str]:
+    """Return what makes `git commit-tree` sign as `git commit` would."""
+    return ["-S"] if git.read_output_or_empty(folder, "config", "--bool", "commit.gpgSign") == "true" else []
+
+
+def replace_files(top: str, names: Sequence[str], old: str, new: str) -> None:
+    """Change a checkout's files from the tree `old`, which has its uncommitted files `names`, to the tree `new`.
+
+    Raises RefusedError, with no file changed, if that would overwrite anything that `old` does not hold.
+    """
+    # Git refuses for edited and untracked files, but would overwrite an ignored one.
+    for name in git.read_nul_separated_output(top, "diff-tree", "-r", "-z", "--name-only", "--diff-filter=A", old, new):
+        if os.path.isfile(f"{top}/{name}"):
+            raise RefusedError(f"{top}/{name} would be overwritten. Move it away first")
+    with _stage_in_temporary_index(top, names) as index:
+        env = {"GIT_INDEX_FILE": index}
+        git.run(top, "update-index", "-q", "--refresh", extra_env=env)
+        git.read_output(top, "read-tree", "-m", "-u", "--no-recurse-submodules", old, new, extra_env=env)
+
+
+def write_tree(top: str, names: Sequence[str]) -> str:
+    """Return the git tree of a checkout's last commit with the files `names` as they are on disk."""
+    with _stage_in_temporary_index(top, names) as index:
+        return git.read_output(top, "write-tree", extra_env={"GIT_INDEX_FILE": index})
+
+
+def reset_index(top: str, commit: str, names: Collection[str], index: str = "") -> None:
+    """Make the index agree with `commit` about the files `names`, and leave its other entries alone."""
+    if names:
+        args = ("--literal-pathspecs", "reset", "--quiet", "--pathspec-from-file=-", "--pathspec-file-nul", commit)
+        git.read_output(
+            top, *args, stdin_data=git.join_with_nul(names), extra_env={"GIT_INDEX_FILE": index} if index else None
+        )
+
+
+@contextmanager
+def _stage_in_temporary_index(top: str, names: Sequence[str]) -> Iterator[str]:
+    """Yield the path of a copy of the index in which exactly the files `names` are staged, as they are on disk."""
+    import shutil  # noqa: PLC0415  (slow to import)
+    from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
+
+    git_folder = git.read_output(top, "rev-parse", "--absolute-git-dir")
+    with TemporaryDirectory(prefix="sot-tui-commit-", dir=git_folder) as folder:
+        index = f"{folder}/index"
+        shutil.copy2(f"{git_folder}/index", index)
+        env = {"GIT_INDEX_FILE": index}
+        chosen = {name.rstrip("/") for name in names}
+        staged = git.read_nul_separated_output(top, "diff-index", "--cached", "--name-only", "-z", "HEAD", "--")
+        reset_index(top, "HEAD", set(staged) - chosen, index)
+        # Not every chosen file: one that was removed with `git rm --cached` and is now ignored must stay out.
+        listing = ("ls-files", "-z", "--cached", "--others", "--exclude-standard")
+        known = {name.rstrip("/") for name in git.read_nul_separated_output(top, *listing)}
+        update = ("update-index", "--add", "--remove", "--replace", "-z", "--stdin")
+        deleted = set(git.read_nul_separated_output(top, "diff-files", "--name-only", "--diff-filter=D", "-z")) & chosen
+        git.read_output(
+            top, "update-index", "--force-remove", "-z", "--stdin", stdin_data=git.join_with_nul(deleted), extra_env=env
+        )
+        git.read_output(top, *update, stdin_data=git.join_with_nul(sorted(chosen & known - deleted)), extra_env=env)
+        yield index

@@ -1,0 +1,218 @@
+"""Undoes a repository's last landing, as long as no later work is based on it and it has not been pushed.
+
+The target branch returns to its earlier commit, and the merged branches and their worktrees are recreated if they
+were removed. The undone commit is saved under a ref, and uncommitted changes in the target's folder are kept.
+"""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.clock import format_time, parse_timestamp
+from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.git.landing import RESUME_HINT
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.work import git, new_worktree, remove_worktree, worktrees
+from sot_tui.work.branches import base_branch
+from sot_tui.work.branches.refs import is_ancestor
+from sot_tui.work.merges import fast_forward, inspection, locking, plan as plans, records, target as targets
+from sot_tui.work.merges.context import MergeFailureReason, MergeResult
+from sot_tui.work.merges.records import log_merge_event
+from sot_tui.work.merges.wording import describe_updated_folder
+from sot_tui.work.timed_process import GitReader
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.agents.occupant import AgentOrShellInFolder
+    from sot_tui.comm.home import CommHome
+    from sot_tui.work.git import Repository
+    from sot_tui.work.merges.context import MergeContext
+
+UNDONE_REFS = "refs/sot-tui/undone"
+"""The ref prefix under which the results of undone merges are saved."""
+
+
+class UndoPlan(NamedTuple):
+    """The last landing, and whether it can be undone. Every string in it is untrusted."""
+
+    repo: Repository
+    common: str
+    landing: tuple[records.MergeRecord, ...]
+    blocker: str
+    """Why the landing cannot be undone, or ""."""
+    target_folder: str
+    interrupted: bool
+    removed: tuple[records.MergeRecord, ...]
+    """The merges whose branches are restored."""
+
+    @property
+    def record(self) -> records.MergeRecord:
+        return self.landing[-1]
+
+    @property
+    def subject(self) -> str:
+        count = sum(record.method != records.CLEAN_UP for record in self.landing)
+        return f"{count} tasks" if count > 1 else self.record.branch
+
+
+def plan_undo(home: CommHome, folder: str, all_occupants: Sequence[AgentOrShellInFolder]) -> UndoPlan:
+    """Plan to undo the last landing that its target branch still contains. Raises SotError if there is none.
+
+    `folder` is any checkout of the repository.
+    """
+    try:
+        repo = plans.find_repository(folder)
+        top = repo.main.path
+        common = git.find_common_git_folder(folder)
+        merges = records.read_merge_records(home, common)
+        record = next((item for item in reversed(merges) if records.is_merge_in_target_branch(top, item)), None)
+        if record is None:
+            raise RefusedError(f"There is no merge to undo in {repo.project_path}")
+        step = (record.target, record.old, record.new)
+        landing = {item.branch: item for item in merges if (item.target, item.old, item.new) == step}.values()
+        changes = inspection.list_changed_paths(top, record.new, record.old)
+        state = targets.inspect_target_checkout(repo, record.target, changes, all_occupants)
+        removed = tuple(item for item in landing if not plans.read_branch_tip(top, item.branch))
+        plan = UndoPlan(repo, common, tuple(landing), state.blocker, state.folder, state.interrupted, removed)
+        return plan._replace(blocker=_find_reason_merge_cannot_be_undone(plan) or state.blocker)
+    except OSError as error:
+        raise RefusedError(describe_error(error)) from error
+
+
+def _lacks_worktree(record: records.MergeRecord) -> bool:
+    return bool(record.origin) and not os.path.lexists(record.folder)
+
+
+def _find_reason_merge_cannot_be_undone(plan: UndoPlan) -> str:
+    """Return why the target must not move back, with the command to revert the landing instead, or "".
+
+    Moving it back is safe only while nothing else has the landing: no remote, newer commit, other ref or detached
+    worktree. Refs that had its commit even before the merge do not count.
+    """
+    repo = plan.repo
+    record = plan.record
+    top = plan.repo.main.path
+    # `-m 1` suits plain commits too. The landing's own commits are those on the target's first-parent line.
+    commits = f"{(record.start or record.old)[:12]}..{record.new[:12]}"
+    advice = f"To take it back with new commits, run on {record.target}: git revert -m 1 --first-parent {commits}"
+    unaffected = {git.to_full_ref_name(record.target), *record.earlier_refs.split()}
+    refs = [ref for ref in records.list_refs_containing_commit(top, record.new) if ref not in unaffected]
+    if record.new == record.tip:  # the agent's own branch may have been pushed since
+        refs = [ref for ref in refs if ref.split("/", 3)[3:] != [record.branch] or not ref.startswith("refs/remotes/")]
+    pushed = [ref for ref in refs if ref.startswith("refs/remotes/") and not ref.endswith("/HEAD")]
+    if pushed:
+        return f"The merge of {plan.subject} has been pushed to {pushed[0].removeprefix('refs/remotes/')}. {advice}"
+    if plans.read_branch_tip(top, record.target) != record.new:
+        return f"{record.target} has newer commits on top of the merge of {plan.subject}. {advice}"
+    built_on_it = [ref.split("/", 2)[2] for ref in refs] + [
+        tree.path
+        for tree in (repo.main, *repo.linked)
+        if tree.head and not tree.branch and is_ancestor(GitReader(top), record.new, tree.head)
+    ]
+    return f"{built_on_it[0]} is built on the merge of {plan.subject}. {advice}" if built_on_it else ""
+
+
+def format_undo_title(plan: UndoPlan) -> str:
+    return f"Undo the {plan.record.method} of {plan.subject} into {plan.record.target}"
+
+
+def describe_undo(plan: UndoPlan) -> list[tuple[str, str]]:
+    """Describe for the user everything that undoing a merge will do, as (label, text) pairs."""
+    record = plan.record
+    folders = [item.folder for item in plan.removed if _lacks_worktree(item)]
+    if len(plan.landing) > 1:
+        names = worktrees.join_names_with_limit([item.branch for item in plan.removed])
+        restored = f"{names}, with their worktrees" if folders else names
+    else:
+        restored = f"Branch {record.branch} and {record.folder}" if folders else f"Branch {record.branch}"
+    merged_at = format_time(parse_timestamp(record.at) or 0) or record.at
+    requester = "you" if record.requester.startswith("the user") else record.requester
+    details = [
+        ("Merged", f"{merged_at} by {requester}"),
+        ("Moves", f"{record.target} from {record.new[:12]} back to {record.old[:12]}"),
+        ("Updates", describe_updated_folder(plan.target_folder, is_interrupted=plan.interrupted)),
+        ("Restores", restored if plan.removed else ""),
+        ("", RESUME_HINT if folders else ""),
+        ("Saves", f"The undone commit, under {UNDONE_REFS}/{record.target}"),
+    ]
+    return [(label, text) for label, text in details if text]
+
+
+def execute_undo(context: MergeContext, shown: UndoPlan) -> MergeResult:
+    """Undo the merge that the user was shown, if it is still the last one. Failures are returned, not raised."""
+    record = shown.record
+    top = shown.repo.main.path
+    try:
+        with locking.lock_repository(context, shown.common, shown.target_folder):
+            plan = plan_undo(context.home, top, context.list_occupants())
+            if plan.interrupted and not plan.blocker:
+                fast_forward.undo_interrupted_fast_forward(plan.target_folder)
+                plan = plan_undo(context.home, top, context.list_occupants())
+            blocker = "The last merge is another one now. Look again" if plan.record != record else plan.blocker
+            if blocker:
+                result = MergeResult(ok=False, message=blocker, failure=MergeFailureReason.BLOCKED)
+            else:
+                result = _restore_state_before_merge(plan)
+    except (SotError, OSError) as error:
+        result = MergeResult(ok=False, message=describe_error(error), failure=MergeFailureReason.ERROR)
+    text = result.message if result.ok else f"the merge of {shown.subject} was not undone: {result.message}"
+    log_merge_event(context, shown.repo.project_path, text, good=result.ok)
+    return result
+
+
+def _restore_state_before_merge(plan: UndoPlan) -> MergeResult:
+    """Save the undone commit, recreate the removed branches, move the target back, and restore the worktrees.
+
+    The branches come back before the target moves, so the work is always on some branch. A worktree that cannot be
+    restored is only noted in the message, because the undo itself has then succeeded.
+    """
+    record = plan.record
+    top = plan.repo.main.path
+    remove_worktree.save_commit_as_backup_ref(top, UNDONE_REFS, record.target, record.new)
+    for item in plan.removed:
+        # The empty old value makes git refuse if the branch exists by now.
+        git.read_output(top, "update-ref", "-m", "undo merge", git.to_full_ref_name(item.branch), item.tip, "")
+    if plan.target_folder:
+        fast_forward.rewind_branch(plan.target_folder, record.target, record.new, record.old)
+    else:
+        git.read_output(
+            top, "update-ref", "-m", "undo merge", git.to_full_ref_name(record.target), record.old, record.new
+        )
+    message = f"Undid the {record.method} of {plan.subject}: {record.target} is at {record.old[:12]} again"
+    folders = [item for item in plan.removed if _lacks_worktree(item)]
+    notes = dict[str, None]()
+    for item in plan.landing:
+        try:
+            if git.is_known_ancestor(top, item.tip, git.to_full_ref_name(item.branch)):
+                # The branch has these commits, and this ref would say that they are merged.
+                git.read_output(top, "update-ref", "-d", f"{remove_worktree.SQUASHED_REFS}/{item.branch}/{item.tip}")
+            else:
+                notes[f"The undone work is in {UNDONE_REFS}/{record.target}/{record.new}"] = None
+            if item in folders:
+                origin = worktrees.parse_worktree_origin(item.origin)
+                for warning in new_worktree.recreate_worktree(top, item.folder, item.branch, origin):
+                    notes[f"Part of restoring {item.branch} failed: {warning}"] = None
+            if item in plan.removed:
+                _restore_followers(item)
+        except (SotError, OSError) as error:
+            notes[f"Its work is on {item.branch}, but restoring the rest failed: {describe_error(error)}"] = None
+            folders = [other for other in folders if other != item]
+    if folders:
+        owner = f"Branch {folders[0].branch}" if len(plan.landing) > 1 else "Its branch"
+        restored = f"{len(folders)} worktrees" if len(folders) > 1 else f"{owner} and {folders[0].folder}"
+        notes[f"{restored} are back. {RESUME_HINT}"] = None
+    elif plan.removed:
+        notes["Their branches are back" if len(plan.landing) > 1 else "Its branch is back"] = None
+    message = ". ".join((message, *notes))
+    return MergeResult(ok=True, message=message, commit=record.old, previous_commit=record.new)
+
+
+def _restore_followers(record: records.MergeRecord) -> None:
+    """Give the worktrees that were stacked on a merged branch that branch as their base again."""
+    for git_folder, text in record.followers:
+        before = worktrees.parse_worktree_origin(text)
+        now = base_branch.read_worktree_origin(git_folder)
+        if before and now and now.start == before.start:  # otherwise it is gone, or its name was used again
+            origin = before._replace(builds_on=now.builds_on or before.builds_on, dropped=now.dropped)
+            base_branch.write_worktree_origin(git_folder, origin)

@@ -1,0 +1,401 @@
+"""Describes a merge plan, and what blocks it, for the dashboard and the command line. No I/O."""
+
+from __future__ import annotations
+
+import re
+from enum import Enum, auto
+
+from sot_tui.base.git.landing import NO_COMMITS, NOT_PUSHED
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.plurals import pluralize
+from sot_tui.work.merges import prompts
+from sot_tui.work.merges.context import MergeFailureReason, MergeResult
+from sot_tui.work.merges.plan import MERGE, PULL_REQUEST, REBASE, SQUASH, MergeOptions
+from sot_tui.work.remove_worktree import SQUASHED_REFS
+from sot_tui.work.worktrees import join_names_with_limit
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sot_tui.work.merges.inspection import MergeResultDefects
+    from sot_tui.work.merges.plan import MergePlan
+
+_VERBS = {SQUASH: ("Squash", "Squashed", "into"), REBASE: ("Rebase", "Rebased", "onto")}
+_MERGE_VERB = ("Merge", "Merged", "into")
+
+
+class FactRole(Enum):
+    """How the merge dialog treats a line of a plan."""
+
+    NOTABLE = auto()
+    ROUTINE = auto()
+    """The line is true of nearly every merge, or the dialog's first sentences say it."""
+    COMMAND = auto()
+    SUMMARIZED = auto()
+    """The line is notable, and the summary of several tasks says it once for all."""
+    CONFLICTS = auto()
+    NO_CONFLICTS = auto()
+
+
+class PlanFact(NamedTuple):
+    """One labelled line of a plan. A fact without a text is dropped, so builders can add one unconditionally."""
+
+    label: str
+    text: str
+    role: FactRole = FactRole.NOTABLE
+
+
+def has_work_to_merge(plan: MergePlan, options: MergeOptions) -> bool:
+    """Return whether there is anything to merge, counting the uncommitted files if they are to be committed."""
+    return bool(plan.commit_subjects) or plan.will_commit_uncommitted_files(options)
+
+
+def format_merge_title(plan: MergePlan, options: MergeOptions, *, done: bool = False) -> str:
+    """Return a plan's heading, such as `Merge wt/fix into main`, or with `done` the same in the past tense."""
+    if plan.is_in_place:
+        return f"{'Committed' if done else 'Commit'} {pluralize(len(plan.uncommitted_files), 'file')} to {plan.target}"
+    if not has_work_to_merge(plan, options):
+        return f"{plan.source.branch} {NO_COMMITS} into {plan.target}"
+    if plan.for_request:
+        return f"Send {plan.source.branch} in a pull request into {plan.target}"
+    present, past, preposition = _VERBS.get(options.method, _MERGE_VERB)
+    return f"{past if done else present} {plan.source.branch} {preposition} {plan.target}"
+
+
+def name_start(plan: MergePlan) -> str:
+    """Name what the merge is built on: the target, or its upstream."""
+    upstream = plan.upstream
+    return upstream.name if upstream.is_newer and plan.onto == upstream.commit else plan.target
+
+
+def describe_upstream(plan: MergePlan) -> str:
+    """Say that the target's upstream is newer, has diverged or could not be fetched. Otherwise return ""."""
+    upstream = plan.upstream
+    sentences = []
+    if upstream.fetch_error:
+        sentences.append(f"{upstream.name} could not be fetched, so it may have newer commits: {upstream.fetch_error}")
+    if upstream.has_diverged:
+        sentences.append(
+            f"{plan.target} and {upstream.name} have diverged ({upstream.ahead:,} ahead, {upstream.behind:,} behind). "
+            "Pull first, or the result cannot be pushed"
+        )
+    elif upstream.is_newer:
+        effect = "" if plan.for_request else f", which {plan.target} gains too"
+        sentences.append(f"Starts from {upstream.name}, with {pluralize(upstream.behind, 'newer commit')}{effect}")
+    return ". ".join(sentences)
+
+
+def describe_unpushed_commits(plan: MergePlan, ahead: int) -> str:
+    upstream = plan.upstream
+    text = f"{NOT_PUSHED} {plan.target} is {pluralize(ahead, 'commit')} ahead of {upstream.name}"
+    return f"{text}, and must pull first" if upstream.has_diverged else text
+
+
+def find_merge_blocker(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
+    """Return a failed result if the plan already shows that the merge cannot succeed, or None if it can start.
+
+    The result has a `fix_prompt` if the agent can remove the obstacle. A plan "in place" only commits files in the main
+    checkout, so it has no branch that could conflict.
+    """
+
+    def build_failed_merge_result(failure: MergeFailureReason, message: str, prompt: str = "") -> MergeResult:
+        return MergeResult(ok=False, message=message, fix_prompt=prompt, failure=failure)
+
+    if options.method == PULL_REQUEST:
+        return build_failed_merge_result(
+            MergeFailureReason.BLOCKED, "A pull request is not a local merge. Use sot-tui merge --pr"
+        )
+    refusal = plan.explain_refusal(options)
+    if refusal:
+        return build_failed_merge_result(MergeFailureReason.BLOCKED, refusal)
+    commits_first = plan.will_commit_uncommitted_files(options)
+    if commits_first and plan.working_agent:
+        return build_failed_merge_result(
+            MergeFailureReason.BLOCKED, f"{plan.working_agent} has not finished its turn. Commit when it has"
+        )
+    if plan.is_in_place:
+        problem = plan.target_blocker if commits_first else _explain_why_nothing_is_committed(plan)
+        return build_failed_merge_result(MergeFailureReason.BLOCKED, problem) if problem else None
+    if plan.commits.reverted:
+        message = (
+            f"{plan.target} has reverted {pluralize(plan.commits.reverted, 'commit')} of {plan.source.branch}, which "
+            f"git would not merge again. Merge {plan.target} into the branch and revert the revert there"
+        )
+        return build_failed_merge_result(
+            MergeFailureReason.CONFLICT, message, prompts.build_restore_reverted_work_prompt(plan)
+        )
+    if not has_work_to_merge(plan, options):
+        message = f"There is nothing to merge until the work in {plan.source.branch} is committed"
+        return (
+            build_failed_merge_result(MergeFailureReason.BLOCKED, message, prompts.build_commit_work_prompt(plan))
+            if plan.uncommitted_files
+            else None
+        )
+    if not commits_first:  # otherwise the new commit may be the fix
+        if not plan.result.tree and not _might_git_resolve_conflicts(plan, options):
+            prompt = prompts.build_resolve_conflicts_prompt(plan, plan.result.conflicts, options.method)
+            return build_failed_merge_result(
+                MergeFailureReason.CONFLICT, describe_conflict(plan, plan.result.conflicts), prompt
+            )
+        if any(plan.defects):
+            prompt = prompts.build_fix_defects_prompt(plan, plan.defects)
+            return build_failed_merge_result(
+                MergeFailureReason.UNFIT, describe_merge_result_defects(plan, plan.defects), prompt
+            )
+    return _find_blocker_in_target_branch(plan, options)
+
+
+def _explain_why_nothing_is_committed(plan: MergePlan) -> str:
+    if plan.uncommitted_files:
+        return "The files are not committed"
+    return "No file is chosen. Those from before the agent started are left out"
+
+
+def _find_blocker_in_target_branch(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
+    """Return a failed result if the target's state or settings forbid the merge. The last reason found is given."""
+    message = plan.target_blocker
+    if plan.commits.needs_pull and options.method != MERGE:
+        message = (
+            f"{plan.source.branch} has commits from the remote's {plan.target}. Pull {plan.target} first, or merge"
+        )
+    needs_commit = plan.commits_behind_target or plan.commits.has_merges or options.message
+    if options.method == MERGE and plan.is_fast_forward_only and needs_commit:
+        message = "The git setting merge.ff allows no merge commit. Squash or rebase"
+    return MergeResult(ok=False, message=message, failure=MergeFailureReason.BLOCKED) if message else None
+
+
+def _might_git_resolve_conflicts(plan: MergePlan, options: MergeOptions) -> bool:
+    """Return whether a rebase, rerere or a merge option might resolve the conflicts that the plan predicts."""
+    if plan.replays_commits(options):
+        return options.method == REBASE
+    has_means = plan.uses_rerere or plan.configured_git_merge_options or "pull.twohead" in plan.config
+    return bool(has_means) and not plan.result.differs_from_git
+
+
+def describe_merge_blocker(plan: MergePlan, options: MergeOptions) -> str:
+    """Return why the merge cannot go ahead with these options and what to do about it, or "" if it can."""
+    obstacle = find_merge_blocker(plan, options)
+    return obstacle.message if obstacle else ""
+
+
+def build_unblock_merge_prompt(plan: MergePlan, options: MergeOptions) -> str:
+    """Return a prompt that asks the agent to resolve conflicts or commit its work, or "" if neither would help."""
+    if plan.explain_refusal(options):
+        return ""
+    obstacle = find_merge_blocker(plan, options)
+    if obstacle and obstacle.fix_prompt:
+        return obstacle.fix_prompt
+    if not plan.result.tree:
+        return prompts.build_resolve_conflicts_prompt(plan, plan.result.conflicts, options.method)
+    return (
+        prompts.build_commit_work_prompt(plan) if plan.uncommitted_files and not (obstacle or plan.is_in_place) else ""
+    )
+
+
+def describe_conflict(plan: MergePlan, files: Sequence[str]) -> str:
+    cause = f"conflicts with {name_start(plan)}"
+    if plan.conflicts_with_dropped_work:
+        cause = "builds on work that was dropped"
+    return f"{plan.source.branch} {cause}" + (f" in {join_names_with_limit(files, 3)}" if files else "")
+
+
+def describe_merge_result_defects(plan: MergePlan, defects: MergeResultDefects) -> str:
+    if defects.files_with_markers:
+        return f"{plan.source.branch} adds conflict markers to {join_names_with_limit(defects.files_with_markers, 3)}"
+    return (
+        f"{plan.source.branch} points the submodule "
+        f"{join_names_with_limit(defects.unreachable_submodules, 3)} at a commit "
+        f"that is neither pushed nor in {plan.checkout}. Push it, or fetch it there"
+    )
+
+
+def will_remove_worktree(plan: MergePlan, options: MergeOptions) -> bool:
+    """Return whether the worktree will be removed after the merge."""
+    return options.clean and not plan.get_reason_to_keep_worktree(options)
+
+
+def list_merge_plan_details(plan: MergePlan, options: MergeOptions) -> list[tuple[str, str]]:
+    """Return the plan's facts as (label, text) pairs, as they are printed and sent."""
+    return [(fact.label, fact.text) for fact in list_plan_facts(plan, options)]
+
+
+def list_plan_facts(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
+    """Return everything that the merge will do, and what it skips."""
+    source = plan.source
+    details = _list_commands(plan, options)
+    if plan.is_in_place:
+        details += [
+            PlanFact("Commits", join_names_with_limit(plan.uncommitted_files)),
+            PlanFact("Left out", "; ".join(plan.stray_work)),
+            *_describe_file_choice(plan),
+            PlanFact("Hooks", ", ".join(plan.hooks_to_run(options))),
+            PlanFact("Skips", "; ".join(list_checks_disabled_by_options(plan, options))),
+        ]
+        return [fact for fact in details if fact.text]
+    if has_work_to_merge(plan, options):
+        details += [*_list_merge_summary_fields(plan, options), *_describe_file_choice(plan)]
+    if plan.uncommitted_files and not plan.will_commit_uncommitted_files(options):
+        count = pluralize(len(plan.uncommitted_files), "file")
+        details.append(
+            PlanFact("Left out", f"{count} not committed: {join_names_with_limit(plan.uncommitted_files, 3)}")
+        )
+    details.append(PlanFact("Left out", "; ".join(plan.stray_work)))
+    branch_and_folder = f"Branch {source.branch} and {source.path}"
+    if will_remove_worktree(plan, options):
+        details += [
+            PlanFact("Ends", ", ".join(occupant.name for occupant in plan.rows), FactRole.ROUTINE),
+            PlanFact(
+                "Removes", branch_and_folder + (", once it is merged" if plan.for_request else ""), FactRole.ROUTINE
+            ),
+        ]
+        if plan.consent.ignored:
+            details.append(
+                PlanFact("Deletes", f"For good, the ignored {join_names_with_limit(plan.consent.ignored, 30)}")
+            )
+    else:
+        details += [
+            PlanFact("Keeps", branch_and_folder, FactRole.ROUTINE),
+            PlanFact("Reason", plan.get_reason_to_keep_worktree(options) if options.clean else ""),
+        ]
+    is_replayed = plan.replays_commits(options) and (plan.commits_behind_target or plan.commits.has_borrowed)
+    rewrites = plan.choose_method(options) == SQUASH or is_replayed
+    if plan.commits.earlier_tips or (rewrites and has_work_to_merge(plan, options)):
+        details.append(PlanFact("Saves", f"Its commits, under {SQUASHED_REFS}/{source.branch}", FactRole.ROUTINE))
+    return [fact for fact in details if fact.text]
+
+
+def _list_commands(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
+    """List the project's commands that will run. They come first in a plan, to be always visible."""
+    settings = plan.settings
+    if not has_work_to_merge(plan, options):
+        return (
+            [PlanFact("Teardown", settings.teardown, FactRole.COMMAND)] if will_remove_worktree(plan, options) else []
+        )
+    check = settings.check if options.check else ""
+    sets_up = bool(check or plan.hooks_to_run(options))
+    return [
+        *(
+            PlanFact("Lock file", describe_relocking(lock.path, lock.command), FactRole.COMMAND)
+            for lock in plan.result.lock_files
+        ),
+        PlanFact("Set-up", settings.setup if sets_up else "", FactRole.COMMAND),
+        PlanFact("Check", check if settings.check else "Not set, so this work is not tested", FactRole.COMMAND),
+        PlanFact(
+            "Teardown", settings.teardown if sets_up or will_remove_worktree(plan, options) else "", FactRole.COMMAND
+        ),
+    ]
+
+
+def describe_relocking(path: str, command: str) -> str:
+    return f"{path} is regenerated with `{command}`"
+
+
+def _describe_file_choice(plan: MergePlan) -> list[PlanFact]:
+    """Say which files also hold edits from before the agent started, and which files are not chosen for the commit."""
+    mixed = join_names_with_limit(sorted(set(plan.earlier.edited_since).intersection(plan.uncommitted_files)), 3)
+    return [
+        PlanFact("Includes", f"Edits from before the agent started, in {mixed}" if mixed else ""),
+        PlanFact("Left out", join_names_with_limit(plan.unchosen_files, 3)),
+    ]
+
+
+def describe_added_commits(plan: MergePlan, options: MergeOptions) -> tuple[str, str] | None:
+    """Return what the target gains, such as `1 commit` and `3 files, +61 -18`, or None if there is no commit yet."""
+    if not plan.commit_subjects:
+        return None
+    counts = {word: int(count) for count, word in re.findall(r"(\d+) (file|ins|del)", plan.shortstat)}
+    size = f"{pluralize(counts.get('file', 0), 'file')}, +{counts.get('ins', 0)} -{counts.get('del', 0)}"
+    if plan.will_commit_uncommitted_files(options):
+        size += ", plus the uncommitted files"
+    return pluralize(len(plan.commit_subjects), "commit"), size
+
+
+def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
+    """List the facts of a merge that has work to merge, in the order in which they are shown. Many have no text."""
+    hooks = plan.hooks_to_run(options)
+    conflicts = "None" if plan.result.tree else join_names_with_limit(plan.result.conflicts)
+    if not plan.result.tree and _might_git_resolve_conflicts(plan, options):
+        conflicts += ", unless git resolves them"
+    if plan.result.tree and plan.will_commit_uncommitted_files(options):
+        conflicts += ", not counting the uncommitted files"
+    uncommitted = pluralize(len(plan.uncommitted_files), "uncommitted file")
+    files = f"Commits {uncommitted}: {join_names_with_limit(plan.uncommitted_files)}"
+    pulls = f"The newer commits of the remote's {plan.target} that it is built on"
+    return [
+        PlanFact("Bypasses", plan.open_pull_request),
+        PlanFact("First", files if plan.will_commit_uncommitted_files(options) else ""),
+        PlanFact("Adds", ", ".join(describe_added_commits(plan, options) or ()), FactRole.ROUTINE),
+        PlanFact(
+            "",
+            join_names_with_limit([subject.removesuffix(".") for subject in plan.commit_subjects], 3, "; "),
+            FactRole.ROUTINE,
+        ),
+        PlanFact("Stacked", _describe_stacking(plan, options)),
+        *(
+            PlanFact("Changelog", f"{path}: the entries of both sides are kept", FactRole.SUMMARIZED)
+            for path in plan.result.changelogs
+        ),
+        PlanFact(
+            "Conflicts",
+            conflicts if plan.commit_subjects else "",
+            FactRole.NO_CONFLICTS if plan.result.tree else FactRole.CONFLICTS,
+        ),
+        PlanFact("Upstream", describe_upstream(plan), FactRole.SUMMARIZED),
+        PlanFact("Pulls", pulls if plan.commits.start != plan.onto else ""),
+        PlanFact("Hooks", ", ".join(hooks)),
+        PlanFact("Skips", "; ".join(_list_skipped_steps(plan, options))),
+        PlanFact(
+            "Updates",
+            describe_updated_folder(plan.target_folder, is_interrupted=plan.interrupted),
+            FactRole.NOTABLE if plan.interrupted else FactRole.ROUTINE,
+        ),
+    ]
+
+
+def _describe_stacking(plan: MergePlan, options: MergeOptions) -> str:
+    """Say how the merge leaves out commits that the branch only started from ("borrowed" commits), or return ""."""
+    if plan.choose_method(options) != options.method:
+        return "It is squashed, to leave out the commits that it only started from"
+    if plan.commits.has_borrowed and options.method == MERGE:
+        return "Only its own commits are copied"
+    return ""
+
+
+def describe_updated_folder(folder: str, *, is_interrupted: bool) -> str:
+    """Say which checkout's files a merge or undo changes. Empty if the branch is not checked out."""
+    if not folder:
+        return ""
+    return f"The files in {folder}, after undoing an interrupted merge" if is_interrupted else f"The files in {folder}"
+
+
+def list_checks_disabled_by_options(plan: MergePlan, options: MergeOptions) -> list[str]:
+    """Return display names for what the user's merge options skip: the project's check command and git hooks."""
+    would_run = plan.hooks_to_run(options._replace(hooks=True))
+    unverified = [name for name in would_run if name not in plan.hooks_to_run(options)]
+    skipped = []
+    if plan.settings.check and not options.check:
+        skipped.append("the check")
+    if unverified:
+        skipped.append(_format_hook_names(unverified))
+    return skipped
+
+
+def _list_skipped_steps(plan: MergePlan, options: MergeOptions) -> list[str]:
+    """Name the check and the installed hooks that will not run, by the user's choice or the method's rules."""
+    installed = [hook.name for hook in plan.hooks]
+    skipped = list_checks_disabled_by_options(plan, options)
+    commits = plan.will_create_merge_or_squash_commit(options) or plan.will_commit_uncommitted_files(options)
+    if not commits and {"pre-commit", "pre-merge-commit", "commit-msg"}.intersection(installed):
+        skipped.append(f"commit hooks, as git does in a {'rebase' if options.method == REBASE else 'fast-forward'}")
+    if options.method == REBASE and plan.commits_behind_target and "post-rewrite" in installed:
+        skipped.append(_format_hook_names(["post-rewrite"]))
+    after = ("post-merge", "post-commit") if options.method == SQUASH else ("post-merge",)
+    unannounced = [name for name in after if name in installed]
+    if not (plan.target_folder or plan.for_request) and unannounced:
+        skipped.append(f"{_format_hook_names(unannounced)}, as {plan.target} is not checked out")
+    return skipped
+
+
+def _format_hook_names(names: Sequence[str]) -> str:
+    noun = "hooks" if len(names) > 1 else "hook"
+    return f"the {', '.join(names)} {noun}"

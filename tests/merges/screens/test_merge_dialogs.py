@@ -1,0 +1,206 @@
+"""The merge dialog and the queue's dialog on a scripted engine: what they queue, and which merge their keys act on."""
+
+from contextlib import asynccontextmanager
+from dataclasses import replace
+
+import pytest
+from textual.widgets import Input
+
+from sot_tui.engine.client import (
+    CancelMerges,
+    CommandOutcome,
+    MergeOutputTail,
+    MergePreviews,
+    PlanNextPullRequestStep,
+    PreviewMerges,
+    PullRequestJobProgress,
+    QueueMerges,
+    SendPrompt,
+    SendPromptResult,
+    UncommittedFile,
+)
+from sot_tui.fleet.merges import MergeQueueEntry, MergeState
+from sot_tui.fleet.values import EngineRole
+from sot_tui.screens.merges import plan_dialog
+from sot_tui.screens.merges.file_choice import FileChoice
+from sot_tui.screens.merges.plan_dialog import MergeDialog
+from sot_tui.screens.merges.queue_dialog import MergeQueueDialog
+from sot_tui.screens.merges.target_picker import TargetBranchPicker
+from sot_tui.screens.window_state import WindowState
+from tests.support.screens.fleets import NOW
+from tests.support.screens.merge_scene import MergeScene, preview
+from tests.support.screens.scenes import open_scene
+
+pytestmark = [pytest.mark.guard, pytest.mark.shorten(plan_dialog, OUTPUT_POLL_SECS=3600)]
+
+AGENT = "row:shop-wt-coupons"
+HOSTILE = "x\x1b[2J"
+LOOSE = preview(AGENT)
+
+
+async def settle(one):
+    """Wait for the top screen's workers and messages."""
+    await one.pilot.pause()
+    while workers := [worker for worker in one.app.workers if worker.node is one.app.screen and not worker.is_finished]:
+        await one.app.workers.wait_for_complete(workers)
+        await one.pilot.pause()
+
+
+@asynccontextmanager
+async def open_plan(item):
+    scene = MergeScene()
+    scene.viewers.clear()
+    scene.answers[PreviewMerges] = MergePreviews((item,))
+    async with open_scene(scene, (80, 24)) as one:
+        await one.app.push_screen(dialog := MergeDialog(one.app.window_state, AGENT))
+        await settle(one)
+        yield one, scene, dialog
+
+
+def show_merge(scene, state):
+    merge = MergeQueueEntry("job", AGENT, "", "", "", batch=scene.commands_of_type(QueueMerges)[-1].batch, state=state)
+    scene.show(scene.fleet._replace(merges={"job": merge._replace(text="Its text")}))
+
+
+async def test_plan_dialog_queues_exactly_what_the_user_chose_and_confirmed_once():
+    async def enqueue(_):
+        show_merge(scene, MergeState.RUNNING)
+        return CommandOutcome(good=True)
+
+    files = tuple(UncommittedFile(name, is_chosen=name != "mine", is_earlier=False) for name in ("mine", HOSTILE))
+    item = replace(LOOSE, shown=replace(LOOSE.shown, target=HOSTILE), files=files, commit_message=HOSTILE)
+    async with open_plan(replace(item, unsent_comments=1)) as (one, scene, dialog):
+        form = dialog._form
+        assert dialog.focused.id == "merge-back"
+        assert "1 comment of yours not sent" in one.widget_text("#merge-result")
+        form._set_uncommitted_work_choice("leave")
+        assert not dialog._proposal.commits_leftovers
+        form._set_uncommitted_work_choice("commit")
+        form._set_worktree_clean_up_choice("keep")
+        form._set_ignored_files_choice("keep")
+        assert dialog.explain_why_action_unavailable("confirm")  # until the new plan is there
+        await settle(one)
+        choice = dialog.query_one(FileChoice)
+        message = dialog.query_one("#merge-commit-messages Input", Input)
+        shown = (message.value, dialog.query_one("#merge-target").label, choice.get_option_at_index(1).prompt)
+        assert "\x1b" not in "".join(map(str, shown))
+        message.value = "Typed"
+        choice.highlighted = 1
+        choice.action_select()
+        await settle(one)
+        last = scene.commands_of_type(PreviewMerges)[-1]
+        assert (last.files, last.delete_ignored) == ((), False)
+
+        scene.answers[QueueMerges] = CommandOutcome.failure("It is already queued")
+        await dialog.action_act("confirm")
+        await settle(one)
+        assert "already queued" in one.widget_text("#merge-result")
+        scene.answers[QueueMerges] = enqueue
+        for _ in range(2):
+            await dialog.action_act("confirm")
+        await settle(one)
+        dialog.refresh_from_agent_snapshot()
+        _, queued = scene.commands_of_type(QueueMerges)
+        choices = queued.requests[0].choices
+        assert (choices.clean, choices.commit_message, dialog.is_open) == (False, "Typed", True)
+        await dialog.action_act("back")
+        await one.until(lambda: scene.commands_of_type(CancelMerges) == [CancelMerges(("job",))])
+
+
+async def test_plan_dialog_queues_nothing_if_the_plan_cannot_run_as_shown(monkeypatch):
+    async def replan(**facts):
+        variants = tuple(replace(variant, **facts) for variant in LOOSE.descriptions)
+        scene.answers[PreviewMerges] = MergePreviews((replace(LOOSE, descriptions=variants),))
+        dialog.action_reload()
+        await settle(one)
+        return dialog.explain_why_action_unavailable("confirm")
+
+    async with open_plan(LOOSE) as (one, scene, dialog):
+        dialog.set_focus(dialog.query_one("#merge-confirm"))
+        assert (await replan(blocker="Busy", fix_prompt="Fix it"), dialog.focused) == ("Busy", None)
+        scene.answers[SendPrompt] = SendPromptResult(good=False, sentence="It is gone")
+        await dialog.action_act("reply")
+        await settle(one)
+        assert dialog.is_open
+        assert "too long to show" in await replan(facts=(("Check", "make " * 400),))
+        assert "nothing to merge" in await replan(has_commits=False, removes_worktree=False)
+
+        dialog._output = MergeOutputTail(("1 failed",))
+        scene.answers[PreviewMerges] = MergePreviews((replace(LOOSE, shown=replace(LOOSE.shown, head="new")),))
+        dialog._fetch_merge_plans()
+        await settle(one)
+        assert "make test" in one.widget_text("#merge-facts")
+        stance = next(role for role in EngineRole if role is not EngineRole.HOST)
+        scene.show(scene.fleet._replace(stance=stance, stance_why="Read-only"))
+        assert dialog.explain_why_action_unavailable("confirm") == "Read-only"
+
+        switched = []
+        monkeypatch.setattr(dialog, "_switch_to_pull_request", lambda: switched.append(None))
+        scene.answers[PreviewMerges] = MergePreviews((replace(LOOSE, default_method="pr"),))
+        dialog._proposal.method = ""
+        dialog.action_reload()
+        await settle(one)
+        dialog.action_confirm()
+        assert (len(switched), scene.commands_of_type(QueueMerges)) == (2, [])
+
+        async def cancel_question(*_, **__):
+            return False
+
+        monkeypatch.setattr(plan_dialog.project, "ask_if_due", cancel_question)
+        dialog._asked_projects.clear()
+        scene.answers[PreviewMerges] = MergePreviews((preview("tax"),))
+        dialog.action_reload()
+        await settle(one)
+        assert (dialog.is_open, dialog._proposal.previews[0].agent) == (False, AGENT)
+
+
+async def test_queue_dialog_keys_act_on_the_selected_merge_even_as_the_queue_moves_on():
+    def update(**merges):
+        changed = {name: scene.fleet.merges[name]._replace(**facts) for name, facts in merges.items()}
+        scene.show(scene.fleet._replace(merges={**scene.fleet.merges, **changed}))
+        dialog.refresh_from_agent_snapshot()
+
+    scene = MergeScene()
+    scene.viewers.clear()
+    async with open_scene(scene, (80, 24)) as one:
+        await one.app.push_screen(dialog := MergeQueueDialog(one.app.window_state))
+        assert dialog.explain_why_action_unavailable("end") == "The merge queue is empty"
+        scene.show_running_queue(NOW)
+        update(search={"name": HOSTILE, "text": HOSTILE, "branch": HOSTILE})
+        await one.until(lambda: "test_totals.py" in one.screen_text())
+        picker = TargetBranchPicker(one.app.window_state, [])
+        spans = (*dialog._paint_merge(" search", 80, selected=True), *picker._paint_branch(HOSTILE, 80, selected=True))
+        assert "\x1b" not in one.widget_text("#merges-rule") + "".join(span.text for span in spans)
+        assert all(dialog.explain_why_action_unavailable(name) for name in ("undo", "delete", "merge"))
+
+        await dialog.action_act("cancel_all")
+        await settle(one)
+        assert scene.commands_of_type(CancelMerges) == [CancelMerges(("search", "tax"))]
+        update(search={"state": MergeState.HANDED_BACK}, tax={"state": MergeState.RUNNING})
+        assert "asked already" in dialog.explain_why_action_unavailable("reply")
+
+        shown = []
+        dialog._viewer.show_text = shown.append
+        dialog._list.select_key(" ledger")
+        dialog._show_selected_merge_details()
+        assert "test_totals.py" not in shown[0]
+
+
+def test_other_work_that_is_already_queued_is_not_offered(monkeypatch):
+    scene = MergeScene()
+    scene.show_running_queue(NOW)
+    window = WindowState(scene)
+    passed = [window.find_agent_list_entry(f"row:shop-wt-{name}").agent for name in ("ledger", "search")]
+    monkeypatch.setattr(plan_dialog, "list_passed_tasks", lambda *_: passed)
+    assert MergeDialog(window, AGENT)._list_others_that_passed() == ["row:shop-wt-ledger"]
+
+
+async def test_chosen_target_is_kept_on_the_way_back_from_the_pull_request_dialog():
+    async with open_plan(LOOSE) as (one, scene, dialog):
+        scene.answers[PlanNextPullRequestStep] = PullRequestJobProgress.failure("Not now")
+        dialog._into = "release"
+        dialog._switch_to_pull_request()
+        await one.until(lambda: scene.commands_of_type(PlanNextPullRequestStep))
+        one.app.screen.action_merge()
+        await one.until(lambda: len(scene.commands_of_type(PreviewMerges)) > 1)
+        assert scene.commands_of_type(PreviewMerges)[-1].into == "release"
