@@ -23,7 +23,7 @@ from sot_tui.engine.client import (
     UserConfirmedMergePlan,
 )
 from sot_tui.fleet.roster import get_roster
-from sot_tui.work.review.values import FileDiff, ReviewDiff, ReviewedVersion
+from sot_tui.work.reviews.values import FileDiff, ReviewDiff, ReviewedVersion
 from tests.support.screens.fleets import NOW
 from tests.support.screens.night import Night, find_folder
 from tools.demo_night import CHECK, FILES, PROJECT, TASKS

@@ -28,7 +28,6 @@ from sot_tui.engine.core import LAST_SEEN_SECS, TICK_SECS, EngineCore, EngineOpt
 from sot_tui.engine.daemon.hosting import TAKE_OVER_RETRY_SECS, EngineWriteLock
 from sot_tui.engine.features import SERVICES
 from sot_tui.engine.fleet_events import ServiceFailed, ServiceRecovered
-from sot_tui.engine.git import commands as git_commands
 from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.history import service as history_commands
 from sot_tui.engine.lifecycle import commands as lifecycle_commands, task_mail
@@ -48,6 +47,7 @@ from sot_tui.engine.prompts import (
 )
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.pulls import commands as pull_request_commands
+from sot_tui.engine.reviews import commands as git_commands
 from sot_tui.engine.service_supervisor import ServiceSupervisor, wait_for_event
 from sot_tui.engine.system import free_memory, machine_setup, priority
 from sot_tui.engine.terminals import commands as row_commands

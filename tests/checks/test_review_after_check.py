@@ -1,8 +1,8 @@
 """A review that waits for the work's check."""
 
-from tests.changes.conftest import reviewer
-from tests.changes.scripted_reviewer import finding
 from tests.checks.workshop import wait_for_check
+from tests.reviews.conftest import reviewer
+from tests.reviews.scripted_reviewer import finding
 from tests.support.polling import until
 
 __all__ = ["reviewer"]

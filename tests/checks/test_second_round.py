@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from tests.changes.repos import review_folder
+from tests.reviews.repos import review_folder
 from tests.support.polling import until
 from tests.unattended.night import Night, git
 from tests.unattended.short_waits import NO_PLUGIN

@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from sot_tui.engine.limits import successors
-from tests.changes.repos import commit
+from tests.reviews.repos import commit
 from tests.support.machine import machine
 from tests.support.polling import until
 

@@ -19,8 +19,8 @@ from sot_tui.verbs.questions import wait
 from sot_tui.verbs.shared import agent_lookup, attaching
 from sot_tui.verbs.worktree import asking
 from sot_tui.work.merges.context import MergeResult
-from sot_tui.work.review.store import ReviewStore
-from sot_tui.work.review.values import ReviewComment
+from sot_tui.work.reviews.store import ReviewStore
+from sot_tui.work.reviews.values import ReviewComment
 from tests.support.fake_system import JumpingClock
 from tests.support.in_process_commands import engine, need, run
 

@@ -18,9 +18,9 @@ from sot_tui.github.cache import PullRequestCache
 from sot_tui.work import gh
 from sot_tui.work.changes import GitSnapshot
 from sot_tui.work.pulls import matching, remotes
-from tests.changes.service_scene import core
 from tests.pulls.local_github import let_a_minute_pass
 from tests.pulls.scripted_github import CHECKOUT, PROJECT, hub
+from tests.reviews.service_scene import core
 from tests.support.screens.real_engine import joined_dashboard
 
 __all__ = ["core", "hub"]

@@ -9,7 +9,7 @@ from sot_tui.engine.terminals import launch
 from sot_tui.engine.terminals.environment import agent_environment, agent_shell
 from sot_tui.engine.terminals.row import Row
 from sot_tui.work.shell import running, variables
-from tests.changes.repos import repository
+from tests.reviews.repos import repository
 from tests.support.isolation import SYSTEM_PATH
 from tests.support.programs import require_program
 

@@ -16,7 +16,7 @@ from sot_tui.work.shell import running, variables
 from sot_tui.work.shell.commands import prepare_command
 from sot_tui.work.shell.running import SHELL_VARIABLE
 from sot_tui.work.working_copy.environment import find_working_copy
-from tests.changes.repos import worktree
+from tests.reviews.repos import worktree
 from tests.shell.environments import direnv_diff, dump
 from tests.support.simulated_engine import simulation
 

@@ -23,13 +23,13 @@ from sot_tui.engine.control_socket.ops import (
     terminals as row_ops,
     window_ops,
 )
-from sot_tui.engine.git import reviewers
 from sot_tui.engine.limits import auto_continue, hand_over_notes, successors
 from sot_tui.engine.machines import decoding
 from sot_tui.engine.mail import hub, search, user_store, waking
 from sot_tui.engine.merges import execution, queue as merge_queue
 from sot_tui.engine.planned import recovery, resources
 from sot_tui.engine.prompts import completions, queues
+from sot_tui.engine.reviews import reviewers
 from sot_tui.engine.terminals.capsule import capsule_protocol, capsule_server, emulation, run_folder
 from sot_tui.engine.terminals.recordings import screen_verb
 from sot_tui.engine.turns import on_change
@@ -37,9 +37,9 @@ from sot_tui.fleet.planned import values as planned
 from sot_tui.hooks import hook_input
 from sot_tui.notify import claims, decision_log, engine_pushes, quiet, sender, socket_lines
 from sot_tui.notify.phone import budget, buttons, offers
-from sot_tui.screens.changes import code_text
 from sot_tui.screens.conversation import rendering
 from sot_tui.screens.messages import mail_search, message_list
+from sot_tui.screens.reviews import code_text
 from sot_tui.screens.terminal import wall
 from sot_tui.screens.text_box import recall, sanitized
 from sot_tui.session import ancestry, start_defaults
@@ -51,7 +51,7 @@ from sot_tui.work import changes, diff, project
 from sot_tui.work.checks import changed_tests
 from sot_tui.work.merges import passed_trees
 from sot_tui.work.pulls import feedback, query
-from sot_tui.work.review import reviewer_run
+from sot_tui.work.reviews import reviewer_run
 from sot_tui.work.working_copy import teardown
 
 PAGE = Path(__file__).parents[2] / "docs" / "reference" / "limits.md"

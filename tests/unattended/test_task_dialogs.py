@@ -29,11 +29,11 @@ from sot_tui.fleet.planned.conditions import AFTER, StartCondition
 from sot_tui.fleet.planned.task_list import ListedTask, ListLine, ListReport, TaskList
 from sot_tui.fleet.planned.values import TRUST, PlanWarning
 from sot_tui.fleet.status.reviews import RUNNING, AgentReview
-from sot_tui.screens.changes.review_request import request_or_cancel_review
 from sot_tui.screens.checks.dialog import CheckDialog
 from sot_tui.screens.planned import from_form, plan_dialog, task_actions, trust
 from sot_tui.screens.planned.edit_dialog import EditTaskDialog
 from sot_tui.screens.planned.plan_dialog import PlanDialog, Unplanned
+from sot_tui.screens.reviews.review_request import request_or_cancel_review
 from sot_tui.screens.window_state import WindowState
 from tests.support.screens.night import Night, find_folder
 from tests.support.screens.pilot import patient_pilot

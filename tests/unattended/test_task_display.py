@@ -9,13 +9,13 @@ from sot_tui.base.git.status import ChangedFile, PredictedConflict
 from sot_tui.engine.client import ConversationPage, ReadConversationPage
 from sot_tui.fleet.planned.agents import describe_mode
 from sot_tui.fleet.values import Absence
-from sot_tui.screens.changes import status_text
 from sot_tui.screens.checks import line_text, summary
 from sot_tui.screens.conversation.values import Transcript
 from sot_tui.screens.list.entry_text import format_word
 from sot_tui.screens.planned import wording
 from sot_tui.screens.results import exchanges
 from sot_tui.screens.results.view import TaskResultView
+from sot_tui.screens.reviews import status_text
 from sot_tui.screens.window_state import WindowState
 from tests.support.screens.fleets import NOW
 from tests.support.screens.night import FAILURE, Night, find_folder

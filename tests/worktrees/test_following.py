@@ -5,7 +5,7 @@ import os
 import subprocess
 
 from tests.answers.conftest import claude, machine
-from tests.changes.repos import commit, git
+from tests.reviews.repos import commit, git
 from tests.support.fake_session import FakeSession
 
 __all__ = ["claude", "machine"]

@@ -5,8 +5,8 @@ import pytest
 from sot_tui.base.errors import UnreadableError
 from sot_tui.work.branches import landed, patches, stacked
 from sot_tui.work.timed_process import GitReader
-from tests.changes.repos import files_below
 from tests.merges.prepared import repo
+from tests.reviews.repos import files_below
 
 __all__ = ["repo"]
 

@@ -22,7 +22,7 @@ from sot_tui.work import (
 from sot_tui.work.branches import base_branch
 from sot_tui.work.remove_worktree import NO_CONSENT, RemovalConsent
 from sot_tui.work.working_copy import disposable, teardown
-from tests.changes.service_scene import raise_disk_error
+from tests.reviews.service_scene import raise_disk_error
 from tests.worktrees.linked import LinkedWorktree, fail_git, list_unfinished, process_in, tree
 
 __all__ = ["tree"]

@@ -1,1 +1,1 @@
-"""Git in the engine: the status of agents' folders, conflict warnings, and code reviews."""
+"""The git status of agents' folders. `reviewer_worker` belongs to `engine/reviews/`, but keeps its released path."""

@@ -29,7 +29,7 @@ from sot_tui.work.merges.upstream import UpstreamFetcher
 from sot_tui.work.pulls.combined import following
 from sot_tui.work.pulls.combined.plan import explain_unseen_work, group_by_target, plan_combined_request, uses_gh
 from sot_tui.work.remove_worktree import RemovalConsent
-from sot_tui.work.review.store import ReviewStore
+from sot_tui.work.reviews.store import ReviewStore
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

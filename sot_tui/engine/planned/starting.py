@@ -12,13 +12,13 @@ from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import CreateRow, EventTopic
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.fleet_events import LogOnlyEvent
-from sot_tui.engine.git.reviewers import ReviewerService
 from sot_tui.engine.limits.auto_continue import AutoContinuer
 from sot_tui.engine.planned.missing_programs import MissingProgram, MissingPrograms
 from sot_tui.engine.planned.places import Places
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.planned.trials import script
 from sot_tui.engine.prompts.prompt_intake import send_first_task
+from sot_tui.engine.reviews.reviewers import ReviewerService
 from sot_tui.engine.terminals import new_row
 from sot_tui.engine.terminals.environment import planned_environment
 from sot_tui.engine.terminals.row import FINAL_PHASES, TerminalPhase, TerminalRequestRefused

@@ -11,8 +11,8 @@ from sot_tui.fleet import explanation, overview
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
-from sot_tui.screens.changes import status_text
 from sot_tui.screens.list import wording
+from sot_tui.screens.reviews import status_text
 from sot_tui.screens.widgets.status_lines import KeyHintLine
 
 if TYPE_CHECKING:

@@ -17,8 +17,8 @@ from sot_tui.engine.client import AcceptTask, RejectTask, ReopenTask
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.machine_keys import split_machine_and_key
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection
-from sot_tui.screens.changes.status_text import find_git_status
 from sot_tui.screens.merges import obstacle_text
+from sot_tui.screens.reviews.status_text import find_git_status
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine

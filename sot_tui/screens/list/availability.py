@@ -14,13 +14,13 @@ from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents, l
 from sot_tui.fleet.values import State
 from sot_tui.keys.everyday import EVERYDAY_ACTIONS
 from sot_tui.screens.actions import key_label_for
-from sot_tui.screens.changes import status_text
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.list import accepted, pane_actions, replying, wording
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
 from sot_tui.screens.merges import obstacle_text
 from sot_tui.screens.planned import wording as planned
 from sot_tui.screens.prompts.recipients import can_write_to
+from sot_tui.screens.reviews import status_text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

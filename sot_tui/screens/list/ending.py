@@ -23,9 +23,9 @@ from sot_tui.engine.client import (
 from sot_tui.fleet.labels import spell_agent_kind
 from sot_tui.fleet.terminals import describe_how_program_ended, get_terminal_program_name
 from sot_tui.screens.actions import key_label_for
-from sot_tui.screens.changes import status_text
 from sot_tui.screens.dialogs.confirm import DISCARD, ConfirmDialog, Dangerous
 from sot_tui.screens.list import wording
+from sot_tui.screens.reviews import status_text
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

@@ -12,11 +12,11 @@ from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.status.peer_mail import format_mail_notes
 from sot_tui.fleet.values import Fleet, MailCountStatus, State
 from sot_tui.screens import show
-from sot_tui.screens.changes import status_text
 from sot_tui.screens.checks.line_text import format_check_badge, format_check_summary, format_headline, is_told_by_check
 from sot_tui.screens.list import wording
 from sot_tui.screens.merges import obstacle_text, progress_text
 from sot_tui.screens.prompts.bar import format_queued_prompt_count
+from sot_tui.screens.reviews import status_text
 from sot_tui.screens.widgets.lines import StyledTextSpan
 
 if TYPE_CHECKING:

@@ -13,9 +13,9 @@ from sot_tui.fleet.overview import AgentListEntry, AgentListSection, AgentListSn
 from sot_tui.fleet.values import RegistryReadStatus, State
 from sot_tui.screens import show
 from sot_tui.screens.answers.questions import find_reported_question
-from sot_tui.screens.changes import status_text
 from sot_tui.screens.list import layout, wording
 from sot_tui.screens.list.empty_list import format_empty_list_text
+from sot_tui.screens.reviews import status_text
 
 if TYPE_CHECKING:
     from sot_tui.screens.base_screen import BaseScreen

@@ -11,10 +11,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.changes.review_pass import ReviewPass
     from sot_tui.screens.list.seen import SeenWorkTracker
     from sot_tui.screens.list.selection import AgentSelection
     from sot_tui.screens.list.terminal_focus import TerminalFocusController
+    from sot_tui.screens.reviews.review_pass import ReviewPass
     from sot_tui.screens.window_state import WindowState
 
 
@@ -74,7 +74,7 @@ class OpeningActions(ActionGroup):
             self._open_review(review_pass, line)
 
     def _start_pass(self) -> ReviewPass:
-        from sot_tui.screens.changes.review_pass import ReviewPass
+        from sot_tui.screens.reviews.review_pass import ReviewPass
 
         def follow(line: AgentListEntry) -> None:
             self._selection.select_entry(line.identity)
@@ -95,12 +95,12 @@ class OpeningActions(ActionGroup):
         await open_shell(self.window_state, line, self._terminal, self._terminal_size(), return_to_round)
 
     def _open_review(self, review_pass: ReviewPass, line: AgentListEntry) -> None:
-        from sot_tui.screens.changes.screen import ChangesScreen
+        from sot_tui.screens.reviews.screen import ChangesScreen
 
         self._open(ChangesScreen(self.window_state, line, review_pass))
 
     def action_review(self) -> None:
-        from sot_tui.screens.changes.review_request import request_or_cancel_review
+        from sot_tui.screens.reviews.review_request import request_or_cancel_review
 
         machine = self._machine
         line = self._selection.get_selected_entry_or_raise()

@@ -16,14 +16,14 @@ from sot_tui.fleet.checks.turn_end import describe_missing_report
 from sot_tui.fleet.checks.wording import describe_check_in_full, needs_a_look
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.screens import show
-from sot_tui.screens.changes import status_text
-from sot_tui.screens.changes.threads import run_in_daemon_thread
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.list.wording import quote_task_in_folder
 from sot_tui.screens.merges import obstacle_text
 from sot_tui.screens.merges.progress_text import format_merge_summary_for_agent_list
 from sot_tui.screens.results.exchanges import Exchange, describe_failure_in_prompt, read_first_and_last_exchange
 from sot_tui.screens.results.messages import describe_messages, read_task_messages
+from sot_tui.screens.reviews import status_text
+from sot_tui.screens.reviews.threads import run_in_daemon_thread
 from sot_tui.screens.widgets.lines import StyledTextSpan
 from sot_tui.work import summary
 

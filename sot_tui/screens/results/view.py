@@ -9,8 +9,8 @@ from textual.content import Content
 
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
-from sot_tui.screens.changes import status_text
 from sot_tui.screens.results.page import PagePart, PageRow, TaskPage, lay_out_page
+from sot_tui.screens.reviews import status_text
 from sot_tui.work import summary
 
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ from sot_tui.fleet.status.signs import name_state
 from sot_tui.fleet.terminals import get_terminal_program_name
 from sot_tui.fleet.values import Fleet, State
 from sot_tui.screens import show
-from sot_tui.screens.changes.status_text import find_git_status
+from sot_tui.screens.reviews.status_text import find_git_status
 from sot_tui.work.summary import ALL_COMMITTED
 
 if TYPE_CHECKING:

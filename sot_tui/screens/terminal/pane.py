@@ -19,11 +19,11 @@ from sot_tui.base.plurals import pluralize
 from sot_tui.fleet.values import State
 from sot_tui.screens import actions, show
 from sot_tui.screens.answers.view import AgentQuestionView
-from sot_tui.screens.changes import status_text
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.list import wording
 from sot_tui.screens.results.view import TaskResultView
+from sot_tui.screens.reviews import status_text
 from sot_tui.screens.terminal.heading import format_pane_header
 from sot_tui.screens.terminal.question_placement import PaneState, QuestionPlacer, ShownQuestionState
 from sot_tui.screens.terminal.recent_messages import RECENT_MESSAGES, RecentMessages

@@ -17,8 +17,8 @@ from sot_tui.fleet.status.signs import choose_sign
 from sot_tui.fleet.values import Fleet, RegistryReadStatus, State
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
-from sot_tui.screens.changes.status_text import find_git_status, would_merge_only_commit
 from sot_tui.screens.machines import outage
+from sot_tui.screens.reviews.status_text import find_git_status, would_merge_only_commit
 from sot_tui.screens.terminal import reserved_keys
 
 if TYPE_CHECKING:

@@ -13,8 +13,8 @@ from sot_tui.fleet.status import reviews
 from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, print_result, print_stderr, report_failure, report_usage_error
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
-from sot_tui.work.review.comments import format_location
-from sot_tui.work.review.store import ReviewStore
+from sot_tui.work.reviews.comments import format_location
+from sot_tui.work.reviews.store import ReviewStore
 
 USAGE = """\
 Examples:

@@ -24,7 +24,7 @@ from sot_tui.work.merges import locking, passed_trees, planning
 from sot_tui.work.merges.context import MergeFailureReason, MergeStoppedError
 from sot_tui.work.merges.inspection import ABSENT_MODE, list_changed_paths
 from sot_tui.work.merges.workbench import Workbench
-from sot_tui.work.review.views import classify_generated_files
+from sot_tui.work.reviews.views import classify_generated_files
 from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:

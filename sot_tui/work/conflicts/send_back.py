@@ -12,9 +12,9 @@ from sot_tui.work import git
 from sot_tui.work.branches import base_branch
 from sot_tui.work.conflicts.changelog import is_changelog
 from sot_tui.work.merges import prompts
-from sot_tui.work.review.objects import ReviewDiffReader
-from sot_tui.work.review.store import ReviewStore
-from sot_tui.work.review.values import ReviewedVersion
+from sot_tui.work.reviews.objects import ReviewDiffReader
+from sot_tui.work.reviews.store import ReviewStore
+from sot_tui.work.reviews.values import ReviewedVersion
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

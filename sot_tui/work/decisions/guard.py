@@ -14,7 +14,7 @@ from sot_tui.work import worktrees
 from sot_tui.work.decisions import recording
 from sot_tui.work.decisions.clearance import Clearance
 from sot_tui.work.decisions.rejected import RejectedWorkFinder
-from sot_tui.work.review.objects import ReviewDiffReader
+from sot_tui.work.reviews.objects import ReviewDiffReader
 
 if TYPE_CHECKING:
     from collections.abc import Collection

@@ -8,7 +8,7 @@ from sot_tui.base.git.decisions import DecidedWork
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line, short_hash
 from sot_tui.work.branches import base_branch, landed, refs, stacked
-from sot_tui.work.review.objects import ReviewDiffReader
+from sot_tui.work.reviews.objects import ReviewDiffReader
 from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:

@@ -13,7 +13,7 @@ from sot_tui.work.conflicts.mechanical import LockConflict
 from sot_tui.work.merges import dry_run, relocking
 from sot_tui.work.merges.plan import MergeOptions
 from sot_tui.work.merges.workbench import Workbench
-from sot_tui.work.review.store import ReviewStore
+from sot_tui.work.reviews.store import ReviewStore
 from sot_tui.work.timed_process import GitReader
 from tests.merges.prepared import catch_stop
 

@@ -9,10 +9,10 @@ from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import StartRowResult
-from sot_tui.engine.git.reviewers import ReviewerService
 from sot_tui.engine.limits.auto_continue import AutoContinuer
 from sot_tui.engine.planned import resources, scheduler, starting
 from sot_tui.engine.planned.places import Places
+from sot_tui.engine.reviews.reviewers import ReviewerService
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.terminals.row import TerminalPhase, TerminalRequestRefused
 from sot_tui.fleet.planned import task_file

@@ -13,11 +13,6 @@ from sot_tui.comm import registry
 from sot_tui.screens import actions
 from sot_tui.screens.actions import TABLE, KeyContext
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.changes.comment_actions import CommentActions
-from sot_tui.screens.changes.decisions import TaskDecisions
-from sot_tui.screens.changes.navigation import DiffNavigation
-from sot_tui.screens.changes.reloading import DiffReloader
-from sot_tui.screens.changes.screen import ChangesScreen
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.details import AgentDetailsDialog
 from sot_tui.screens.dialogs.hand_over import HandOverDialog
@@ -38,6 +33,11 @@ from sot_tui.screens.messages.compose import ComposeScreen
 from sot_tui.screens.messages.mail import InboxScreen
 from sot_tui.screens.messages.unsent import AgentPicker, DraftsScreen
 from sot_tui.screens.prompts.queue_dialog import PromptQueueDialog
+from sot_tui.screens.reviews.comment_actions import CommentActions
+from sot_tui.screens.reviews.decisions import TaskDecisions
+from sot_tui.screens.reviews.navigation import DiffNavigation
+from sot_tui.screens.reviews.reloading import DiffReloader
+from sot_tui.screens.reviews.screen import ChangesScreen
 from sot_tui.screens.terminal.remote_row import RemoteTerminalScreen
 from sot_tui.screens.terminal.wall import TerminalGridScreen
 from tests.support.screens.real_engine import OpenDashboard, dashboard, joined_dashboard, put_entries

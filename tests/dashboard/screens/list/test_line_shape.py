@@ -4,8 +4,8 @@ import pytest
 
 from sot_tui.base.git.check import WorkDoubts
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
-from tests.changes.test_round import Morning
 from tests.dashboard.screens.list.test_morning import headings_of, rows_of
+from tests.reviews.test_round import Morning
 from tests.support.screens.fleets import NOW, unread_summary
 from tests.support.screens.night import TASKS, Night
 from tests.support.screens.scenes import Scene, open_scene, press

@@ -9,8 +9,8 @@ import pytest
 
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.status.reviews import read_reviews
-from tests.changes.repos import commit, files_below
-from tests.changes.scripted_reviewer import finding
+from tests.reviews.repos import commit, files_below
+from tests.reviews.scripted_reviewer import finding
 from tests.support.polling import until
 from tests.system.live.fake_api import ToolCall
 

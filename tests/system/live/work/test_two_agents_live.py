@@ -7,8 +7,8 @@ import time
 
 import pytest
 
-from tests.changes.repos import commit, git
-from tests.changes.scripted_reviewer import finding
+from tests.reviews.repos import commit, git
+from tests.reviews.scripted_reviewer import finding
 from tests.support.machine import AgentInRow
 from tests.support.polling import until
 from tests.support.second_machine import other_machines

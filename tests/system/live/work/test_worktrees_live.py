@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from tests.changes.repos import commit, git
+from tests.reviews.repos import commit, git
 from tests.support.polling import until
 from tests.system.live.fake_api import ToolCall
 

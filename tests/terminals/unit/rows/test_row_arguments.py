@@ -23,7 +23,7 @@ from sot_tui.engine.terminals.environment.agent_shell import AgentShell
 from sot_tui.engine.terminals.row import Row
 from sot_tui.session import start_defaults
 from sot_tui.work import new_worktree
-from tests.changes.repos import repository
+from tests.reviews.repos import repository
 
 HERE = agent_environment.EngineLocations("/h/.sot-comm", "box", "", "/opt/sot/bin")
 HOME = CommHome("/nowhere")

@@ -1,0 +1,93 @@
+"""Fetches diffs and file contents from the engine of an agent's machine, and parses them for display."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import NamedTuple
+
+from sot_tui.base.errors import UnreadableError
+from sot_tui.base.git.status import GitStatus
+from sot_tui.engine.client import DiffResult, EngineClient, ReadDiff, ReadFileLinesForDiff
+from sot_tui.screens.reviews.threads import run_in_daemon_thread
+from sot_tui.work import diff
+from sot_tui.work.reviews.values import DiffRange, ReviewDiff, ReviewedVersion
+
+
+class LoadedDiff(NamedTuple):
+    """A diff that is ready to be displayed, with the git status that it belongs to."""
+
+    status: GitStatus
+    version: ReviewedVersion
+    """Empty unless the diff could be read."""
+    diff: ReviewDiff
+    rows: dict[str, list[diff.DiffLine]]
+    """The parsed lines of each file, by path."""
+
+
+def make_empty_diff_with_note(note: str, status: GitStatus | None = None) -> LoadedDiff:
+    """Return an empty diff with a note that says why there is nothing to show."""
+    return LoadedDiff(status or GitStatus(), ReviewedVersion(), ReviewDiff(note=note), {})
+
+
+class DiffLoader:
+    """Loads the diffs of one folder through an engine, which may be on another machine."""
+
+    def __init__(self, client: EngineClient, folder: str) -> None:
+        self._client = client
+        self.folder = folder
+        self.range = DiffRange.SINCE_SEEN
+        self.seen = ReviewedVersion()
+        """What the user had seen before this screen was opened."""
+        self.first_paths: set[str] = set()
+        """The files that come before the others."""
+
+    async def load_diff(self, *, quick: bool = False, current: LoadedDiff | None = None) -> LoadedDiff:
+        """Load the diff for the selected tab. If `current` is still up to date, its parsed lines are reused.
+
+        Raises UnreadableError if the engine does not answer. If git fails, return an empty diff with the error as its
+        note.
+        """
+        known_version = current.status.version if current and current.version.tree else ""
+        result = await self._client.run_command(ReadDiff(self.folder, self.range, self.seen, quick, known_version))
+        # A status without a time was never read.
+        if not result.status.at:
+            raise UnreadableError(result.fault)
+        # The review opens on this tab, so it should not be empty while there is older work to read.
+        if result.diff and not result.diff.files and self.range is DiffRange.SINCE_SEEN:
+            result = await self._read_older_changes(result)
+        if result.diff is not None:
+            files = sorted(result.diff.files, key=lambda entry: entry.file.path not in self.first_paths)
+            ordered = result.diff._replace(files=tuple(files))
+            return LoadedDiff(result.status, result.shown, ordered, await run_in_daemon_thread(_parse_diff, ordered))
+        # The engine sends no diff if the version that we named is still the current one.
+        if current and not result.fault:
+            return current._replace(status=result.status, version=result.shown)
+        return make_empty_diff_with_note(f"{self.folder}: {result.fault}", result.status)
+
+    async def _read_older_changes(self, empty: DiffResult) -> DiffResult:
+        """Return the changes that are not new, with a note that says so, or `empty` if there are none."""
+        if empty.status.totals and empty.status.totals.files:
+            diff_range = DiffRange.SINCE_BASE
+            note = "No new changes since you last looked. Showing all changes"
+        elif empty.status.earlier_files:
+            diff_range = DiffRange.UNCOMMITTED
+            note = "These changes were there before the agent started"
+        else:
+            return empty
+        older = await self._client.run_command(ReadDiff(self.folder, diff_range, self.seen, quick=True))
+        if not older.diff:
+            return empty
+        if older.status.version != empty.status.version:
+            note = ""  # the files changed between the two reads, so the note may no longer be true
+        return replace(older, diff=older.diff._replace(note=note))
+
+    async def load_file_lines(self, blob: str, start: int, count: int) -> tuple[str, ...]:
+        """Return `count` lines of a file from index `start`, or all the rest for 0. Raises UnreadableError."""
+        result = await self._client.run_command(ReadFileLinesForDiff(self.folder, blob, start, count))
+        if result.fault:
+            raise UnreadableError(result.fault)
+        return result.lines
+
+
+def _parse_diff(review_diff: ReviewDiff) -> dict[str, list[diff.DiffLine]]:
+    return {entry.file.path: diff.parse_patches(entry.file, entry.patches) for entry in review_diff.files}
