@@ -54,7 +54,7 @@ from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.overview import quote_title
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
-from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.mail.mail import InboxScreen
 from sot_tui.screens.widgets.lines import LineList
 from tests.support.fake_system import JumpingClock, MountedDisk
 from tests.support.screens.fleets import NOW

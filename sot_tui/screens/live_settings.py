@@ -83,7 +83,7 @@ class LiveSettings:
 
     async def open_settings_file_in_editor(self, app: App[None]) -> None:
         """Open the settings file in the editor. If it is missing, first create it with commented examples."""
-        from sot_tui.screens.messages.editor import edit_file  # noqa: PLC0415  (not in the first frame)
+        from sot_tui.screens.mail.editor import edit_file  # noqa: PLC0415  (not in the first frame)
 
         path = self._file.config.path
         if self._readonly:

@@ -48,15 +48,15 @@ def open_shared_screen(app: App[None], machine: WindowState, name: SharedScreen,
 
         return app.push_screen(LockRecoveryDialog(machine, machine.fleet.lock))
     if name == "drafts":
-        from sot_tui.screens.messages.unsent import DraftsScreen
+        from sot_tui.screens.mail.unsent import DraftsScreen
 
         return app.push_screen(DraftsScreen(machine))
     if name in {"new_message", "broadcast"}:
-        from sot_tui.screens.messages.compose import compose_broadcast, compose_new_message
+        from sot_tui.screens.mail.compose import compose_broadcast, compose_new_message
 
         compose = compose_broadcast if name == "broadcast" else compose_new_message
         return app.push_screen(compose(machine))
-    from sot_tui.screens.messages.mail_search import MailSearchScreen, SentMessagesScreen, ThreadListScreen
+    from sot_tui.screens.mail.mail_search import MailSearchScreen, SentMessagesScreen, ThreadListScreen
 
     if name == "mail_search":
         return app.push_screen(MailSearchScreen(machine))

@@ -27,8 +27,8 @@ from sot_tui.screens.answers.ticks import TickedOptions
 from sot_tui.screens.checks.line_text import describe_unchecked_tasks
 from sot_tui.screens.checks.pauses import InputPauses
 from sot_tui.screens.list.overview_cache import OverviewCache
+from sot_tui.screens.mail.drafts import Draft, DraftStore
 from sot_tui.screens.merges.progress_text import format_merge_queue_status
-from sot_tui.screens.messages.drafts import Draft, DraftStore
 from sot_tui.screens.terminal.reserved_keys import KeysReservedForDashboard
 
 if TYPE_CHECKING:

@@ -38,7 +38,7 @@ from sot_tui.hooks import hook_input
 from sot_tui.notify import claims, decision_log, engine_pushes, quiet, sender, socket_lines
 from sot_tui.notify.phone import budget, buttons, offers
 from sot_tui.screens.conversation import rendering
-from sot_tui.screens.messages import mail_search, message_list
+from sot_tui.screens.mail import mail_search, message_list
 from sot_tui.screens.reviews import code_text
 from sot_tui.screens.terminal import wall
 from sot_tui.screens.text_box import recall, sanitized

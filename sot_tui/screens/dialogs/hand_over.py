@@ -23,7 +23,7 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.answers import guards
 from sot_tui.screens.base_screen import Dialog
-from sot_tui.screens.messages.drafts import Draft
+from sot_tui.screens.mail.drafts import Draft
 from sot_tui.screens.text_box.box import TextBox
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 from sot_tui.screens.widgets.status_lines import KeyHintLine

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 def open_inbox_of_line(screen: BaseScreen[None], line: AgentListEntry, seen: SeenWorkTracker) -> None:
-    from sot_tui.screens.messages.mail import InboxScreen
+    from sot_tui.screens.mail.mail import InboxScreen
 
     seen.mark_seen(line, explicit=False)
     screen.app.push_screen(InboxScreen(screen.window_state.machine_state_for_entry(line), line.agent.address))
@@ -59,7 +59,7 @@ class OpeningActions(ActionGroup):
             open_inbox_of_line(self._screen, line, self._seen)
 
     def open_own_inbox(self, then: tuple[WindowState, str] | None = None) -> None:
-        from sot_tui.screens.messages.mail import InboxScreen
+        from sot_tui.screens.mail.mail import InboxScreen
 
         machine = self._selection.find_machine_with_unread_mail() or self._machine
         self._open(InboxScreen(machine, machine.fleet.operator, then=then))

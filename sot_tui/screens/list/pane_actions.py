@@ -162,7 +162,7 @@ async def jump_to_tmux_pane(app: App[None], name: str, session: Session, *, show
 
     With `show_way_back`, tmux displays the keys that return. It freezes the pane meanwhile, so ask for that only once.
     """
-    from sot_tui.screens.messages import editor  # noqa: PLC0415  (too slow for the first frame)
+    from sot_tui.screens.mail import editor  # noqa: PLC0415  (too slow for the first frame)
 
     is_same_server = tmux_jump.is_in_same_tmux_server(session, os.environ)
     if os.environ.get("TMUX") and not is_same_server:  # tmux does not nest clients unless it is forced to

@@ -14,8 +14,8 @@ if TYPE_CHECKING:
     from sot_tui.screens.list.answering import QuestionAnswerer
     from sot_tui.screens.list.selection import AgentSelection
     from sot_tui.screens.list.terminal_focus import TerminalFocusController
-    from sot_tui.screens.messages.compose import ComposeScreen
-    from sot_tui.screens.messages.drafts import Draft
+    from sot_tui.screens.mail.compose import ComposeScreen
+    from sot_tui.screens.mail.drafts import Draft
     from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary
     from sot_tui.screens.window_state import WindowState
 
@@ -84,7 +84,7 @@ def _make_message_dialog(window_state: WindowState, selection: AgentSelection) -
 
     Used for agents that cannot be sent a prompt, and for a question that a message can answer.
     """
-    from sot_tui.screens.messages import compose  # noqa: PLC0415  (not in the first frame)
+    from sot_tui.screens.mail import compose  # noqa: PLC0415  (not in the first frame)
 
     marked = selection.marked_entries
     if marked:

@@ -16,7 +16,7 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
-from sot_tui.screens.messages import editor
+from sot_tui.screens.mail import editor
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
 
     from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.screens.messages.drafts import Draft
+    from sot_tui.screens.mail.drafts import Draft
     from sot_tui.screens.window_state import WindowState
 
 

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
 
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.messages.drafts import Draft
+    from sot_tui.screens.mail.drafts import Draft
     from sot_tui.screens.prompts.box import PromptBox
     from sot_tui.screens.window_state import WindowState
 

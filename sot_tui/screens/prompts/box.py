@@ -14,8 +14,8 @@ from sot_tui.fleet.planned.conditions import EXAMPLES, StartCondition, format_co
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import OPENING, Dialog
-from sot_tui.screens.messages import editor
-from sot_tui.screens.messages.compose import AUTOSAVE_SECS
+from sot_tui.screens.mail import editor
+from sot_tui.screens.mail.compose import AUTOSAVE_SECS
 from sot_tui.screens.prompts.recipients import find_destination
 from sot_tui.screens.text_box.prompt_field import PromptField
 from sot_tui.screens.text_box.sanitized import PASTE_LIMIT
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.timer import Timer
 
-    from sot_tui.screens.messages.drafts import Draft
+    from sot_tui.screens.mail.drafts import Draft
     from sot_tui.screens.text_box.attaching import Destination
     from sot_tui.screens.window_state import WindowState
 

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.actions import UserAction
-    from sot_tui.screens.messages.drafts import Draft
+    from sot_tui.screens.mail.drafts import Draft
     from sot_tui.screens.window_state import WindowState
 
 _CHANGES_PROMPT = frozenset({"edit", "move_up", "move_down", "delete", "send_when"})

@@ -17,7 +17,7 @@ from sot_tui.comm.names import is_valid_handle
 from sot_tui.engine.client import PromptTarget
 from sot_tui.fleet.agent_keys import is_queue_tied_to_process
 from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
-from sot_tui.screens.messages.drafts import Draft
+from sot_tui.screens.mail.drafts import Draft
 from sot_tui.screens.text_box.attaching import Destination
 
 if TYPE_CHECKING:

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import Coroutine
 
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.messages.drafts import Draft, DraftStore
+    from sot_tui.screens.mail.drafts import Draft, DraftStore
     from sot_tui.screens.window_state import WindowState
 
 AGENT_REMOVED_MESSAGE = "it is no longer in the list"

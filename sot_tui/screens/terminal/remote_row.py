@@ -16,7 +16,7 @@ from sot_tui.engine.client import ReadRemoteScreen, RemoteAgentScreen
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import BaseScreen
-from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.mail.mail import InboxScreen
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 

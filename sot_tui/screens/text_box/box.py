@@ -15,7 +15,7 @@ from textual.widgets import TextArea
 from sot_tui.engine.client import CompleteWord, Completion, Completions
 from sot_tui.screens import actions, show
 from sot_tui.screens.internals.key_parser import get_original_key_press
-from sot_tui.screens.messages import editor
+from sot_tui.screens.mail import editor
 from sot_tui.screens.text_box import recall
 from sot_tui.screens.text_box.sanitized import SanitizedTextArea
 

@@ -24,7 +24,7 @@ from sot_tui.screens.terminal import reserved_keys
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from sot_tui.screens.messages.drafts import Draft
+    from sot_tui.screens.mail.drafts import Draft
     from sot_tui.screens.window_state import WindowState
 
 _PART_MARGIN = 3

@@ -31,8 +31,8 @@ from sot_tui.engine.service import Engine
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.list import agent_list
 from sot_tui.screens.list.nav import AgentListScreen
-from sot_tui.screens.messages import message_list
-from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.mail import message_list
+from sot_tui.screens.mail.mail import InboxScreen
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets import lines
 from sot_tui.screens.widgets.lines import LineList

@@ -46,7 +46,7 @@ from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs import palette
 from sot_tui.screens.dialogs.name_and_note import NameAndNoteDialog
 from sot_tui.screens.list.nav import AgentListScreen
-from sot_tui.screens.messages.mail_search import MailSearchScreen
+from sot_tui.screens.mail.mail_search import MailSearchScreen
 from sot_tui.screens.terminal import remote_row
 from sot_tui.screens.widgets.lines import LineList
 from tests.answers.screens.opening import showing

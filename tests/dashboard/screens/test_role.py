@@ -15,7 +15,7 @@ from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
-from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.mail.mail import InboxScreen
 from tests.support.screens.real_engine import HOST, OpenDashboard, entry, hold_lock, kill, put_entries
 
 if TYPE_CHECKING:

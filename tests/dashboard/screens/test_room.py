@@ -18,7 +18,7 @@ from sot_tui import screens
 from sot_tui.fleet.values import RegistryReadResult, RegistryReadStatus
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.list.nav import AgentListScreen
-from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.mail.mail import InboxScreen
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets.lines import LineList
 from tests.support.screens.fleets import DEAD_HOLDER_LOCK, NOW, OTHER_MACHINE_LOCK, FakeClient, fleet, fleet_with_rows

@@ -21,8 +21,8 @@ BEHIND = (
     "sot_tui.agents.transcripts.reading.logs",
     "sot_tui.comm.inbox",
     "sot_tui.engine.service",
-    "sot_tui.screens.messages.compose",
-    "sot_tui.screens.messages.mail",
+    "sot_tui.screens.mail.compose",
+    "sot_tui.screens.mail.mail",
     "watchfiles",
 )
 """What no first frame needs."""

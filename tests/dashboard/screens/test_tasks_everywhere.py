@@ -16,7 +16,7 @@ from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.help import HelpScreen
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.locks import LocksScreen
-from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.mail.mail import InboxScreen
 from tests.support.screens.mail_fixtures import STALE, index, mail_to, wait_for_screen
 from tests.support.screens.real_engine import (
     HOST,

@@ -13,7 +13,7 @@ from sot_tui.keys.keymap import Keymap
 from sot_tui.screens import actions, app as app_module, key_queue
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.events import EventsScreen
-from sot_tui.screens.messages.drafts import Draft
+from sot_tui.screens.mail.drafts import Draft
 from sot_tui.screens.terminal.view import TerminalView
 from sot_tui.screens.terminal.wall import TerminalGridScreen
 from tests.answers.request_scene import core

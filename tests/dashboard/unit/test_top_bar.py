@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.fleet.values import RegistryReadResult, RegistryReadStatus
-from sot_tui.screens.messages.drafts import Draft
+from sot_tui.screens.mail.drafts import Draft
 from sot_tui.screens.widgets.status_lines import StuckLockBanner
 from sot_tui.screens.widgets.top_bar import TopBar
 from tests.dashboard.unit.list_window import Window, change, clock, draw, make_read_only

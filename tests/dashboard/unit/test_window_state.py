@@ -12,7 +12,7 @@ from sot_tui.engine.client import SaveDraft, SendMessage
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.screens.base_screen import BaseScreen
 from sot_tui.screens.list.nav import AgentListScreen
-from sot_tui.screens.messages.drafts import Draft
+from sot_tui.screens.mail.drafts import Draft
 from tests.dashboard.unit.list_window import OUTAGE, Window, change, clock, make_read_only
 from tests.support.screens.fleets import NOW, agents, entry
 from tests.support.screens.scenes import Scene

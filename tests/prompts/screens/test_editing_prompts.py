@@ -22,11 +22,11 @@ from sot_tui.engine.client import (
 from sot_tui.fleet.planned.conditions import NOW
 from sot_tui.fleet.values import PromptQueue, QueuedPrompt
 from sot_tui.screens import clipboard
-from sot_tui.screens.messages import editor
+from sot_tui.screens.mail import editor
 from sot_tui.screens.prompts import box as prompt_box
 from sot_tui.screens.prompts.queue_dialog import PromptQueueDialog
 from sot_tui.screens.text_box import attaching, box as text_box, prompt_field, recall, sanitized
-from tests.messages.unit.test_sending_drafts import FAILURE, FILE, A, B, Engine, write_prompt
+from tests.mail.unit.test_sending_drafts import FAILURE, FILE, A, B, Engine, write_prompt
 from tests.prompts.prompt_scene import LATER
 from tests.support.screens.scenes import open_scene, press
 

@@ -9,9 +9,9 @@ from textual.widgets import TextArea
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox
-from sot_tui.screens.messages.compose import ComposeScreen
-from sot_tui.screens.messages.mail import InboxScreen
-from sot_tui.screens.messages.message_list import MessageListScreen
+from sot_tui.screens.mail.compose import ComposeScreen
+from sot_tui.screens.mail.mail import InboxScreen
+from sot_tui.screens.mail.message_list import MessageListScreen
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.reader import TextViewer
 

@@ -19,7 +19,7 @@ from sot_tui.engine.planned import stay_awake
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.fleet.values import Agent, Fleet
 from sot_tui.screens import actions
-from sot_tui.screens.messages import editor
+from sot_tui.screens.mail import editor
 from sot_tui.screens.terminal.reserved_keys import KeysReservedForDashboard
 from tests.support.polling import eventually
 from tests.support.screens.scenes import open_scene, press

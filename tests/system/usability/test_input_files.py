@@ -12,7 +12,7 @@ from sot_tui.engine.terminals.recordings import screen_verb
 from sot_tui.fleet.queries import filters
 from sot_tui.hooks import settings
 from sot_tui.notify import settings as pushes
-from sot_tui.screens.messages import editor
+from sot_tui.screens.mail import editor
 from sot_tui.wire import topology
 
 FILES = Path(__file__).parents[2] / "data" / "input"

@@ -29,9 +29,9 @@ from sot_tui.screens.list.opening import OpeningActions
 from sot_tui.screens.list.pane_actions import PaneActions
 from sot_tui.screens.list.replying import ReplyActions
 from sot_tui.screens.locks import LocksScreen
-from sot_tui.screens.messages.compose import ComposeScreen
-from sot_tui.screens.messages.mail import InboxScreen
-from sot_tui.screens.messages.unsent import AgentPicker, DraftsScreen
+from sot_tui.screens.mail.compose import ComposeScreen
+from sot_tui.screens.mail.mail import InboxScreen
+from sot_tui.screens.mail.unsent import AgentPicker, DraftsScreen
 from sot_tui.screens.prompts.queue_dialog import PromptQueueDialog
 from sot_tui.screens.reviews.comment_actions import CommentActions
 from sot_tui.screens.reviews.decisions import TaskDecisions

@@ -3,7 +3,7 @@
 import pytest
 
 from sot_tui.keys.everyday import EVERYDAY_ACTIONS
-from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.mail.mail import InboxScreen
 from sot_tui.screens.terminal.heading import format_pane_header
 from tests.support.screens.mail_fixtures import mail_to
 from tests.support.screens.real_engine import joined_dashboard

@@ -12,7 +12,7 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import capture_state_for_snooze
 from sot_tui.fleet.values import ServiceFailure
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.messages.compose import ComposeScreen
+from sot_tui.screens.mail.compose import ComposeScreen
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets.lines import LineList
 from tests.support.screens.fleets import ENTRIES, NOW, FakeClient, agents, entry, fleet, unread_summary

@@ -11,9 +11,9 @@ from sot_tui.fleet.values import RegistryLockState
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.events import EventsScreen
-from sot_tui.screens.messages.mail import InboxScreen
-from sot_tui.screens.messages.mail_search import MailSearchScreen, SentMessagesScreen, ThreadListScreen
-from sot_tui.screens.messages.unsent import DraftsScreen
+from sot_tui.screens.mail.mail import InboxScreen
+from sot_tui.screens.mail.mail_search import MailSearchScreen, SentMessagesScreen, ThreadListScreen
+from sot_tui.screens.mail.unsent import DraftsScreen
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets import lines as the_lines
 from sot_tui.screens.widgets.lines import LineList

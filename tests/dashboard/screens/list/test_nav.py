@@ -11,7 +11,7 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.fleet.values import State
-from sot_tui.screens.messages.mail import InboxScreen
+from sot_tui.screens.mail.mail import InboxScreen
 from tests.support.screens.real_engine import dashboard, entry, joined_dashboard, put_entries, put_row
 
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}

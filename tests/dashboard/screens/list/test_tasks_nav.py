@@ -16,9 +16,9 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.locks import LocksScreen
-from sot_tui.screens.messages.compose import ComposeScreen
-from sot_tui.screens.messages.mail import InboxScreen
-from sot_tui.screens.messages.unsent import DraftsScreen
+from sot_tui.screens.mail.compose import ComposeScreen
+from sot_tui.screens.mail.mail import InboxScreen
+from sot_tui.screens.mail.unsent import DraftsScreen
 from tests.support.screens.mail_fixtures import STALE, wait_for_screen
 from tests.support.screens.real_engine import entry, joined_dashboard, put_entries
 

@@ -24,7 +24,7 @@ from sot_tui.engine.client import (
     SendMessage,
 )
 from sot_tui.fleet.values import EngineRole
-from sot_tui.screens.messages import mail_search
+from sot_tui.screens.mail import mail_search
 from tests.support.screens.fleets import DEAD_HOLDER_LOCK, NOW, fleet, inbox_message
 from tests.support.screens.pictures import assert_snapshot_when, open_fleet, parametrize_states
 

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from textual.content import Content
 
     from sot_tui.fleet.values import Fleet
-    from sot_tui.screens.messages.drafts import Draft
+    from sot_tui.screens.mail.drafts import Draft
 
 
 def list_broadcast_recipients(fleet: Fleet, draft: Draft) -> list[str]:

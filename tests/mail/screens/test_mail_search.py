@@ -22,17 +22,17 @@ from sot_tui.engine.client import (
     YesNoUnknown,
 )
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.messages import message_list
-from sot_tui.screens.messages.compose import ComposeScreen
-from sot_tui.screens.messages.mail import InboxScreen
-from sot_tui.screens.messages.mail_search import (
+from sot_tui.screens.mail import message_list
+from sot_tui.screens.mail.compose import ComposeScreen
+from sot_tui.screens.mail.mail import InboxScreen
+from sot_tui.screens.mail.mail_search import (
     MAX_RESULTS,
     MailSearchScreen,
     SentMessagesScreen,
     ThreadListScreen,
     ThreadScreen,
 )
-from sot_tui.screens.messages.message_list import MAX_COPY_BYTES, describe_delivery
+from sot_tui.screens.mail.message_list import MAX_COPY_BYTES, describe_delivery
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.reader import TextViewer
 from tests.support.screens.fleets import FakeClient, fleet, inbox_message
@@ -199,7 +199,7 @@ async def test_search_delivers_hits_in_parts_and_leaving_ends_it() -> None:
 
 async def test_search_stops_and_says_so_when_it_finds_too_much(monkeypatch: pytest.MonkeyPatch) -> None:
     assert MAX_RESULTS >= 1000
-    monkeypatch.setattr("sot_tui.screens.messages.mail_search.MAX_RESULTS", 3)
+    monkeypatch.setattr("sot_tui.screens.mail.mail_search.MAX_RESULTS", 3)
     client = FakeClient(fleet())
     many = tuple(inbox_message(at, "Docs-box", "hit", at, inbox="Docs-box") for at in range(1, 5))
     client.answers[SearchMail] = MailSearchResult(

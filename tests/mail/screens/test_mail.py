@@ -11,8 +11,8 @@ from textual.events import MouseScrollDown
 
 from sot_tui.comm import frames, inbox
 from sot_tui.engine.client import ReadMessage
-from sot_tui.screens.messages import message_list
-from sot_tui.screens.messages.mail import MAX_CACHED_MESSAGES, PAGE_SIZE
+from sot_tui.screens.mail import message_list
+from sot_tui.screens.mail.mail import MAX_CACHED_MESSAGES, PAGE_SIZE
 from sot_tui.screens.widgets.reader import TextViewer
 from tests.support.mailbox import TS
 from tests.support.screens.mail_fixtures import (
@@ -236,7 +236,7 @@ async def test_inbox_lines_are_read_again_when_more_are_viewed_than_are_cached(
     comm_home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert MAX_CACHED_MESSAGES > 50 * PAGE_SIZE
-    monkeypatch.setattr("sot_tui.screens.messages.mail.MAX_CACHED_MESSAGES", 600)
+    monkeypatch.setattr("sot_tui.screens.mail.mail.MAX_CACHED_MESSAGES", 600)
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     fill(home, "bob", 3000)
     async with joined_dashboard(comm_home) as opened:

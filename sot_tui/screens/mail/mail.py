@@ -20,8 +20,8 @@ from sot_tui.engine.client import InboxMessage, MarkMessageBatchRead, MessageKin
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM
-from sot_tui.screens.messages import compose
-from sot_tui.screens.messages.message_list import MessageListScreen
+from sot_tui.screens.mail import compose
+from sot_tui.screens.mail.message_list import MessageListScreen
 from sot_tui.screens.widgets.lines import LineList, LineNumberKeys
 
 if TYPE_CHECKING:

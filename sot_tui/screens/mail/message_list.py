@@ -36,7 +36,7 @@ from sot_tui.fleet.usage import format_local_time
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, BaseScreen
-from sot_tui.screens.messages import compose, editor
+from sot_tui.screens.mail import compose, editor
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner

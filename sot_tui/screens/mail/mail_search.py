@@ -19,8 +19,8 @@ from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import InboxMessage, MessageKind, SearchMail
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
-from sot_tui.screens.messages.mail import InboxScreen
-from sot_tui.screens.messages.message_list import MessageListScreen
+from sot_tui.screens.mail.mail import InboxScreen
+from sot_tui.screens.mail.message_list import MessageListScreen
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 

@@ -13,7 +13,7 @@ from textual.app import SuspendNotSupported
 
 from sot_tui.engine.client import CreateTempFileForEditor, EditorTempFile, MessageBody, ReadAndDeleteEditorFile
 from sot_tui.fleet.values import Fleet
-from sot_tui.screens.messages import editor
+from sot_tui.screens.mail import editor
 from sot_tui.screens.window_state import WindowState
 from tests.support.screens.fleets import FakeClient
 

@@ -8,7 +8,7 @@ import pytest
 from textual.widgets import Button, Input
 
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
-from sot_tui.screens.messages.unsent import DraftsScreen
+from sot_tui.screens.mail.unsent import DraftsScreen
 from sot_tui.screens.widgets.lines import LineList
 from tests.support.screens.mail_fixtures import (
     IDLE,

@@ -19,8 +19,8 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING, BaseScreen, Dialog
 from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous
 from sot_tui.screens.list import wording
-from sot_tui.screens.messages import compose, message_list
-from sot_tui.screens.messages.drafts import Draft, format_address
+from sot_tui.screens.mail import compose, message_list
+from sot_tui.screens.mail.drafts import Draft, format_address
 from sot_tui.screens.prompts.recipients import format_recipient_names
 from sot_tui.screens.prompts.sending import start_sending_draft
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span

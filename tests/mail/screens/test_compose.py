@@ -24,16 +24,16 @@ from sot_tui.engine.client import (
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
-from sot_tui.screens.messages.compose import (
+from sot_tui.screens.mail.compose import (
     ComposeScreen,
     make_compose_dialog_for_address,
     quote_message,
 )
-from sot_tui.screens.messages.drafts import Draft, DraftStore
-from sot_tui.screens.messages.mail import InboxScreen
-from sot_tui.screens.messages.mail_search import MailSearchScreen
-from sot_tui.screens.messages.recipients import suggest_recipient_handles
-from sot_tui.screens.messages.unsent import DraftsScreen
+from sot_tui.screens.mail.drafts import Draft, DraftStore
+from sot_tui.screens.mail.mail import InboxScreen
+from sot_tui.screens.mail.mail_search import MailSearchScreen
+from sot_tui.screens.mail.recipients import suggest_recipient_handles
+from sot_tui.screens.mail.unsent import DraftsScreen
 from sot_tui.screens.widgets.lines import LineList
 from tests.support.screens.fleets import NOW, ROWS, FakeClient, fleet, inbox_message
 from tests.support.screens.mail_fixtures import (

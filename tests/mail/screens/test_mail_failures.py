@@ -24,11 +24,11 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.machines.status import MachineOutage
-from sot_tui.screens.messages import compose, editor, mail, mail_search
-from sot_tui.screens.messages.drafts import Draft
-from sot_tui.screens.messages.unsent import AgentPicker, DraftsScreen
+from sot_tui.screens.mail import compose, editor, mail, mail_search
+from sot_tui.screens.mail.drafts import Draft
+from sot_tui.screens.mail.unsent import AgentPicker, DraftsScreen
 from sot_tui.screens.text_box import sanitized
-from tests.messages.unit.test_sending_drafts import FAILURE, A, Engine, write_message, write_prompt
+from tests.mail.unit.test_sending_drafts import FAILURE, A, Engine, write_message, write_prompt
 from tests.support.screens.fleets import NOW, agents, entry, inbox_message
 from tests.support.screens.mail_fixtures import ME, body, compose_area, index, visible_index_lines
 from tests.support.screens.scenes import open_scene, press

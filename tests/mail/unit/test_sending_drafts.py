@@ -24,8 +24,8 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.planned.conditions import AT, StartCondition
 from sot_tui.fleet.values import Fleet
-from sot_tui.screens.messages import compose
-from sot_tui.screens.messages.drafts import Draft, make_draft_key_for_many_recipients
+from sot_tui.screens.mail import compose
+from sot_tui.screens.mail.drafts import Draft, make_draft_key_for_many_recipients
 from sot_tui.screens.prompts import recipients, sending
 from sot_tui.screens.text_box import attaching, recall
 from sot_tui.screens.window_state import WindowState

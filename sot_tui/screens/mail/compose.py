@@ -22,7 +22,7 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.list import wording
-from sot_tui.screens.messages.drafts import (
+from sot_tui.screens.mail.drafts import (
     BROADCAST_SLOT,
     Draft,
     format_address,
@@ -30,7 +30,7 @@ from sot_tui.screens.messages.drafts import (
     make_draft_key_for_recipient,
     make_draft_key_for_reply,
 )
-from sot_tui.screens.messages.recipients import (
+from sot_tui.screens.mail.recipients import (
     explain_why_not_online,
     format_broadcast_status,
     list_broadcast_recipients,

@@ -12,10 +12,10 @@ from sot_tui.comm import inbox
 from sot_tui.engine.client import ReadInbox
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
-from sot_tui.screens.messages import message_list
-from sot_tui.screens.messages.compose import ComposeScreen
-from sot_tui.screens.messages.mail_search import MailSearchScreen, SentMessagesScreen, ThreadListScreen, ThreadScreen
-from sot_tui.screens.messages.unsent import DraftsScreen
+from sot_tui.screens.mail import message_list
+from sot_tui.screens.mail.compose import ComposeScreen
+from sot_tui.screens.mail.mail_search import MailSearchScreen, SentMessagesScreen, ThreadListScreen, ThreadScreen
+from sot_tui.screens.mail.unsent import DraftsScreen
 from sot_tui.screens.widgets.reader import TextViewer
 from tests.support.screens.fleets import FakeClient, fleet
 from tests.support.screens.mail_fixtures import (

@@ -9,7 +9,7 @@ from sot_tui.comm.registry import read_registry
 from sot_tui.fleet import as_json
 from sot_tui.fleet.reading import scan
 from sot_tui.fleet.values import Fleet
-from sot_tui.screens.messages import message_list
+from sot_tui.screens.mail import message_list
 from tests.support.screens.mail_fixtures import IDLE, ME, body, index, mail_to, open_mail
 from tests.support.screens.real_engine import HOST, joined_dashboard, put_entries
 
