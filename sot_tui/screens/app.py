@@ -25,8 +25,8 @@ from sot_tui.screens.internals.terminal_driver import TerminalDriver
 from sot_tui.screens.key_queue import KeyQueue, PostponableUpdate
 from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.redraw_schedule import ACTIVE_SECS, RedrawSchedule
-from sot_tui.screens.terminal import key_values
-from sot_tui.screens.terminal.cells import UnderlineStyleFilter
+from sot_tui.screens.terminals import key_values
+from sot_tui.screens.terminals.cells import UnderlineStyleFilter
 from sot_tui.screens.window_state import WindowState
 
 if TYPE_CHECKING:
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.glyphs import AsciiFilter
     from sot_tui.screens.live_settings import LiveSettings
     from sot_tui.screens.machines.connections import MachineConnections
-    from sot_tui.screens.terminal.live import AutoConnectingTerminalView
+    from sot_tui.screens.terminals.live import AutoConnectingTerminalView
 
 _MARKS_SYNC_SECS = 5
 """How often the names, notes and pins that other windows have saved are reloaded."""

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.keys.settings import load_keymap
 from sot_tui.screens import actions
-from sot_tui.screens.terminal import reserved_keys
+from sot_tui.screens.terminals import reserved_keys
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -12,7 +12,7 @@ from dataclasses import replace
 from textual.color import Color
 from textual.theme import Theme
 
-from sot_tui.screens.terminal import colours
+from sot_tui.screens.terminals import colours
 
 DEFAULT = "sot-dark"
 """The theme when the configuration names none."""

@@ -29,7 +29,7 @@ from sot_tui.screens.checks.pauses import InputPauses
 from sot_tui.screens.list.overview_cache import OverviewCache
 from sot_tui.screens.mail.drafts import Draft, DraftStore
 from sot_tui.screens.merges.progress_text import format_merge_queue_status
-from sot_tui.screens.terminal.reserved_keys import KeysReservedForDashboard
+from sot_tui.screens.terminals.reserved_keys import KeysReservedForDashboard
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence

@@ -11,7 +11,7 @@ from sot_tui.engine.terminals.terminal_values import KeyPress, TerminalInputMode
 from sot_tui.keys import table
 from sot_tui.keys.contexts import KeyContext
 from sot_tui.keys.settings import load_keymap
-from sot_tui.screens.terminal import key_values, reserved_keys
+from sot_tui.screens.terminals import key_values, reserved_keys
 
 if TYPE_CHECKING:
     from sot_tui.base.config import Config

@@ -4,7 +4,7 @@ import pytest
 
 from sot_tui.engine.client import EnterTask
 from sot_tui.fleet.lifecycle.records import StartedTask
-from sot_tui.screens.terminal.view import TerminalView
+from sot_tui.screens.terminals.view import TerminalView
 from tests.support.screens.scenes import open_scene, press
 
 

@@ -40,7 +40,7 @@ from sot_tui.notify.phone import budget, buttons, offers
 from sot_tui.screens.conversation import rendering
 from sot_tui.screens.mail import mail_search, message_list
 from sot_tui.screens.reviews import code_text
-from sot_tui.screens.terminal import wall
+from sot_tui.screens.terminals import wall
 from sot_tui.screens.text_box import recall, sanitized
 from sot_tui.session import ancestry, start_defaults
 from sot_tui.verbs import send

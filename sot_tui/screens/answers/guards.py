@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.answers.questions import NO_KEY
-from sot_tui.screens.terminal import question as dialogs
+from sot_tui.screens.terminals import question as dialogs
 
 if TYPE_CHECKING:
     from sot_tui.screens.answers.questions import AgentQuestion

@@ -12,7 +12,7 @@ from sot_tui.base.plurals import pluralize
 from sot_tui.screens import show
 from sot_tui.screens.answers import rows
 from sot_tui.screens.answers.questions import TERMINAL_KEY
-from sot_tui.screens.terminal.view import WHEEL_LINES
+from sot_tui.screens.terminals.view import WHEEL_LINES
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence

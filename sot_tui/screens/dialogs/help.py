@@ -14,7 +14,7 @@ from sot_tui.keys.everyday import EVERYDAY_ACTIONS
 from sot_tui.screens import actions, show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
-from sot_tui.screens.terminal.reserved_keys import format_key
+from sot_tui.screens.terminals.reserved_keys import format_key
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult

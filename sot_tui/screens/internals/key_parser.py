@@ -9,7 +9,7 @@ from textual import events
 from textual._time import get_time
 from textual._xterm_parser import XTermParser
 
-from sot_tui.screens.terminal import key_values
+from sot_tui.screens.terminals import key_values
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

@@ -18,7 +18,7 @@ from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.answers import guards, rows, sending
 from sot_tui.screens.answers.questions import FREE_TEXT, NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
 from sot_tui.screens.list import wording
-from sot_tui.screens.terminal.question_placement import ShownQuestionState
+from sot_tui.screens.terminals.question_placement import ShownQuestionState
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.answers.questions import AgentQuestion, AnswerOption
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.list.selection import AgentSelection
-    from sot_tui.screens.terminal.pane import AgentPane
+    from sot_tui.screens.terminals.pane import AgentPane
 
 _JUST_APPEARED = "This question has only just appeared. Read it, then answer again"
 

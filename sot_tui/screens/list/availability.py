@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.list.answering import QuestionAnswerer
     from sot_tui.screens.list.seen import SeenWorkTracker
     from sot_tui.screens.list.selection import AgentSelection
-    from sot_tui.screens.terminal.pane import AgentPane
+    from sot_tui.screens.terminals.pane import AgentPane
 
 ON_SELECTED_MACHINE = frozenset(
     {

@@ -12,7 +12,7 @@ from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import KeyPress
 from sot_tui.screens.answers import guards
 from sot_tui.screens.base_screen import OPENING, BaseScreen
-from sot_tui.screens.terminal import reserved_keys
+from sot_tui.screens.terminals import reserved_keys
 
 if TYPE_CHECKING:
     from sot_tui.screens.list.main_layout import AgentListScreenLayout

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.list.selection import AgentSelection
     from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary
-    from sot_tui.screens.terminal.pane import AgentPane
+    from sot_tui.screens.terminals.pane import AgentPane
 
 _KINDS = ("beside", "below", "alone", "whole")
 

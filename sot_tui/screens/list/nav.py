@@ -32,8 +32,8 @@ from sot_tui.screens.list.seen import SeenWorkTracker
 from sot_tui.screens.list.selection import AgentSelection
 from sot_tui.screens.list.terminal_focus import TerminalFocusController
 from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary
-from sot_tui.screens.terminal.pane import AgentPane
-from sot_tui.screens.terminal.view import TerminalView
+from sot_tui.screens.terminals.pane import AgentPane
+from sot_tui.screens.terminals.view import TerminalView
 from sot_tui.screens.widgets.filter import FilterLine
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.list.seen import SeenWorkTracker
     from sot_tui.screens.list.selection import AgentSelection
     from sot_tui.screens.list.terminal_focus import TerminalFocusController
-    from sot_tui.screens.terminal.pane import AgentPane
+    from sot_tui.screens.terminals.pane import AgentPane
 
 
 class PaneActions(ActionGroup):
@@ -52,7 +52,7 @@ class PaneActions(ActionGroup):
         An agent that has neither a terminal nor a session to go to opens its messages instead.
         """
         from sot_tui.screens.list.opening import open_inbox_of_line  # noqa: PLC0415  (not in the first frame)
-        from sot_tui.screens.terminal.remote_row import RemoteTerminalScreen  # noqa: PLC0415  (not in the first frame)
+        from sot_tui.screens.terminals.remote_row import RemoteTerminalScreen  # noqa: PLC0415  (not in the first frame)
 
         line = self.selection.get_selected_entry_or_raise()
         if line.agent.has_remote_terminal:

@@ -17,7 +17,7 @@ from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.answers import guards
 from sot_tui.screens.base_screen import BaseScreen, Dialog
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
-from sot_tui.screens.terminal import reserved_keys
+from sot_tui.screens.terminals import reserved_keys
 from sot_tui.screens.widgets.status_lines import GAP, format_key_hint
 
 if TYPE_CHECKING:
@@ -186,7 +186,7 @@ class TerminalFocusController:
 
     def open_terminal_grid(self, previous: tuple[str, ...] = ()) -> None:
         """Show several terminals side by side, and enter the one that the user picks."""
-        from sot_tui.screens.terminal.wall import TerminalGridScreen  # noqa: PLC0415  (not in the first frame)
+        from sot_tui.screens.terminals.wall import TerminalGridScreen  # noqa: PLC0415  (not in the first frame)
 
         def enter_picked_terminal(picked: tuple[str, list[str]] | None) -> None:
             if picked and self._window_state.find_agent_list_entry(picked[0]):

@@ -19,7 +19,7 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.machines import outage
 from sot_tui.screens.reviews.status_text import find_git_status, would_merge_only_commit
-from sot_tui.screens.terminal import reserved_keys
+from sot_tui.screens.terminals import reserved_keys
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

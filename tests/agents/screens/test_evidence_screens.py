@@ -9,7 +9,7 @@ from sot_tui.agents.report import StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.client import AnswerDialog, ReadDialogInEnlargedTerminal, TerminalDialogContent
 from sot_tui.fleet.values import RowSnapshot
-from sot_tui.screens.terminal import question
+from sot_tui.screens.terminals import question
 from tests.dashboard.screens.list.test_nav_row_pictures import no_second_try, select
 from tests.support.screens.fleets import NOW, fleet, fleet_with_rows
 from tests.support.screens.pictures import SIZES, assert_snapshot, open_fleet

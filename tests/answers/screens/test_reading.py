@@ -12,8 +12,8 @@ from sot_tui.screens.answers import guards, questions, sending
 from sot_tui.screens.dialogs import full_screen_question
 from sot_tui.screens.dialogs.own_words import TextAnswerDialog
 from sot_tui.screens.machines.status import MachineOutage
-from sot_tui.screens.terminal.question_placement import PaneState
-from sot_tui.screens.terminal.view import TerminalView
+from sot_tui.screens.terminals.question_placement import PaneState
+from sot_tui.screens.terminals.view import TerminalView
 from tests.answers.screens.opening import hold_replies, showing
 from tests.answers.screens.test_requests import ASKED, asking
 from tests.support.screens.fleets import NOW, sample_messages

@@ -10,7 +10,7 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.answers.pending import TOO_LATE
 from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, CommandOutcome, KeyPress, SetAwayMode
 from sot_tui.fleet.values import PendingAgentRequest
-from sot_tui.screens.terminal import question
+from sot_tui.screens.terminals import question
 from tests.agents.screens.test_evidence_screens import text
 from tests.support.screens.fleets import NOW, FakeClient, fleet
 from tests.support.screens.pictures import assert_snapshot, open_fleet

@@ -9,7 +9,7 @@ from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, CommandOutco
 from sot_tui.screens.answers import questions, rows
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.own_words import TextAnswerDialog
-from sot_tui.screens.terminal import question
+from sot_tui.screens.terminals import question
 from sot_tui.session.replying import SentAnswer
 from tests.answers.screens.test_requests import ASKED, asking
 from tests.support.screens.pictures import assert_snapshot

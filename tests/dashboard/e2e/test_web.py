@@ -18,7 +18,7 @@ import pytest
 from aiohttp import test_utils, web
 
 from sot_tui.base.config import load_config
-from sot_tui.screens.terminal.question import READ_SECS
+from sot_tui.screens.terminals.question import READ_SECS
 from sot_tui.web_page.key_bar import render_key_bar
 from tests.dashboard.e2e.web.browser import DEADLINE_S, browser, tunnel
 from tests.support.machine import AgentInRow

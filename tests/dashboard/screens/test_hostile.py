@@ -47,7 +47,7 @@ from sot_tui.screens.dialogs import palette
 from sot_tui.screens.dialogs.name_and_note import NameAndNoteDialog
 from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.mail.mail_search import MailSearchScreen
-from sot_tui.screens.terminal import remote_row
+from sot_tui.screens.terminals import remote_row
 from sot_tui.screens.widgets.lines import LineList
 from tests.answers.screens.opening import showing
 from tests.dashboard.unit.test_show import HOSTILE

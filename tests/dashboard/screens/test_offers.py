@@ -164,7 +164,7 @@ async def test_filter_without_matches_says_so_and_explains_what_it_accepts() -> 
 
 async def test_key_line_is_final_in_the_first_frame_of_a_screen(monkeypatch):
     """The wall's keys moved after its first frame, so a click on `back` could land on `quit`."""
-    from sot_tui.screens.terminal.wall import TerminalGridScreen
+    from sot_tui.screens.terminals.wall import TerminalGridScreen
     from sot_tui.screens.widgets.status_lines import KeyHintLine
 
     first = []

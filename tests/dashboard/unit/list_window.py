@@ -11,7 +11,7 @@ from sot_tui.screens.list.availability import ActionAvailability
 from sot_tui.screens.list.key_router import KeyRouter
 from sot_tui.screens.list.seen import SeenWorkTracker
 from sot_tui.screens.machines.status import OFFLINE, MachineOutage
-from sot_tui.screens.terminal.question_placement import ShownQuestionState
+from sot_tui.screens.terminals.question_placement import ShownQuestionState
 from sot_tui.screens.widgets import lines
 from sot_tui.screens.window_state import WindowState
 from tests.support.screens.fleets import NOW

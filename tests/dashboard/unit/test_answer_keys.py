@@ -8,7 +8,7 @@ from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, TerminalDial
 from sot_tui.fleet.values import PendingAgentRequest
 from sot_tui.screens.answers import questions
 from sot_tui.screens.list import replying
-from sot_tui.screens.terminal.question_placement import ShownQuestionState
+from sot_tui.screens.terminals.question_placement import ShownQuestionState
 from tests.dashboard.unit.list_window import Window, change, change_row, clock
 from tests.support.screens.fleets import DIALOG, NOW
 

@@ -14,8 +14,8 @@ from sot_tui.screens import actions, app as app_module, key_queue
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.mail.drafts import Draft
-from sot_tui.screens.terminal.view import TerminalView
-from sot_tui.screens.terminal.wall import TerminalGridScreen
+from sot_tui.screens.terminals.view import TerminalView
+from sot_tui.screens.terminals.wall import TerminalGridScreen
 from tests.answers.request_scene import core
 from tests.dashboard.unit.list_window import OUTAGE, change, change_row, ignore, make_read_only
 from tests.support.screens.fleets import NOW
@@ -204,7 +204,7 @@ async def test_key_waits_a_limited_time_for_the_screen_that_the_previous_key_ope
 
 
 async def test_grid_and_event_log_draw_no_escape_and_say_what_they_leave_out(monkeypatch):
-    monkeypatch.setattr("sot_tui.screens.terminal.wall.MAX_TILES", 2)
+    monkeypatch.setattr("sot_tui.screens.terminals.wall.MAX_TILES", 2)
     scene = Scene({"api": f"? {HOSTILE}", "docs": "-"})
     change_row(scene, "api", title=HOSTILE)
     async with open_scene(scene, (50, 14)) as opened:

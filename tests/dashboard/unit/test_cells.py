@@ -13,8 +13,8 @@ from rich.console import Console
 from rich.style import Style
 from textual.color import Color
 
-from sot_tui.screens.terminal import cells
-from sot_tui.screens.terminal.cells import StyledColumnRange, UnderlineStyleFilter, render_row, sanitize_cell
+from sot_tui.screens.terminals import cells
+from sot_tui.screens.terminals.cells import StyledColumnRange, UnderlineStyleFilter, render_row, sanitize_cell
 from sot_tui.wake.cells import BLANK, Cell
 from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 from tests.support.screens.fake_viewer import FakeViewer

@@ -12,7 +12,7 @@ from sot_tui.engine.client import KeyPress
 from sot_tui.engine.terminals.capsule import keys
 from sot_tui.engine.terminals.terminal_values import TerminalInputModes
 from sot_tui.screens.internals.key_parser import KeyParser, reinterpret_cursor_report_as_f3_key
-from sot_tui.screens.terminal import key_values
+from sot_tui.screens.terminals import key_values
 
 if TYPE_CHECKING:
     from textual.message import Message

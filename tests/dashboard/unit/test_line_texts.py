@@ -12,8 +12,8 @@ from sot_tui.screens import show
 from sot_tui.screens.list import entry_text, layout, titles, wording
 from sot_tui.screens.list.empty_list import format_empty_list_text
 from sot_tui.screens.machines.outage import describe_machines_with_stale_data, format_no_waiting_agents_text
-from sot_tui.screens.terminal import heading, wall
-from sot_tui.screens.terminal.heading import format_pane_header
+from sot_tui.screens.terminals import heading, wall
+from sot_tui.screens.terminals.heading import format_pane_header
 from sot_tui.screens.widgets.lines import fit_span
 from sot_tui.screens.widgets.top_bar import TopBar
 from sot_tui.screens.window_state import WindowState

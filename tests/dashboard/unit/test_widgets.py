@@ -12,7 +12,7 @@ from sot_tui.base.git.status import ChangedFile
 from sot_tui.screens import themes
 from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.reviews.folding import DiffFolding
-from sot_tui.screens.terminal.picture import TerminalDisplay
+from sot_tui.screens.terminals.picture import TerminalDisplay
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.reader import TextViewer

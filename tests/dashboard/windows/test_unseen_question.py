@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from sot_tui.screens.terminal.question import READ_SECS
+from sot_tui.screens.terminals.question import READ_SECS
 from tests.answers.conftest import claude, machine
 from tests.answers.scripted_claude import answer_socket_path
 from tests.dashboard.windows.conftest import blocked, keep_drawing

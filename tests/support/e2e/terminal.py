@@ -21,7 +21,7 @@ from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome
 from sot_tui.screens.dialogs.yes_no import REACTION_SECS
-from sot_tui.screens.terminal.question import READ_SECS
+from sot_tui.screens.terminals.question import READ_SECS
 from sot_tui.screens.widgets.lines import CLICK_GRACE_SECS
 from sot_tui.session.operators import is_operator_handle
 from sot_tui.wire import daemon_lock

@@ -20,7 +20,7 @@ from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.fleet.values import Agent, Fleet
 from sot_tui.screens import actions
 from sot_tui.screens.mail import editor
-from sot_tui.screens.terminal.reserved_keys import KeysReservedForDashboard
+from sot_tui.screens.terminals.reserved_keys import KeysReservedForDashboard
 from tests.support.polling import eventually
 from tests.support.screens.scenes import open_scene, press
 from tests.terminals.screens.test_key_order import burst, typed

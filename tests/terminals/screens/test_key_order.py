@@ -9,7 +9,7 @@ from sot_tui.base import config
 from sot_tui.engine.client import AnswerDialog, FolderSuggestions, KeyPress, ListFolders, OpenShell, SendPrompt
 from sot_tui.screens import key_queue
 from sot_tui.screens.answers import guards
-from sot_tui.screens.terminal import question, reserved_keys
+from sot_tui.screens.terminals import question, reserved_keys
 from tests.support.screens.scenes import Scene, open_scene, press
 
 F12 = "\x1b[24~"

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.engine.client import ReadRemoteScreen, RemoteAgentScreen
-from sot_tui.screens.terminal import remote_row
+from sot_tui.screens.terminals import remote_row
 from tests.support.screens.fleets import FakeClient, fleet_with_rows
 from tests.support.screens.pictures import EXTREMES, SIZES, Size, assert_snapshot, open_fleet
 

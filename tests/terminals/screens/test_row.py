@@ -7,7 +7,7 @@ from textual import events
 
 from sot_tui.engine.client import KeyPress, MouseInput
 from sot_tui.fleet.values import EngineRole
-from sot_tui.screens.terminal.view import TerminalView
+from sot_tui.screens.terminals.view import TerminalView
 from tests.support.screens.fake_viewer import FakeViewer
 from tests.support.screens.pilot import render_screen_lines
 from tests.support.screens.scenes import Scene, open_scene, press

@@ -9,7 +9,7 @@ from textual.app import App
 
 from sot_tui.base.errors import SotError
 from sot_tui.engine.client import KeyPress
-from sot_tui.screens.terminal.view import TerminalView
+from sot_tui.screens.terminals.view import TerminalView
 from tests.support.screens.fake_viewer import FakeViewer
 from tests.support.screens.fleets import ROWS, FakeClient, fleet
 from tests.support.screens.pilot import patient_pilot
@@ -64,7 +64,7 @@ class TerminalApp(App):
 
 @asynccontextmanager
 async def open_terminal(monkeypatch):
-    monkeypatch.setattr("sot_tui.screens.terminal.live.DEBOUNCE_SECS", 0)
+    monkeypatch.setattr("sot_tui.screens.terminals.live.DEBOUNCE_SECS", 0)
     client, viewer = create_machine()
     async with (app := TerminalApp(client)).run_test(size=(40, 8)) as pilot:
         app.view.switch_to_agent_terminal(ROW)

@@ -12,7 +12,7 @@ from sot_tui.comm.home import CommHome
 from sot_tui.fleet.user_marks import AgentAnnotations, UserPreferencesFile
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens import themes
-from sot_tui.screens.terminal.colours import contrast_ratio
+from sot_tui.screens.terminals.colours import contrast_ratio
 from tests.support.screens.scenes import Scene, open_scene, press, terminal
 
 COLOURED = [theme for theme in (*themes.CUSTOM_THEMES, *BUILTIN_THEMES.values()) if not theme.ansi]

@@ -38,8 +38,8 @@ from sot_tui.screens.reviews.decisions import TaskDecisions
 from sot_tui.screens.reviews.navigation import DiffNavigation
 from sot_tui.screens.reviews.reloading import DiffReloader
 from sot_tui.screens.reviews.screen import ChangesScreen
-from sot_tui.screens.terminal.remote_row import RemoteTerminalScreen
-from sot_tui.screens.terminal.wall import TerminalGridScreen
+from sot_tui.screens.terminals.remote_row import RemoteTerminalScreen
+from sot_tui.screens.terminals.wall import TerminalGridScreen
 from tests.support.screens.real_engine import OpenDashboard, dashboard, joined_dashboard, put_entries
 from tests.support.screens.scenes import MANY_AGENTS, open_scene
 

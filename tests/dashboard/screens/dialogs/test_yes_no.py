@@ -10,7 +10,7 @@ from sot_tui.keys.table import TABLE, find_action
 from sot_tui.screens import actions
 from sot_tui.screens.dialogs import yes_no
 from sot_tui.screens.dialogs.confirm import ChoiceDialog, ConfirmDialog
-from sot_tui.screens.terminal import question
+from sot_tui.screens.terminals import question
 from tests.support.screens.fleets import DEAD_HOLDER_LOCK
 from tests.support.screens.merge_scene import MergeScene
 from tests.support.screens.scenes import Scene, open_scene, press

@@ -10,7 +10,7 @@ from sot_tui.fleet.overview import AgentListSection
 from sot_tui.fleet.values import RegistryLockPhase
 from sot_tui.screens.list import agent_list, layout
 from sot_tui.screens.list.layout import AgentListRow, ListRowKind
-from sot_tui.screens.terminal import live, question
+from sot_tui.screens.terminals import live, question
 from tests.support.screens.pictures import assert_snapshot
 from tests.support.screens.scenes import MANY_AGENTS, TYPICAL_AGENTS, Scene, click_words, open_scene, press, terminal
 

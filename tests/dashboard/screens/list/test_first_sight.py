@@ -4,7 +4,7 @@ import pytest
 
 from sot_tui.keys.everyday import EVERYDAY_ACTIONS
 from sot_tui.screens.mail.mail import InboxScreen
-from sot_tui.screens.terminal.heading import format_pane_header
+from sot_tui.screens.terminals.heading import format_pane_header
 from tests.support.screens.mail_fixtures import mail_to
 from tests.support.screens.real_engine import joined_dashboard
 from tests.support.screens.scenes import open_scene, press

@@ -26,7 +26,7 @@ from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.show import SanitizedTextWidget
-from sot_tui.screens.terminal import live, question
+from sot_tui.screens.terminals import live, question
 from tests.dashboard.screens.list.test_nav_row_pictures import select
 from tests.support.screens.fleets import FakeClient, fleet_with_rows
 from tests.support.screens.real_engine import OpenDashboard, joined_dashboard

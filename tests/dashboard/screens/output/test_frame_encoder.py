@@ -16,7 +16,7 @@ from textual.strip import Strip
 
 from sot_tui.screens.glyphs import AsciiFilter
 from sot_tui.screens.output.frame_encoder import FrameEncoder, has_background_colour_erase
-from sot_tui.screens.terminal.cells import UnderlineStyleFilter
+from sot_tui.screens.terminals.cells import UnderlineStyleFilter
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.support.oracles import RESET_SEQUENCE, Tmux
 

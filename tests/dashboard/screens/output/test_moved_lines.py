@@ -2,8 +2,8 @@
 
 from textual.app import App
 
-from sot_tui.screens.terminal import cells
-from sot_tui.screens.terminal.picture import TerminalDisplay
+from sot_tui.screens.terminals import cells
+from sot_tui.screens.terminals.picture import TerminalDisplay
 from sot_tui.wake.terminal import TerminalEmulator
 
 

@@ -19,7 +19,7 @@ from sot_tui.engine.client import AnswerAgentRequest
 from sot_tui.fleet.agent_keys import make_conversation_key, make_terminal_agent_id
 from sot_tui.fleet.values import RowSnapshot
 from sot_tui.screens.conversation import document, values, view
-from sot_tui.screens.terminal import question
+from sot_tui.screens.terminals import question
 from tests.answers.screens.test_requests import ASKED
 from tests.dashboard.unit.list_window import ignore
 from tests.history.screens.conversation.logs import answer, append, call, prompt, turns

@@ -18,8 +18,8 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens import actions, themes
 from sot_tui.screens.internals.widgets import refresh_changed_lines
-from sot_tui.screens.terminal import cells
-from sot_tui.screens.terminal.search_matches import SearchResults, TerminalSearchMatch
+from sot_tui.screens.terminals import cells
+from sot_tui.screens.terminals.search_matches import SearchResults, TerminalSearchMatch
 from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
 
 if TYPE_CHECKING:

@@ -26,7 +26,7 @@ from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.list import wording
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
-from sot_tui.screens.terminal.live import AutoConnectingTerminalView
+from sot_tui.screens.terminals.live import AutoConnectingTerminalView
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 
 if TYPE_CHECKING:

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from rich.console import Console
 
     from sot_tui.engine.client import Cell
-    from sot_tui.screens.terminal.colours import TerminalPalette
+    from sot_tui.screens.terminals.colours import TerminalPalette
 
 _REPLACED = "\ufffd"
 _MAX_MARKS = 2

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import KeyPress
-from sot_tui.screens.terminal import key_values
+from sot_tui.screens.terminals import key_values
 
 if TYPE_CHECKING:
     from sot_tui.base.config import Config

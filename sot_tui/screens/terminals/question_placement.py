@@ -20,7 +20,7 @@ from sot_tui.screens import show
 from sot_tui.screens.answers.questions import question_from_request
 from sot_tui.screens.answers.rows import render_answer_hints_below_dialog
 from sot_tui.screens.list import wording
-from sot_tui.screens.terminal.question import detect_dialog_on_screen
+from sot_tui.screens.terminals.question import detect_dialog_on_screen
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -32,8 +32,8 @@ if TYPE_CHECKING:
     from sot_tui.screens.answers.questions import AgentQuestion
     from sot_tui.screens.answers.view import AgentQuestionView
     from sot_tui.screens.conversation.view import ConversationView
-    from sot_tui.screens.terminal.question import DetectedTerminalDialog
-    from sot_tui.screens.terminal.view import TerminalView
+    from sot_tui.screens.terminals.question import DetectedTerminalDialog
+    from sot_tui.screens.terminals.view import TerminalView
     from sot_tui.screens.window_state import WindowState
     from sot_tui.wake.terminal import ScreenSnapshot
 

@@ -16,8 +16,8 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import EngineClient, KeyPress, MouseInput
 from sot_tui.screens.internals.app import get_terminal_driver, write_to_terminal
-from sot_tui.screens.terminal.live import AutoConnectingTerminalView
-from sot_tui.screens.terminal.picture import HISTORY_BATCH_ROWS, CellPosition
+from sot_tui.screens.terminals.live import AutoConnectingTerminalView
+from sot_tui.screens.terminals.picture import HISTORY_BATCH_ROWS, CellPosition
 
 if TYPE_CHECKING:
     from textual import events

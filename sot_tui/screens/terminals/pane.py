@@ -24,11 +24,11 @@ from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.list import wording
 from sot_tui.screens.results.view import TaskResultView
 from sot_tui.screens.reviews import status_text
-from sot_tui.screens.terminal.heading import format_pane_header
-from sot_tui.screens.terminal.question_placement import PaneState, QuestionPlacer, ShownQuestionState
-from sot_tui.screens.terminal.recent_messages import RECENT_MESSAGES, RecentMessages
-from sot_tui.screens.terminal.search_line import PaneSearchLine
-from sot_tui.screens.terminal.view import TerminalView
+from sot_tui.screens.terminals.heading import format_pane_header
+from sot_tui.screens.terminals.question_placement import PaneState, QuestionPlacer, ShownQuestionState
+from sot_tui.screens.terminals.recent_messages import RECENT_MESSAGES, RecentMessages
+from sot_tui.screens.terminals.search_line import PaneSearchLine
+from sot_tui.screens.terminals.view import TerminalView
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import Fleet
-    from sot_tui.screens.terminal.question_placement import PlacedQuestion
+    from sot_tui.screens.terminals.question_placement import PlacedQuestion
     from sot_tui.screens.window_state import WindowState
 
 _MIN_WIDTH = 20

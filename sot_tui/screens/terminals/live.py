@@ -11,7 +11,7 @@ from textual.message import Message
 
 from sot_tui.engine.client import EngineClient, TerminalUnavailable
 from sot_tui.fleet.terminals import ACTIVE_PHASES
-from sot_tui.screens.terminal.picture import TerminalDisplay
+from sot_tui.screens.terminals.picture import TerminalDisplay
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import TerminalViewer

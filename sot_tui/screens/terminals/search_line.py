@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.screens.conversation.view import ConversationView
-    from sot_tui.screens.terminal.view import TerminalView
+    from sot_tui.screens.terminals.view import TerminalView
 
 _MAX_QUERY_CHARS = 200
 
