@@ -8,7 +8,7 @@ import sys
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.agents.prompting.attachments import detect_image_suffix
+from sot_tui.agents.prompts.attachments import detect_image_suffix
 from sot_tui.base import runner
 
 if TYPE_CHECKING:

@@ -6,7 +6,7 @@ import os
 import time
 from contextlib import ExitStack
 
-from sot_tui.agents.prompting.prompt_file import read_prompt_file
+from sot_tui.agents.prompts.prompt_file import read_prompt_file
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError, UsageError
 from sot_tui.base.light_typing import TYPE_CHECKING

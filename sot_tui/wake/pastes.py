@@ -6,11 +6,11 @@ import re
 import shlex
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents.prompting.syntax import begins_with_literal_slash, list_mentions
+from sot_tui.agents.prompts.syntax import begins_with_literal_slash, list_mentions
 
 if TYPE_CHECKING:
     from sot_tui.agents.input_boxes import InputBoxStyle
-    from sot_tui.agents.prompting.attachments import ExpandedPrompt
+    from sot_tui.agents.prompts.attachments import ExpandedPrompt
 
 _CONTROLS = re.compile("(?:\x1b\\[|\x9b)20[01]~|[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 """A bracketed paste marker (ESC [ 200 ~ or ESC [ 201 ~), or a control character other than tab and newline."""

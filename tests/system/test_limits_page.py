@@ -5,7 +5,7 @@ from pathlib import Path
 
 from sot_tui.agents import arguments
 from sot_tui.agents.channels import file_edits, request_form
-from sot_tui.agents.prompting import attachments
+from sot_tui.agents.prompts import attachments
 from sot_tui.agents.transcripts.reading import entries, logs
 from sot_tui.base import config, crash_log, jsonline, log_file, paths
 from sot_tui.base.git.check import MAX_TRIES

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from sot_tui.agents.prompting.syntax import begins_with_literal_slash
+from sot_tui.agents.prompts.syntax import begins_with_literal_slash
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple, Protocol
 
 if TYPE_CHECKING:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import field
 from typing import Self
 
-from sot_tui.agents.prompting.attachments import AttachmentPart  # noqa: TC001  (a command is read by its types)
+from sot_tui.agents.prompts.attachments import AttachmentPart  # noqa: TC001  (a command is read by its types)
 from sot_tui.base.json_values import OMITTED_IF_EMPTY
 from sot_tui.engine.command_types import released_texts
 from sot_tui.engine.command_types.command import (

@@ -14,7 +14,7 @@ from sot_tui.work.working_copy.instruction_files import list_untracked_instructi
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from sot_tui.agents.prompting.attachments import AttachmentStore
+    from sot_tui.agents.prompts.attachments import AttachmentStore
     from sot_tui.fleet.planned.values import PlannedTask
 
 _PATH = re.compile(r"[\w./~-]+")

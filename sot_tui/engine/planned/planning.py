@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents.definition import expand_home
-from sot_tui.agents.prompting.prompt_file import read_prompt_file
+from sot_tui.agents.prompts.prompt_file import read_prompt_file
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.task_text import make_unique, make_worktree_name
 from sot_tui.base.text import sanitize_line

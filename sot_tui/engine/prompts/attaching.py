@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, NamedTuple
 from sot_tui.agents import catalog, input_boxes
 from sot_tui.agents.adapters.server import parse_slash_command
 from sot_tui.agents.definition import AgentDefinition, expand_home
-from sot_tui.agents.prompting import syntax
-from sot_tui.agents.prompting.attachments import AttachmentStore
+from sot_tui.agents.prompts import syntax
+from sot_tui.agents.prompts.attachments import AttachmentStore
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import AttachmentReport, CheckAttachments, CommandOutcome, PromptTarget, UploadAttachment

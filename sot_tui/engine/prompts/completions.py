@@ -6,7 +6,7 @@ import os
 import re
 from typing import TYPE_CHECKING
 
-from sot_tui.agents.prompting import saved_commands, syntax
+from sot_tui.agents.prompts import saved_commands, syntax
 from sot_tui.agents.sessions.session import parse_json_object
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError

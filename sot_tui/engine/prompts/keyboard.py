@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, NamedTuple
 from weakref import WeakSet
 
 from sot_tui.agents import input_boxes, terminal_status
-from sot_tui.agents.prompting.attachments import ExpandedPrompt
-from sot_tui.agents.prompting.syntax import escape_quoted_paths
+from sot_tui.agents.prompts.attachments import ExpandedPrompt
+from sot_tui.agents.prompts.syntax import escape_quoted_paths
 from sot_tui.agents.report import BLOCKED, WORKING, StatusReport
 from sot_tui.agents.sessions.session import INTERRUPTED
 from sot_tui.base.race_points import notify_test_of_race_point

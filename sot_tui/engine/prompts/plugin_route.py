@@ -16,7 +16,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents.channels.request_form import list_or_empty
-from sot_tui.agents.prompting import syntax
+from sot_tui.agents.prompts import syntax
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_json_object
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.prompts import route

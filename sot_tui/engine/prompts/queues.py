@@ -7,7 +7,7 @@ import errno
 from itertools import filterfalse
 from typing import TYPE_CHECKING
 
-from sot_tui.agents.prompting import syntax
+from sot_tui.agents.prompts import syntax
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.prompts import route

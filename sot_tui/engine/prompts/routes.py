@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import abilities, catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.adapters.server import parse_slash_command
-from sot_tui.agents.prompting import syntax
+from sot_tui.agents.prompts import syntax
 from sot_tui.agents.report import IDLE, NO_REPORT, REPORT
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base import paths
@@ -26,7 +26,7 @@ from sot_tui.fleet.terminals import LOADING, agent_kind_in_terminal, is_loading_
 if TYPE_CHECKING:
     import asyncio
 
-    from sot_tui.agents.prompting.attachments import AttachmentStore
+    from sot_tui.agents.prompts.attachments import AttachmentStore
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.sessions.session_watch import SessionWatcher

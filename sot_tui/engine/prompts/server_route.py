@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.adapters.server import AgentServer, parse_slash_command
-from sot_tui.agents.prompting.attachments import ExpandedPrompt
+from sot_tui.agents.prompts.attachments import ExpandedPrompt
 from sot_tui.agents.report import ERROR, IDLE
 from sot_tui.agents.sessions.session import INTERRUPTED, Session
 from sot_tui.base.errors import RefusedError

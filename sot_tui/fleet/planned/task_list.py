@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 
-from sot_tui.agents.prompting.syntax import begins_with_literal_slash
+from sot_tui.agents.prompts.syntax import begins_with_literal_slash
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 

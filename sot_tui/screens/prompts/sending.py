@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
-from sot_tui.agents.prompting import syntax
+from sot_tui.agents.prompts import syntax
 from sot_tui.base.errors import SotError
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import short_hash

@@ -8,8 +8,8 @@ import shlex
 from typing import NamedTuple
 from urllib.parse import unquote
 
-from sot_tui.agents.prompting import syntax
-from sot_tui.agents.prompting.attachments import AttachmentStore
+from sot_tui.agents.prompts import syntax
+from sot_tui.agents.prompts.attachments import AttachmentStore
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import CheckAttachments, EngineClient, PromptTarget, UploadAttachment

@@ -10,8 +10,8 @@ from textual import on, work
 from textual.message import Message
 from textual.widgets import TextArea
 
-from sot_tui.agents.prompting import syntax
-from sot_tui.agents.prompting.attachments import IMAGE_SUFFIXES
+from sot_tui.agents.prompts import syntax
+from sot_tui.agents.prompts.attachments import IMAGE_SUFFIXES
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.task_text import ATTACHMENT_TAG
 from sot_tui.screens import clipboard

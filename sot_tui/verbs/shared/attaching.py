@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 
 from sot_tui.agents import catalog
-from sot_tui.agents.prompting import syntax
-from sot_tui.agents.prompting.attachments import AttachmentStore
+from sot_tui.agents.prompts import syntax
+from sot_tui.agents.prompts.attachments import AttachmentStore
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from sot_tui.agents.prompting import prompt_file, saved_commands
+from sot_tui.agents.prompts import prompt_file, saved_commands
 from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER, Session
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from sot_tui.agents.prompting.attachments import ExpandedPrompt
+from sot_tui.agents.prompts.attachments import ExpandedPrompt
 from sot_tui.agents.report import BLOCKED, IDLE, NO_REPORT, REPORT, WORKING, StatusReport
 from sot_tui.agents.terminal_status import TerminalStatus
 from sot_tui.engine.prompts import keyboard, route

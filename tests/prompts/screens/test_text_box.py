@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from textual.events import Paste
 
-from sot_tui.agents.prompting.syntax import list_attachments
+from sot_tui.agents.prompts.syntax import list_attachments
 from sot_tui.engine.client import (
     AttachmentReport,
     CheckAttachments,

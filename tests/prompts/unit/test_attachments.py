@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.agents.prompting import attachments, syntax
-from sot_tui.agents.prompting.attachments import AttachmentPart, AttachmentStore
+from sot_tui.agents.prompts import attachments, syntax
+from sot_tui.agents.prompts.attachments import AttachmentPart, AttachmentStore
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.task_text import make_commit_subject, make_worktree_name

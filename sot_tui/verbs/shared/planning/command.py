@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from contextlib import closing
 
-from sot_tui.agents.prompting.prompt_file import read_prompt_file
+from sot_tui.agents.prompts.prompt_file import read_prompt_file
 from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.errors import ExitCode, RefusedError, UsageError
 from sot_tui.base.json_values import decode_stored_or_none, encode_value

@@ -12,7 +12,7 @@ import re
 from binascii import a2b_base64, b2a_base64
 from contextlib import suppress
 
-from sot_tui.agents.prompting.syntax import FILE, IMAGE, Attachment, format_mention, list_attachments
+from sot_tui.agents.prompts.syntax import FILE, IMAGE, Attachment, format_mention, list_attachments
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
