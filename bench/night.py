@@ -17,8 +17,8 @@ from bench.claude import private_machine
 from bench.shared.measure import Figure, read_cpu_time_ns, read_memory_mb
 from sot_tui.engine.planned.resting import GRACE_SECS
 from sot_tui.engine.system import free_memory
+from tests.planned.night import Night
 from tests.system.live.fake_api import FakeModelApi
-from tests.unattended.night import Night
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

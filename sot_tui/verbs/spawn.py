@@ -93,7 +93,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     if args.has_option(*_READING) and not args.has_option("--tasks"):
         return report_usage_error(USAGE, f"comm-spawn.sh: {', '.join(_READING)} need --tasks")
     if args.has_option(*_PLANNING):
-        from sot_tui.verbs.shared.planning import command  # noqa: PLC0415  (an ordinary start does not need it)
+        from sot_tui.verbs.shared.planned import command  # noqa: PLC0415  (an ordinary start does not need it)
 
         return command.plan_tasks(home, args, request, machine)
     if machine:

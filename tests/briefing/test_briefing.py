@@ -9,9 +9,9 @@ from sot_tui.base.task_text import BRIEFING_START
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.report_line import find_report
 from sot_tui.hooks.task_briefing import build_briefing, build_first_prompt
+from tests.planned.night import CHECK, Night, git
+from tests.planned.stand_ins import make_task
 from tests.support.machine import machine, until
-from tests.unattended.night import CHECK, Night, git
-from tests.unattended.stand_ins import make_task
 
 __all__ = ["machine"]
 

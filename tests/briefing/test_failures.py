@@ -8,9 +8,9 @@ from sot_tui.work.checks.output import excerpt_failure
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.compat.release_2d6cb4a import install_task_agent
+from tests.planned.night import Night
+from tests.planned.short_waits import SHORT_WAITS
 from tests.support.machine import machine, until
-from tests.unattended.night import Night
-from tests.unattended.short_waits import SHORT_WAITS
 
 __all__ = ["machine"]
 

@@ -16,8 +16,8 @@ from sot_tui.fleet.status.attention import get_reason_agent_needs_user
 from sot_tui.fleet.values import State
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.lifecycle.test_waits import ENTRY, make_night, read
+from tests.planned.stand_ins import NOW, STARTED, make_agent
 from tests.team.test_mail_phases import decided
-from tests.unattended.stand_ins import NOW, STARTED, make_agent
 
 QUESTION = "SITREP-QUESTION: I need the key"
 

@@ -15,11 +15,11 @@ from sot_tui.screens.window_state import WindowState
 from tests.briefing.test_reports import QUESTION, finish_with
 from tests.checks.test_check_pushes import push
 from tests.lifecycle.test_waits import ENTRY, read
+from tests.planned.stand_ins import NOW
+from tests.planned.test_task_dialogs import AGENT, PLAN, REQUEST, make_scene
 from tests.support.screens.merge_scene import MergeScene, preview
 from tests.support.screens.pilot import patient_pilot
 from tests.support.screens.scenes import open_scene, press
-from tests.unattended.stand_ins import NOW
-from tests.unattended.test_task_dialogs import AGENT, PLAN, REQUEST, make_scene
 
 __all__ = ["patient_pilot"]
 

@@ -4,8 +4,8 @@ from sot_tui.comm.home import CommHome
 from sot_tui.work.merges.context import MergeContext
 from tests.checks.workshop import Workshop
 from tests.merges.conftest import box, forked_subprocesses, machine, open_dashboard, project
+from tests.planned.stand_ins import NOW
 from tests.support.fake_system import JumpingClock
-from tests.unattended.stand_ins import NOW
 
 __all__ = ["box", "forked_subprocesses", "machine", "open_dashboard", "project"]
 

@@ -20,8 +20,7 @@ from sot_tui.fleet.checks.morning import LONG_ABSENCE_SECS
 from sot_tui.fleet.merges import MergedTask, MergeQueueEntry, MergeState
 from sot_tui.fleet.values import Absence, Fleet
 from sot_tui.work.merges import records
-from tests.support.simulated_engine import settle
-from tests.unattended.stand_ins import (
+from tests.planned.stand_ins import (
     AGENT,
     EXITED,
     FAILS,
@@ -36,6 +35,7 @@ from tests.unattended.stand_ins import (
     make_queue,
     record_merge,
 )
+from tests.support.simulated_engine import settle
 
 __all__ = ["engine"]
 pytestmark = pytest.mark.guard

@@ -11,8 +11,8 @@ from sot_tui.work.checks import changed_tests, hunks
 from sot_tui.work.checks.changed_tests import CheckFiles
 from sot_tui.work.checks.output import list_failed_tests
 from tests.checks.workshop import make_plan
+from tests.planned.stand_ins import commit, git, make_repository
 from tests.support.programs import QUOTED_PYTHON
-from tests.unattended.stand_ins import commit, git, make_repository
 
 CART = "def total(prices):\n    return sum(prices)\n"
 BROKEN = CART.replace("(prices)\n", "(prices[1:])\n")

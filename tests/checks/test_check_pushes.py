@@ -8,7 +8,7 @@ from sot_tui.fleet.planned.conditions import AT, StartCondition
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values import Absence, Continuation, PromptQueue, ServiceFailure
 from sot_tui.notify.engine_pushes import PushQueueState
-from tests.unattended.stand_ins import AGENT, CHECKING, FAILS, FINISHED, NOW, PASS, at_limit, make_fleet, make_task
+from tests.planned.stand_ins import AGENT, CHECKING, FAILS, FINISHED, NOW, PASS, at_limit, make_fleet, make_task
 
 pytestmark = pytest.mark.guard
 

@@ -29,8 +29,7 @@ from tests.checks.without_workers import (
     PASSED,
     checks,
 )
-from tests.support.simulated_engine import settle
-from tests.unattended.stand_ins import (
+from tests.planned.stand_ins import (
     AGENT,
     EXITED,
     FINISHED,
@@ -42,6 +41,7 @@ from tests.unattended.stand_ins import (
     make_agent,
     make_queue,
 )
+from tests.support.simulated_engine import settle
 
 __all__ = ["checks", "commands", "engine"]
 pytestmark = [pytest.mark.guard, pytest.mark.shorten(jobs, _MERGE_POLL_SECS=0)]

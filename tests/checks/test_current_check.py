@@ -9,7 +9,7 @@ from sot_tui.fleet.checks.turn_end import read_turn_end
 from sot_tui.fleet.checks.wording import describe_check, explain_check
 from sot_tui.fleet.lifecycle.status import get_task_status, list_passed_tasks
 from sot_tui.fleet.turns.last_turn import get_turn
-from tests.unattended.stand_ins import (
+from tests.planned.stand_ins import (
     EXITED,
     FAILS,
     FINISHED,

@@ -20,7 +20,7 @@ from sot_tui.work.checks.run import TurnCheck
 from sot_tui.work.checks.values import CheckDetails
 from sot_tui.work.merges.context import MergeContext
 from tests.checks.without_workers import AFTER_TURN, CHECKING, FAILED, INPUTS, NEXT_TURN, NOT_RUN, PASSED, checks
-from tests.unattended.stand_ins import AGENT, EXITED, FINISHED, FOLDER, engine, make_agent, make_queue
+from tests.planned.stand_ins import AGENT, EXITED, FINISHED, FOLDER, engine, make_agent, make_queue
 
 __all__ = ["checks", "commands", "engine"]
 pytestmark = [pytest.mark.guard, pytest.mark.shorten(jobs, _MERGE_POLL_SECS=0)]

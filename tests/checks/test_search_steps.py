@@ -14,8 +14,8 @@ from sot_tui.work.checks.changed_tests import CheckFiles
 from sot_tui.work.checks.values import CheckDetails, CheckInputs
 from tests.checks.without_workers import CHECKING, MERGE, NEXT_TURN, PASSED, checks
 from tests.checks.workshop import make_plan, stop
+from tests.planned.stand_ins import AGENT, commit, engine, make_repository
 from tests.support.simulated_engine import settle
-from tests.unattended.stand_ins import AGENT, commit, engine, make_repository
 
 __all__ = ["checks", "engine"]
 pytestmark = [pytest.mark.guard, pytest.mark.shorten(jobs, _MERGE_POLL_SECS=0)]

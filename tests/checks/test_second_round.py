@@ -4,10 +4,10 @@ import subprocess
 
 import pytest
 
+from tests.planned.night import Night, git
+from tests.planned.short_waits import NO_PLUGIN
 from tests.reviews.repos import review_folder
 from tests.support.polling import until
-from tests.unattended.night import Night, git
-from tests.unattended.short_waits import NO_PLUGIN
 
 pytestmark = [pytest.mark.e2e, NO_PLUGIN]
 

@@ -4,9 +4,9 @@ import pytest
 
 from tests.checks.workshop import request_tries, wait_for_check
 from tests.merges.queue_driver import restart_after_kill
+from tests.planned.short_waits import NO_PLUGIN
 from tests.support.polling import until
 from tests.support.programs import build_shebang
-from tests.unattended.short_waits import NO_PLUGIN
 
 pytestmark = NO_PLUGIN
 

@@ -18,7 +18,7 @@ from sot_tui.work.merges import locking
 from sot_tui.work.working_copy import approval, question
 from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.checks.workshop import stop
-from tests.unattended.stand_ins import NOW, commit, git, make_repository
+from tests.planned.stand_ins import NOW, commit, git, make_repository
 
 TEST = "def test_tax():\n    assert tax\n"
 

@@ -13,8 +13,8 @@ from sot_tui.engine.checks.store import CheckStore
 from sot_tui.fleet.checks.check_file import read_checks
 from sot_tui.fleet.merges import MergeQueueEntry
 from sot_tui.work.checks.values import CheckDetails, CheckInputs, CheckReport
+from tests.planned.stand_ins import AGENT, FINISHED, FOLDER, REPOSITORY, make_fleet, with_numbered_turns
 from tests.support.simulated_engine import settle
-from tests.unattended.stand_ins import AGENT, FINISHED, FOLDER, REPOSITORY, make_fleet, with_numbered_turns
 
 PASSED, FAILED, CHECKING, AFTER_TURN, NOT_RUN = (
     CheckState[name] for name in ("PASSED", "FAILED", "CHECKING", "AFTER_TURN", "NOT_RUN")

@@ -10,7 +10,7 @@ import sys
 import tty
 from pathlib import Path
 
-from tests.unattended import scripted_claude
+from tests.planned import scripted_claude
 
 
 class TaskAgent(scripted_claude.Agent):

@@ -19,7 +19,7 @@ from sot_tui.history.merge_status import MERGED, NOT_COMMITTED, NOT_MERGED, UNKN
 from sot_tui.work import new_worktree
 from sot_tui.work.branches import landed
 from tests.history.transcripts import open_archive
-from tests.unattended.stand_ins import commit, git, make_repository
+from tests.planned.stand_ins import commit, git, make_repository
 
 NOON = time.mktime((2025, 6, 11, 12, 0, 0, 0, 0, -1))
 """Of a Wednesday."""

@@ -31,8 +31,7 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import get_reason_agent_needs_user
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.fleet.values import PromptQueue, QueuedPrompt
-from tests.support.simulated_engine import settle
-from tests.unattended.stand_ins import (
+from tests.planned.stand_ins import (
     AGENT,
     FAILS,
     REPOSITORY,
@@ -44,6 +43,7 @@ from tests.unattended.stand_ins import (
     make_repository,
     make_task,
 )
+from tests.support.simulated_engine import settle
 
 __all__ = ["commands", "engine"]  # importing the first registers its handlers
 

@@ -21,8 +21,7 @@ from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values import Fleet, PendingAgentRequest
 from sot_tui.notify.settings import PushTarget
 from sot_tui.screens.list.overview_cache import OverviewCache
-from tests.support.screens.scenes import open_scene, press
-from tests.unattended.stand_ins import (
+from tests.planned.stand_ins import (
     AGENT,
     FINISHED,
     NOW,
@@ -34,6 +33,7 @@ from tests.unattended.stand_ins import (
     make_task,
     with_numbered_turns,
 )
+from tests.support.screens.scenes import open_scene, press
 
 __all__ = ["engine"]
 pytestmark = pytest.mark.guard

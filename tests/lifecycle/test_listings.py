@@ -9,8 +9,8 @@ from sot_tui.fleet.reading import scan
 from sot_tui.fleet.values import State
 from sot_tui.work import gh
 from tests.lifecycle.test_waits import ENTRY, make_night
+from tests.planned.stand_ins import AGENT, FAILS, ROW
 from tests.support.in_process_commands import run
-from tests.unattended.stand_ins import AGENT, FAILS, ROW
 from tests.worktrees.conftest import shop
 from tests.worktrees.linked import tree
 

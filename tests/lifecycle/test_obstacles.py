@@ -6,7 +6,7 @@ from sot_tui.base.git.check import CheckState, WorkDoubts
 from sot_tui.base.git.decisions import DecidedWork, Decision
 from sot_tui.fleet.lifecycle.phases import Cause
 from tests.lifecycle.test_while_checking import PLANNED, read_status
-from tests.unattended.stand_ins import CHECKING, NOW, STARTED, make_fleet
+from tests.planned.stand_ins import CHECKING, NOW, STARTED, make_fleet
 
 ACCEPTED = Decision(accepted="v1", version="v1", at=NOW, read_at=NOW)
 

@@ -14,10 +14,10 @@ from sot_tui.engine.planned import resting
 from sot_tui.fleet.reading import current, scan
 from tests.nights import wall_clock
 from tests.nights.stage import wrap_installation
+from tests.planned.night import Night
 from tests.support.held_landing import hold_landing
 from tests.support.machine import machine
 from tests.support.polling import until
-from tests.unattended.night import Night
 
 __all__ = ["machine"]
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.shorten(resting, GRACE_SECS=1, RETRY_SECS=1)]

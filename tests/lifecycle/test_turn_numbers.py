@@ -26,8 +26,7 @@ from sot_tui.fleet.turns.last_turn import has_gone_on
 from sot_tui.fleet.turns.turn_file import read_turns
 from sot_tui.fleet.turns.values import TurnState
 from sot_tui.github.values import CombinedRequestPart, PullRequestStatus, ReturnedTask
-from tests.support.simulated_engine import settle
-from tests.unattended.stand_ins import (
+from tests.planned.stand_ins import (
     AGENT,
     EXITED,
     FINISHED,
@@ -41,6 +40,7 @@ from tests.unattended.stand_ins import (
     make_task,
     with_numbered_turns,
 )
+from tests.support.simulated_engine import settle
 
 __all__ = ["engine"]
 pytestmark = pytest.mark.guard

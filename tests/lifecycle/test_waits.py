@@ -25,7 +25,7 @@ from sot_tui.fleet.queries import turn_progress
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, get_reason_agent_needs_user
 from sot_tui.fleet.values import MAIL, Agent, InboxSummary, PendingAgentRequest, PromptQueue, QueuedPrompt, State
-from tests.unattended.stand_ins import AGENT, FOLDER, NOW, PASS, REPOSITORY, ROW, UNCHECKED, make_fleet, make_task
+from tests.planned.stand_ins import AGENT, FOLDER, NOW, PASS, REPOSITORY, ROW, UNCHECKED, make_fleet, make_task
 
 LIST = identify_list(make_task())
 ENTRY = Agent("tax", "box", ROW, root=FOLDER, state=State.IDLE, last_seen=format_timestamp(NOW))

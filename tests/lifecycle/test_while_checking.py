@@ -13,8 +13,8 @@ from sot_tui.fleet.lifecycle.phases import Cause, Phase, Step
 from sot_tui.fleet.lifecycle.records import StartedTask
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.roster import get_roster
+from tests.planned.stand_ins import AGENT, CHECKING, FOLDER, NOW, PASS, engine, make_fleet
 from tests.support.simulated_engine import settle
-from tests.unattended.stand_ins import AGENT, CHECKING, FOLDER, NOW, PASS, engine, make_fleet
 
 __all__ = ["engine"]
 pytestmark = pytest.mark.guard

@@ -3,11 +3,11 @@
 import pytest
 
 from sot_tui.base import processes
+from tests.planned.short_waits import NO_PLUGIN
 from tests.support.e2e.fixtures import open_dashboard
 from tests.support.machine import AgentInRow, machine
 from tests.support.polling import until
 from tests.system.live.conftest import topic
-from tests.unattended.short_waits import NO_PLUGIN
 
 __all__ = ["machine", "open_dashboard", "topic"]
 pytestmark = [pytest.mark.e2e, NO_PLUGIN]

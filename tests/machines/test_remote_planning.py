@@ -5,9 +5,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from tests.planned.night import CHECK, Night
 from tests.support.machine import Machine
 from tests.support.polling import until
-from tests.unattended.night import CHECK, Night
 
 
 @pytest.mark.timeout(300)

@@ -18,7 +18,7 @@ from types import SimpleNamespace
 
 from tests.nights import wall_clock
 from tests.nights.history import History
-from tests.unattended import scripted_claude
+from tests.planned import scripted_claude
 
 ESC = "\033"
 LIMIT_SECS = 2

@@ -9,7 +9,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 from tests.nights.agent import list_files
-from tests.unattended.night import git
+from tests.planned.night import git
 
 WORKTREE = "shop-wt-"
 

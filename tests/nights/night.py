@@ -15,8 +15,8 @@ from tests.nights.history import History
 from tests.nights.inspection import Inspection, is_moving, list_processes, read_view
 from tests.nights.promises import Checker
 from tests.nights.scenario import draw_scenario
+from tests.planned.night import git
 from tests.support.polling import until
-from tests.unattended.night import git
 
 LOOK_SECS = 0.25
 STEP_SECS = 3.0

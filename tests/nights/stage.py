@@ -4,9 +4,9 @@ import os
 import shutil
 from pathlib import Path
 
+from tests.planned.night import git
 from tests.support.programs import build_shebang
 from tests.support.suites import ROOT
-from tests.unattended.night import git
 
 CHECK = """\
 sleep 0.2

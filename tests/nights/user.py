@@ -9,9 +9,9 @@ from types import SimpleNamespace
 from tests.nights import faults
 from tests.nights.agent import ANSWER, DOUBTS, list_files
 from tests.nights.scenario import EventTable
+from tests.planned.night import git
 from tests.support.held_landing import hold_landing
 from tests.support.polling import until
-from tests.unattended.night import git
 
 ACTIONS = EventTable()
 MORNING_ROUNDS = 4

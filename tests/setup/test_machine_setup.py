@@ -11,7 +11,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import ApplyHookSetup, ApplyPushSetup, PreviewHookSetup, PreviewPushSetup
 from sot_tui.engine.system import machine_setup
 from sot_tui.notify import sample_push
-from tests.unattended.stand_ins import engine
+from tests.planned.stand_ins import engine
 
 __all__ = ["engine"]
 

@@ -20,7 +20,7 @@ from sot_tui.fleet.values import InboxSummary, PeerQuestion
 from sot_tui.session.announced_mail import NOTICE
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.lifecycle.test_waits import add_sibling, make_night, read
-from tests.unattended.stand_ins import AGENT, EXITED, FINISHED, NOW, STARTED, make_fleet
+from tests.planned.stand_ins import AGENT, EXITED, FINISHED, NOW, STARTED, make_fleet
 
 RESTING = EXITED | {"last_session": make_fleet().sessions[AGENT]}
 

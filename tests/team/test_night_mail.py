@@ -12,9 +12,9 @@ from sot_tui.engine.lifecycle import exchanges
 from sot_tui.engine.planned import resting
 from sot_tui.fleet.planned.task_file import read_task_file
 from tests.answers.questions.question_sessions import QuestionSession
+from tests.planned.night import GATE, Night
+from tests.planned.short_waits import SHORT_WAITS
 from tests.support.machine import machine, until
-from tests.unattended.night import GATE, Night
-from tests.unattended.short_waits import SHORT_WAITS
 
 __all__ = ["machine"]
 

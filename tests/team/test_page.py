@@ -13,7 +13,7 @@ from sot_tui.fleet.values import InboxSummary, PeerQuestion
 from sot_tui.screens.results.exchanges import pair_prompts_with_answers
 from sot_tui.screens.results.messages import describe_messages, read_task_messages
 from tests.lifecycle.test_waits import add_sibling, make_night, read
-from tests.unattended.stand_ins import AGENT, NOW
+from tests.planned.stand_ins import AGENT, NOW
 
 TO_USER = AgentToAgentQuestion("3fa9c210", "tax", "me", "Half up?", ('"Yes"', "No"))
 FROM_SIBLING = AgentToAgentQuestion("0000aaaa", "b", "tax", "Which name?", ())

@@ -22,8 +22,8 @@ from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.task_file import RUNNING, StoredTask, TaskFileContents
 from sot_tui.hooks import poll_permission, row_setup, task_briefing, task_permission
 from sot_tui.hooks.hook_input import parse_hook_input
+from tests.planned.stand_ins import make_task
 from tests.support.programs import IS_INSTALLED_IN_TEMPORARY_FOLDER, QUOTED_COMMAND
-from tests.unattended.stand_ins import make_task
 
 
 @pytest.fixture

@@ -1,7 +1,7 @@
 import pytest
 
+from tests.planned.night import Night
 from tests.support.machine import machine
-from tests.unattended.night import Night
 
 __all__ = ["machine"]
 

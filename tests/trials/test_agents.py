@@ -6,8 +6,8 @@ import pytest
 
 from sot_tui.engine.planned.trials import script
 from sot_tui.engine.prompts import worker
+from tests.planned.night import GATE, find_trial_warning, git
 from tests.support.polling import until
-from tests.unattended.night import GATE, find_trial_warning, git
 
 
 def list_remains(night):

@@ -5,9 +5,9 @@ import os
 import pexpect
 import pytest
 
+from tests.planned.night import GATE, git
 from tests.support.polling import until
 from tests.support.programs import QUOTED_COMMAND
-from tests.unattended.night import GATE, git
 
 pytestmark = pytest.mark.e2e
 

@@ -2,7 +2,7 @@
 
 from sot_tui.engine.planned.lacking_files import LackingFiles
 from sot_tui.work.working_copy import question
-from tests.unattended.stand_ins import make_repository, make_task
+from tests.planned.stand_ins import make_repository, make_task
 
 IGNORED = (".claude/rules/tax.md", "CLAUDE.local.md", "api/CLAUDE.local.md")
 

@@ -11,10 +11,10 @@ from sot_tui.fleet.planned.values import TRIAL, PlanWarning
 from sot_tui.screens.checks.dialog import CheckDialog
 from sot_tui.screens.planned import trials
 from sot_tui.screens.planned.plan_dialog import PlanDialog
+from tests.planned.test_task_dialogs import PLAN, REQUEST, make_scene
 from tests.support.screens.night import Night
 from tests.support.screens.pilot import patient_pilot
 from tests.support.screens.scenes import open_scene, press
-from tests.unattended.test_task_dialogs import PLAN, REQUEST, make_scene
 
 __all__ = ["patient_pilot"]
 pytestmark = pytest.mark.shorten(trials, POLL_SECS=0.05)

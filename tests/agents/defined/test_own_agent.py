@@ -10,10 +10,10 @@ from sot_tui.engine.limits import auto_continue
 from sot_tui.engine.planned import resting
 from sot_tui.setup.checks.agent_files import check_agent_files
 from sot_tui.wake.prompt import WAKE_LINE
+from tests.planned.night import Night
 from tests.support.machine import machine
 from tests.support.polling import until
 from tests.support.programs import build_shebang
-from tests.unattended.night import Night
 
 __all__ = ["machine"]
 

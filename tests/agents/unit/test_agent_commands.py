@@ -13,7 +13,7 @@ from sot_tui.history import finished as finished_turns
 from sot_tui.history.files import TranscriptArchive
 from sot_tui.verbs import despawn, list as list_verb, prompt_channel
 from sot_tui.verbs.shared import fleet_snapshot
-from sot_tui.verbs.shared.planning import command as planning
+from sot_tui.verbs.shared.planned import command as planning
 from sot_tui.verbs.worktree import changes
 from tests.support.in_process_commands import run
 from tests.support.screens.scenes import Scene

@@ -9,7 +9,7 @@ import pytest
 from sot_tui.base.errors import UnreadableError
 from sot_tui.work import timed_process
 from sot_tui.work.timed_process import BackgroundGitRead, GitReader
-from tests.unattended.stand_ins import git, make_repository
+from tests.planned.stand_ins import git, make_repository
 
 pytestmark = pytest.mark.guard
 

@@ -10,10 +10,10 @@ import pytest
 from sot_tui.wake.prompt import WAKE_LINE
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
+from tests.planned.night import Night, git
 from tests.support.polling import until
 from tests.system.live.agent_setup import CALLS
 from tests.system.live.fake_api import FAILING_PROMPT, OVERLOADED, REFUSAL, ToolCall
-from tests.unattended.night import Night, git
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(1500)]
 

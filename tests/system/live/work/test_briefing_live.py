@@ -10,11 +10,11 @@ import pytest
 from sot_tui.engine.planned import resting
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
+from tests.planned.night import git
 from tests.support.polling import until
 from tests.support.programs import IS_INSTALLED_IN_TEMPORARY_FOLDER, QUOTED_COMMAND, QUOTED_PYTHON
 from tests.system.live.fake_api import ToolCall
 from tests.system.live.work.test_sandboxes_live import TESTS, prepare, run_in
-from tests.unattended.night import git
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(600), pytest.mark.shorten(resting, GRACE_SECS=1, RETRY_SECS=1)]
 both_agents = pytest.mark.parametrize("agent", ["claude", "codex"])

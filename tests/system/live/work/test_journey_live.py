@@ -2,9 +2,9 @@
 
 import pytest
 
+from tests.planned.night import git
 from tests.support.polling import until
 from tests.system.live.work.test_sandboxes_live import prepare
-from tests.unattended.night import git
 
 pytestmark = [pytest.mark.live, pytest.mark.quick, pytest.mark.timeout(900)]
 

@@ -5,10 +5,10 @@ import sys
 
 import pytest
 
+from tests.planned.night import Night
 from tests.support.machine import DEADLINE_SECS
 from tests.support.polling import until
 from tests.system.live.work.test_night_live import prepare
-from tests.unattended.night import Night
 
 pytestmark = pytest.mark.live
 

@@ -4,10 +4,10 @@ import re
 
 import pytest
 
+from tests.planned.night import Night, git
 from tests.support.polling import until
 from tests.system.live.fake_api import ToolCall
 from tests.system.live.work.test_night_live import prepare
-from tests.unattended.night import Night, git
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(1500)]
 

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from sot_tui.fleet.queue_file import queue_file_path
+from tests.planned.night import Night, git
 from tests.support.polling import until
 from tests.system.live.fake_api import OVERLOADED, ToolCall
-from tests.unattended.night import Night, git
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(1500)]
 

@@ -13,10 +13,10 @@ import pytest
 
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
+from tests.planned.night import Night, git
 from tests.support.polling import until
 from tests.support.programs import IS_INSTALLED_IN_TEMPORARY_FOLDER, QUOTED_COMMAND, QUOTED_PYTHON, require_program
 from tests.system.live.fake_api import ToolCall
-from tests.unattended.night import Night, git
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(900)]
 

@@ -6,9 +6,9 @@ import re
 import pytest
 
 from sot_tui.engine.planned import resting
+from tests.planned.night import Night, git
 from tests.support.polling import until
 from tests.system.live.fake_api import ToolCall
-from tests.unattended.night import Night, git
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(900), pytest.mark.shorten(resting, GRACE_SECS=1, RETRY_SECS=1)]
 

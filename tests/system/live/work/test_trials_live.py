@@ -8,12 +8,12 @@ from pathlib import Path
 import pytest
 
 from sot_tui.engine.planned.trials import script
+from tests.planned.night import GATE, find_trial_warning, git
 from tests.support.polling import until
 from tests.support.programs import QUOTED_PYTHON
 from tests.system.live.agent_setup import tell_codex_of_version
 from tests.system.live.fake_api import ToolCall
 from tests.system.live.work.test_sandboxes_live import prepare, run_in
-from tests.unattended.night import GATE, find_trial_warning, git
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
 both_agents = pytest.mark.parametrize("agent", ["claude", "codex"])

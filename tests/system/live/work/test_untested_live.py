@@ -6,9 +6,9 @@ import pytest
 
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
+from tests.planned.night import Night, git
 from tests.support.polling import until
 from tests.system.live.fake_api import ToolCall
-from tests.unattended.night import Night, git
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
 

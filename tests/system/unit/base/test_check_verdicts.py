@@ -6,7 +6,7 @@ from sot_tui.base.git.check import BaseTestResult, CheckState, PassEvidence, Tur
 from sot_tui.base.git.landing import LandingForecast, summarize_landing
 from sot_tui.fleet.checks.wording import needs_a_look
 from sot_tui.fleet.lifecycle.status import get_task_status, list_passed_tasks
-from tests.unattended.stand_ins import NOW, REPOSITORY, make_agent, make_fleet
+from tests.planned.stand_ins import NOW, REPOSITORY, make_agent, make_fleet
 
 pytestmark = pytest.mark.guard
 

@@ -16,10 +16,10 @@ from sot_tui.fleet.planned.task_list import ListLine, ListReport, TaskList
 from sot_tui.fleet.planned.values import NESTING, TRUST, PlanWarning
 from sot_tui.session.spawning import SpawnRequest
 from sot_tui.verbs import despawn, spawn
-from sot_tui.verbs.shared.planning import command as planning, connection, question as asking
+from sot_tui.verbs.shared.planned import command as planning, connection, question as asking
 from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
+from tests.planned.stand_ins import make_task
 from tests.support.in_process_commands import engine, run
-from tests.unattended.stand_ins import make_task
 
 __all__ = ["engine", "run"]
 pytestmark = pytest.mark.guard

@@ -18,9 +18,9 @@ from sot_tui.fleet.planned.task_list import NESTINGS, RUNS, ListedTask, TaskList
 from sot_tui.fleet.planned.values import PlannedTask, parse_tries
 from sot_tui.verbs.machines import remote_spawn
 from sot_tui.verbs.shared.console import print_result, print_stderr
-from sot_tui.verbs.shared.planning.connection import PlanConnection
-from sot_tui.verbs.shared.planning.plan_text import print_plan
-from sot_tui.verbs.shared.planning.question import ask, confirm_plan
+from sot_tui.verbs.shared.planned.connection import PlanConnection
+from sot_tui.verbs.shared.planned.plan_text import print_plan
+from sot_tui.verbs.shared.planned.question import ask, confirm_plan
 from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
 from sot_tui.work.working_copy.values import ProjectQuestion
 

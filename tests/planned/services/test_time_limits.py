@@ -16,8 +16,8 @@ from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.fleet.planned.task_file import RUNNING, STARTING, StoredTask
 from sot_tui.fleet.values import MAIL, InboxSummary, PendingAgentRequest
 from tests.lifecycle.test_waits import ENTRY
+from tests.planned.stand_ins import FINISHED, NOW, ROW, engine, make_queue, make_task
 from tests.support.simulated_engine import settle
-from tests.unattended.stand_ins import FINISHED, NOW, ROW, engine, make_queue, make_task
 
 __all__ = ["engine"]
 pytestmark = pytest.mark.guard

@@ -12,7 +12,7 @@ from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.fleet.planned.task_file import RUNNING, StoredTask
 from sot_tui.fleet.values import InboxSummary
 from sot_tui.wake.terminal import TerminalEmulator
-from tests.unattended.stand_ins import (
+from tests.planned.stand_ins import (
     AGENT,
     CHECKING,
     EXITED,

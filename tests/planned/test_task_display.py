@@ -17,9 +17,9 @@ from sot_tui.screens.results import exchanges
 from sot_tui.screens.results.view import TaskResultView
 from sot_tui.screens.reviews import status_text
 from sot_tui.screens.window_state import WindowState
+from tests.planned.stand_ins import make_task
 from tests.support.screens.fleets import NOW
 from tests.support.screens.night import FAILURE, Night, find_folder
-from tests.unattended.stand_ins import make_task
 
 pytestmark = pytest.mark.guard
 

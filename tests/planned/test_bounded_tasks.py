@@ -14,10 +14,10 @@ from sot_tui.engine.terminals.environment import planned_environment
 from sot_tui.fleet.planned import task_file
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
+from tests.planned.night import GATE, Night
+from tests.planned.short_waits import SHORT_WAITS
 from tests.support.machine import AgentInRow, until
 from tests.support.programs import QUOTED_PYTHON
-from tests.unattended.night import GATE, Night
-from tests.unattended.short_waits import SHORT_WAITS
 
 pytestmark = [
     pytest.mark.e2e,

@@ -19,11 +19,11 @@ from sot_tui.fleet.planned.task_list import ListLine, ListReport, TaskList
 from sot_tui.fleet.planned.values import MACHINE, MODE, PlanWarning
 from sot_tui.screens.planned.plan_dialog import PlanDialog
 from sot_tui.session import start_defaults
+from tests.planned.stand_ins import NOW, at_limit, engine, make_fleet, make_task
+from tests.planned.test_planning import plan, shop
+from tests.planned.test_task_dialogs import PLAN, REQUEST, make_scene
 from tests.support.screens.pilot import patient_pilot
 from tests.support.screens.scenes import open_scene
-from tests.unattended.stand_ins import NOW, at_limit, engine, make_fleet, make_task
-from tests.unattended.test_planning import plan, shop
-from tests.unattended.test_task_dialogs import PLAN, REQUEST, make_scene
 
 __all__ = ["engine", "patient_pilot", "plan", "shop"]
 pytestmark = pytest.mark.guard

@@ -16,9 +16,9 @@ from sot_tui.fleet.planned.followers import judge_follower
 from sot_tui.fleet.roster import get_roster
 from sot_tui.work.checks.lost_tests import find_lost_tests
 from sot_tui.work.checks.stray_files import list_main_checkout_changes
+from tests.planned.night import git
 from tests.support.screens.fleets import NOW
 from tests.support.screens.night import Night
-from tests.unattended.night import git
 
 TWO = "def test_a():\n    assert a\n\n\ndef test_b():\n    assert b\n"
 JS = "it('adds', () => {\n  add()\n})\nit('rounds', () => {\n  round()\n})\n"

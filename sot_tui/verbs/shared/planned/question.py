@@ -8,12 +8,12 @@ import select
 from sot_tui.base import user_input
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.planned.values import TRIAL
-from sot_tui.verbs.shared.planning.plan_text import print_news
+from sot_tui.verbs.shared.planned.plan_text import print_news
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.verbs.shared.planning.connection import Plan, PlanConnection
+    from sot_tui.verbs.shared.planned.connection import Plan, PlanConnection
 
 _POLL_SECS = 1.0
 

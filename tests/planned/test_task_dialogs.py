@@ -35,10 +35,10 @@ from sot_tui.screens.planned.edit_dialog import EditTaskDialog
 from sot_tui.screens.planned.plan_dialog import PlanDialog, Unplanned
 from sot_tui.screens.reviews.review_request import request_or_cancel_review
 from sot_tui.screens.window_state import WindowState
+from tests.planned.stand_ins import NOW, make_task
 from tests.support.screens.night import Night, find_folder
 from tests.support.screens.pilot import patient_pilot
 from tests.support.screens.scenes import open_scene
-from tests.unattended.stand_ins import NOW, make_task
 
 __all__ = ["patient_pilot"]
 pytestmark = [pytest.mark.guard, pytest.mark.shorten(trust, _POLL_SECS=0, _POLLS=2)]

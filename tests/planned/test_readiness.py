@@ -12,7 +12,7 @@ from sot_tui.fleet.planned.conditions import AFTER, MERGED, NEXT_TURN, StartCond
 from sot_tui.fleet.planned.followers import judge_follower
 from sot_tui.fleet.usage import UsagePlan
 from sot_tui.fleet.values import Continuation, PromptQueue, QueuedPrompt
-from tests.unattended.stand_ins import (
+from tests.planned.stand_ins import (
     AGENT,
     CHECKING,
     EXITED,

@@ -27,7 +27,7 @@ from sot_tui.fleet.values import RegistryReadResult, RegistryReadStatus, Service
 from sot_tui.setup import services
 from sot_tui.work.shell.agent_call import AgentCall
 from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
-from tests.unattended.stand_ins import (
+from tests.planned.stand_ins import (
     NOW,
     engine,
     git,

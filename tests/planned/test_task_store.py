@@ -13,8 +13,8 @@ from sot_tui.engine.planned.store import TaskStore
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.conditions import AT, StartCondition
 from sot_tui.fleet.planned.task_file import FAILED, RUNNING, STARTING, WAITING, StoredTask
+from tests.planned.stand_ins import AGENT, NOW, ROW, engine, make_task
 from tests.support.simulated_engine import settle
-from tests.unattended.stand_ins import AGENT, NOW, ROW, engine, make_task
 
 __all__ = ["engine"]
 pytestmark = pytest.mark.guard

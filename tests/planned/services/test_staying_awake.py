@@ -8,8 +8,8 @@ import pytest
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.planned import stay_awake
 from sot_tui.fleet.planned.task_file import StoredTask
+from tests.planned.stand_ins import engine, make_task
 from tests.support.simulated_engine import settle
-from tests.unattended.stand_ins import engine, make_task
 
 __all__ = ["engine"]
 pytestmark = pytest.mark.guard

@@ -15,8 +15,8 @@ from sot_tui.engine.limits import successors
 from sot_tui.engine.limits.hand_over_journal import AgentLaunch
 from sot_tui.engine.terminals import launch, sandboxing
 from sot_tui.engine.terminals.environment.agent_shell import AgentShell
+from tests.planned.stand_ins import git, make_repository
 from tests.terminals.unit.rows.test_row_arguments import HERE, HOME, row_of, write
-from tests.unattended.stand_ins import git, make_repository
 
 pytestmark = pytest.mark.guard
 

@@ -13,8 +13,8 @@ from sot_tui.engine.planned import recovery, stay_awake
 from sot_tui.engine.terminals.environment import agent_shell, planned_environment
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.values import PlannedTask
+from tests.planned.night import GATE
 from tests.support.polling import until
-from tests.unattended.night import GATE
 
 
 def test_environment_outlives_the_engine_and_after_a_reboot_names_what_is_missing(tmp_path, monkeypatch):

@@ -11,9 +11,9 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.engine.planned import judge, places
 from sot_tui.work import awaited
+from tests.planned.night import GATE, git
+from tests.planned.short_waits import SHORT_WAITS
 from tests.support.polling import until
-from tests.unattended.night import GATE, git
-from tests.unattended.short_waits import SHORT_WAITS
 
 pytestmark = [
     pytest.mark.e2e,

@@ -9,7 +9,7 @@ from sot_tui.engine.planned.recovery import MAX_RESTARTS, SETTLE_SECS, TaskRecov
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.fleet.planned.task_file import RUNNING, StoredTask
 from sot_tui.fleet.values import Continuation, PromptQueue
-from tests.unattended.stand_ins import (
+from tests.planned.stand_ins import (
     AGENT,
     CHECKING,
     EXITED,

@@ -16,7 +16,7 @@ from sot_tui.work.working_copy.approval import HOW_TO_ANSWER
 
 if TYPE_CHECKING:
     from sot_tui.fleet.planned.values import PlanWarning
-    from sot_tui.verbs.shared.planning.connection import Plan
+    from sot_tui.verbs.shared.planned.connection import Plan
 
 _OUTPUT_LINES = 12
 _REMEDIES = {

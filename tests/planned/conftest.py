@@ -1,7 +1,7 @@
 import pytest
 
+from tests.planned.night import Night
 from tests.support.e2e.fixtures import machine, open_dashboard
-from tests.unattended.night import Night
 
 __all__ = ["machine", "open_dashboard"]
 

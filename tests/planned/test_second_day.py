@@ -13,14 +13,14 @@ from sot_tui.fleet.planned.task_list import TaskList
 from sot_tui.fleet.planned.values import RESEMBLES
 from sot_tui.screens.answers.guards import PAUSE_SECS
 from sot_tui.screens.planned.plan_dialog import PlanDialog
-from sot_tui.verbs.shared.planning.plan_text import print_plan
+from sot_tui.verbs.shared.planned.plan_text import print_plan
+from tests.planned.night import git
+from tests.planned.stand_ins import engine
+from tests.planned.test_planning import plan, shop
+from tests.planned.test_task_dialogs import REQUEST, make_scene
 from tests.support.polling import until
 from tests.support.screens.pilot import patient_pilot
 from tests.support.screens.scenes import open_scene
-from tests.unattended.night import git
-from tests.unattended.stand_ins import engine
-from tests.unattended.test_planning import plan, shop
-from tests.unattended.test_task_dialogs import REQUEST, make_scene
 
 __all__ = ["engine", "patient_pilot", "plan", "shop"]
 
