@@ -35,7 +35,7 @@ if TYPE_CHECKING:
         PendingAgentRequest,
         PromptQueue,
     )
-    from sot_tui.github.values import PullRequestStatus
+    from sot_tui.pulls.values import PullRequestStatus
 
 
 OWN_TIMER_SECS = 240.0

@@ -18,7 +18,7 @@ from sot_tui.fleet.planned.values import STARTING_NOTE, PlannedTask
 from sot_tui.fleet.terminals import ACTIVE_PHASES
 from sot_tui.fleet.turns.values import NO_TURN
 from sot_tui.fleet.values import NO_QUEUE, Agent, Fleet, PendingAgentRequest, RowSnapshot
-from sot_tui.github.values import NO_PULL_REQUEST
+from sot_tui.pulls.values import NO_PULL_REQUEST
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping

@@ -21,7 +21,7 @@ from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.fleet.planned.values import PlannedTask  # noqa: TC001  (as above)
 from sot_tui.fleet.status.reviews import AgentReview  # noqa: TC001  (as above)
 from sot_tui.fleet.turns.values import AgentTurn  # noqa: TC001  (as above)
-from sot_tui.github.values import PullRequestStatus  # noqa: TC001  (as above)
+from sot_tui.pulls.values import PullRequestStatus  # noqa: TC001  (as above)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping

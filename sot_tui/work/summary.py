@@ -5,11 +5,11 @@ from __future__ import annotations
 from sot_tui.base.clock import format_age as format_duration, format_timestamp
 from sot_tui.base.git.status import NO_BASE, sum_changed_files_and_lines
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.github.status_text import serialize_pull_request_status
+from sot_tui.pulls.status_text import serialize_pull_request_status
 
 if TYPE_CHECKING:
     from sot_tui.base.git.status import ChangedFile, ChangedFileAndLineCounts, GitStatus, PredictedConflict
-    from sot_tui.github.values import PullRequestStatus
+    from sot_tui.pulls.values import PullRequestStatus
     from sot_tui.work.changes import GitSnapshot
 
 ALL_COMMITTED = "all committed"

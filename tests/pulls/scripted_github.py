@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.comm.home import CommHome
-from sot_tui.github.values import GitHubRepository, PullRequest
+from sot_tui.pulls.values import GitHubRepository, PullRequest
 from sot_tui.work import gh
 from sot_tui.work.checkout import Checkout
 from sot_tui.work.git import GitResult

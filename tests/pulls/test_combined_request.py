@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from sot_tui.github.values import CombinedTask
+from sot_tui.pulls.values import CombinedTask
 from sot_tui.work.pulls.combined import links, text
 from tests.merges.queue_driver import read_merges, restart_after_kill, wait_for_batch
 from tests.pulls.local_gitea import gitea

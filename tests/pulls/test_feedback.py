@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.github.values import CLOSED
+from sot_tui.pulls.values import CLOSED
 from sot_tui.work.git import GitResult
 from sot_tui.work.pulls import feedback, query
 from tests.pulls.scripted_github import CHECKOUT, PROJECT, checks, comments, hub, node, tracker

@@ -3,7 +3,7 @@
 import pytest
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.github.values import DRAFT, MERGED, GitHubRepository
+from sot_tui.pulls.values import DRAFT, MERGED, GitHubRepository
 from sot_tui.work import gh, git, timed_process
 from sot_tui.work.pulls import matching, plan as plans, push, remotes
 from sot_tui.work.pulls.plan import PullRequestStep as Step

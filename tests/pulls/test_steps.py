@@ -12,8 +12,8 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import RunPlannedPullRequestStep
 from sot_tui.engine.command_types.pulls import MAX_PLAN_LINES
 from sot_tui.engine.pulls import worker
-from sot_tui.github.cache import PullRequestCache
-from sot_tui.github.values import MERGED, PullRequestStatus
+from sot_tui.pulls.cache import PullRequestCache
+from sot_tui.pulls.values import MERGED, PullRequestStatus
 from sot_tui.verbs.worktree import merge, pull_request
 from sot_tui.work import remove_worktree, worktrees
 from sot_tui.work.merges import cleanup, workbench

@@ -14,9 +14,9 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
-from sot_tui.github import cache, status_text
-from sot_tui.github.cache import CachedRepositoryPullRequests, FolderPullRequestLink
-from sot_tui.github.values import APPROVED, DRAFT, MERGED, GitHubRepository, PullRequestStatus
+from sot_tui.pulls import cache, status_text
+from sot_tui.pulls.cache import CachedRepositoryPullRequests, FolderPullRequestLink
+from sot_tui.pulls.values import APPROVED, DRAFT, MERGED, GitHubRepository, PullRequestStatus
 from sot_tui.work import checkout, checkout as checkouts, gh, git, timed_process
 from sot_tui.work.git import GitResult
 from sot_tui.work.pulls import query, remotes, tracking

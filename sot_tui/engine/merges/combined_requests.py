@@ -16,14 +16,14 @@ from sot_tui.engine.pulls.polling import CHECK_SECS, PullRequestPoller
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.services import TerminalServices
-from sot_tui.github.values import OPEN, RequestEnd
+from sot_tui.pulls.values import OPEN, RequestEnd
 from sot_tui.work.pulls.tracking import POLL_INTERVAL_S
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.engine.core import EngineCore
-    from sot_tui.github.values import CombinedRequest
+    from sot_tui.pulls.values import CombinedRequest
 
 
 class CombinedRequestFollower:

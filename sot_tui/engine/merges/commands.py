@@ -40,9 +40,9 @@ from sot_tui.fleet.checks.turn_end import get_headline
 from sot_tui.fleet.merges import MergeState
 from sot_tui.fleet.planned.task_folders import read_task_folders
 from sot_tui.fleet.roster import get_roster
-from sot_tui.github.cache import PullRequestCache
-from sot_tui.github.values import RequestEnd
 from sot_tui.history.agent_task import read_task
+from sot_tui.pulls.cache import PullRequestCache
+from sot_tui.pulls.values import RequestEnd
 from sot_tui.work import git, removal, worktrees
 from sot_tui.work.merges.context import MergeFailureReason
 from sot_tui.work.pulls import description

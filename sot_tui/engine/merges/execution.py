@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.git.landing import NO_COMMITS
-from sot_tui.github.cache import PullRequestCache
+from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.work import git
 from sot_tui.work.merges import landing, locking, messages, plan as plans, planning, records, steps, uncommitted, undo
 from sot_tui.work.merges.context import MergeContext, MergeResult, MergeStoppedError

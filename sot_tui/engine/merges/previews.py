@@ -21,7 +21,7 @@ from sot_tui.engine.command_types.merges import (
     UserConfirmedMergePlan,
 )
 from sot_tui.fleet.queries.branch_titles import replace_branches
-from sot_tui.github.cache import PullRequestCache
+from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.work import gh, git, worktrees
 from sot_tui.work.checks.inputs import find_unapproved_command
 from sot_tui.work.merges import cleanup, messages, order, passed_trees, plan as plans, planning, undo, wording

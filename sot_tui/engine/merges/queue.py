@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
     from sot_tui.engine.core import EngineCore
-    from sot_tui.github.values import RequestEnd
+    from sot_tui.pulls.values import RequestEnd
 
 MAX_FINISHED_MERGES = 50
 """How many finished merges stay listed. Failures that the user has not dealt with are kept in addition."""

@@ -18,7 +18,7 @@ from sot_tui.engine.command_types.merges import PreviewMerges, UndoMerge
 from sot_tui.engine.jobs.worker_main import ProgressReporter, WorkerConnection, receive_and_run_one_task
 from sot_tui.engine.merges import execution, previews
 from sot_tui.engine.merges.store import MergeJob
-from sot_tui.github.values import CombinedRequest
+from sot_tui.pulls.values import CombinedRequest
 from sot_tui.work import removal
 from sot_tui.work.decisions import obstacles
 from sot_tui.work.merges.context import MergeContext, MergeResult

@@ -30,7 +30,7 @@ from sot_tui.engine.jobs.worker_process import WorkerLauncher
 from sot_tui.engine.pulls.polling import PullRequestPoller
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet.roster import get_roster
-from sot_tui.github.cache import PullRequestCache
+from sot_tui.pulls.cache import PullRequestCache
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping

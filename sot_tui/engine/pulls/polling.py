@@ -21,8 +21,8 @@ from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.events import Turn
-from sot_tui.github.cache import CachedRepositoryPullRequests, PullRequestCacheContents
-from sot_tui.github.values import CLOSED
+from sot_tui.pulls.cache import CachedRepositoryPullRequests, PullRequestCacheContents
+from sot_tui.pulls.values import CLOSED
 from sot_tui.work import gh
 from sot_tui.work.pulls import matching, tracking
 

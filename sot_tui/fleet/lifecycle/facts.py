@@ -21,7 +21,7 @@ from sot_tui.fleet.terminals import ENDED_BY_USER
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.turns.values import TurnState
 from sot_tui.fleet.values import CONTINUE_PROMPT, State
-from sot_tui.github.values import MERGED
+from sot_tui.pulls.values import MERGED
 
 if TYPE_CHECKING:
     from sot_tui.base.git.check import WorkCheck
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from sot_tui.base.git.turn_mark import TurnMark
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values import Fleet
-    from sot_tui.github.values import CombinedRequestPart
+    from sot_tui.pulls.values import CombinedRequestPart
 
 _STOPS = {State.ERROR: Cause.ERROR, State.LIMITED: Cause.LIMIT, State.INTERRUPTED: Cause.CUT_OFF}
 _NO_DECISION = Decision()

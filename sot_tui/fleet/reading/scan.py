@@ -126,7 +126,7 @@ def scan_fleet(
 
 
 def _with_pull_requests_and_held_mail(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> Fleet:
-    from sot_tui.github.cache import PullRequestCache  # noqa: PLC0415  (not needed for the first frame)
+    from sot_tui.pulls.cache import PullRequestCache  # noqa: PLC0415  (not needed for the first frame)
 
     pull_requests = PullRequestCache(home, environ).read().get_pull_request_status_by_folder()
     notice_failures = mail_notice_failures.read_mail_notice_failures(home, environ)

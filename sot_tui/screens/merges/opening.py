@@ -8,7 +8,7 @@ from sot_tui.fleet import labels
 from sot_tui.fleet.lifecycle.facts import is_landing_from_shell
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.merges import find_unresolved_merge
-from sot_tui.github.values import CLOSED
+from sot_tui.pulls.values import CLOSED
 from sot_tui.screens.merges.other_marked import OtherMarkedAgents
 from sot_tui.screens.merges.plan_dialog import MergeDialog
 from sot_tui.screens.merges.queue_dialog import MergeQueueDialog

@@ -8,7 +8,7 @@ from textual.content import Content
 
 from sot_tui.fleet.status.display import describe_pull_request_updates
 from sot_tui.fleet.values import Fleet, State
-from sot_tui.github import status_text as pull_request_text
+from sot_tui.pulls import status_text as pull_request_text
 from sot_tui.screens import show
 from sot_tui.screens.widgets.lines import StyledTextSpan
 from sot_tui.work import summary

@@ -9,7 +9,7 @@ from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.github import status_text
+from sot_tui.pulls import status_text
 from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
 from sot_tui.work import changes, diff, summary

@@ -11,7 +11,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
-from sot_tui.github.cache import PullRequestCache
+from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.verbs.shared.console import print_result, print_stderr
 from sot_tui.work import git, project
 from sot_tui.work.merges import order, plan as plans, planning

@@ -9,8 +9,8 @@ from sot_tui.base.git.landing import RESUMES_LABEL
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet.reading.current import update_engine
-from sot_tui.github.cache import PullRequestCache
 from sot_tui.history.merge_status import locate_removed_worktree
+from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.session import identity
 from sot_tui.verbs.shared import agent_lookup
 from sot_tui.verbs.shared.console import print_result
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from sot_tui.base import options
     from sot_tui.fleet.values import Fleet
-    from sot_tui.github.values import CombinedRequest
+    from sot_tui.pulls.values import CombinedRequest
     from sot_tui.wire.local_engine import LocalEngineClient
     from sot_tui.work.merges.context import MergeContext
 

@@ -10,7 +10,7 @@ import os
 from sot_tui.base.errors import ExitCode, RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
-from sot_tui.github.values import MERGED
+from sot_tui.pulls.values import MERGED
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, write_stdout
 from sot_tui.work import checkout, git, project
 from sot_tui.work.pulls import description, plan as plans, steps, wording

@@ -12,7 +12,7 @@ from contextlib import suppress
 
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.github.cache import PullRequestCache
+from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.work import git
 from sot_tui.work.branches import landed, stacked
 from sot_tui.work.merges import locking, moving, plan as plans, steps, uncommitted, wording

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.agents.occupant import AgentOrShellInFolder
-    from sot_tui.github.values import CombinedRequest
+    from sot_tui.pulls.values import CombinedRequest
     from sot_tui.work.git import Repository
     from sot_tui.work.merges.commits import CommitsToMerge
     from sot_tui.work.worktrees import Worktree

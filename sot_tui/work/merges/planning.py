@@ -12,7 +12,7 @@ from functools import partial
 from sot_tui.base import processes
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.github.status_text import describe_pull_request_status
+from sot_tui.pulls.status_text import describe_pull_request_status
 from sot_tui.work import checkout, git, project, worktree_journal, worktree_state, worktrees
 from sot_tui.work.branches import stacked
 from sot_tui.work.branches.stray_work import list_stray_work

@@ -12,14 +12,14 @@ import unicodedata
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
-from sot_tui.github.values import CHANGE_REQUEST, FAILED_CHECK
+from sot_tui.pulls.values import CHANGE_REQUEST, FAILED_CHECK
 from sot_tui.work import gh, project
 from sot_tui.work.pulls import remotes
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from sot_tui.github.values import GitHubRepository
+    from sot_tui.pulls.values import GitHubRepository
     from sot_tui.work.checkout import Checkout
     from sot_tui.work.pulls.query import FeedbackItem
     from sot_tui.work.pulls.tracking import PullRequestTracker

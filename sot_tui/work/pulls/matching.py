@@ -8,7 +8,7 @@ from sot_tui.work import git
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.github.values import PullRequest
+    from sot_tui.pulls.values import PullRequest
     from sot_tui.work.checkout import Checkout
 
 _MAX_COMMITS = 2000

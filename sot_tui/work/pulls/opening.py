@@ -6,11 +6,11 @@ import re
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.github.values import DRAFT, OPEN
+from sot_tui.pulls.values import DRAFT, OPEN
 from sot_tui.work import gh
 
 if TYPE_CHECKING:
-    from sot_tui.github.values import GitHubRepository, PullRequest
+    from sot_tui.pulls.values import GitHubRepository, PullRequest
     from sot_tui.work.pulls.description import PullRequestText
 
 WRITE_TIMEOUT_S = 90

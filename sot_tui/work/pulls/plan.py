@@ -12,7 +12,7 @@ from itertools import count
 
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.github.values import DRAFT, MERGED, REVIEW_REQUIRED, GitHubRepository
+from sot_tui.pulls.values import DRAFT, MERGED, REVIEW_REQUIRED, GitHubRepository
 from sot_tui.work import checkout as checkouts, gh, git, project, worktrees
 from sot_tui.work.branches.stray_work import list_stray_work
 from sot_tui.work.decisions.clearance import Clearance
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.comm.home import CommHome
-    from sot_tui.github.values import CombinedRequest, PullRequest
+    from sot_tui.pulls.values import CombinedRequest, PullRequest
     from sot_tui.work.checkout import Checkout
     from sot_tui.work.pulls.query import GitHubReply
 

@@ -10,7 +10,7 @@ import json
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.github.values import (
+from sot_tui.pulls.values import (
     APPROVED,
     CHANGE_REQUEST,
     CHANGES_REQUESTED,
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
     from typing import Any
 
-    from sot_tui.github.values import GitHubRepository
+    from sot_tui.pulls.values import GitHubRepository
 
 MAX_PER_BRANCH = 10
 """How many of the most recently updated pull requests with one branch name are read."""

@@ -12,7 +12,7 @@ import re
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.github.values import GitHubRepository
+from sot_tui.pulls.values import GitHubRepository
 from sot_tui.work import gh, git
 
 _PREFERRED_NAMES = ("upstream", "github", "origin")

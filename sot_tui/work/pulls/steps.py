@@ -10,7 +10,7 @@ from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.github.values import FAILED_CHECK, MERGED, PullRequest
+from sot_tui.pulls.values import FAILED_CHECK, MERGED, PullRequest
 from sot_tui.work import gh, remove_worktree
 from sot_tui.work.branches.landed import SQUASHED_REFS
 from sot_tui.work.merges import cleanup, workbench

@@ -15,8 +15,8 @@ from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.github.cache import CachedRepositoryPullRequests, FolderPullRequestLink, PullRequestCache
-from sot_tui.github.values import MERGED, NO_PULL_REQUEST, GitHubRepository, PullRequestStatus
+from sot_tui.pulls.cache import CachedRepositoryPullRequests, FolderPullRequestLink, PullRequestCache
+from sot_tui.pulls.values import MERGED, NO_PULL_REQUEST, GitHubRepository, PullRequestStatus
 from sot_tui.work import checkout as checkouts, gh, git
 from sot_tui.work.branches.landed import SERVER_MERGE_REFS
 from sot_tui.work.pulls import matching, query, remotes
@@ -26,8 +26,8 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.github.cache import PullRequestCacheContents
-    from sot_tui.github.values import PullRequest
+    from sot_tui.pulls.cache import PullRequestCacheContents
+    from sot_tui.pulls.values import PullRequest
     from sot_tui.work.checkout import Checkout
 
 POLL_INTERVAL_S = 60

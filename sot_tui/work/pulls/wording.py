@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
-from sot_tui.github import status_text
+from sot_tui.pulls import status_text
 from sot_tui.work.branches.landed import SQUASHED_REFS
 from sot_tui.work.pulls.plan import PUSHING_STEPS, PullRequestStep
 from sot_tui.work.pulls.push import hide_credentials

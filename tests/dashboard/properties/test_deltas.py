@@ -48,7 +48,7 @@ from sot_tui.fleet.values import (
     ServiceFailure,
     State,
 )
-from sot_tui.github.values import CombinedRequestPart, PullRequest, PullRequestStatus, ReturnedTask
+from sot_tui.pulls.values import CombinedRequestPart, PullRequest, PullRequestStatus, ReturnedTask
 from tests.support.examples import given_few_or_many
 
 if TYPE_CHECKING:

@@ -31,7 +31,7 @@ from sot_tui.fleet.values import (
     RowSnapshot,
     State,
 )
-from sot_tui.github.values import PullRequest, PullRequestStatus
+from sot_tui.pulls.values import PullRequest, PullRequestStatus
 from sot_tui.screens.list.entry_text import EntryTextCache, collect_entry_text
 from sot_tui.screens.window_state import WindowState
 from tests.support.examples import given_few_or_many

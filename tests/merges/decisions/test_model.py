@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 import pytest
 
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.github.cache import PullRequestCache
+from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.work.merges.context import MergeContext
 from sot_tui.work.pulls.combined import following
 from tests.merges.decisions.people import Colleague, read_phases, start_task

@@ -14,8 +14,8 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import sanitize_line
-from sot_tui.github.cache import PullRequestCache
-from sot_tui.github.values import CLOSED, MERGED, RequestEnd, ReturnedTask
+from sot_tui.pulls.cache import PullRequestCache
+from sot_tui.pulls.values import CLOSED, MERGED, RequestEnd, ReturnedTask
 from sot_tui.work import git
 from sot_tui.work.branches import landed, refs, stacked
 from sot_tui.work.branches.start_point import FETCH_TIMEOUT_S
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sot_tui.agents.occupant import AgentOrShellInFolder
-    from sot_tui.github.values import CombinedRequest, CombinedTask, PullRequest
+    from sot_tui.pulls.values import CombinedRequest, CombinedTask, PullRequest
     from sot_tui.work.merges.context import MergeContext
 
 

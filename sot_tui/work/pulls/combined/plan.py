@@ -13,7 +13,7 @@ from sot_tui.work.worktrees import join_names_with_limit
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.github.values import CombinedRequest, GitHubRepository
+    from sot_tui.pulls.values import CombinedRequest, GitHubRepository
     from sot_tui.work.merges.plan import MergePlan
 
 

@@ -12,8 +12,8 @@ from sot_tui.agents.occupant import AgentOrShellInFolder, find_turn_mark
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.github.cache import PullRequestCache
-from sot_tui.github.values import CombinedRequest, CombinedTask, PullRequest
+from sot_tui.pulls.cache import PullRequestCache
+from sot_tui.pulls.values import CombinedRequest, CombinedTask, PullRequest
 from sot_tui.work import gh, git
 from sot_tui.work.merges import landing, locking, wording
 from sot_tui.work.merges.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
@@ -25,7 +25,7 @@ from sot_tui.work.pulls.combined.plan import choose_title, group_by_target, plan
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
 
-    from sot_tui.github.values import GitHubRepository
+    from sot_tui.pulls.values import GitHubRepository
     from sot_tui.work.merges.context import MergeContext
     from sot_tui.work.merges.landing import MergeTask
     from sot_tui.work.merges.moving import BuiltTask

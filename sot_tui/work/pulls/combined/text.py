@@ -9,7 +9,7 @@ from sot_tui.work.pulls.description import MAX_BODY_CHARS, MAX_TITLE_CHARS, Pull
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from sot_tui.github.values import CombinedTask
+    from sot_tui.pulls.values import CombinedTask
 
 _ANSWER_ROOM_CHARS = MAX_BODY_CHARS // 2
 """The room for all agents' answers together. The rest is for the titles and the repository's template."""

@@ -8,7 +8,7 @@ from sot_tui.work.branches import landed
 from sot_tui.work.pulls.arrival import SentChange
 
 if TYPE_CHECKING:
-    from sot_tui.github.values import CombinedRequest, CombinedTask
+    from sot_tui.pulls.values import CombinedRequest, CombinedTask
 
 _MAX_EARLIER_COMMITS = 30
 """How many of the upstream's commits to a task's files are searched for the one that brought its work."""

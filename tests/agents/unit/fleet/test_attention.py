@@ -30,7 +30,7 @@ from sot_tui.fleet.values import (
     QueuedPrompt,
     State,
 )
-from sot_tui.github.values import PullRequest, PullRequestStatus
+from sot_tui.pulls.values import PullRequest, PullRequestStatus
 from tests.agents.unit.fleet.sample_agents import feedback, first, list_agents, session
 from tests.support.screens.fleets import NOW
 from tests.support.screens.scenes import Scene

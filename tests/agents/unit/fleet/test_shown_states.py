@@ -16,7 +16,7 @@ from sot_tui.fleet.status.limit_notices import find_unreported_usage_limits
 from sot_tui.fleet.status.reviews import AgentReview
 from sot_tui.fleet.status.unmerged import find_unmerged_work
 from sot_tui.fleet.values import PendingAgentRequest, State
-from sot_tui.github.values import PullRequest, PullRequestStatus
+from sot_tui.pulls.values import PullRequest, PullRequestStatus
 from tests.agents.unit.fleet.sample_agents import first, session
 from tests.support.screens.fleets import agents, entry, fleet
 from tests.support.screens.scenes import Scene

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.github.values import GitHubRepository
+from sot_tui.pulls.values import GitHubRepository
 from sot_tui.work import gh
 from sot_tui.work.pulls import query
 from tests.pulls.local_github import HOST, NAME, PROJECT, USER, git, github, job_log, let_a_minute_pass

@@ -5,10 +5,10 @@ from __future__ import annotations
 from sot_tui.base.clock import format_age, format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
-from sot_tui.github.values import APPROVED, CHANGE_REQUEST, CHANGES_REQUESTED, COMMENT, FAILED_CHECK
+from sot_tui.pulls.values import APPROVED, CHANGE_REQUEST, CHANGES_REQUESTED, COMMENT, FAILED_CHECK
 
 if TYPE_CHECKING:
-    from sot_tui.github.values import PullRequest, PullRequestStatus
+    from sot_tui.pulls.values import PullRequest, PullRequestStatus
 
 _RELEASED_JSON_KEYS = ("number", "url", "state", "branch", "head", "passed", "running")
 

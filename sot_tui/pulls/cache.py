@@ -14,7 +14,7 @@ from sot_tui.base import paths
 from sot_tui.base.json_file import DamagedFileError, JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.github.values import (
+from sot_tui.pulls.values import (
     CLOSED,
     CombinedRequest,
     CombinedRequestPart,
