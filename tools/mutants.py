@@ -54,7 +54,7 @@ PROCESS_TESTS = {
     "sot_tui/wire/bridge.py": ("tests/protocol/e2e/test_wire_process.py", "tests/system/e2e/test_sotd.py"),
     **{
         str(path.relative_to(ROOT)): ("tests/system/e2e/test_json.py", "tests/protocol/e2e/test_verbs_process.py")
-        for path in ROOT.glob("sot_tui/setup/checks/*.py")
+        for path in ROOT.glob("sot_tui/setup/doctor/*.py")
     },
     "sot_tui/fleet/reading/scan.py": ("tests/protocol/e2e/test_verbs_process.py", "tests/system/e2e/test_json.py"),
     "sot_tui/base/disk.py": ("tests/protocol/unit/comm/test_mount_watch.py", "tests/protocol/e2e/test_flushes.py"),

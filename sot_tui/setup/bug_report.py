@@ -13,13 +13,13 @@ import shutil
 from sot_tui.agents.catalog import BUILT_IN
 from sot_tui.base import about, crash_log, runner
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.setup.checks.finding import FindingLevel
+from sot_tui.setup.doctor.finding import FindingLevel
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
     from sot_tui.base.disk import Disk
-    from sot_tui.setup.checks.finding import DoctorFinding
+    from sot_tui.setup.doctor.finding import DoctorFinding
 
 _VERSION_SECS = 10.0
 _MAX_ERRORS = 3

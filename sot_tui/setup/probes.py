@@ -14,7 +14,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import names, registry
 from sot_tui.comm.inbox_lock import DEFAULT_TIMEOUTS, READ_TIMEOUT_VARIABLE, WRITE_TIMEOUT_VARIABLE
 from sot_tui.comm.registry_lock import RegistryLockTimeout
-from sot_tui.setup.checks.finding import FreeSpace, PathReadError, PathStatResult
+from sot_tui.setup.doctor.finding import FreeSpace, PathReadError, PathStatResult
 from sot_tui.wire import endpoints, links, topology
 from sot_tui.wire.endpoints import UnixEndpoint
 

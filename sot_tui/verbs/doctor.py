@@ -1,6 +1,6 @@
 """`sot-tui doctor`: check the setup, and give the next step for whatever is wrong.
 
-Runs the checks in `setup.checks` and prints their findings. Nothing is created, locked or written.
+Runs the checks in `setup.doctor` and prints their findings. Nothing is created, locked or written.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from sot_tui.base import config, options, program
 from sot_tui.base.errors import ExitCode
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.setup import probes
-from sot_tui.setup.checks import (
+from sot_tui.setup.doctor import (
     access_checks,
     daemon_checks,
     home_checks,
@@ -24,7 +24,7 @@ from sot_tui.setup.checks import (
     remote_checks,
     terminal_checks,
 )
-from sot_tui.setup.checks.finding import DoctorCheckInputs, DoctorFinding, FindingLevel, format_report
+from sot_tui.setup.doctor.finding import DoctorCheckInputs, DoctorFinding, FindingLevel, format_report
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_usage_error, write_stdout
 from sot_tui.wire import endpoints
 

@@ -19,8 +19,8 @@ from sot_tui.comm.home import PROTOCOL_VERSION, CommHome, get_current_comm_home
 from sot_tui.fleet import from_registry
 from sot_tui.keys.settings import format_actions, load_keymap
 from sot_tui.setup import probes, scripts
-from sot_tui.setup.checks import daemon_checks
-from sot_tui.setup.checks.finding import name_process
+from sot_tui.setup.doctor import daemon_checks
+from sot_tui.setup.doctor.finding import name_process
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_usage_error, write_stdout
 from sot_tui.wire import endpoints, topology
 

@@ -17,8 +17,8 @@ from sot_tui.notify import running_senders, settings
 from sot_tui.notify.notifier_status import PhonePushStatus
 from sot_tui.notify.running_senders import PushSenderProcess, PushTopicMatch
 from sot_tui.notify.settings import PushTarget
-from sot_tui.setup.checks import notifier_checks
-from sot_tui.setup.checks.finding import FindingLevel
+from sot_tui.setup.doctor import notifier_checks
+from sot_tui.setup.doctor.finding import FindingLevel
 from tests.notify.notifyd_process import Notifyd
 from tests.notify.test_standing import info, ran
 from tests.support.forking import preloaded

@@ -13,7 +13,7 @@ from sot_tui.agents import catalog, poll_command
 from sot_tui.agents.doors.server_companion import find_refusal
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import row_setup
-from sot_tui.setup.checks import hook_checks
+from sot_tui.setup.doctor import hook_checks
 from tests.support.e2e.cli_sandbox import COMMAND, CliSandbox
 from tests.support.programs import QUOTED_COMMAND
 

@@ -24,7 +24,7 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.home import CommHome
 from sot_tui.setup import services
-from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, fault, ok
+from sot_tui.setup.doctor.finding import DoctorFinding, FindingLevel, fault, ok
 from sot_tui.setup.self_test import stand_in_agent
 from sot_tui.wire import endpoints
 from sot_tui.wire.local_engine import LocalEngineClient

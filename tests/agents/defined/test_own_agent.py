@@ -8,7 +8,7 @@ from sot_tui.agents import abilities, custom_agents
 from sot_tui.base.disk import Disk
 from sot_tui.engine.limits import auto_continue
 from sot_tui.engine.planned import resting
-from sot_tui.setup.checks.agent_files import check_agent_files
+from sot_tui.setup.doctor.agent_files import check_agent_files
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.planned.night import Night
 from tests.support.machine import machine

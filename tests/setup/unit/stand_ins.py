@@ -9,7 +9,7 @@ import pytest
 from sot_tui.base import config
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.setup import other_terminals
-from sot_tui.setup.checks.finding import DoctorCheckInputs, FindingLevel
+from sot_tui.setup.doctor.finding import DoctorCheckInputs, FindingLevel
 from tests.support.fake_system import JumpingClock
 from tests.terminals.rows.fake_capsules import BreakableDisk
 

@@ -18,7 +18,7 @@ from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.notify.listening_socket import NotifySocketOwner
 from sot_tui.notify.notifier_status import LastPushResult, PhonePushStatus
 from sot_tui.notify.running_senders import PushSenderProcess, PushTopicMatch
-from sot_tui.setup.checks import (
+from sot_tui.setup.doctor import (
     daemon_checks,
     finding,
     home_checks,
@@ -27,10 +27,10 @@ from sot_tui.setup.checks import (
     notifier_checks,
     terminal_checks,
 )
-from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, FreeSpace, PathReadError, PathStatResult
-from sot_tui.setup.checks.hook_checks import HookInstallStatus
-from sot_tui.setup.checks.machine_checks import TimestampFromOtherProcess
-from sot_tui.setup.checks.terminal_checks import TerminalCapabilities
+from sot_tui.setup.doctor.finding import DoctorFinding, FindingLevel, FreeSpace, PathReadError, PathStatResult
+from sot_tui.setup.doctor.hook_checks import HookInstallStatus
+from sot_tui.setup.doctor.machine_checks import TimestampFromOtherProcess
+from sot_tui.setup.doctor.terminal_checks import TerminalCapabilities
 from sot_tui.setup.scripts import SCRIPTS, ScriptsInspectionResult, ScriptsInstallState
 from sot_tui.wire.client import NoResponse
 from sot_tui.wire.links import ExpectedHubLinks, LinkStatus

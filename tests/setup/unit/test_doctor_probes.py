@@ -13,7 +13,7 @@ from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome
 from sot_tui.hooks import install_targets, plugin
 from sot_tui.setup import libraries, other_terminals, probes, services
-from sot_tui.setup.checks import (
+from sot_tui.setup.doctor import (
     access_checks,
     daemon_checks,
     finding,

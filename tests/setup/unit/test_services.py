@@ -15,8 +15,8 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.comm.home import CommHome
 from sot_tui.setup import services
-from sot_tui.setup.checks import daemon_checks, finding
-from sot_tui.setup.checks.finding import FindingLevel
+from sot_tui.setup.doctor import daemon_checks, finding
+from sot_tui.setup.doctor.finding import FindingLevel
 from sot_tui.setup.services import ServiceFile, ServiceFileState, ServiceManager
 from tests.support.programs import require_program
 

@@ -16,7 +16,7 @@ from sot_tui.comm.registry import LIVE_SECS, Registry
 from sot_tui.fleet import former_names, from_registry, snoozes
 from sot_tui.keys.settings import load_keymap
 from sot_tui.setup import libraries, missing_steps, probes, scripts
-from sot_tui.setup.checks.finding import (
+from sot_tui.setup.doctor.finding import (
     DoctorCheckInputs,
     DoctorFinding,
     FindingLevel,

@@ -8,13 +8,13 @@ from sot_tui.base import about, program
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.setup import other_sotd
-from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, fault, ok, quote_for_shell, warn
+from sot_tui.setup.doctor.finding import DoctorFinding, FindingLevel, fault, ok, quote_for_shell, warn
 from sot_tui.wire.machines import ssh, stored
 from sot_tui.wire.machines.status import MachineNeedsUpgrade
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
-    from sot_tui.setup.checks.finding import DoctorCheckInputs
+    from sot_tui.setup.doctor.finding import DoctorCheckInputs
     from sot_tui.wire.machines.stored import RemoteMachine
 
 

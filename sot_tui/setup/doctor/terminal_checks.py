@@ -8,10 +8,10 @@ from contextlib import suppress
 from sot_tui.base import runner
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import is_utf8_locale
-from sot_tui.setup.checks.finding import DoctorFinding, fault, ok, warn
+from sot_tui.setup.doctor.finding import DoctorFinding, fault, ok, warn
 
 if TYPE_CHECKING:
-    from sot_tui.setup.checks.finding import DoctorCheckInputs
+    from sot_tui.setup.doctor.finding import DoctorCheckInputs
 
 _TMUX_CLIPBOARD_QUERY = ("tmux", "show-options", "-sv", "set-clipboard")
 MINIMUM_SIZE = (50, 16)

@@ -8,13 +8,13 @@ from contextlib import suppress
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.notify import settings as notifier
 from sot_tui.notify.running_senders import PushTopicMatch
-from sot_tui.setup.checks.finding import DoctorFinding, name_process, ok, quote_for_shell, warn
+from sot_tui.setup.doctor.finding import DoctorFinding, name_process, ok, quote_for_shell, warn
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.notify.notifier_status import PhonePushStatus
     from sot_tui.notify.running_senders import PushSenderProcess
-    from sot_tui.setup.checks.finding import DoctorCheckInputs
+    from sot_tui.setup.doctor.finding import DoctorCheckInputs
 
 TEST_COMMAND = "sot-tui notify test"
 INFO_COMMAND = "sot-tui info"

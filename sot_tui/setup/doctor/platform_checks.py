@@ -7,7 +7,7 @@ from importlib.util import find_spec
 
 from sot_tui.base import processes
 from sot_tui.base.process_backends import procfs
-from sot_tui.setup.checks.finding import (
+from sot_tui.setup.doctor.finding import (
     DoctorCheckInputs,
     DoctorFinding,
     fault,

@@ -8,7 +8,7 @@ import shutil
 from sot_tui.agents import abilities, catalog, custom_agents
 from sot_tui.agents.installed import find_installed_program
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.setup.checks.finding import DoctorFinding, ok, warn
+from sot_tui.setup.doctor.finding import DoctorFinding, ok, warn
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

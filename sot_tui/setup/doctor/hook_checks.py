@@ -18,8 +18,8 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, plugin, settings as hook_settings, skills
 from sot_tui.notify import settings as notifier
 from sot_tui.setup import probes
-from sot_tui.setup.checks.agent_files import check_agent_files
-from sot_tui.setup.checks.finding import SETUP, DoctorFinding, FindingLevel, fault, ok, quote_for_shell, warn
+from sot_tui.setup.doctor.agent_files import check_agent_files
+from sot_tui.setup.doctor.finding import SETUP, DoctorFinding, FindingLevel, fault, ok, quote_for_shell, warn
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.definition import AgentDefinition
     from sot_tui.comm.home import CommHome
     from sot_tui.hooks.install_targets import InstallTarget
-    from sot_tui.setup.checks.finding import DoctorCheckInputs
+    from sot_tui.setup.doctor.finding import DoctorCheckInputs
 
 _FALLBACK = "prompts are typed, and only into agents started here"
 

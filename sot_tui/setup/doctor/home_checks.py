@@ -21,8 +21,8 @@ from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.fleet.values import STUCK_LOCK_SECS
 from sot_tui.session import handle_spelling
 from sot_tui.setup import probes
-from sot_tui.setup.checks import machine_checks
-from sot_tui.setup.checks.finding import (
+from sot_tui.setup.doctor import machine_checks
+from sot_tui.setup.doctor.finding import (
     CLEAR,
     DASHBOARD,
     JOIN,
@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.comm.lock_inspection import RegistryLockSnapshot
     from sot_tui.comm.mounts import InboxLockManagerRecord
-    from sot_tui.setup.checks.finding import DoctorCheckInputs
+    from sot_tui.setup.doctor.finding import DoctorCheckInputs
 
 LOW_SPACE_BYTES = 1 << 20
 """Less free space than this is a warning. It fits two copies of a large registry and a day's messages."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.base.errors import SotError, describe_error
-from sot_tui.setup.checks.finding import DoctorCheckInputs, DoctorFinding, FindingLevel
+from sot_tui.setup.doctor.finding import DoctorCheckInputs, DoctorFinding, FindingLevel
 from sot_tui.work import git
 from sot_tui.work.working_copy import question
 

@@ -10,7 +10,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import mounts
 from sot_tui.setup import probes, services
-from sot_tui.setup.checks.finding import DoctorFinding, FindingLevel, fault, name_process, ok, quote_for_shell, warn
+from sot_tui.setup.doctor.finding import DoctorFinding, FindingLevel, fault, name_process, ok, quote_for_shell, warn
 from sot_tui.setup.services import ServiceFileState as ServiceState
 from sot_tui.wire import client as wire, daemon_lock, endpoints, topology, versions
 from sot_tui.wire.endpoints import SshEndpoint
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.comm.mounts import Mount
-    from sot_tui.setup.checks.finding import DoctorCheckInputs
+    from sot_tui.setup.doctor.finding import DoctorCheckInputs
     from sot_tui.wire.links import ExpectedHubLinks, LinkStatus
 
 
