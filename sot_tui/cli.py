@@ -69,8 +69,8 @@ _SUBPACKAGES = {
     "review": "worktree",
     "find": "history",
     "finished": "history",
-    "setup": "installing",
-    "install": "installing",
+    "setup": "setup",
+    "install": "setup",
     "machine": "machines",
 }
 """The subpackage of `verbs` for subcommands whose name does not include it."""

@@ -14,7 +14,7 @@ from sot_tui.notify import running_senders, settings
 from sot_tui.screens.dialogs import set_up
 from sot_tui.setup import other_terminals
 from sot_tui.verbs import hooks
-from sot_tui.verbs.installing import setup
+from sot_tui.verbs.setup import setup
 from tests.notify import ntfy
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.screens.real_engine import joined_dashboard
