@@ -223,9 +223,9 @@ def _prepare_for_agents_command(args: list[str]) -> list[str]:
     An agent may run a command in its sandbox. Codex may run it with the environment of a shared server.
     """
     from sot_tui.agents.message_commands import decode_arguments
+    from sot_tui.caller.server_thread import build_sandbox_advice, prepare_subcommand_environment
     from sot_tui.comm.home import get_current_comm_home
     from sot_tui.hooks.task_permission import explain_failure_in_sandbox
-    from sot_tui.session.server_thread import build_sandbox_advice, prepare_subcommand_environment
     from sot_tui.verbs.shared.console import print_stderr
 
     home = get_current_comm_home()

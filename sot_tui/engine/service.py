@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Self, TypeVar
 
 from sot_tui.base import about, config, paths, start_lock
 from sot_tui.base.errors import SotError
+from sot_tui.caller import ancestry
 from sot_tui.comm import names, registry_lock
 from sot_tui.engine import event_log, refreshing
 from sot_tui.engine.answers import away, commands as answer_commands, identical, services as answer_services
@@ -55,7 +56,6 @@ from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.turns import on_change, turn_numbers
 from sot_tui.fleet import snoozes
 from sot_tui.fleet.values import EngineRole, Fleet
-from sot_tui.session import ancestry
 from sot_tui.wire.links import LinkStatus
 
 if TYPE_CHECKING:

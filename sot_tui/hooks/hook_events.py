@@ -14,21 +14,21 @@ import os
 from sot_tui.base.clock import format_timestamp, has_timestamp_format
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import MAX_LINE_CHARS
+from sot_tui.caller import entry_updates, scratch, turns
+from sot_tui.caller.entry_updates import StatusUpdate
 from sot_tui.comm import facts
 from sot_tui.comm.facts import MACHINE, USER, StatusSubcommand
 from sot_tui.comm.registry import RegistryWriteFailed
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.hooks import heartbeat, stop_feedback
-from sot_tui.session import entry_updates, scratch, turns
-from sot_tui.session.entry_updates import StatusUpdate
 
 if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.base.clock import Timestamp
+    from sot_tui.caller.identity import SessionIdentity
     from sot_tui.comm.home import CommHome
     from sot_tui.hooks.hook_input import HookInput
-    from sot_tui.session.identity import SessionIdentity
 
 _MACHINE_PROMPT_PREFIXES = (
     "[sot-comm]",

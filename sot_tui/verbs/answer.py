@@ -13,9 +13,9 @@ from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
+from sot_tui.caller import identity, operators, replying
 from sot_tui.comm import questions, registry
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.session import identity, operators, replying
 from sot_tui.verbs.machines import remote_agents
 from sot_tui.verbs.shared.console import print_result, report_usage_error
 from sot_tui.wire.local_engine import NOT_A_PERSON, NOT_RUNNING, EngineRefusal, LocalEngineClient

@@ -12,11 +12,11 @@ from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode, RefusedError, UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
+from sot_tui.caller.terminal_control import despawning
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.roster import get_roster
-from sot_tui.session.terminal_control import despawning
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, report_usage_error
 from sot_tui.verbs.spawn import report_spawn_outcome

@@ -18,17 +18,17 @@ from sot_tui.base import options, paths, user_input
 from sot_tui.base.errors import ExitCode, SotError, StdoutWriteError
 from sot_tui.base.jsonline import encode_compact
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.caller import scratch
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.hooks import hook_input
 from sot_tui.hooks.hook_input import ALLOWED_CHECK_VARIABLE, HookInput, InvalidHookInput
-from sot_tui.session import scratch
 from sot_tui.verbs.shared.console import print_stderr, report_failure, write_stdout
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from sot_tui.agents.channels.mail_signals import NewMailSignalFile
-    from sot_tui.session.identity import SessionIdentity
+    from sot_tui.caller.identity import SessionIdentity
 
 USAGE = """\
 Examples:
@@ -217,7 +217,7 @@ def _auto_approve_message_command(agent: str, payload: HookInput) -> None:
 
 def _join_or_leave_external_session(home: CommHome, event: str, agent: str, payload: HookInput) -> None:
     """Register a session that runs outside the dashboard when it starts, and unregister it when it ends."""
-    from sot_tui.session import terminal_join  # noqa: PLC0415  (each event imports only what it needs)
+    from sot_tui.caller import terminal_join  # noqa: PLC0415  (each event imports only what it needs)
 
     # `/clear` and `/resume` end a session too, but the same process goes on with another one and keeps its address.
     if event == "session-end" and payload.get_str("reason") not in {"clear", "resume"}:
@@ -250,7 +250,7 @@ def _handle_hook_input(home: CommHome, event: str, agent: str, data: bytes | Inv
     if event == "session-end":
         return False
     if catalog.get_agent_definition(agent).server_arguments:
-        from sot_tui.session import server_thread  # noqa: PLC0415  (each event imports only what it needs)
+        from sot_tui.caller import server_thread  # noqa: PLC0415  (each event imports only what it needs)
 
         server_thread.set_thread_identity_in_env(home, os.environ, payload.session_id)
     _run_hook_action_reporting_errors(event, lambda: _retry_failed_terminal_registration(home, event))
@@ -270,7 +270,7 @@ def _retry_failed_terminal_registration(home: CommHome, event: str) -> None:
     if not row or event in {"session-start", "watch", "interrupt"}:
         return
     if scratch.file_exists(home, scratch.pending_join_marker_name(row)):
-        from sot_tui.session import start  # noqa: PLC0415  (as above)
+        from sot_tui.caller import start  # noqa: PLC0415  (as above)
 
         folder = os.environ.get("SOT_WORKSPACE_ROOT") or _session_start_folder(os.environ)
         print_stderr(*start.retry_pending_registration(home, os.environ, folder, row))
@@ -340,15 +340,15 @@ def _notify_agent_of_new_mail(home: CommHome, call: _HookInvocation) -> bool:
     """Print a notice if the session has mail that it has not been told of. Return whether one was printed."""
     if not os.path.isdir(home.path):
         return False
+    from sot_tui.caller import identity  # noqa: PLC0415  (as above)
     from sot_tui.comm.registry import RegistryReadFailed  # noqa: PLC0415  (as above)
-    from sot_tui.session import identity  # noqa: PLC0415  (as above)
 
     caller = identity.resolve_identity(home, os.environ, _session_start_folder(os.environ))
     # With an unreadable registry a poll would fail, yet the mail would count as announced.
     if not caller.name or isinstance(caller.registry_snapshot, RegistryReadFailed):
         return False
+    from sot_tui.caller.announced_mail import NOTICE  # noqa: PLC0415  (as above)
     from sot_tui.hooks import mail_notice  # noqa: PLC0415  (as above)
-    from sot_tui.session.announced_mail import NOTICE  # noqa: PLC0415  (as above)
 
     if not mail_notice.mark_mail_announced_if_notice_due(home, caller.name, call.input):
         return False
@@ -384,7 +384,7 @@ def _handle_session_event(home: CommHome, call: _HookInvocation) -> bool:
 
     Does nothing if this process fails the session identity check.
     """
-    from sot_tui.session import identity  # noqa: PLC0415  (as above)
+    from sot_tui.caller import identity  # noqa: PLC0415  (as above)
 
     caller = identity.resolve_identity(home, os.environ, _session_start_folder(os.environ))
     if caller.refusal:
@@ -482,7 +482,7 @@ def _record_session_id_and_open_question(home: CommHome, caller: SessionIdentity
 
 def _session_start_folder(environ: Mapping[str, str]) -> str:
     """Return the folder in which the agent session started. It identifies the session even after a `cd`."""
-    from sot_tui.session import identity  # noqa: PLC0415  (as above)
+    from sot_tui.caller import identity  # noqa: PLC0415  (as above)
 
     folder = environ.get("CLAUDE_PROJECT_DIR", "")
     return folder if folder.startswith("/") and os.path.isdir(folder) else identity.get_working_folder()
@@ -491,9 +491,9 @@ def _session_start_folder(environ: Mapping[str, str]) -> str:
 def _handle_turn_end(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> bool:
     """Run the Stop hook's decision (see `turn_end`). Return True if the agent was told to continue its turn."""
     from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (as above)
+    from sot_tui.caller import entry_updates, turns  # noqa: PLC0415  (as above)
     from sot_tui.comm.registry import RegistryReadFailed  # noqa: PLC0415  (as above)
     from sot_tui.hooks import turn_end  # noqa: PLC0415  (as above)
-    from sot_tui.session import entry_updates, turns  # noqa: PLC0415  (as above)
 
     registry_unreadable = bool(caller.name) and isinstance(caller.registry_snapshot, RegistryReadFailed)
     if entry_updates.get_own_registry_entry(caller) is None and not registry_unreadable:
@@ -574,7 +574,7 @@ def _greet_and_register_session(home: CommHome, caller: SessionIdentity, call: _
     Only a session that runs in the dashboard, or was registered before, gets them. A session keeps its address when its
     context is compacted or cleared (CAS-02).
     """
-    from sot_tui.session import start  # noqa: PLC0415  (as above)
+    from sot_tui.caller import start  # noqa: PLC0415  (as above)
 
     briefing = ""
     if caller.row:

@@ -6,8 +6,8 @@ import os
 
 from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode
+from sot_tui.caller import handle_spelling, join_isolation, joining
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.session import handle_spelling, join_isolation, joining
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
 

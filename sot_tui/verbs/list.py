@@ -10,6 +10,7 @@ from sot_tui.base.errors import ExitCode
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line, sanitize_line_for_stdout
+from sot_tui.caller import identity, user_check
 from sot_tui.comm import registry
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import Registry, RegistryReadFailed
@@ -18,7 +19,6 @@ from sot_tui.fleet.evidence import REGISTRY
 from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import State
-from sot_tui.session import identity, user_check
 from sot_tui.verbs.machines import listings
 from sot_tui.verbs.machines.survey import MultiMachineQuery
 from sot_tui.verbs.shared import fleet_snapshot

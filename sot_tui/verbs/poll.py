@@ -12,9 +12,9 @@ import os
 from sot_tui.base import options, paths
 from sot_tui.base.errors import ExitCode, UnreadableError
 from sot_tui.base.text import format_message_for_stdout
+from sot_tui.caller import operators
 from sot_tui.comm import frames, inbox, poll_pages, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.session import operators
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error, write_stdout
 
@@ -91,7 +91,7 @@ def _print_messages(home: CommHome, handle: str, batch: inbox.UnreadMessageBatch
 
 
 def _is_run_by_agent(home: CommHome) -> bool:
-    from sot_tui.session import paged_poll  # noqa: PLC0415  (only long output needs it)
+    from sot_tui.caller import paged_poll  # noqa: PLC0415  (only long output needs it)
 
     return paged_poll.is_run_by_agent(home, os.environ)
 
@@ -99,7 +99,7 @@ def _is_run_by_agent(home: CommHome) -> bool:
 def _print_next_page_of_messages(
     home: CommHome, handle: str, batch: inbox.UnreadMessageBatch, entries: list[bytes], max_bytes: int
 ) -> ExitCode:
-    from sot_tui.session import paged_poll  # noqa: PLC0415  (as above)
+    from sot_tui.caller import paged_poll  # noqa: PLC0415  (as above)
 
     page = paged_poll.build_next_poll_page(home, os.environ, handle, batch.start, entries, max_bytes)
     write_stdout(page.text)

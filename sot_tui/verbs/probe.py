@@ -9,8 +9,8 @@ import os
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
+from sot_tui.caller.terminal_control import probing
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.session.terminal_control import probing
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_stderr, report_usage_error
 from sot_tui.verbs.spawn import report_spawn_outcome

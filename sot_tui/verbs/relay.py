@@ -10,9 +10,9 @@ import os
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
+from sot_tui.caller import routes
 from sot_tui.comm import names
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.session import routes
 from sot_tui.verbs.send import parse_recipient, send_message
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
+from sot_tui.caller.self_files import SelfFileProjectCheckResult, SlugProjectMatchKind, check_identity_file_projects
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.session.self_files import SelfFileProjectCheckResult, SlugProjectMatchKind, check_identity_file_projects
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_failure, write_stdout
 
 USAGE = """\

@@ -7,15 +7,15 @@ import os
 from sot_tui.base import options, paths, text_encoding, user_input
 from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.caller import handle_spelling, identity, routes
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.session import handle_spelling, identity, routes
 from sot_tui.verbs.shared import addressing
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
 
 if TYPE_CHECKING:
-    from sot_tui.session.identity import SessionIdentity
+    from sot_tui.caller.identity import SessionIdentity
 
 USAGE = """\
 Examples:

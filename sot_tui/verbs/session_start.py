@@ -6,8 +6,8 @@ import os
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
+from sot_tui.caller import identity, join_isolation, joining, start as session_start
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.session import identity, join_isolation, joining, start as session_start
 from sot_tui.verbs.shared.console import print_result, print_stderr
 
 USAGE = """\

@@ -8,9 +8,9 @@ from sot_tui.agents import catalog
 from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.caller import spawning
 from sot_tui.comm import names
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.session import spawning
 from sot_tui.verbs.machines import remote_spawn
 from sot_tui.verbs.shared import attaching
 from sot_tui.verbs.shared.caller import identify_caller

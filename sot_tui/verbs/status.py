@@ -13,12 +13,12 @@ import os
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
+from sot_tui.caller import ancestry, entry_updates, identity, scratch, turns
 from sot_tui.comm import facts, names
 from sot_tui.comm.facts import EVENTS, ROW_EVENTS, StatusSubcommand
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.comm.registry import RegistryReadFailed, RegistryWriteFailed
 from sot_tui.comm.registry_lock import RegistryLockTimeout
-from sot_tui.session import ancestry, entry_updates, identity, scratch, turns
 from sot_tui.verbs.shared.caller import print_identity_notes
 from sot_tui.verbs.shared.console import print_stderr, report_failure
 

@@ -9,8 +9,8 @@ import pytest
 from sot_tui.agents.doors import own_server
 from sot_tui.base import processes
 from sot_tui.base.program import NO_PROGRAMS_VARIABLE
+from sot_tui.caller import server_thread
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.session import server_thread
 from sot_tui.wire import client
 from tests.answers.scripted_claude import wait_for_file_text
 from tests.protocol.e2e.test_verbs_process import beneath

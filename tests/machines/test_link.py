@@ -8,6 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.base import json_values
+from sot_tui.caller import ancestry, user_check
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import CommandOutcome, KeyPress, SendPrompt, SendPromptResult, SetAwayMode
 from sot_tui.engine.machines import client as machine_client, decoding, ssh_connection
@@ -17,7 +18,6 @@ from sot_tui.engine.terminals import last_screen
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
 from sot_tui.engine.window.window_client import CollectedReply, RequestNotSent
 from sot_tui.fleet.values import EngineRole
-from sot_tui.session import ancestry, user_check
 from sot_tui.wake.terminal import TerminalEmulator
 from sot_tui.wire import client as wire
 from sot_tui.wire.machines import untrusted

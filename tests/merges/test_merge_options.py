@@ -8,9 +8,9 @@ from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.base.git.landing import LandingForecast
+from sot_tui.caller.spawning import TerminalCommandFailure
 from sot_tui.comm import registry
 from sot_tui.fleet.values import ServiceFailure
-from sot_tui.session.spawning import TerminalCommandFailure
 from sot_tui.verbs.worktree import merge, merge_undo
 from sot_tui.work.merges import landing, planning, records, undo
 from sot_tui.work.merges.context import MergeResult

@@ -8,13 +8,13 @@ import pytest
 from sot_tui.base import options
 from sot_tui.base.errors import RefusedError, SotError, UsageError
 from sot_tui.base.json_values import encode_value
+from sot_tui.caller.spawning import SpawnRequest
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import TaskPlan
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.conditions import AFTER, StartCondition
 from sot_tui.fleet.planned.task_list import ListLine, ListReport, TaskList
 from sot_tui.fleet.planned.values import NESTING, TRUST, PlanWarning
-from sot_tui.session.spawning import SpawnRequest
 from sot_tui.verbs import despawn, spawn
 from sot_tui.verbs.shared.planned import command as planning, connection, question as asking
 from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe

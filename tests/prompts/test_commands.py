@@ -7,13 +7,13 @@ from unittest.mock import Mock
 import pytest
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.caller import operators, replying, routes
 from sot_tui.comm import questions, registry
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.queries import turn_progress
 from sot_tui.fleet.status import reviews
-from sot_tui.session import operators, replying, routes
 from sot_tui.verbs import send
 from sot_tui.verbs.questions import wait
 from sot_tui.verbs.shared import agent_lookup, attaching

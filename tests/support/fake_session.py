@@ -12,11 +12,11 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.base.process_backends.interface import ProcessStatus
 from sot_tui.base.process_proof import SystemProcessInfo
+from sot_tui.caller import identity, joining
 from sot_tui.comm.home import CommHome
-from sot_tui.session import identity, joining
 
 if TYPE_CHECKING:
-    from sot_tui.session.identity import SessionIdentity, UserIdentityFileAndProject
+    from sot_tui.caller.identity import SessionIdentity, UserIdentityFileAndProject
 
 NOW = 1_767_323_045.0
 """2026-01-02T03:04:05Z, the current time in every fake session."""

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.session import user_check
+from sot_tui.caller import user_check
 from sot_tui.wire.local_engine import LocalEngineClient
 from tests.protocol.contract.test_verb_sentences import Verbs
 

@@ -9,6 +9,7 @@ from sot_tui.agents.prompts import attachments
 from sot_tui.agents.transcripts.reading import entries, logs
 from sot_tui.base import config, crash_log, jsonline, log_file, paths
 from sot_tui.base.git.check import MAX_TRIES
+from sot_tui.caller import ancestry, start_defaults
 from sot_tui.comm import facts, names, poll_pages, questions, registry
 from sot_tui.engine import event_log
 from sot_tui.engine.answers import hook_requests, pending as requests
@@ -42,7 +43,6 @@ from sot_tui.screens.mail import mail_search, message_list
 from sot_tui.screens.reviews import code_text
 from sot_tui.screens.terminals import wall
 from sot_tui.screens.text_box import recall, sanitized
-from sot_tui.session import ancestry, start_defaults
 from sot_tui.verbs import send
 from sot_tui.wake import passthrough
 from sot_tui.wire import client as socket_client

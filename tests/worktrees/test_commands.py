@@ -7,7 +7,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from sot_tui.session import identity, routes, spawning
+from sot_tui.caller import identity, routes, spawning
 from sot_tui.verbs.worktree import new, status
 from sot_tui.wire import endpoints
 from sot_tui.work import gh, new_worktree, worktrees

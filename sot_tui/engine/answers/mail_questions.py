@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING
 from sot_tui.agents.channels.effects import NO_NUMBER
 from sot_tui.agents.channels.request_form import DECLINED
 from sot_tui.base.errors import SotError
+from sot_tui.caller import replying
 from sot_tui.comm import questions
 from sot_tui.engine.answers.pending import parse_chosen_option_indexes
 from sot_tui.engine.client import AnswerAgentRequest, CommandOutcome
 from sot_tui.engine.fleet_events import UnreadCountsUpdated
 from sot_tui.fleet import open_questions
-from sot_tui.session import replying
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import SendMessage

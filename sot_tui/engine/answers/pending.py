@@ -11,11 +11,11 @@ from sot_tui.agents.channels.effects import NO_NUMBER
 from sot_tui.agents.channels.request_form import NO, PERMISSION, ReplyToAgentRequest, RequestForm, string_or_empty
 from sot_tui.agents.report import NAME_LIMIT, TEXT_LIMIT
 from sot_tui.base.errors import RefusedError
+from sot_tui.caller.replying import SentAnswer
 from sot_tui.engine.client import AnswerAgentRequest, CommandOutcome
 from sot_tui.fleet import needs
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import PendingAgentRequest
-from sot_tui.session.replying import SentAnswer
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

@@ -22,6 +22,7 @@ from weakref import WeakValueDictionary
 from sot_tui.base import paths, peers, processes
 from sot_tui.base.errors import SotError, UnreadableError
 from sot_tui.base.text import sanitize_line
+from sot_tui.caller import ancestry
 from sot_tui.engine.client import LocalEngine, PauseRegistryWrites
 from sot_tui.engine.control_socket import listener as listeners
 from sot_tui.engine.control_socket.file_changes import FileChangeBroadcaster
@@ -35,7 +36,6 @@ from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.mail.filer import InboxDeliverer
 from sot_tui.engine.mail.hub import MailHub
 from sot_tui.engine.service_supervisor import wait_for_next_poll
-from sot_tui.session import ancestry
 from sot_tui.wire import client as wire, endpoints, links
 from sot_tui.wire.machines.handshake import REMOTE_PROTOCOL
 

@@ -16,11 +16,11 @@ from typing import TYPE_CHECKING
 from sot_tui.base import json_file, machine_name, paths
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.text import sanitize_line
+from sot_tui.caller import ancestry
 from sot_tui.comm import names
 from sot_tui.engine.control_socket import listener
 from sot_tui.engine.fleet_events import EngineRoleDecided
 from sot_tui.fleet.values import EngineRole
-from sot_tui.session import ancestry
 from sot_tui.wire import client as wire, daemon_lock, endpoints
 
 if TYPE_CHECKING:

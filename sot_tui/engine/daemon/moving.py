@@ -15,11 +15,11 @@ from typing import TYPE_CHECKING
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.jsonline import get_str
+from sot_tui.caller import identity, self_files
 from sot_tui.comm import names, registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine.terminals.store import TerminalRecordStore
 from sot_tui.fleet import former_names
-from sot_tui.session import identity, self_files
 from sot_tui.wire import daemon_lock
 
 if TYPE_CHECKING:

@@ -16,10 +16,10 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base import about, paths, peers, processes, runner
 from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.caller import ancestry, user_check
 from sot_tui.comm import names
 from sot_tui.engine.terminals.environment import environment_origin
 from sot_tui.fleet.reading import scan
-from sot_tui.session import ancestry, user_check
 from sot_tui.setup import services
 from sot_tui.wire import client as wire, daemon_lock, endpoints, versions
 from sot_tui.wire.local_engine import LocalEngineClient

@@ -11,6 +11,7 @@ import os
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
+from sot_tui.caller import replying
 from sot_tui.comm import questions
 from sot_tui.engine.client import EventTopic, ResumeRow
 from sot_tui.engine.commands import CommandContext
@@ -24,7 +25,6 @@ from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.planned.resuming import list_tasks_to_resume
 from sot_tui.fleet.roster import get_roster
-from sot_tui.session import replying
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar, cast
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
+from sot_tui.caller import ancestry, user_check
 from sot_tui.comm import names
 from sot_tui.engine.client import Command, TerminalUnavailable
 from sot_tui.engine.executors import GrowingThreadPool
@@ -24,7 +25,6 @@ from sot_tui.engine.machines.ssh_connection import MachineListeners, SshDaemonCo
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.engine.window.window_client import CollectedReply, DaemonRefusal, RequestNotSent, UnknownToDaemon
 from sot_tui.fleet.values import EngineRole, Fleet
-from sot_tui.session import ancestry, user_check
 from sot_tui.wire.machines import command_log, handshake
 from sot_tui.wire.machines.status import (
     ConnectionState,

@@ -14,6 +14,7 @@ import os
 from typing import TYPE_CHECKING
 
 from sot_tui.base.text import sanitize_lines
+from sot_tui.caller import identity, routes
 from sot_tui.comm import cursor, frames, inbox, inbox_pages, names, registry
 from sot_tui.engine.client import (
     BODY_CHARS,
@@ -32,7 +33,6 @@ from sot_tui.engine.mail.user_store import WindowStateStore, open_window_store
 from sot_tui.fleet import unopened_mail
 from sot_tui.fleet.reading import scan
 from sot_tui.fleet.values import InboxSummary, MailCountStatus
-from sot_tui.session import identity, routes
 from sot_tui.wire.local_engine import NOT_JOINED
 
 if TYPE_CHECKING:

@@ -11,10 +11,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.caller import identity, joining, operators
+from sot_tui.caller.identity import SessionIdentity, UserIdentityFileAndProject
 from sot_tui.comm import names, registry
 from sot_tui.engine.client import CommandOutcome
-from sot_tui.session import identity, joining, operators
-from sot_tui.session.identity import SessionIdentity, UserIdentityFileAndProject
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

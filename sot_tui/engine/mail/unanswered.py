@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import catalog
 from sot_tui.base.clock import is_within
 from sot_tui.base.errors import SotError
+from sot_tui.caller import replying
 from sot_tui.comm import questions
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet.evidence import SETTLE_SECS
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import is_between_turns
-from sot_tui.session import replying
 
 if TYPE_CHECKING:
     from collections.abc import Callable

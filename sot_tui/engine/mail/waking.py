@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from sot_tui.agents import terminal_status
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.errors import UnreadableError
+from sot_tui.caller import announced_mail as marks
 from sot_tui.comm import inbox, registry
 from sot_tui.comm.registry_json import Registry
 from sot_tui.engine.client import InboxMessage, MessageKind, YesNoUnknown
@@ -25,7 +26,6 @@ from sot_tui.engine.terminals.capsule.emulation import extract_input_modes
 from sot_tui.engine.terminals.row import FINAL_PHASES, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.fleet import mail_notice_failures
 from sot_tui.fleet.values import MailNoticeFailure
-from sot_tui.session import announced_mail as marks
 from sot_tui.wake import policy, prompt
 from sot_tui.wake.attempt import (
     EndWakeAttemptStep,

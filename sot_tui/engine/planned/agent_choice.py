@@ -11,13 +11,13 @@ from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.installed import find_installed_program
 from sot_tui.agents.permission_modes import EDITS_AND_CHECK, SANDBOX, USUAL
 from sot_tui.base.errors import RefusedError
+from sot_tui.caller import start_defaults
 from sot_tui.engine.terminals import launch
 from sot_tui.engine.terminals.environment import agent_accounts
 from sot_tui.fleet.planned import values as topics
 from sot_tui.fleet.planned.agents import TaskAgent, name_agent
 from sot_tui.fleet.planned.task_file import StoredTask
 from sot_tui.fleet.planned.values import PlanWarning
-from sot_tui.session import start_defaults
 from sot_tui.work.checks.inputs import read_approved_check
 
 if TYPE_CHECKING:

@@ -12,6 +12,7 @@ from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.task_text import make_unique, make_worktree_name
 from sot_tui.base.text import sanitize_line
 from sot_tui.base.user_input import resolve_typed_path
+from sot_tui.caller import identity
 from sot_tui.engine.planned.earlier import EarlierTasks
 from sot_tui.engine.planned.lacking_files import LackingFiles
 from sot_tui.engine.planned.lists.reading import EarlierTask, ListReading, ReadTask
@@ -21,7 +22,6 @@ from sot_tui.fleet.agent_keys import make_planned_task_id
 from sot_tui.fleet.planned.conditions import AFTER, IN_TURN, StartCondition
 from sot_tui.fleet.planned.task_list import NESTINGS, RUNS, ListReport, TaskList, begins_with_command, quote_command
 from sot_tui.fleet.planned.values import COMMAND, PlannedTask, PlanWarning, check_limits
-from sot_tui.session import identity
 from sot_tui.work import git, worktrees
 from sot_tui.work.branches import start_point
 

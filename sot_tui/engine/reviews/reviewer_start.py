@@ -9,8 +9,8 @@ from sot_tui.agents.definition import expand_home
 from sot_tui.agents.installed import find_installed_program
 from sot_tui.base import processes
 from sot_tui.base.errors import RefusedError
+from sot_tui.caller import start_defaults
 from sot_tui.engine.terminals.environment import agent_accounts, agent_environment, agent_shell
-from sot_tui.session import start_defaults
 from sot_tui.work.project_environment import strip_other_project_variables
 
 if TYPE_CHECKING:

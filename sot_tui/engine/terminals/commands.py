@@ -15,6 +15,8 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import abilities, catalog, conversations
 from sot_tui.agents.installed import AgentUnavailable
 from sot_tui.base import paths, processes
+from sot_tui.caller import identity, spawning
+from sot_tui.caller.handle_owners import AddressOwnerLookup
 from sot_tui.comm import names, registry
 from sot_tui.engine.client import CommandOutcome, CreateRow, EventTopic, SetPromptQueuePaused, StartRowResult
 from sot_tui.engine.command_types import terminals as command_types
@@ -30,8 +32,6 @@ from sot_tui.engine.terminals.starting import build_refusal_result, log_warnings
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import ENDED_BY_USER
-from sot_tui.session import identity, spawning
-from sot_tui.session.handle_owners import AddressOwnerLookup
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping

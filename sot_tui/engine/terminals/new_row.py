@@ -1,6 +1,6 @@
 """Plans a new agent terminal (row): names it after its project and picks a free mail address (handle).
 
-The naming rules are in `session.spawning` (NAM-02, NAM-17). A label that reads like a task is refused, and so is an
+The naming rules are in `caller.spawning` (NAM-02, NAM-17). A label that reads like a task is refused, and so is an
 address that is already in the registry. A shell or a plain command gets no address and is not announced, because it
 counts as an agent session only once a program in it registers. These functions read the disk and the registry, so call
 them in a thread.
@@ -19,6 +19,8 @@ from sot_tui.base import real_paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import SotError
 from sot_tui.base.paths import split_worktree_path
+from sot_tui.caller import identity, spawning, start_defaults
+from sot_tui.caller.handle_owners import AddressOwnerLookup
 from sot_tui.comm import names, registry
 from sot_tui.engine.command_types.released_texts import NAME_TAKEN, NO_BASE
 from sot_tui.engine.command_types.terminals import FOLDERS_LIMIT, BranchSuggestions, CreateRow, FolderSuggestions
@@ -27,8 +29,6 @@ from sot_tui.engine.terminals.environment import agent_accounts
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row, TerminalRequestRefused
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import describe_how_program_ended
-from sot_tui.session import identity, spawning, start_defaults
-from sot_tui.session.handle_owners import AddressOwnerLookup
 from sot_tui.work import new_worktree, worktrees
 from sot_tui.work.branches import start_point
 

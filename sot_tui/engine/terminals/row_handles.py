@@ -10,12 +10,12 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
+from sot_tui.caller import identity
 from sot_tui.comm import names, registry
 from sot_tui.comm.registry_json import Registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine.terminals.environment import agent_environment
 from sot_tui.engine.terminals.row import FINAL_PHASES, RUNNING_PHASES, Row
-from sot_tui.session import identity
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 from sot_tui.agents import catalog, custom_agents
 from sot_tui.agents.definition import AgentDefinition
 from sot_tui.base import paths
+from sot_tui.caller.rows import SIDE_SHELL_HAS_NO_HANDLE
 from sot_tui.comm import names, registry
 from sot_tui.engine.terminals import row_handles, start_checks
 from sot_tui.engine.terminals.capsule import capsule_start
@@ -31,7 +32,6 @@ from sot_tui.engine.terminals.row_restarts import RowRestarts
 from sot_tui.engine.terminals.row_screens import RowScreens
 from sot_tui.engine.terminals.row_table import ManagedTerminal, RowTable
 from sot_tui.engine.terminals.store import TerminalRecordStore, resolve_duplicate_addresses
-from sot_tui.session.rows import SIDE_SHELL_HAS_NO_HANDLE
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import arguments, catalog
 from sot_tui.agents.installed import AgentUnavailable
 from sot_tui.base import paths
+from sot_tui.caller import spawning
+from sot_tui.caller.rows import SIDE_SHELL_SUFFIX
 from sot_tui.comm import names
 from sot_tui.engine.terminals import launch, store
 from sot_tui.engine.terminals.environment import agent_accounts, agent_environment
 from sot_tui.engine.terminals.row import FINAL_PHASES, NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
-from sot_tui.session import spawning
-from sot_tui.session.rows import SIDE_SHELL_SUFFIX
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence

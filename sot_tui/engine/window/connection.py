@@ -272,7 +272,7 @@ class EngineConnection:
     async def _send_command(self, command: Command[T]) -> T:
         await self._settled.wait()
         if command.is_user_only():
-            from sot_tui.session import user_check  # noqa: PLC0415  (loaded with the engine)
+            from sot_tui.caller import user_check  # noqa: PLC0415  (loaded with the engine)
 
             if reason := await asyncio.to_thread(
                 user_check.explain_why_caller_is_not_user, self._home, self._environ, self._home.procs.pid()

@@ -14,6 +14,7 @@ from contextlib import asynccontextmanager, closing
 from typing import TYPE_CHECKING
 
 from sot_tui.base import processes, start_lock
+from sot_tui.caller import ancestry
 from sot_tui.engine.daemon.hand_over import DaemonHandover
 from sot_tui.engine.daemon.hosting import EngineWriteLock, get_read_only_reason
 from sot_tui.engine.executors import GrowingThreadPool
@@ -22,7 +23,6 @@ from sot_tui.engine.service_supervisor import wait_for_any_event, wait_for_event
 from sot_tui.engine.window import socket_client
 from sot_tui.engine.window.socket_client import EngineConnectFailure, EngineSocketClient
 from sot_tui.fleet.values import EngineRole, Fleet
-from sot_tui.session import ancestry
 from sot_tui.wire import client as wire, daemon_lock
 
 if TYPE_CHECKING:

@@ -7,12 +7,12 @@ import os
 import shlex
 from typing import TYPE_CHECKING
 
+from sot_tui.caller import tmux_jump
 from sot_tui.engine.client import CommandOutcome, EnterTask
 from sot_tui.fleet.values import State
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.base_screen import ActionGroup, BaseScreen, in_worker
 from sot_tui.screens.conversation.values import transcript_for_agent
-from sot_tui.session import tmux_jump
 
 if TYPE_CHECKING:
     from textual.app import App

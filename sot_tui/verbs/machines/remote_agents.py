@@ -9,8 +9,8 @@ from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
+from sot_tui.caller import user_check
 from sot_tui.comm import registry
-from sot_tui.session import user_check
 from sot_tui.wire.machines import stored
 from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
 from sot_tui.wire.machines.status import MachineUnreachable

@@ -9,7 +9,7 @@ from sot_tui.base.errors import SotError, UsageError
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
-from sot_tui.session.spawning import SpawnRequest, TerminalCommandFailure, TerminalCommandSuccess
+from sot_tui.caller.spawning import SpawnRequest, TerminalCommandFailure, TerminalCommandSuccess
 from sot_tui.verbs.machines import remote_agents
 from sot_tui.wire.machines import stored
 

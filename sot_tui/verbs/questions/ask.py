@@ -7,12 +7,12 @@ import os
 from sot_tui.agents import catalog
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError
+from sot_tui.caller import handle_spelling, identity, routes
 from sot_tui.comm import names, questions, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.fleet.roster import get_roster
-from sot_tui.session import handle_spelling, identity, routes
 from sot_tui.verbs.questions import wait
 from sot_tui.verbs.send import parse_recipient
 from sot_tui.verbs.shared import addressing

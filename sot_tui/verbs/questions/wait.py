@@ -15,6 +15,7 @@ from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
+from sot_tui.caller import handle_spelling
 from sot_tui.comm import inbox, names, questions, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet import notice_policy
@@ -25,7 +26,6 @@ from sot_tui.fleet.queries.agent_names import TaskNotStartedError
 from sot_tui.fleet.reading import scan
 from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.fleet.roster import get_roster
-from sot_tui.session import handle_spelling
 from sot_tui.verbs.machines import remote_agents
 from sot_tui.verbs.shared import agent_lookup
 from sot_tui.verbs.shared.caller import identify_caller

@@ -7,9 +7,9 @@ from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.caller import operators
 from sot_tui.comm import registry
 from sot_tui.fleet.queries import recipients
-from sot_tui.session import operators
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.session import identity, operators
+from sot_tui.caller import identity, operators
 from sot_tui.verbs.shared.console import ERR, print_stderr
 
 if TYPE_CHECKING:

@@ -8,11 +8,11 @@ from contextlib import suppress
 from sot_tui.base import user_input
 from sot_tui.base.errors import ExitCode, RefusedError, UsageError
 from sot_tui.base.json_file import JsonFile
+from sot_tui.caller import user_check
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.notify import decision_log, engine_pushes, settings
 from sot_tui.notify.decide import INFO, PushNotification
 from sot_tui.notify.phone import switch
-from sot_tui.session import user_check
 from sot_tui.verbs.shared.console import print_result, print_stderr
 from sot_tui.wire.local_engine import LocalEngineClient
 

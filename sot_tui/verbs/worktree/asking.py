@@ -9,8 +9,8 @@ from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.git.decision_file import read_decisions, write_decisions
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
+from sot_tui.caller import user_check
 from sot_tui.fleet.reading.current import update_engine
-from sot_tui.session import user_check
 from sot_tui.verbs import send
 from sot_tui.verbs.shared.console import print_result
 from sot_tui.wire import endpoints
@@ -21,9 +21,9 @@ from sot_tui.work.merges.context import MergeFailureReason, MergeResult
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from sot_tui.caller.identity import SessionIdentity
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.session.identity import SessionIdentity
 
 
 def send_back_in_order(home: CommHome, staying: Sequence[tuple[AgentView, MergeResult]], method: str) -> bool:

@@ -13,6 +13,8 @@ from sot_tui.base.errors import ExitCode, RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.task_text import make_commit_subject
 from sot_tui.base.text import sanitize_line
+from sot_tui.caller import identity, spawning, user_check
+from sot_tui.caller.terminal_control import despawning
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet import labels, occupants
@@ -27,8 +29,6 @@ from sot_tui.fleet.queries.combined_requests import list_tasks_of_update
 from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.fleet.roster import get_roster
 from sot_tui.history.agent_task import read_task
-from sot_tui.session import identity, spawning, user_check
-from sot_tui.session.terminal_control import despawning
 from sot_tui.verbs.shared import agent_lookup
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.command_output import CommandOutputForwarder, print_missing_settings

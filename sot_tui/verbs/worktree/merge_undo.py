@@ -8,10 +8,10 @@ from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.git.landing import RESUMES_LABEL
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
+from sot_tui.caller import identity
 from sot_tui.fleet.reading.current import update_engine
 from sot_tui.history.merge_status import locate_removed_worktree
 from sot_tui.pulls.cache import PullRequestCache
-from sot_tui.session import identity
 from sot_tui.verbs.shared import agent_lookup
 from sot_tui.verbs.shared.console import print_result
 from sot_tui.verbs.worktree.asking import find_engine_for_user

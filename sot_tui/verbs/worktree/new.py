@@ -13,11 +13,11 @@ from sot_tui.agents import catalog
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.caller import identity, rows, spawning
+from sot_tui.caller.handle_owners import AddressOwnerLookup
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet.reading.current import update_engine
-from sot_tui.session import identity, rows, spawning
-from sot_tui.session.handle_owners import AddressOwnerLookup
 from sot_tui.verbs.shared import attaching
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.command_output import CommandOutputForwarder, print_missing_settings
@@ -30,7 +30,7 @@ from sot_tui.work.working_copy import setup_command
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.session.identity import SessionIdentity
+    from sot_tui.caller.identity import SessionIdentity
 
 USAGE = """\
 Examples:

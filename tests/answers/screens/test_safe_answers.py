@@ -5,12 +5,12 @@ from textual.events import MouseDown, MouseUp
 
 from sot_tui.agents.channels.request_form import OWN_WORDS
 from sot_tui.base.errors import SotError
+from sot_tui.caller.replying import SentAnswer
 from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, CommandOutcome, TerminalDialogContent
 from sot_tui.screens.answers import questions, rows
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.own_words import TextAnswerDialog
 from sot_tui.screens.terminals import question
-from sot_tui.session.replying import SentAnswer
 from tests.answers.screens.test_requests import ASKED, asking
 from tests.support.screens.pictures import assert_snapshot
 from tests.support.screens.scenes import Scene, click_words, open_scene, press, terminal

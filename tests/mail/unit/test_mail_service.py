@@ -9,6 +9,7 @@ import pytest
 
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.errors import RefusedError
+from sot_tui.caller import announced_mail
 from sot_tui.comm import inbox, registry
 from sot_tui.engine.client import (
     AnswerAgentRequest,
@@ -25,7 +26,6 @@ from sot_tui.engine.mail import commands as mail_commands, operator, search
 from sot_tui.engine.mail.mail_service import MailService, create_mail_service
 from sot_tui.engine.mail.user_store import WindowStateStore
 from sot_tui.fleet.values import Agent, EngineRole, InboxSummary, PendingAgentRequest
-from sot_tui.session import announced_mail
 
 __all__ = ["mail_commands"]  # importing it registers its handlers
 pytestmark = pytest.mark.guard

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base.errors import ExitCode
+from sot_tui.caller import identity, joining
 from sot_tui.comm import names
-from sot_tui.session import identity, joining
 from tests.support.fake_session import FakeSession
 
 

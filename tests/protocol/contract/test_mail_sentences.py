@@ -11,9 +11,9 @@ import pytest
 
 from sot_tui.base.clock import SystemClock, format_timestamp
 from sot_tui.base.disk import Disk
+from sot_tui.caller import routes
 from sot_tui.comm import cursor, frames, inbox, inbox_lock, mounts
 from sot_tui.comm.inbox import AppendFailed, InboxBusy, MessagesAppended, UnreadCount, UnreadMessageBatch
-from sot_tui.session import routes
 from tests.support.fake_system import JumpingClock
 from tests.support.mailbox import TS, MachineWithId, mail_home
 

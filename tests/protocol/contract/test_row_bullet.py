@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from sot_tui.caller import identity, joining, start as session_start
 from sot_tui.comm import names
-from sot_tui.session import identity, joining, start as session_start
 from tests.protocol.contract.test_row_sentences import FREE, HELD, NO_RULING
 from tests.support.fake_session import FakeSession
 from tests.support.scripted_daemon import TWO_ACCOUNTS, ScriptedDaemon

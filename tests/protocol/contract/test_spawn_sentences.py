@@ -14,9 +14,9 @@ import pytest
 
 from sot_tui import cli
 from sot_tui.base.errors import UsageError
-from sot_tui.session import rows as terminal_requests, spawning
-from sot_tui.session.spawning import SpawnRequest, TerminalCommandFailure, TerminalCommandSuccess
-from sot_tui.session.terminal_control import despawning, probing
+from sot_tui.caller import rows as terminal_requests, spawning
+from sot_tui.caller.spawning import SpawnRequest, TerminalCommandFailure, TerminalCommandSuccess
+from sot_tui.caller.terminal_control import despawning, probing
 from tests.support.fake_session import NOW, FakeSession
 from tests.support.fake_system import JumpingClock
 from tests.support.scripted_daemon import ScriptedDaemon

@@ -11,11 +11,11 @@ import pytest
 
 from sot_tui import cli
 from sot_tui.base.clock import SystemClock, format_timestamp
+from sot_tui.caller import identity
 from sot_tui.comm import facts, mounts
 from sot_tui.comm.home import CommHome
 from sot_tui.hooks import hook_events
 from sot_tui.hooks.hook_input import HookInput
-from sot_tui.session import identity
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -11,8 +11,8 @@ import pytest
 
 from sot_tui import cli
 from sot_tui.base.clock import SystemClock, format_timestamp
-from sot_tui.session import routes
-from sot_tui.session.routes import NO_DAEMON, NO_LOCK_HERE, SendFailure, SendSuccess
+from sot_tui.caller import routes
+from sot_tui.caller.routes import NO_DAEMON, NO_LOCK_HERE, SendFailure, SendSuccess
 from sot_tui.wire.client import NOT_LISTENING
 from tests.support.mailbox import MACHINE_WITHOUT_ID, mail_home
 from tests.support.scripted_daemon import EVENT, MISMATCH, TWO_ACCOUNTS, ScriptedDaemon, line

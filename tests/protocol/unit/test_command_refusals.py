@@ -8,9 +8,7 @@ from unittest.mock import Mock
 import pytest
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.comm import questions, registry, registry_lock
-from sot_tui.fleet import unopened_mail
-from sot_tui.session import (
+from sot_tui.caller import (
     ancestry,
     entry_updates,
     identity,
@@ -21,6 +19,8 @@ from sot_tui.session import (
     routes,
     turns,
 )
+from sot_tui.comm import questions, registry, registry_lock
+from sot_tui.fleet import unopened_mail
 from sot_tui.verbs import send
 from sot_tui.verbs.shared import console
 from sot_tui.wire import client, endpoints

@@ -15,9 +15,9 @@ import time
 from pathlib import Path
 
 from sot_tui.base.disk import Disk
+from sot_tui.caller import routes
 from sot_tui.comm import frames, inbox, mounts
 from sot_tui.comm.home import CommHome
-from sot_tui.session import routes
 from tests.support.mailbox import MachineWithId
 
 INBOX_COUNT = 8

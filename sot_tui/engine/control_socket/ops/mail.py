@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.text import sanitize_line
+from sot_tui.caller import operators
 from sot_tui.engine.control_socket.ops.request import (
     OpContext,
     OpReply,
@@ -21,7 +22,6 @@ from sot_tui.engine.control_socket.ops.request import (
 )
 from sot_tui.engine.control_socket.ops.window_ops import identify_command_sender
 from sot_tui.engine.mail.filer import DeliveryRequest, InboxDeliveryFailure, InboxDeliverySuccess
-from sot_tui.session import operators
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -16,6 +16,7 @@ from sot_tui.agents import arguments, catalog
 from sot_tui.agents.report import BLOCKED
 from sot_tui.base import paths, processes
 from sot_tui.base.errors import SotError
+from sot_tui.caller import start_defaults, user_check
 from sot_tui.comm import names, registry
 from sot_tui.engine.control_socket.ops.mail import refuse_impersonation
 from sot_tui.engine.control_socket.ops.request import (
@@ -29,7 +30,6 @@ from sot_tui.engine.control_socket.ops.request import (
 from sot_tui.engine.control_socket.ops.window_ops import identify_command_sender, refuse_unless_peer_is_user
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.fleet.terminals import agent_kind_in_terminal
-from sot_tui.session import start_defaults, user_check
 from sot_tui.wake import dialog
 
 ORIGIN_BYTES = 128

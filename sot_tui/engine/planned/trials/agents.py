@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents.permission_modes import USUAL
 from sot_tui.base.errors import SotError, describe_error
+from sot_tui.caller import start_defaults
 from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.client import EventTopic, RemovePrompt, StopAgentTerminal
 from sot_tui.engine.commands import CommandContext
@@ -28,7 +29,6 @@ from sot_tui.fleet.planned.task_file import FAILED, StoredTask
 from sot_tui.fleet.planned.task_list import ListedTask
 from sot_tui.fleet.planned.values import ON_TRIAL, TRIAL, PlanWarning
 from sot_tui.fleet.roster import get_roster
-from sot_tui.session import start_defaults
 from sot_tui.work import removal
 from sot_tui.work.checks.inputs import read_approved_check
 

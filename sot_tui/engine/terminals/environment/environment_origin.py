@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, custom_agents
 from sot_tui.base import paths, processes, runner
-from sot_tui.session import user_check
+from sot_tui.caller import user_check
 from sot_tui.setup.services import LAUNCHD_LABEL
 from sot_tui.work.shell import running, variables
 

@@ -21,12 +21,12 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from sot_tui.base import options, paths, user_input
 from sot_tui.base.disk import FILE_MODE
 from sot_tui.base.errors import ExitCode, SotError
+from sot_tui.caller import handle_spelling
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.comm.registry_json import Registry
 from sot_tui.engine.terminals.capsule import run_folder
 from sot_tui.engine.terminals.recordings import screen_verb
-from sot_tui.session import handle_spelling
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping

@@ -29,8 +29,8 @@ if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.base.options import ParsedArgs
+    from sot_tui.caller.spawning import SpawnRequest
     from sot_tui.comm.home import CommHome
-    from sot_tui.session.spawning import SpawnRequest
     from sot_tui.wire.machines.stored import RemoteMachine
 
 

@@ -9,9 +9,9 @@ import pytest
 from sot_tui.agents.channels import mail_signals
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base.errors import RefusedError, StdoutWriteError
+from sot_tui.caller import identity, terminal_join
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import hook_events, hook_input, hook_server, mail_notice, plugin, poll_permission, turn_end
-from sot_tui.session import identity, terminal_join
 from sot_tui.verbs import hook as verb, notify
 from sot_tui.wire import hook_to_engine
 from tests.support.in_process_commands import run

@@ -8,9 +8,9 @@ import pytest
 
 from sot_tui import cli
 from sot_tui.agents.catalog import WITH_HOOKS
+from sot_tui.caller.ancestry import AncestorChain, AncestorProcess, analyze_ancestry
 from sot_tui.hooks import subagent
 from sot_tui.hooks.hook_input import HookInput
-from sot_tui.session.ancestry import AncestorChain, AncestorProcess, analyze_ancestry
 
 
 def event(command: object, **more: object) -> HookInput:

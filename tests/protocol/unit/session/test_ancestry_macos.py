@@ -10,9 +10,9 @@ import pytest
 
 from sot_tui.base.process_backends.interface import ProcessStatus
 from sot_tui.base.processes import UNKNOWN
+from sot_tui.caller import ancestry, identity, joining, start as session_start
+from sot_tui.caller.ancestry import AncestorAgentsReport, TerminalAncestryCheckResult
 from sot_tui.comm.home import CommHome
-from sot_tui.session import ancestry, identity, joining, start as session_start
-from sot_tui.session.ancestry import AncestorAgentsReport, TerminalAncestryCheckResult
 from tests.protocol.golden.tables import rows
 from tests.support.fake_session import FakeSession, MachineWithAncestors
 

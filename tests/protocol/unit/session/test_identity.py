@@ -11,9 +11,9 @@ import pytest
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, UnreadableError, UsageError
+from sot_tui.caller import identity
+from sot_tui.caller.identity import HandleOwnerKind, UserIdentityFileAndProject
 from sot_tui.comm import names
-from sot_tui.session import identity
-from sot_tui.session.identity import HandleOwnerKind, UserIdentityFileAndProject
 from tests.support.fake_session import FakeSession
 
 if TYPE_CHECKING:

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from sot_tui import cli
+from sot_tui.caller import self_files
+from sot_tui.caller.self_files import SlugProjectMatchKind
 from sot_tui.comm.home import CommHome
-from sot_tui.session import self_files
-from sot_tui.session.self_files import SlugProjectMatchKind
 
 SLOTS = {
     "box__ws-alpha-1.txt": ("alpha", "/w/alpha", SlugProjectMatchKind.AGREES),

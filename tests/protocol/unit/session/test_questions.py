@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.caller import replying
 from sot_tui.comm import frames, inbox, questions
-from sot_tui.session import replying
 from tests.protocol.unit.session.mailing_session import session
 from tests.support.mailbox import TS
 

@@ -8,9 +8,9 @@ import pytest
 
 from sot_tui.agents import catalog
 from sot_tui.base import paths
+from sot_tui.caller import first_task, rows, self_files, spawning, start_defaults, user_check
+from sot_tui.caller.handle_owners import AddressOwnerLookup
 from sot_tui.comm import registry
-from sot_tui.session import first_task, rows, self_files, spawning, start_defaults, user_check
-from sot_tui.session.handle_owners import AddressOwnerLookup
 from sot_tui.wire import client as wire
 from tests.protocol.unit.session.mailing_session import session
 

@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
+from sot_tui.caller import announced_mail, paged_poll
 from sot_tui.comm import frames, inbox, unread_cache
 from sot_tui.comm.poll_pages import PollOutputPage
-from sot_tui.session import announced_mail, paged_poll
 from tests.protocol.unit.session.mailing_session import session
 from tests.support.mailbox import TS
 

@@ -11,6 +11,7 @@ import pytest
 
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.errors import RefusedError
+from sot_tui.caller import identity
 from sot_tui.comm import registry_lock
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.client import ANOTHER_WRITER, LockRecoveryStatus
@@ -25,7 +26,6 @@ from sot_tui.engine.service_supervisor import (
     ServiceSupervisor,
     align_delay_with_other_pollers,
 )
-from sot_tui.session import identity
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -8,12 +8,12 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
+from sot_tui.caller import identity, self_files
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.daemon.moving import rewrite_paths_after_folder_move
 from sot_tui.engine.terminals.row import Row
 from sot_tui.engine.terminals.store import TerminalRecordStore
 from sot_tui.fleet import former_names
-from sot_tui.session import identity, self_files
 from sot_tui.wire import daemon_lock
 
 pytestmark = pytest.mark.guard

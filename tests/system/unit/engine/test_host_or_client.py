@@ -15,6 +15,7 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
+from sot_tui.caller import ancestry
 from sot_tui.comm.home import CommHome
 from sot_tui.engine import fleet_events
 from sot_tui.engine.client import CommandOutcome, EventTopic, MarkTurnSeen, ReadEventLog, SnoozeWaitingAgent
@@ -26,7 +27,6 @@ from sot_tui.engine.service import Engine
 from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.engine.window.host_or_client import RACE_SECS, RECONNECT_SECS
 from sot_tui.fleet.values import EngineRole, Fleet, RowSnapshot
-from sot_tui.session import ancestry
 from sot_tui.wire import daemon_lock
 from tests.support.polling import eventually
 from tests.support.screens.real_engine import DEADLINE_SECS, entry, put_entries

@@ -11,6 +11,7 @@ import pytest
 
 from sot_tui.agents.report import BLOCKED, REPORT, StatusReport
 from sot_tui.base import json_values, paths, peers, processes
+from sot_tui.caller import ancestry, start_defaults, user_check
 from sot_tui.engine import event_log
 from sot_tui.engine.client import CommandOutcome, EventTopic, SendPrompt
 from sot_tui.engine.control_socket.ops import command_receipts, terminal_relay, window_ops
@@ -20,7 +21,6 @@ from sot_tui.engine.control_socket.ops.table import build_op_table
 from sot_tui.engine.mail.filer import InboxDeliverySuccess
 from sot_tui.fleet.reading import fleet_deltas
 from sot_tui.fleet.values import Agent, Fleet, RowSnapshot, ServiceFailure
-from sot_tui.session import ancestry, start_defaults, user_check
 from sot_tui.wire import client as wire
 from tests.support.control_client import ControlClient, request_like_script
 from tests.support.fake_row_supervisor import FakeRowSupervisor

@@ -16,12 +16,12 @@ import pytest
 from sot_tui.agents import arguments, catalog, conversations, permission_modes, unreported_conversations
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
+from sot_tui.caller import start_defaults
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.terminals import launch, store
 from sot_tui.engine.terminals.environment import agent_environment
 from sot_tui.engine.terminals.environment.agent_shell import AgentShell
 from sot_tui.engine.terminals.row import Row
-from sot_tui.session import start_defaults
 from sot_tui.work import new_worktree
 from tests.reviews.repos import repository
 

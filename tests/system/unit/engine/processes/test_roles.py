@@ -9,13 +9,13 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.base import machine_name, paths, processes
+from sot_tui.caller import user_check
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import SendPrompt, SetAwayMode
 from sot_tui.engine.core import EngineCore
 from sot_tui.engine.daemon import foreground, hosting
 from sot_tui.engine.window import connection, host_or_client, socket_client
 from sot_tui.fleet.values import EngineRole, Fleet
-from sot_tui.session import user_check
 from sot_tui.wire import daemon_lock, versions
 from sot_tui.wire.daemon_lock import DaemonLockHolder
 from tests.support.fake_session import MachineWithAncestors

@@ -14,11 +14,11 @@ import os
 
 from sot_tui.base.clock import format_timestamp, has_timestamp_format
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.session import scratch
+from sot_tui.caller import scratch
 
 if TYPE_CHECKING:
+    from sot_tui.caller.identity import SelfFile
     from sot_tui.comm.home import CommHome
-    from sot_tui.session.identity import SelfFile
 
 
 class RunningTurn(NamedTuple):

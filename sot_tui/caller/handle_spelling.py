@@ -13,15 +13,15 @@ import os
 
 from sot_tui.base import user_input
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.caller import identity
 from sot_tui.comm.registry import Registry
-from sot_tui.session import identity
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
+    from sot_tui.caller.identity import SessionIdentity
     from sot_tui.comm.home import CommHome
     from sot_tui.comm.registry import RegistryReadFailed
-    from sot_tui.session.identity import SessionIdentity
 
 
 def resolve_handle_spelling(home: CommHome, snapshot: Registry | RegistryReadFailed, text: str) -> str:

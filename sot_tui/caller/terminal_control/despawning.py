@@ -8,17 +8,17 @@ from __future__ import annotations
 
 from sot_tui.base import user_input
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.caller import rows
+from sot_tui.caller.rows import DaemonTerminalInfo, TerminalRequestFailure
+from sot_tui.caller.spawning import TerminalCommandFailure, TerminalCommandSuccess, explain_why_cannot_start_or_stop
 from sot_tui.comm import registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
-from sot_tui.session import rows
-from sot_tui.session.rows import DaemonTerminalInfo, TerminalRequestFailure
-from sot_tui.session.spawning import TerminalCommandFailure, TerminalCommandSuccess, explain_why_cannot_start_or_stop
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
+    from sot_tui.caller.identity import SessionIdentity
     from sot_tui.comm.home import CommHome
-    from sot_tui.session.identity import SessionIdentity
 
 
 def despawn_agent(

@@ -14,8 +14,8 @@ from contextlib import contextmanager, suppress
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.caller import routes
 from sot_tui.comm import questions
-from sot_tui.session import routes
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping

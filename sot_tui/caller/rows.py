@@ -19,8 +19,8 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from typing import Any
 
+    from sot_tui.caller.identity import SessionIdentity
     from sot_tui.comm.home import CommHome
-    from sot_tui.session.identity import SessionIdentity
     from sot_tui.wire.client import ClientIdentity, DaemonResponse
 
 READY = "ready"

@@ -7,15 +7,15 @@ from functools import partial
 from sot_tui.agents import abilities, catalog, custom_agents
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.caller import identity, routes, rows
 from sot_tui.comm import registry
-from sot_tui.session import identity, routes, rows
 from sot_tui.wire.prompts import send_prompt
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from sot_tui.caller.identity import SessionIdentity
     from sot_tui.comm.home import CommHome
-    from sot_tui.session.identity import SessionIdentity
 
 _POLL_SECS = 0.2
 

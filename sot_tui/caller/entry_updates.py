@@ -8,20 +8,20 @@ from __future__ import annotations
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.caller import identity
+from sot_tui.caller.identity import HandleOwnerKind
 from sot_tui.comm import facts, registry
 from sot_tui.comm.registry import Registry, RegistryWriteFailed
-from sot_tui.session import identity
-from sot_tui.session.identity import HandleOwnerKind
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
     from typing import Any
 
     from sot_tui.base.clock import Timestamp
+    from sot_tui.caller.identity import SessionIdentity
     from sot_tui.comm.facts import StatusSubcommand
     from sot_tui.comm.home import CommHome
     from sot_tui.comm.registry_lock import RegistryLockTimeout
-    from sot_tui.session.identity import SessionIdentity
 
     EntryEditor = Callable[[dict[str, Any], Timestamp], dict[str, Any] | None]
     """Takes the current entry and time, and returns the new entry, or None to leave it unchanged."""

@@ -11,18 +11,18 @@ from contextlib import suppress
 
 from sot_tui.base.clock import read_env_seconds
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.caller import rows, spawning
+from sot_tui.caller.rows import TerminalRequestFailure
+from sot_tui.caller.spawning import TerminalCommandFailure, TerminalCommandSuccess
 from sot_tui.comm import names
-from sot_tui.session import rows, spawning
-from sot_tui.session.rows import TerminalRequestFailure
-from sot_tui.session.spawning import TerminalCommandFailure, TerminalCommandSuccess
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from typing import Any
 
+    from sot_tui.caller.identity import SessionIdentity
+    from sot_tui.caller.rows import DaemonRequestSettings
     from sot_tui.comm.home import CommHome
-    from sot_tui.session.identity import SessionIdentity
-    from sot_tui.session.rows import DaemonRequestSettings
 
 ORIGIN = "comm-probe"
 """The sender that the daemon records for input typed into a probe."""

@@ -17,20 +17,20 @@ from sot_tui.base.clock import format_timestamp, read_env_seconds
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
+from sot_tui.caller import first_task, handle_spelling, identity, rows, self_files, start_defaults, user_check
+from sot_tui.caller.handle_owners import AddressOwnerLookup, is_inbox_non_empty
+from sot_tui.caller.rows import DaemonRequestSettings, TerminalRequestFailure
 from sot_tui.comm import names, registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
-from sot_tui.session import first_task, handle_spelling, identity, rows, self_files, start_defaults, user_check
-from sot_tui.session.handle_owners import AddressOwnerLookup, is_inbox_non_empty
-from sot_tui.session.rows import DaemonRequestSettings, TerminalRequestFailure
 from sot_tui.wire import links, topology
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
     from typing import Any
 
+    from sot_tui.caller.identity import Project, SessionIdentity
     from sot_tui.comm.home import CommHome
     from sot_tui.comm.registry import Registry
-    from sot_tui.session.identity import Project, SessionIdentity
 
 START_TIMEOUT_VARIABLE = "SOT_COMM_SPAWN_CAPSULE_WAIT"
 """The environment variable that sets how long to wait for a new row to become ready."""

@@ -11,14 +11,14 @@ import os
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import program
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.caller import identity, join_isolation, joining, terminal_self_files
 from sot_tui.comm import names, registry
-from sot_tui.session import identity, join_isolation, joining, terminal_self_files
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from sot_tui.caller.identity import SessionIdentity
     from sot_tui.comm.home import CommHome
-    from sot_tui.session.identity import SessionIdentity
 
 
 def join_if_unregistered(home: CommHome, environ: Mapping[str, str], cwd: str) -> tuple[str, ...]:

@@ -16,15 +16,15 @@ from sot_tui.base import config, paths, text_encoding
 from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.caller import handle_spelling, self_files
 from sot_tui.comm import names
-from sot_tui.session import handle_spelling, self_files
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterator, Mapping
 
+    from sot_tui.caller.identity import Project
     from sot_tui.comm.home import CommHome
     from sot_tui.comm.registry import Registry
-    from sot_tui.session.identity import Project
 
 UNKNOWN_PROJECT = "an unknown project"
 

@@ -16,17 +16,17 @@ from __future__ import annotations
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.caller import entry_updates, identity, joining, scratch, turns
+from sot_tui.caller.entry_updates import StatusUpdate
+from sot_tui.caller.joining import JoinRequest
 from sot_tui.comm.facts import StatusSubcommand
 from sot_tui.comm.registry_lock import RegistryLockTimeout
-from sot_tui.session import entry_updates, identity, joining, scratch, turns
-from sot_tui.session.entry_updates import StatusUpdate
-from sot_tui.session.joining import JoinRequest
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
+    from sot_tui.caller.identity import SessionIdentity
     from sot_tui.comm.home import CommHome
-    from sot_tui.session.identity import SessionIdentity
 
 _SAME_PROCESS_SOURCES = frozenset({"compact", "clear"})
 """The `source` values of Claude Code's SessionStart hook for which the same process continues."""

@@ -16,30 +16,30 @@ from sot_tui.agents.sessions import handle_links
 from sot_tui.base.clock import format_timestamp, parse_timestamp
 from sot_tui.base.errors import ExitCode, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.comm import facts, names, registry
-from sot_tui.comm.facts import StatusSubcommand
-from sot_tui.comm.home import PROTOCOL_VERSION
-from sot_tui.comm.registry import Registry, RegistryWriteFailed
-from sot_tui.comm.registry_lock import RegistryLockTimeout
-from sot_tui.session import entry_updates, handle_spelling, identity, operators, row_claims, scratch, self_files, turns
-from sot_tui.session.handle_choice import (
+from sot_tui.caller import entry_updates, handle_spelling, identity, operators, row_claims, scratch, self_files, turns
+from sot_tui.caller.handle_choice import (
     HandleChoice,
     HandleChoiceInputs,
     belongs_to_other_project,
     candidate_handles,
     choose_handle,
 )
-from sot_tui.session.handle_owners import AddressOwnerLookup
-from sot_tui.session.identity import HandleOwnerKind, SessionIdentity
-from sot_tui.session.row_claims import NO_RULINGS
-from sot_tui.session.rows import SIDE_SHELL_HAS_NO_HANDLE, SIDE_SHELL_SUFFIX
+from sot_tui.caller.handle_owners import AddressOwnerLookup
+from sot_tui.caller.identity import HandleOwnerKind, SessionIdentity
+from sot_tui.caller.row_claims import NO_RULINGS
+from sot_tui.caller.rows import SIDE_SHELL_HAS_NO_HANDLE, SIDE_SHELL_SUFFIX
+from sot_tui.comm import facts, names, registry
+from sot_tui.comm.facts import StatusSubcommand
+from sot_tui.comm.home import PROTOCOL_VERSION
+from sot_tui.comm.registry import Registry, RegistryWriteFailed
+from sot_tui.comm.registry_lock import RegistryLockTimeout
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from typing import Any
 
+    from sot_tui.caller.identity import UserIdentityFileAndProject
     from sot_tui.comm.home import CommHome
-    from sot_tui.session.identity import UserIdentityFileAndProject
 
 
 class JoinRequest(NamedTuple):

@@ -17,8 +17,8 @@ from sot_tui.agents.sessions import handle_links
 from sot_tui.base import paths, processes
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.program import NO_PROGRAMS_VARIABLE
+from sot_tui.caller import identity, terminal_self_files
 from sot_tui.comm import names
-from sot_tui.session import identity, terminal_self_files
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, MutableMapping

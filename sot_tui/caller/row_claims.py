@@ -11,17 +11,17 @@ from __future__ import annotations
 
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.caller import identity
+from sot_tui.caller.identity import HandleOwnerKind
 from sot_tui.comm import registry
-from sot_tui.session import identity
-from sot_tui.session.identity import HandleOwnerKind
 from sot_tui.wire import client as wire, endpoints
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
+    from sot_tui.caller.identity import SessionIdentity
     from sot_tui.comm.home import CommHome
     from sot_tui.comm.registry import Registry, RegistryReadFailed
-    from sot_tui.session.identity import SessionIdentity
 
 _UNKNOWN_ROW = "unknown"
 """The placeholder row id for when the daemon reports a handle as held without naming the row."""

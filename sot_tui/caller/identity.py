@@ -19,16 +19,16 @@ from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.errors import RefusedError, UnreadableError, UsageError, describe_error
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.comm import names, registry
-from sot_tui.comm.home import ensure_comm_home
-from sot_tui.comm.registry import Registry, RegistryReadFailed
-from sot_tui.session import ancestry, terminal_self_files
-from sot_tui.session.self_files import (
+from sot_tui.caller import ancestry, terminal_self_files
+from sot_tui.caller.self_files import (
     MAX_SELF_FILE_BYTES,
     find_last_owning_project,
     is_self_file_damaged,
     parse_self_file,
 )
+from sot_tui.comm import names, registry
+from sot_tui.comm.home import ensure_comm_home
+from sot_tui.comm.registry import Registry, RegistryReadFailed
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -8,8 +8,8 @@ from __future__ import annotations
 from sot_tui.agents import catalog, custom_agents
 from sot_tui.base import processes
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.caller import announced_mail, scratch
 from sot_tui.comm import cursor, poll_pages
-from sot_tui.session import announced_mail, scratch
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -7,17 +7,17 @@ Unless an address is requested, it is the one in the session's identity file, or
 from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.caller import handle_spelling, identity, row_claims
+from sot_tui.caller.handle_owners import UNKNOWN_PROJECT
 from sot_tui.comm import names, registry
-from sot_tui.session import handle_spelling, identity, row_claims
-from sot_tui.session.handle_owners import UNKNOWN_PROJECT
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from sot_tui.caller.handle_owners import AddressOwnerLookup
+    from sot_tui.caller.identity import SessionIdentity
+    from sot_tui.caller.row_claims import AddressAvailabilityReport
     from sot_tui.comm.registry import Registry
-    from sot_tui.session.handle_owners import AddressOwnerLookup
-    from sot_tui.session.identity import SessionIdentity
-    from sot_tui.session.row_claims import AddressAvailabilityReport
 
 
 class HandleChoice(NamedTuple):

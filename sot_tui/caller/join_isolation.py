@@ -13,15 +13,15 @@ from contextlib import ExitStack, contextmanager, suppress
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.caller import identity, terminal_self_files
+from sot_tui.caller.handle_owners import AddressOwnerLookup
 from sot_tui.comm import names, registry
-from sot_tui.session import identity, terminal_self_files
-from sot_tui.session.handle_owners import AddressOwnerLookup
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
+    from sot_tui.caller.identity import SessionIdentity
     from sot_tui.comm.home import CommHome
-    from sot_tui.session.identity import SessionIdentity
 
 _MAX_SESSIONS = 100
 """The most terminal sessions in projects with the same name."""

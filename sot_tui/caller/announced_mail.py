@@ -11,8 +11,8 @@ import os
 
 from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.caller import scratch
 from sot_tui.comm import inbox
-from sot_tui.session import scratch
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome

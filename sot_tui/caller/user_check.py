@@ -10,7 +10,7 @@ from sot_tui.agents import catalog, custom_agents
 from sot_tui.agents.definition import AgentDefinition
 from sot_tui.base import processes
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.session import ancestry
+from sot_tui.caller import ancestry
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -9,8 +9,8 @@ from __future__ import annotations
 from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.errors import UnreadableError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.session import ancestry
-from sot_tui.session.self_files import MAX_SELF_FILE_BYTES, parse_self_file
+from sot_tui.caller import ancestry
+from sot_tui.caller.self_files import MAX_SELF_FILE_BYTES, parse_self_file
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
