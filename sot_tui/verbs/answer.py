@@ -23,7 +23,7 @@ from sot_tui.wire.local_engine import NOT_A_PERSON, NOT_RUNNING, EngineRefusal, 
 if TYPE_CHECKING:
     from typing import Any
 
-    from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
+    from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection
     from sot_tui.wire.machines.stored import RemoteMachine
 
 USAGE = """\
@@ -85,7 +85,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
         raise
 
 
-def _answer_as_user(engine: LocalEngineClient | RemoteDaemonSession, need_id: str, words: str, text: str) -> int:
+def _answer_as_user(engine: LocalEngineClient | RemoteDaemonConnection, need_id: str, words: str, text: str) -> int:
     by_number = re.fullmatch(r" *(0|[1-9][0-9]{0,3})( *, *[0-9]{1,4})* *", words)
     numbers = [int(word) for word in words.split(",")] if by_number else []
     if numbers == [NO_NUMBER] and any(

@@ -20,7 +20,7 @@ from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
 from sot_tui.wire.prompts import send_prompt
 
 if TYPE_CHECKING:
-    from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
+    from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection
     from sot_tui.wire.machines.stored import RemoteMachine
 
 USAGE = """\
@@ -97,7 +97,7 @@ def _check_arguments(args: options.ParsedArgs) -> StartCondition:
 
 
 def _send_prompt(
-    engine: LocalEngineClient | RemoteDaemonSession, to: str, args: options.ParsedArgs, when: StartCondition
+    engine: LocalEngineClient | RemoteDaemonConnection, to: str, args: options.ParsedArgs, when: StartCondition
 ) -> None:
     """Hand the prompt to the engine, and print the outcome.
 
@@ -124,7 +124,7 @@ def _send_prompt(
 
 def _find_recipient(
     name: str, on: RemoteMachine | None, connections: ExitStack
-) -> tuple[LocalEngineClient | RemoteDaemonSession, str]:
+) -> tuple[LocalEngineClient | RemoteDaemonConnection, str]:
     """Return the client for the named agent's machine, and the key by which that machine knows the agent."""
     home = get_current_comm_home()
     remote = remote_agents.find_remote_agent(home, name, on)

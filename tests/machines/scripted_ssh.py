@@ -6,7 +6,7 @@ import pytest
 
 from sot_tui.comm.home import CommHome
 from sot_tui.wire import client as wire
-from sot_tui.wire.machines import daemon_session, ssh
+from sot_tui.wire.machines import daemon_connection, ssh
 from sot_tui.wire.machines.stored import RemoteMachine
 from tests.support.fake_system import JumpingClock
 
@@ -39,5 +39,5 @@ def play(monkeypatch, tmp_path):
         return subprocess.Popen(["sh", "-c", 'exec cat "$0"', path], stdin=pipe, stdout=pipe, stderr=pipe, bufsize=0)
 
     monkeypatch.setattr(ssh, "start_ssh", start_ssh)
-    monkeypatch.setattr(daemon_session, "read_ssh_timeouts", lambda *_: TIMEOUTS)
+    monkeypatch.setattr(daemon_connection, "read_ssh_timeouts", lambda *_: TIMEOUTS)
     return lambda *more: scripts.extend(more)

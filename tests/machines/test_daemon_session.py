@@ -9,7 +9,7 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.wire import client as wire
-from sot_tui.wire.machines import command_log, daemon_session, handshake, ssh
+from sot_tui.wire.machines import command_log, daemon_connection, handshake, ssh
 from sot_tui.wire.machines.status import MachineUnreachable
 from tests.machines.scripted_ssh import ATLAS, home, play, reply, welcome
 
@@ -20,7 +20,7 @@ HOSTILE = "a\n\u202eb"
 
 
 def run(home, why_not_user=""):
-    with daemon_session.RemoteDaemonSession(home, os.environ, ATLAS, lambda: why_not_user) as session:
+    with daemon_connection.RemoteDaemonConnection(home, os.environ, ATLAS, lambda: why_not_user) as session:
         return session.run_command("send_prompt")
 
 
@@ -67,7 +67,7 @@ def test_only_the_same_daemon_can_say_that_a_cut_off_command_did_not_run(home, p
 
 def test_control_characters_in_a_reply_are_made_visible(home, play):
     play(welcome() + reply(2, names=["\x1b[2J"]))
-    with daemon_session.RemoteDaemonSession(home, os.environ, ATLAS) as session:
+    with daemon_connection.RemoteDaemonConnection(home, os.environ, ATLAS) as session:
         assert session.send_request("tui.fleet") == {"names": ["␛[2J"]}
     assert handshake.parse_hello_response(ATLAS, {"remote_protocol": 1, "host": HOSTILE}).host.isprintable()
     assert ssh.build_ssh_exit_error(ATLAS, 255, b"\x1b[2J").message == "␛[2J"

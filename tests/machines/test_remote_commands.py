@@ -15,7 +15,7 @@ from sot_tui.verbs.questions import wait
 from sot_tui.verbs.shared import agent_lookup
 from sot_tui.wire import bridge
 from sot_tui.wire.machines import adding, ssh, stored
-from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
+from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection
 from sot_tui.wire.machines.status import MachineUnreachable, NotInstalledOnMachine
 from tests.support.fake_system import JumpingClock
 from tests.support.in_process_commands import need, run
@@ -38,10 +38,10 @@ def atlas(monkeypatch):
 
     monkeypatch.setattr(stored, "list_machines", lambda *_: (ATLAS,))
     monkeypatch.setattr(ssh, "build_ssh_command", lambda *_, **__: ["sh", "-c", state.script])
-    monkeypatch.setattr(RemoteDaemonSession, "connect", lambda _: SimpleNamespace(version="1"))
-    monkeypatch.setattr(RemoteDaemonSession, "daemon", SimpleNamespace(session=""), raising=False)
+    monkeypatch.setattr(RemoteDaemonConnection, "connect", lambda _: SimpleNamespace(version="1"))
+    monkeypatch.setattr(RemoteDaemonConnection, "daemon", SimpleNamespace(session=""), raising=False)
     for method in ("send_request", "run_command", "fetch_attention_items"):
-        monkeypatch.setattr(RemoteDaemonSession, method, answer)
+        monkeypatch.setattr(RemoteDaemonConnection, method, answer)
     return state
 
 
@@ -167,7 +167,7 @@ def test_wait_for_a_remote_agent_ends_only_on_a_known_outcome(run, atlas, capfd)
 def test_connection_is_closed_when_its_agent_is_unknown_or_its_machine_is_removed(run, atlas, monkeypatch):
     closed = []
     assert "without a machine" in run("wait", "a@atlas", "--reply", "0123abcd", "--timeout", "0")[2]
-    monkeypatch.setattr(RemoteDaemonSession, "close", lambda _: closed.append("session"))
+    monkeypatch.setattr(RemoteDaemonConnection, "close", lambda _: closed.append("session"))
     monkeypatch.setattr(ssh, "close_shared_connection", lambda *_: closed.append("ssh"))
     monkeypatch.setattr(stored, "remove_machine", lambda *_: ATLAS)
     atlas.reply = MachineUnreachable("offline")

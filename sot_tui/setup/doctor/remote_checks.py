@@ -57,11 +57,11 @@ def check_machines(subject: DoctorCheckInputs) -> list[DoctorFinding]:
 
 
 def _check_machine_connection(home: CommHome, machine: RemoteMachine) -> DoctorFinding:
-    from sot_tui.wire.machines.daemon_session import RemoteDaemonSession  # noqa: PLC0415  (as above)
+    from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection  # noqa: PLC0415  (as above)
 
     add = f"sot-tui machine add {quote_for_shell(machine.target)}"
     try:
-        with RemoteDaemonSession(home, os.environ, machine, serve_command=ssh.SERVE_IF_RUNNING) as session:
+        with RemoteDaemonConnection(home, os.environ, machine, serve_command=ssh.SERVE_IF_RUNNING) as session:
             version = session.connect().version
     except SotError as error:
         level = FindingLevel.FAULT if isinstance(error, MachineNeedsUpgrade) else FindingLevel.WARN

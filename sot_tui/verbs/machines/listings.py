@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.verbs.machines.survey import MachineReply
-    from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
+    from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection
 
 _TEXT = str | None
 _AGENT_FIELDS = {
@@ -32,7 +32,7 @@ _AGENT_FIELDS = {
 }
 
 
-def fetch_agents(session: RemoteDaemonSession) -> dict[str, Any]:
+def fetch_agents(session: RemoteDaemonConnection) -> dict[str, Any]:
     """Fetch and validate the agents that run on a machine, in the form of `sot-tui list --json`."""
     listing = session.send_request("tui.fleet")
     own = {

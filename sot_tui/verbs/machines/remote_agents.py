@@ -12,7 +12,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.caller import user_check
 from sot_tui.comm import registry
 from sot_tui.wire.machines import stored
-from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
+from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection
 from sot_tui.wire.machines.status import MachineUnreachable
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 class RemoteAgent(NamedTuple):
     """An agent on another machine, with an open connection to that machine."""
 
-    session: RemoteDaemonSession
+    session: RemoteDaemonConnection
     name: str
     key: str
     """How its own machine identifies it."""
@@ -38,12 +38,12 @@ def explain_why_caller_is_not_user(home: CommHome) -> str:
     return user_check.explain_why_caller_is_not_user(home, os.environ, home.procs.pid())
 
 
-def open_remote_daemon_session(home: CommHome, machine: RemoteMachine) -> RemoteDaemonSession:
+def open_remote_daemon_session(home: CommHome, machine: RemoteMachine) -> RemoteDaemonConnection:
     """Return a client for the daemon on another machine.
 
     The client refuses to send commands unless this process acts for the user, and not for an agent.
     """
-    return RemoteDaemonSession(home, os.environ, machine, lambda: explain_why_caller_is_not_user(home))
+    return RemoteDaemonConnection(home, os.environ, machine, lambda: explain_why_caller_is_not_user(home))
 
 
 def split_name_and_machine(home: CommHome, text: str, on: RemoteMachine | None) -> tuple[str, RemoteMachine | None]:

@@ -15,7 +15,7 @@ from sot_tui.wire.machines import stored
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
-    from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
+    from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection
     from sot_tui.wire.machines.stored import RemoteMachine
 
 
@@ -63,7 +63,7 @@ def spawn_on_machine(
     return TerminalCommandSuccess(f"On {machine.name}: {sanitize_line(started['sentence'])} (terminal {row}).", notes)
 
 
-def resolve_remote_folder_and_args(session: RemoteDaemonSession, request: SpawnRequest) -> tuple[str, list[str]]:
+def resolve_remote_folder_and_args(session: RemoteDaemonConnection, request: SpawnRequest) -> tuple[str, list[str]]:
     """Return the folder's path on the remote machine, and the agent's command-line arguments saved for that project."""
     folder = request.folder
     own_home = paths.home_folder(os.environ)

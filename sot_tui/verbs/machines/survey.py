@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
+    from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection
 
 SURVEY_LOGIN_SECS = 6.0
 """How long a listing waits for a machine to let it in. A dead machine delays the command by this much."""
@@ -39,7 +39,7 @@ class MultiMachineQuery:
     def __init__(
         self,
         home: CommHome,
-        ask: Callable[[RemoteDaemonSession], dict[str, Any]],
+        ask: Callable[[RemoteDaemonConnection], dict[str, Any]],
         on: stored.RemoteMachine | None = None,
         *,
         local_only: bool = False,
@@ -96,11 +96,11 @@ class MultiMachineQuery:
         return thread
 
     def _query_machine(self, machine: stored.RemoteMachine) -> None:
-        from sot_tui.wire.machines.daemon_session import LOGIN_SECS, RemoteDaemonSession  # noqa: PLC0415  (as above)
+        from sot_tui.wire.machines.daemon_connection import LOGIN_SECS, RemoteDaemonConnection  # noqa: PLC0415  (as above)
 
         login_secs = LOGIN_SECS if self._on else SURVEY_LOGIN_SECS
         try:
-            with RemoteDaemonSession(self._home, os.environ, machine, login_secs=login_secs) as session:
+            with RemoteDaemonConnection(self._home, os.environ, machine, login_secs=login_secs) as session:
                 version = session.connect().version
                 self._replies[machine] = MachineReply(machine, self._ask(session), version)
         except SotError as error:

@@ -17,7 +17,7 @@ from sot_tui.wire.local_engine import LocalEngineClient
 
 if TYPE_CHECKING:
     from sot_tui.base.options import ParsedArgs
-    from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
+    from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection
     from sot_tui.wire.machines.stored import RemoteMachine
 
 ATTACH = "--attach"
@@ -48,7 +48,7 @@ def read_task(args: ParsedArgs, machine: RemoteMachine | None = None) -> str:
     return f"{task} {tags}"
 
 
-def upload_attachments(engine: LocalEngineClient | RemoteDaemonSession, text: str, **target: str) -> bool:
+def upload_attachments(engine: LocalEngineClient | RemoteDaemonConnection, text: str, **target: str) -> bool:
     """Give the engine the copies that it lacks, and return whether to ask it to attach. `target` is a `PromptTarget`.
 
     An attachment that the agent cannot take is refused. A mention only gets a note, since it is also a word.

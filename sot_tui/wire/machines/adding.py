@@ -18,7 +18,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
 from sot_tui.wire import client as wire, endpoints
 from sot_tui.wire.machines import ssh, stored
-from sot_tui.wire.machines.daemon_session import LOGIN_SECS, RemoteDaemonSession
+from sot_tui.wire.machines.daemon_connection import LOGIN_SECS, RemoteDaemonConnection
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -98,7 +98,7 @@ def add_machine(
     machine = machine._replace(program=known_program)
     if install:
         machine = machine._replace(program=install_this_version(home, environ, machine, may_prompt=may_prompt))
-    with RemoteDaemonSession(home, environ, machine, login_secs=None if may_prompt else LOGIN_SECS) as session:
+    with RemoteDaemonConnection(home, environ, machine, login_secs=None if may_prompt else LOGIN_SECS) as session:
         daemon = session.connect()
     if daemon.session == _query_local_engine_session_id(home, environ):
         raise RefusedError(f"{machine.target} is this machine, whose agents are already listed")

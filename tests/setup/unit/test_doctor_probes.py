@@ -25,7 +25,7 @@ from sot_tui.setup.doctor import (
     remote_checks,
 )
 from sot_tui.wire import client as wire
-from sot_tui.wire.machines import daemon_session, stored
+from sot_tui.wire.machines import daemon_connection, stored
 from tests.setup.unit.stand_ins import problems, subject, write
 
 __all__ = ["subject"]
@@ -99,7 +99,7 @@ def test_failure_of_the_machine_list_or_of_one_machine_is_reported(subject, monk
     monkeypatch.setattr(stored, "list_machines", lambda *_: [stored.RemoteMachine("far", "a; b")])
     commands = []
     monkeypatch.setattr(
-        daemon_session, "RemoteDaemonSession", lambda *_, serve_command: refuse(commands.append(serve_command))
+        daemon_connection, "RemoteDaemonConnection", lambda *_, serve_command: refuse(commands.append(serve_command))
     )
     assert "far: it is broken (sot-tui machine add 'a; b')" in problems(remote_checks.check_machines(subject))
     assert commands == [remote_checks.ssh.SERVE_IF_RUNNING]

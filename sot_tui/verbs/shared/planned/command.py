@@ -21,7 +21,7 @@ from sot_tui.verbs.shared.console import print_result, print_stderr
 from sot_tui.verbs.shared.planned.connection import PlanConnection
 from sot_tui.verbs.shared.planned.plan_text import print_plan
 from sot_tui.verbs.shared.planned.question import ask, confirm_plan
-from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
+from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection
 from sot_tui.work.working_copy.values import ProjectQuestion
 
 if TYPE_CHECKING:
@@ -48,7 +48,7 @@ def plan_tasks(home: CommHome, args: ParsedArgs, request: SpawnRequest, machine:
     fields = _build_command_fields(args, request, now, is_local=machine is None)
     with closing(PlanConnection(home, machine)) as connection:
         fields["root"] = os.path.abspath(request.folder)
-        if isinstance(connection.engine, RemoteDaemonSession):
+        if isinstance(connection.engine, RemoteDaemonConnection):
             fields["root"] = remote_spawn.resolve_remote_folder_and_args(connection.engine, request)[0]
         if "--show" in values:
             return _show_text(connection, fields, values["--show"])

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.wire.machines.daemon_session import RemoteDaemonSession
+    from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection
     from sot_tui.wire.machines.stored import RemoteMachine
 
 _DAEMON_START_SECS = 90.0
@@ -76,7 +76,7 @@ class PlanConnection:
         reply = self.engine.send_request("tui.do", command="count_trials", fields={"project": plan.tasks[0].project})
         return bool(get_nested_value(reply, "outcome", "running") != plan.running_trials)
 
-    def _connect(self) -> LocalEngineClient | RemoteDaemonSession:
+    def _connect(self) -> LocalEngineClient | RemoteDaemonConnection:
         if self._machine:
             return self._sessions.enter_context(remote_agents.open_remote_daemon_session(self._home, self._machine))
         return _connect_or_start_daemon(self._home)

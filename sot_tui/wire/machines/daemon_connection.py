@@ -46,7 +46,7 @@ class RequestRefused(RefusedError):
         self.code = code
 
 
-class RemoteDaemonSession:
+class RemoteDaemonConnection:
     """A connection to the daemon on one other machine. Use it in a `with` block, or call `close`."""
 
     def __init__(
