@@ -1,7 +1,6 @@
 """Find direct and indirect import cycles in sot_tui. Imports under `TYPE_CHECKING` do not count.
 
-The parts of `engine/` (its packages and its own modules) must form no cycle either, even through such imports.
-Nor must the modules of `screens/`, `fleet/` or `engine/control_socket/ops/`.
+The modules of `engine/`, `screens/` and `fleet/` must form no cycle even through such imports.
 """
 
 from __future__ import annotations
@@ -26,14 +25,11 @@ def main() -> int:
     graph = grimp.build_graph("sot_tui", exclude_type_checking_imports=True, cache_dir=None)
     with_types = grimp.build_graph("sot_tui", cache_dir=None)
     cycles = find_cycles(graph, "sot_tui") | find_cycles(with_types, "sot_tui.screens")
-    cycles |= find_cycles(with_types, "sot_tui.fleet") | find_cycles(with_types, "sot_tui.engine.control_socket.ops")
+    cycles |= find_cycles(with_types, "sot_tui.fleet") | find_cycles(with_types, "sot_tui.engine")
     for cycle in cycles.values():
         print(" -> ".join(name.removeprefix("sot_tui.") for name in cycle))
     print(f"{len(graph.modules)} modules, {len(cycles)} import cycles")
-    upward = with_types.nominate_cycle_breakers("sot_tui.engine")
-    for module, imported in sorted(upward):
-        print(f"{module} -> {imported} closes a cycle between the engine's parts")
-    return bool(cycles or upward)
+    return bool(cycles)
 
 
 if __name__ == "__main__":

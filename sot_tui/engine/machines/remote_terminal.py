@@ -1,7 +1,7 @@
 """A live view of an agent's terminal on another machine, over one channel of the connection to its daemon.
 
-The daemon pushes screens (`engine/control_socket/ops/terminal_relay.py`), and keys are sent without waiting for their responses. So a
-typed key appears on screen after one round trip, even while earlier keys are still in transit.
+The daemon pushes screens (`engine/control_socket/ops/terminal_relay.py`), and keys are sent without waiting for their
+responses. So a typed key appears on screen after one round trip, even while earlier keys are still in transit.
 """
 
 from __future__ import annotations
