@@ -13,7 +13,6 @@ from __future__ import annotations
 import argparse
 import re
 import sys
-from dataclasses import MISSING, fields
 from importlib import import_module
 from pathlib import Path
 
@@ -21,6 +20,7 @@ from sot_tui import cli, sotd
 from sot_tui.agents import abilities, custom_agents
 from sot_tui.base.config import KEYS, SettingSpec, SettingType
 from sot_tui.base.disk import Disk
+from sot_tui.base.json_values import list_json_fields
 from sot_tui.engine.client import COMMANDS
 from sot_tui.engine.command_types.command import AccessLevel
 from sot_tui.keys.settings import get_section_name_for_key_context
@@ -199,8 +199,8 @@ def render_socket_page() -> str:
     """Return docs/reference/socket.md with the current tables of window commands, one for each kind of access."""
     tables = {access: f"| Command: {access.value} | Fields |\n|---|---|\n" for access in AccessLevel}
     for name, kind in sorted(COMMANDS.items()):
-        sent = (field for field in fields(kind) if field.name != "asker")  # type: ignore[arg-type]
-        names = ", ".join(f"`{field.name}`{'' if field.default is MISSING else '?'}" for field in sent)
+        sent = (field for field in list_json_fields(kind) if field.key != "asker")
+        names = ", ".join(f"`{field.key}`{'' if field.is_required else '?'}" for field in sent)
         tables[kind.spec.access] += f"| `{name}` | {names} |\n"
     page = (DOCS / "socket.md").read_text(encoding="utf-8")
     return re.sub(r"(?m)(^\| Command: .*\n(\|.*\n)*\n)+", "\n".join(tables.values()) + "\n", page)

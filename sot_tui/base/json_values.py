@@ -1,6 +1,9 @@
 """Converts typed values to and from JSON, for the socket (docs/reference/socket.md), workers and stored files.
 
 A record is encoded by its field names, and an enum member by its name in lower case. Class names are never sent.
+What a release has sent or stored must not change, so `@json_keys` and `@none_as_zero` keep that form for a field whose
+Python name or type is a better one.
+
 Decoding follows the field types strictly: an unknown key, a missing field or a wrong type is an error, so a command is
 never run half understood. Windows and stored files decode with `lenient`, which skips another version's unknown keys.
 
@@ -15,10 +18,10 @@ from collections.abc import Mapping
 from enum import Enum
 from functools import cache
 
-from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from dataclasses import Field
+    from collections.abc import Callable
     from typing import Any, TypeVar
 
     T = TypeVar("T")
@@ -29,10 +32,67 @@ OMITTED_IF_EMPTY = {"omitted_if_empty": True}
 _SCALARS = frozenset({str, int, float, bool, type(None)})
 _MAX_TIME = 1 << 35
 """The largest integer that is accepted for a float. Most floats are times, and formatting a later one fails."""
+_KEYS: dict[type, dict[str, str]] = {}
+_NONE_AS_ZERO: dict[type, tuple[str, ...]] = {}
 
 
 class JsonDecodingError(ValueError):
     """A JSON value does not match the expected type."""
+
+
+def json_keys(**keys: str) -> Callable[[type[T]], type[T]]:
+    """Give fields of a record, and of its subclasses, other keys in JSON: `@json_keys(service="duty")`."""
+
+    def register(kind: type[T]) -> type[T]:
+        _KEYS[kind] = keys
+        return kind
+
+    return register
+
+
+def none_as_zero(*names: str) -> Callable[[type[T]], type[T]]:
+    """Name the fields of a record that are `float | None` in Python, while JSON has `0.0` for None."""
+
+    def register(kind: type[T]) -> type[T]:
+        _NONE_AS_ZERO[kind] = names
+        return kind
+
+    return register
+
+
+class JsonField(NamedTuple):
+    """How one field of a record appears in JSON."""
+
+    record: type
+    name: str
+    key: str
+    is_required: bool
+    is_omitted_if_empty: bool
+    is_none_zero: bool
+
+    @property
+    def json_type(self) -> Any:
+        return float if self.is_none_zero else get_field_types(self.record)[self.name]
+
+    def encode(self, value: Any) -> Any:
+        return 0.0 if value is None and self.is_none_zero else encode_value(value)
+
+    def decode(self, data: Any, *, lenient: bool) -> Any:
+        value = decode_value(self.json_type, data, lenient=lenient)
+        return None if self.is_none_zero and value == 0 else value
+
+
+@cache
+def list_json_fields(kind: Any) -> tuple[JsonField, ...]:
+    """Return the fields of a dataclass or named tuple, in their order."""
+    keys = {name: key for base in reversed(kind.__mro__) for name, key in _KEYS.get(base, {}).items()}
+    zeros = {name for base in kind.__mro__ for name in _NONE_AS_ZERO.get(base, ())}
+    specs = getattr(kind, "__dataclass_fields__", {})
+    omitted = {name for name, spec in specs.items() if spec.metadata == OMITTED_IF_EMPTY}
+    return tuple(
+        JsonField(kind, name, keys.get(name, name), is_required, name in omitted, name in zeros)
+        for name, is_required in _map_fields_to_is_required(kind).items()
+    )
 
 
 def encode_value(value: Any) -> Any:
@@ -42,10 +102,11 @@ def encode_value(value: Any) -> Any:
     if isinstance(value, Enum):
         return value.name.lower()
     if _is_dataclass(value) and not isinstance(value, type):
-        parts = ((field, getattr(value, field.name)) for field in _list_dataclass_fields(value.__class__))
-        return {field.name: encode_value(part) for field, part in parts if part or field.metadata != OMITTED_IF_EMPTY}
+        parts = ((field, getattr(value, field.name)) for field in list_json_fields(value.__class__))
+        return {field.key: field.encode(part) for field, part in parts if part or not field.is_omitted_if_empty}
     if isinstance(value, tuple) and hasattr(value, "_fields"):
-        return {name: encode_value(part) for name, part in zip(value._fields, value, strict=True)}
+        kind: Any = type(value)
+        return {field.key: field.encode(part) for field, part in zip(list_json_fields(kind), value, strict=True)}
     if isinstance(value, list | tuple | set | frozenset):
         return [encode_value(part) for part in value]
     if hasattr(value, "items"):
@@ -55,8 +116,9 @@ def encode_value(value: Any) -> Any:
 
 def encode_command(command: Any) -> dict[str, Any]:
     """Encode a command's fields as JSON. Fields at their default are omitted, as an older engine may not know them."""
-    data = ((item, getattr(command, item.name)) for item in _list_dataclass_fields(command.__class__))
-    return {item.name: _encode_argument(value) for item, value in data if value != item.default}
+    specs = command.__dataclass_fields__
+    parts = ((field, getattr(command, field.name)) for field in list_json_fields(command.__class__))
+    return {field.key: _encode_argument(part) for field, part in parts if part != specs[field.name].default}
 
 
 def _encode_argument(value: Any) -> Any:
@@ -162,14 +224,6 @@ def _is_dataclass(value: object) -> bool:
     return hasattr(value, "__dataclass_fields__")
 
 
-@cache
-def _list_dataclass_fields(kind: Any) -> tuple[Field[Any], ...]:
-    from dataclasses import fields  # noqa: PLC0415  (see the module's docstring)
-
-    return fields(kind)
-
-
-@cache
 def _map_fields_to_is_required(kind: Any) -> dict[str, bool]:
     """Map each field name of a dataclass or named tuple to whether it is required, that is, has no default."""
     if _is_dataclass(kind):
@@ -183,18 +237,18 @@ def _decode_record(kind: Any, data: Any, *, lenient: bool) -> Any:
     """Build a dataclass or named tuple from an object. An error names the fields that lead to the bad value."""
     if not isinstance(data, dict):
         raise JsonDecodingError("it is not an object")
-    known = _map_fields_to_is_required(kind)
-    field_types = get_field_types(kind)
-    unknown = data.keys() - known
-    if unknown and not lenient:
-        raise JsonDecodingError(f"unknown field {min(unknown)!r}")
+    fields = list_json_fields(kind)
+    if not lenient:
+        unknown = data.keys() - {field.key for field in fields}
+        if unknown:
+            raise JsonDecodingError(f"unknown field {min(unknown)!r}")
     values = {}
-    for name, required in known.items():
-        if name in data:
+    for field in fields:
+        if field.key in data:
             try:
-                values[name] = decode_value(field_types[name], data[name], lenient=lenient)
+                values[field.name] = field.decode(data[field.key], lenient=lenient)
             except JsonDecodingError as error:
-                raise JsonDecodingError(f"{name}: {error}") from None
-        elif required:
-            raise JsonDecodingError(f"missing field {name!r}")
+                raise JsonDecodingError(f"{field.key}: {error}") from None
+        elif field.is_required:
+            raise JsonDecodingError(f"missing field {field.key!r}")
     return kind(**values)

@@ -31,7 +31,10 @@ def defaults_of(record):
 
 
 def describe(path, kind, default=MISSING):
-    """Return the entries of a type and of everything in it, by path. Class names are left out: they are never sent."""
+    """Return the entries of a type and of everything in it, by path. Class names are left out: they are never sent.
+
+    `default` is in its JSON form.
+    """
     entry = {}
     parts = {}
     if get_origin(kind) in {Union, UnionType}:
@@ -52,12 +55,14 @@ def describe(path, kind, default=MISSING):
         parts = {f"{path}={json_values.encode_value(member)}": {"type": "value"} for member in kind}
     elif is_dataclass(kind) or hasattr(kind, "_fields"):
         entry["type"] = "record"
-        for name, value in defaults_of(kind).items():
-            parts |= describe(f"{path}.{name}", json_values.get_field_types(kind)[name], value)
+        for field, value in zip(json_values.list_json_fields(kind), defaults_of(kind).values(), strict=True):
+            parts |= describe(
+                f"{path}.{field.key}", field.json_type, value if value is MISSING else field.encode(value)
+            )
     else:
         entry["type"] = kind.__name__
     if default is not MISSING:
-        entry["default"] = json_values.encode_value(default)
+        entry["default"] = default
     return {path: entry, **parts}
 
 

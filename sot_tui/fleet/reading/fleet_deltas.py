@@ -27,16 +27,16 @@ def compute_fleet_delta(old: Fleet, newer: Fleet, *, by_field: bool = False) -> 
     With `by_field`, a changed record is reduced to its changed fields, under the key `patch`.
     """
     result: dict[str, Any] = {}
-    for name, before, after in zip(Fleet._fields, old, newer, strict=True):
+    for field, before, after in zip(json_values.list_json_fields(Fleet), old, newer, strict=True):
         if isinstance(before, Mapping) and isinstance(after, Mapping):
             change = _compute_mapping_delta(before, after, by_field=by_field)
             if change:
-                result[name] = change
+                result[field.key] = change
         elif _values_differ(before, after):
             if by_field and _is_named_tuple(before) and _is_named_tuple(after):
-                result.setdefault("patch", {})[name] = _encode_changed_fields(before, after)
+                result.setdefault("patch", {})[field.key] = _encode_changed_fields(before, after)
             else:
-                result[name] = json_values.encode_value(after)
+                result[field.key] = field.encode(after)
     return result
 
 
@@ -45,17 +45,15 @@ def _is_named_tuple(value: object) -> bool:
 
 
 def _encode_changed_fields(before: Any, after: Any) -> dict[str, Any]:
-    pairs = zip(after._fields, before, after, strict=True)
-    return {name: json_values.encode_value(new) for name, old, new in pairs if _values_differ(old, new)}
+    pairs = zip(json_values.list_json_fields(after.__class__), before, after, strict=True)
+    return {field.key: field.encode(new) for field, old, new in pairs if _values_differ(old, new)}
 
 
 def _apply_record_patch(before: Any, patch: Any) -> Any:
     if not _is_named_tuple(before) or not isinstance(patch, dict):
         raise json_values.JsonDecodingError("it is no change of a record")
-    record_type: Any = type(before)
-    kinds = json_values.get_field_types(record_type)
-    known = patch.keys() & kinds.keys()
-    return before._replace(**{name: json_values.decode_value(kinds[name], patch[name], lenient=True) for name in known})
+    fields = [field for field in json_values.list_json_fields(before.__class__) if field.key in patch]
+    return before._replace(**{field.name: field.decode(patch[field.key], lenient=True) for field in fields})
 
 
 def _get_record_patches(delta: dict[str, Any]) -> dict[str, Any]:
@@ -96,19 +94,16 @@ def apply_fleet_delta(old: Fleet, delta: Any) -> Fleet:
     """
     if not isinstance(delta, dict):
         raise json_values.JsonDecodingError("it is no change of a fleet")
-    field_types = json_values.get_field_types(Fleet)
+    patches = _get_record_patches(delta)
     new: dict[str, Any] = {}
-    for name, change in delta.items():
-        if name not in field_types:
-            continue
-        before = getattr(old, name)
-        if isinstance(before, Mapping):
-            new[name] = _apply_mapping_delta(field_types[name], before, change)
-        else:
-            new[name] = json_values.decode_value(field_types[name], change, lenient=True)
-    for name, patch in _get_record_patches(delta).items():
-        if name in field_types:
-            new[name] = _apply_record_patch(getattr(old, name), patch)
+    for field, before in zip(json_values.list_json_fields(Fleet), old, strict=True):
+        if field.key in delta:
+            if isinstance(before, Mapping):
+                new[field.name] = _apply_mapping_delta(field.json_type, before, delta[field.key])
+            else:
+                new[field.name] = field.decode(delta[field.key], lenient=True)
+        if field.key in patches:
+            new[field.name] = _apply_record_patch(before, patches[field.key])
     return old._replace(**new)
 
 
