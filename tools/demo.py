@@ -182,7 +182,7 @@ class Demo:
                 if self.received_signals:
                     break
                 outcome = await engine.run_command(CreateRow("", self._create_project(name), size=size))
-                if not outcome.good:
+                if not outcome.succeeded:
                     return outcome.sentence
             await self._wait_for_morning(engine)
         demo_conversations.write_past_conversations(self.folder / "home")
@@ -201,7 +201,7 @@ class Demo:
         approval.approve(git.find_common_git_folder(str(project)), demo_night.CHECK)
         tasks = tuple(ListedTask(task.text) for task in demo_night.TASKS)
         plan = await engine.run_command(PlanTasks(root=str(project), tasks=tasks, size=size))
-        return "" if plan.good else plan.sentence
+        return "" if plan.succeeded else plan.sentence
 
     async def _wait_for_morning(self, engine: Engine) -> None:
         deadline = time.monotonic() + NIGHT_TIMEOUT_SECS

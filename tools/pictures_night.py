@@ -87,7 +87,7 @@ class DemoMorning(Night):
         version = self.fleet.git[agent.work_folder].work_version
         decision = Decision(at=NOW, version=version, read_at=NOW, accepted=version)
         self.show(self.fleet._replace(decisions={**self.fleet.decisions, agent.task_id: decision}))
-        return CommandOutcome(good=True)
+        return CommandOutcome(succeeded=True)
 
     async def _preview_merges(self, command: PreviewMerges) -> MergePreviews:
         return MergePreviews(tuple(map(_preview_merge, command.agents)))

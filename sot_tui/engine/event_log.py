@@ -63,7 +63,7 @@ class EventLogLineContent(NamedTuple):
 
     topic: EventTopic
     text: str
-    good: bool = True
+    succeeded: bool = True
     """False if the line reports a failure or a refusal."""
 
 
@@ -75,7 +75,7 @@ def describe_event(before: Fleet, event: FleetEvent, after: Fleet) -> EventLogLi
         case ServiceFailed(service, message):
             # A service that is retried fails again and again, but each message is logged once.
             known = any((failure.duty, failure.sentence) == (service, message) for failure in before.faults)
-            return None if known else EventLogLineContent(EventTopic.DUTY, f"{service}: {message}", good=False)
+            return None if known else EventLogLineContent(EventTopic.DUTY, f"{service}: {message}", succeeded=False)
         case ServiceRecovered(service):
             failed = any(failure.duty == service for failure in before.faults)
             return EventLogLineContent(EventTopic.DUTY, f"{service}: it works again") if failed else None
@@ -96,7 +96,7 @@ def _describe_registry_read(before: Fleet, event: RegistryLoadFailed | RegistryL
         return EventLogLineContent(EventTopic.REGISTRY, "it can be read again") if was_unreadable else None
     if was_unreadable and before.registry.why == event.reason:
         return None
-    return EventLogLineContent(EventTopic.REGISTRY, f"it could not be read: {event.reason}", good=False)
+    return EventLogLineContent(EventTopic.REGISTRY, f"it could not be read: {event.reason}", succeeded=False)
 
 
 def _describe_registry_lock_change(before: Fleet, after: Fleet) -> EventLogLineContent | None:
@@ -108,7 +108,7 @@ def _describe_registry_lock_change(before: Fleet, after: Fleet) -> EventLogLineC
         age = format_age(current.held_seconds(current.looked_at))
         verdict = current.verdict or current.phase.value
         return EventLogLineContent(
-            EventTopic.LOCK, f"the registry lock is {current.status_label} for {age}{who}: {verdict}", good=False
+            EventTopic.LOCK, f"the registry lock is {current.status_label} for {age}{who}: {verdict}", succeeded=False
         )
     if previous.is_stuck and not current.is_stuck:
         free = current.phase is RegistryLockPhase.FREE
@@ -140,7 +140,7 @@ def describe_command_result(
         case BroadcastResult(good, message, failed):
             return (
                 EventLogLineContent(topic, prefix + message, good),
-                *(EventLogLineContent(topic, line, good=False) for line in failed),
+                *(EventLogLineContent(topic, line, succeeded=False) for line in failed),
             )
         case LockRecoveryResult(status, message):
             return (EventLogLineContent(topic, prefix + message, status is not LockRecoveryStatus.REFUSED),)
@@ -161,7 +161,7 @@ class EventLogBuffer:
 
     def add(self, message: EventLogLineContent, at: float) -> None:
         self.last_number += 1
-        line = EventLogEntry(self.last_number, at, message.topic, message.text, message.good)
+        line = EventLogEntry(self.last_number, at, message.topic, message.text, message.succeeded)
         self._lines.append(line)
         self._unwritten.append(line)
 
@@ -223,4 +223,4 @@ class RefusalLogRateLimiter:
             notes.append("further refusals are only counted for a while")
         self._omitted = 0
         text = "; ".join((f"{describe_command_origin(origin)}: refused {action}: {reason}", *notes))
-        return EventLogLineContent(EventTopic.WIRE, text, good=False)
+        return EventLogLineContent(EventTopic.WIRE, text, succeeded=False)

@@ -93,7 +93,7 @@ class LogOnlyEvent:
 
     topic: EventTopic
     text: str
-    good: bool = True
+    succeeded: bool = True
     at: float | None = None
     """Seconds since the epoch; None means now."""
 

@@ -123,7 +123,7 @@ class DecisionFeedEntry(NamedTuple):
     """A description, for the user, of why one push notification was or was not sent."""
 
     message: str
-    good: bool
+    succeeded: bool
     """False when a push was not delivered."""
     pushed: bool
     """Whether the event was meant to be pushed. False for silent events and dry runs."""
@@ -181,7 +181,7 @@ class DecisionLogFollower:
             known_files = {log.identity for log in (previous, current) if log is not None}
             if rotated is not None and rotated != self._rotated_identity and rotated[:2] not in known_files:
                 self._switch_to_file(self._open_log(f"{self._path}.1"))
-                self._pending.append(DecisionFeedEntry(ENTRIES_LOST, good=False, pushed=False))
+                self._pending.append(DecisionFeedEntry(ENTRIES_LOST, succeeded=False, pushed=False))
                 self._read_new_lines()
             if current is not None:
                 self._switch_to_file(current)
@@ -231,7 +231,7 @@ class DecisionLogFollower:
         self._current = self._current._replace(offset=offset + skipped + complete_bytes)
         if skipped:
             message = f"{skipped} bytes of decisions came at once and are not shown: {sanitize_line(self._path)}"
-            self._pending.append(DecisionFeedEntry(message, good=False, pushed=False))
+            self._pending.append(DecisionFeedEntry(message, succeeded=False, pushed=False))
         entries = map(parse_decision_feed_entry, data[:complete_bytes].split(b"\n"))
         self._pending += [entry for entry in entries if entry is not None]
 

@@ -147,7 +147,7 @@ def wrap_escape_for_tmux_passthrough(escape: str, environ: Mapping[str, str]) ->
 
 def format_push_toasts(events: Iterable[EventLogEntry]) -> list[tuple[str, bool]]:
     """Return a (text, succeeded) toast for each push notification, or one summary if there are over `MAX_TOASTS`."""
-    pushes = [(sanitize_line(event.text), event.good) for event in events]
+    pushes = [(sanitize_line(event.text), event.succeeded) for event in events]
     if len(pushes) <= MAX_TOASTS:
         return pushes
     failed = sum(not good for _, good in pushes)

@@ -153,15 +153,17 @@ class EventsScreen(BaseScreen[None]):
         kind = _KIND_CELLS if width >= MEDIUM_FROM else 0
         pieces = [
             StyledTextSpan("▌ " if is_selected else "  ", "bar"),
-            StyledTextSpan("  " if event.good else "! ", "warn"),
+            StyledTextSpan("  " if event.succeeded else "! ", "warn"),
             StyledTextSpan(show.fit_to_width(at, _TIME_CELLS) + "  ", "dim"),
         ]
         if kind:
             pieces.append(
-                StyledTextSpan(show.fit_to_width(event.what.value, kind) + " ", "count" if not event.good else "dim")
+                StyledTextSpan(
+                    show.fit_to_width(event.what.value, kind) + " ", "count" if not event.succeeded else "dim"
+                )
             )
         room = max(0, width - 4 - _TIME_CELLS - 2 - (kind + 1 if kind else 0) - 1)
-        pieces.append(fit_span(event.text, room, "" if event.good else "strong"))
+        pieces.append(fit_span(event.text, room, "" if event.succeeded else "strong"))
         return tuple(pieces)
 
     # -- user actions --------------------------------------------------------------------------------------------------

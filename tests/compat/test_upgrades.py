@@ -123,7 +123,7 @@ async def test_window_works_with_a_daemon_of_another_version_and_says_how_to_res
             window = await socket_client.connect_to_engine(home, environ(), other.path, pool.run)
             try:
                 assert "sotd restart" in window.fleet.faults[-1].sentence
-                assert await window.run_command(SnoozeWaitingAgent("a")) == CommandOutcome(good=True)
+                assert await window.run_command(SnoozeWaitingAgent("a")) == CommandOutcome(succeeded=True)
                 monkeypatch.delitem(COMMANDS, SnoozeWaitingAgent.spec.name)  # as in a daemon from before that command
                 assert "sotd restart" in (await window.run_command(SnoozeWaitingAgent("a"))).sentence
             finally:
@@ -166,7 +166,7 @@ async def test_terminals_are_unaffected_when_the_machine_is_renamed(machine, mon
     home = get_current_comm_home()._replace(procs=laptop)
     async with Engine(home, os.environ) as engine:
         await eventually(lambda: engine.rows and engine.rows.has_finished_startup_checks, "the rows")
-        assert (await engine.run_command(CreateRow("", str(machine.project), "none"))).good
+        assert (await engine.run_command(CreateRow("", str(machine.project), "none"))).succeeded
         for laptop.name in ("", "HOME", "dhcp-7.example"):
             assert (
                 names.get_configured_host_name(os.environ, laptop),

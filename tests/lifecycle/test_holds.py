@@ -148,7 +148,7 @@ def test_failed_task_keeps_its_place_until_its_log_has_said_why():
 async def test_continue_reaches_every_agent_that_the_login_stopped(engine, monkeypatch):
     async def send_continue(agent_id, *_, **__):
         continued.append(agent_id)
-        return SendPromptResult(good=True)
+        return SendPromptResult(succeeded=True)
 
     async def close_nothing(*_):
         pass

@@ -66,7 +66,7 @@ def engine(engine, monkeypatch):
 async def test_agent_is_not_told_to_continue_before_it_is_due(engine, resets_in, command):
     if resets_in:
         engine.show_limit(resets_in)
-    assert not (await engine.run_command(command)).good
+    assert not (await engine.run_command(command)).succeeded
     assert (engine.route.sent, engine.queued, engine.actions) == ([], [], [])
 
 
@@ -75,14 +75,14 @@ async def test_continue_requested_twice_is_sent_once_unless_it_failed(engine):
     outcomes = []
     for status in (DeliveryStatus.FAILED, DeliveryStatus.DELIVERED, DeliveryStatus.DELIVERED):
         engine.route.result = DeliveryResult(status)
-        outcomes.append((await engine.run_command(ContinueStoppedAgents())).good)
+        outcomes.append((await engine.run_command(ContinueStoppedAgents())).succeeded)
     assert (outcomes, engine.actions) == ([False, True, False], ["esc", "esc"])
     assert [prompt.continuation.session for prompt in engine.route.prompts] == [SESSION.id] * 2
 
 
 async def test_continue_requested_for_the_reset_waits_for_it(engine):
     engine.show_limit(600)
-    assert (await engine.run_command(ContinueStoppedAgents(at_reset=True))).good
+    assert (await engine.run_command(ContinueStoppedAgents(at_reset=True))).succeeded
     await sleep(1)
     assert (engine.route.sent, engine.queue.continuation.at) == ([], EPOCH + 600 + RESET_MARGIN_SECS)
 
@@ -91,7 +91,7 @@ async def test_second_continue_is_not_queued_for_an_interrupted_turn(engine):
     engine.show(interrupted=EPOCH - 60)
     engine.route.report(busy=True)
     await engine.enqueue("continue")
-    assert not (await engine.run_command(ContinueStoppedAgents())).good
+    assert not (await engine.run_command(ContinueStoppedAgents())).succeeded
     assert engine.queued == ["continue"]
 
 
@@ -111,7 +111,11 @@ async def test_continue_restarts_an_ended_agent_and_gives_it_one_turn(engine, re
     await engine.enqueue(*(make_prompt(text, first_task=True) for text in queued))
     outcome = await engine.run_command(ContinueStoppedAgents())
     await sleep(1)
-    assert (outcome.good, "it is busy" in outcome.sentence, engine.route.sent) == (not refusal, bool(refusal), sent)
+    assert (outcome.succeeded, "it is busy" in outcome.sentence, engine.route.sent) == (
+        not refusal,
+        bool(refusal),
+        sent,
+    )
 
 
 async def test_continue_is_refused_until_the_terminals_are_loaded(engine):
@@ -160,7 +164,7 @@ def make_limited_fleet():
 async def test_limited_agent_is_continued_only_if_the_user_chose_that(simulation, monkeypatch, settings, expected):
     async def send_continue(_dispatcher, agent_id, _continuation):
         continued.append(agent_id)
-        return SendPromptResult(good=False)
+        return SendPromptResult(succeeded=False)
 
     file = Path(paths.settings_file(os.environ))
     file.parent.mkdir(parents=True, exist_ok=True)
@@ -271,7 +275,7 @@ async def test_only_a_limited_agent_is_continued_after_a_move(engine, is_limited
     engine.route.result = DeliveryResult(DeliveryStatus.FAILED)
     if is_limited:
         engine.show_limit(600)
-    assert ((await engine.run_command(ChangeAccount("api", "work"))).good, engine.route.sent) == expected
+    assert ((await engine.run_command(ChangeAccount("api", "work"))).succeeded, engine.route.sent) == expected
 
 
 @pytest.mark.parametrize(("there", "backups"), [("one\n", []), ("one\nother\n", ["one\nother\n"])])

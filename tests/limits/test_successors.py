@@ -115,14 +115,14 @@ async def rows(engine, tmp_path, monkeypatch):
 
 
 async def hand_over(engine, secs=2):
-    assert (await engine.run_command(REQUEST)).good
+    assert (await engine.run_command(REQUEST)).succeeded
     await sleep(secs)
 
 
 async def test_hand_over_that_cannot_work_is_refused_and_the_agent_keeps_running(engine, rows, monkeypatch):
     async def refusal(command=REQUEST):
         outcome = await engine.run_command(command)
-        assert not outcome.good
+        assert not outcome.succeeded
         return outcome.sentence
 
     custom = Path(catalog.custom_agents_folder(os.environ))
@@ -159,7 +159,7 @@ async def test_successor_gets_its_prompt_first_and_no_continue(engine, rows):
     engine.sessions.rescan_and_wait = scan
     waiting = make_prompt("continue", continuation=Continuation(EPOCH + 600))
     await engine.enqueue(waiting, "next")
-    assert (await engine.run_command(REQUEST)).good
+    assert (await engine.run_command(REQUEST)).succeeded
     assert "already being handed over" in (await engine.run_command(REQUEST)).sentence
     await sleep(2)
     assert (rows.actions, rows.notes, scans) == ([STOP, START], [0, 1], [[STOP]])

@@ -32,7 +32,7 @@ async def test_client_starts_a_missing_remote_daemon_and_uses_its_terminals(atla
         for viewer in viewers:
             await wait_for_text(viewer, "every key arrives in order")
         assert (await viewers[0].read_scrollback(0, 10)).total == 0
-        assert (await client.run_command(StopAgentTerminal(made.row, remove=False))).good
+        assert (await client.run_command(StopAgentTerminal(made.row, remove=False))).succeeded
         await eventually(lambda: all(viewer.close_reason for viewer in viewers))
         ended = await client.open_viewer(made.row)
         assert isinstance(ended, TerminalUnavailable)
@@ -52,7 +52,7 @@ async def test_client_with_a_cut_link_keeps_the_agents_refuses_commands_and_reco
         assert row in client.fleet.rows
         assert viewer.close_reason
         refused = await client.run_command(SetAwayMode(away=True))
-        assert not refused.good
+        assert not refused.succeeded
         assert "atlas is not connected" in refused.sentence
         atlas.reconnect()
         client.reconnect_now()

@@ -41,11 +41,11 @@ async def test_cut_off_answer_gets_its_true_result_if_the_machine_is_back_at_onc
     async with atlas.client() as client:
         outcome = await client.run_command(AnswerAgentRequest(need, (1,)))
         assert not (atlas.folder / "fault").exists()
-        assert outcome.good is (lost == "reply"), outcome
+        assert outcome.succeeded is (lost == "reply"), outcome
         if lost == "request":
             assert outcome.sentence == "the connection was lost before this reached atlas; nothing was answered"
             assert not hook.has_finished()
-            assert (await client.run_command(AnswerAgentRequest(need, (1,)))).good
+            assert (await client.run_command(AnswerAgentRequest(need, (1,)))).succeeded
     assert hook.decision()["behavior"] == "allow"
     # The log may have other lines about ssh: a window is refused if its link breaks before it has been examined.
     answers = [line for line in atlas.read_event_log().splitlines() if "sent “Yes”" in line]

@@ -103,7 +103,7 @@ def connect(**options):
 @pytest.mark.parametrize("options", [{"readonly": True}, {"why_not_user": lambda *_: "it runs below an agent"}])
 async def test_read_only_or_agent_run_dashboard_changes_and_types_nothing_remotely(far, options):
     async with connect(**options) as client:
-        assert not (await client.run_command(SetAwayMode(True))).good
+        assert not (await client.run_command(SetAwayMode(True))).succeeded
         viewer = await client.open_viewer("api")
         refusals = [await viewer.send_keys([KeyPress("y")]), await viewer.paste("y")]
         await viewer.close()
@@ -139,7 +139,7 @@ async def test_only_the_same_daemon_can_say_that_a_command_with_a_lost_reply_did
 
 async def test_text_of_a_refusal_or_a_late_result_is_sanitized(far, monkeypatch):
     monkeypatch.setattr(machine_client, "FATE_WAIT_SECS", 0)
-    late = json.dumps(json_values.encode_value(SendPromptResult(good=True, sentence=HOSTILE)))
+    late = json.dumps(json_values.encode_value(SendPromptResult(succeeded=True, sentence=HOSTILE)))
     far.replies = {"tui.do": {"error": HOSTILE}, "tui.fate": {"fate": "ran", "json": late}}
     async with connect() as client:
         assert await client.run_command(SetAwayMode(True)) == CommandOutcome.failure("atlas: a\ufffdb")
@@ -147,7 +147,7 @@ async def test_text_of_a_refusal_or_a_late_result_is_sanitized(far, monkeypatch)
         notices = asyncio.Queue()
         client.subscribe_to_late_command_results(notices.put_nowait)
         async with far.accepting:
-            assert not (await client.run_command(PROMPT)).good
+            assert not (await client.run_command(PROMPT)).succeeded
         assert (await notices.get()).text.endswith("had arrived: a\ufffdb")
 
 

@@ -185,7 +185,7 @@ async def test_each_new_hook_decision_is_an_event_line_and_earlier_ones_are_not(
         assert [each.at for each in lines] == moments
         kept = os.path.realpath(f"{base}/{decision_log.FILE_NAME}")
         assert list_open_files_below(kept)
-        assert [(each.what, each.good, each.text) for each in lines] == [
+        assert [(each.what, each.succeeded, each.text) for each in lines] == [
             (EventTopic.UNPUSHED, True, "claude-code Stop: no push (continuation)"),
             (EventTopic.PUSH, True, "“Api␛[2J” was pushed (turn finished)"),
             (EventTopic.PUSH, False, "“Docs” was not delivered (turn finished)"),

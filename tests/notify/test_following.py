@@ -251,7 +251,7 @@ def line(**said: object) -> bytes:
 )
 def test_parsed_line_gives_the_outcome_of_the_decision(data: bytes, words: tuple[object, ...] | None) -> None:
     found: DecisionFeedEntry | None = parse_decision_feed_entry(data)
-    assert (None if found is None else (found.message, found.good, found.pushed)) == words
+    assert (None if found is None else (found.message, found.succeeded, found.pushed)) == words
 
 
 @pytest.mark.parametrize(

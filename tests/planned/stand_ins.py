@@ -196,7 +196,7 @@ class TaskScene:
         self.terminals = core.provide(TerminalServices, Terminals())
         self.prompts = core.provide(PromptDispatcher, Prompts())
         self.commands = []
-        self.outcome = CommandOutcome(good=True)
+        self.outcome = CommandOutcome(succeeded=True)
         self.lacks = ""
 
     def show(self, **changes):

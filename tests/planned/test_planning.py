@@ -128,7 +128,7 @@ async def test_plan_without_a_time_limit_uses_the_one_from_the_settings(engine, 
 
 @pytest.mark.parametrize("text", ["- [x] Round tax", "- Round tax\n```\n- Add coupons"])
 async def test_list_that_is_unreadable_or_has_no_open_task_plans_nothing(engine, plan, text):
-    assert not (await plan("plain", source=TaskList(text))).good
+    assert not (await plan("plain", source=TaskList(text))).succeeded
     assert engine.on_disk.tasks == ()
 
 

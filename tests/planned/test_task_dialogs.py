@@ -123,7 +123,7 @@ WAITS = {"when": FIRST.when}
 async def test_form_starts_nothing_that_should_wait_or_was_cancelled(monkeypatch, fields, obstacle, answers, outcome):
     screen = Screen(*answers)
     screen.is_open = obstacle != "form closed"
-    screen.scene.answers[PlanTasks] = replace(PLAN, good=obstacle != "refused")
+    screen.scene.answers[PlanTasks] = replace(PLAN, succeeded=obstacle != "refused")
     monkeypatch.setattr(from_form, "ask_if_due", lambda *_, **__: asyncio.sleep(0, obstacle != "project declined"))
     assert await from_form.plan_from_form(screen, replace(REQUEST, **fields)) == outcome
     assert all(command.preview for command in screen.scene.commands_of_type(PlanTasks))

@@ -55,7 +55,7 @@ async def test_resting_task_counts_as_entered_only_once_it_is_resumed(engine, is
     engine.show(row={"last_session": engine.core.fleet.sessions[AGENT]})
     await engine.plan(StoredTask(make_task(), RUNNING, row=ROW))
     engine.outcome = CommandOutcome(is_resumed)
-    assert (await engine.core.handle(EnterTask(ROW))).good is engine.on_disk.tasks[0].was_entered is is_resumed
+    assert (await engine.core.handle(EnterTask(ROW))).succeeded is engine.on_disk.tasks[0].was_entered is is_resumed
 
 
 async def test_damaged_task_file_is_kept_and_commands_are_refused(engine):

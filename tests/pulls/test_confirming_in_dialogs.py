@@ -91,7 +91,7 @@ async def test_step_runs_once_after_the_whole_plan_was_shown_and_a_failure_keeps
         assert (len(scene.commands_of_type(RunPlannedPullRequestStep)), dialog.focused) == (1, None)
         assert dialog.explain_why_action_unavailable("merge")
 
-        replies.put_nowait(PullRequestJobProgress(done=True, good=False, output=("a\x1bb",), fix_prompt="Fix"))
+        replies.put_nowait(PullRequestJobProgress(done=True, succeeded=False, output=("a\x1bb",), fix_prompt="Fix"))
         await opened.until(lambda: not dialog.explain_why_action_unavailable("reload"))
         assert dialog.is_open
         assert dialog.query_one(MustReadTextView).children[0].content.plain.isprintable()
@@ -100,7 +100,7 @@ async def test_step_runs_once_after_the_whole_plan_was_shown_and_a_failure_keeps
         sent = hold(scene, SendPrompt)
         await dialog.action_act("reply")
         assert dialog.explain_why_action_unavailable("reply")
-        sent.put_nowait(SendPromptResult(good=False, sentence="No"))
+        sent.put_nowait(SendPromptResult(succeeded=False, sentence="No"))
         await opened.until(lambda: not dialog.explain_why_action_unavailable("reload"))
 
         await dialog.action_act("reload")
@@ -134,7 +134,9 @@ async def test_closing_the_dialog_cancels_its_job_and_a_local_merge_is_never_a_s
             await opened.until(lambda: scene.commands_of_type(CancelPullRequestJob))
             replies.put_nowait(SotError(reason := f"Lost {has_started}"))
             await opened.until(lambda reason=reason: reason in str(opened.app.window_state.last_outcome))
-        scene.answers[PlanNextPullRequestStep] = PullRequestJobProgress(done=True, good=False, cause=NO_GITHUB_REMOTE)
+        scene.answers[PlanNextPullRequestStep] = PullRequestJobProgress(
+            done=True, succeeded=False, cause=NO_GITHUB_REMOTE
+        )
         await show(opened, PullRequestDialog, "", lambda: merges.append(1), when="reload")
         assert merges == []
         scene.answers[ReadPullRequestFeedback] = PullRequestJobProgress.failure("No")
@@ -157,7 +159,7 @@ async def test_feedback_is_sent_once_after_it_was_shown_and_is_handled_only_if_t
         view.scroll_end(animate=False, immediate=True)
         await dialog.action_act("confirm")
         assert dialog.explain_why_action_unavailable("confirm") == "Still working"
-        sent.put_nowait(SendPromptResult(good=False, sentence="No"))
+        sent.put_nowait(SendPromptResult(succeeded=False, sentence="No"))
         await opened.until(lambda: not dialog.explain_why_action_unavailable("confirm"))
         assert not scene.commands_of_type(MarkPullRequestFeedbackHandled)
         await dialog.action_act("mark_seen")

@@ -33,14 +33,14 @@ async def test_job_excludes_others_and_ends_when_cancelled_or_closed(core, monke
     reports.put_nowait({"step": "Checking", "output": None})
     await settle()
     ended = await jobs.wait_for_change(job.id)
-    assert (ended.done, ended.good, ended.sentence) == (True, False, "Cancelled")
+    assert (ended.done, ended.succeeded, ended.sentence) == (True, False, "Cancelled")
     with pytest.raises(RefusedError, match="not known how that ended"):
         await jobs.wait_for_change("earlier")
     jobs.start(0, {}, on_done := AsyncMock(), "/a")
     await settle()
     jobs.close()
     await settle()
-    assert not on_done.call_args.args[0].good
+    assert not on_done.call_args.args[0].succeeded
 
 
 async def test_marking_feedback_is_refused_if_the_agent_is_elsewhere_or_the_disk_fails(core, monkeypatch):

@@ -38,7 +38,7 @@ async def test_edit_made_while_a_comment_is_being_saved_is_saved_too(review):
     async def edit(_command):
         del review.scene.answers[SaveReviewComment]
         review.comments.save_comment(OWN._replace(text="Why not?"))
-        return CommandOutcome(good=True)
+        return CommandOutcome(succeeded=True)
 
     review.scene.answers[SaveReviewComment] = edit
     review.comments.save_comment(OWN)

@@ -121,9 +121,9 @@ async def test_line_warns_and_the_pane_lists_the_files_when_a_turn_ends_in_a_con
         await wait_for_texts(opened, "conflicts with two in cart.py")
         assert "conflicts" in opened.line_of("one")
         assert "conflicts" in opened.line_of("two")
-        assert (await opened.engine.run_command(RejectTask("two"))).good
+        assert (await opened.engine.run_command(RejectTask("two"))).succeeded
         await opened.until(lambda: "conflicts" not in opened.screen_text())
-        assert (await opened.engine.run_command(ReopenTask("two"))).good
+        assert (await opened.engine.run_command(ReopenTask("two"))).succeeded
         await wait_for_texts(opened, "conflicts with two in cart.py")
         put_entries(comm_home, two=None)
         await opened.until(lambda: "conflicts" not in opened.screen_text())

@@ -72,7 +72,7 @@ async def test_project_answer_is_tried_only_when_saved_and_new(core, folder, mon
     monkeypatch.setattr("sot_tui.work.working_copy.isolation.predict_refusal", lambda *_: "")
 
     async def answer(place, given):
-        return (await commands._answer_project_question(core.context, AnswerProjectQuestion(place, given))).good
+        return (await commands._answer_project_question(core.context, AnswerProjectQuestion(place, given))).succeeded
 
     assert not await answer("relative", recipe)
     assert await answer(folder, recipe)

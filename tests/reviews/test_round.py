@@ -78,7 +78,7 @@ class Morning(Night):
         if verdict:
             decisions[agent.task_id] = Decision(at=NOW, version=version, read_at=NOW, **{verdict: version})
         self.show(self.fleet._replace(decisions=decisions))
-        return CommandOutcome(good=True)
+        return CommandOutcome(succeeded=True)
 
     def change_check(self, name, **fields):
         key = f"row:shop-wt-{name}"
@@ -188,11 +188,11 @@ async def test_next_task_opens_once_a_prompt_is_queued_and_not_if_it_is_refused(
         queue = PromptQueue((QueuedPrompt(command.id, command.text),))
         scene.show(scene.fleet._replace(queues={"row:shop-wt-red": queue}))
         await delivered.wait()
-        return SendPromptResult(good=True, id=command.id, delivered=True)
+        return SendPromptResult(succeeded=True, id=command.id, delivered=True)
 
     scene = Morning(red="! Done", good="+ Done")
     delivered = asyncio.Event()
-    scene.answers[SendPrompt] = SendPromptResult(good=False, sentence="no room")
+    scene.answers[SendPrompt] = SendPromptResult(succeeded=False, sentence="no room")
     async with open_round(scene) as opened:
         await wait_for_texts(opened, "vat = 20")
         await press(opened, *keys)

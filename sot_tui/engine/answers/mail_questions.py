@@ -47,7 +47,7 @@ async def answer_mail_question(
             )
             return CommandOutcome(True, sent.sentence, around_name=sent.around_name)
         except SotError as error:
-            return CommandOutcome(good=False, sentence=error.message) if question else None
+            return CommandOutcome(succeeded=False, sentence=error.message) if question else None
 
     outcome = await core.run_in_thread("send", validate_and_send_answer) if operator else None
     if outcome:  # recount first, so the need is gone when the answer is confirmed

@@ -81,7 +81,7 @@ class PlanApprovalTracker:
         if _list_labels_without_descriptions(menu) != _list_labels_without_descriptions(shown):
             return TOO_LATE
         outcome = await self._dialogs.answer_dialog(rows, AnswerDialog(row, str(reply.data["key"]), menu.lines))
-        if not outcome.good:
+        if not outcome.succeeded:
             raise RefusedError(outcome.sentence)
         return ""
 

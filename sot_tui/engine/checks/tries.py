@@ -83,6 +83,6 @@ class TrySender:
         if not agent.queue.paused:
             prompts = self._core.get(PromptDispatcher)
             result = await prompts.send_prompt(agent.id, record.details.fix_prompt, record.prompt_id)
-            refusal = "" if result.good else result.reason
+            refusal = "" if result.succeeded else result.reason
         if records.get(agent.id) is record and (is_overdue or not refusal):
             records[agent.id] = end_tries(record, refusal) if refusal else record._replace(is_prompt_queued=True)

@@ -11,7 +11,7 @@ from enum import Enum
 from typing import Any, ClassVar, Generic, NamedTuple, Self, TypeVar, cast, get_args, get_origin
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.json_values import OMITTED_IF_EMPTY
+from sot_tui.base.json_values import OMITTED_IF_EMPTY, json_keys
 from sot_tui.engine.command_types import released_texts
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 
@@ -120,11 +120,12 @@ class CommandResult:
         raise RefusedError(reason)
 
 
+@json_keys(succeeded="good")
 @frozen
 class CommandOutcome(CommandResult):
     """Success or failure, with a message for the user. An empty message is not shown."""
 
-    good: bool
+    succeeded: bool
     """Whether the command succeeded."""
     sentence: str = ""
     """The message for the user."""
@@ -153,7 +154,7 @@ class CommandOutcome(CommandResult):
 
     @classmethod
     def failure(cls, reason: str) -> Self:
-        return cls(good=False, sentence=reason)
+        return cls(succeeded=False, sentence=reason)
 
 
 class ResultWithErrorField(CommandResult):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import Enum
 
+from sot_tui.base.json_values import json_keys
 from sot_tui.engine.command_types.command import READS, Command, CommandResult
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 
@@ -46,6 +47,7 @@ class EventTopic(Enum):
     """A service failed, restarted or recovered, or the file watcher restarted."""
 
 
+@json_keys(succeeded="good")
 @dataclass(frozen=True, slots=True)
 class EventLogEntry:
     """One line of the event log. Its text may quote untrusted text."""
@@ -55,7 +57,7 @@ class EventLogEntry:
     at: float
     what: EventTopic
     text: str
-    good: bool = True
+    succeeded: bool = True
     """False when something failed or was refused."""
 
 

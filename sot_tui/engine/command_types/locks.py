@@ -57,7 +57,7 @@ class PauseRegistryWrites(Command[CommandOutcome], name="rest_writes", access=WR
 
         The dashboard sends it automatically, so the user should not see an error.
         """
-        return CommandOutcome(good=True)
+        return CommandOutcome(succeeded=True)
 
 
 ANOTHER_WRITER = "another writer cleared it"

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Self
 
+from sot_tui.base.json_values import json_keys
 from sot_tui.engine.command_types.command import (
     READS,
     WRITES,
@@ -163,7 +164,7 @@ class MarkMessageOpened(Command[CommandOutcome], name="mark_opened", access=WRIT
 
         The dashboard sends it automatically, so the user should not see an error.
         """
-        return CommandOutcome(good=True)
+        return CommandOutcome(succeeded=True)
 
 
 @frozen
@@ -207,11 +208,12 @@ class SearchMail(Command[MailSearchResult], name="search", access=READS):
     spot: MailSearchPosition | None = None
 
 
+@json_keys(succeeded="good")
 @frozen
 class BroadcastResult(CommandResult):
-    """Whom a broadcast has reached. `good` means that every recipient has a copy."""
+    """Whom a broadcast has reached. `succeeded` means that every recipient has a copy."""
 
-    good: bool
+    succeeded: bool
     sentence: str
     """How many handles the broadcast reached, or why it was not attempted."""
     failed: tuple[str, ...] = ()
@@ -232,7 +234,7 @@ class SendBroadcast(Command[BroadcastResult], name="broadcast", access=WRITES, i
 
     def build_failure(self, reason: str) -> BroadcastResult:
         """Return a failure result with the mail protocol's `FAILED ...` line, and keep the recipients for a retry."""
-        return BroadcastResult(good=False, sentence=f"FAILED -> --broadcast: {reason}", left=self.only)
+        return BroadcastResult(succeeded=False, sentence=f"FAILED -> --broadcast: {reason}", left=self.only)
 
 
 @frozen
@@ -323,4 +325,4 @@ class MarkMessageBatchRead(Command[CommandOutcome], name="listed", access=WRITES
 
         The dashboard sends it automatically, so the user should not see an error.
         """
-        return CommandOutcome(good=True)
+        return CommandOutcome(succeeded=True)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Self
 
 from sot_tui.agents import catalog
+from sot_tui.base.json_values import json_keys
 from sot_tui.engine.command_types.command import READS, Command, CommandOutcome, CommandResult
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
@@ -14,11 +15,12 @@ from sot_tui.fleet.planned.task_list import ListedTask, ListReport, TaskList  # 
 from sot_tui.fleet.planned.values import PlannedTask, PlanWarning  # noqa: TC001  (as above)
 
 
+@json_keys(succeeded="good")
 @frozen
 class TaskPlan(CommandResult):
-    """The tasks that were planned or previewed, with any warnings. `good` is False if they were refused."""
+    """The tasks that were planned or previewed, with any warnings. `succeeded` is False if they were refused."""
 
-    good: bool
+    succeeded: bool
     sentence: str
     """How the tasks will run, why they were refused, or why a preview has none."""
     tasks: tuple[PlannedTask, ...] = ()
@@ -44,7 +46,7 @@ class TaskPlan(CommandResult):
 
     @classmethod
     def failure(cls, reason: str) -> Self:
-        return cls(good=False, sentence=reason)
+        return cls(succeeded=False, sentence=reason)
 
 
 @frozen

@@ -6,7 +6,7 @@ from dataclasses import field
 from typing import Self
 
 from sot_tui.agents.prompts.attachments import AttachmentPart  # noqa: TC001  (a command is read by its types)
-from sot_tui.base.json_values import OMITTED_IF_EMPTY
+from sot_tui.base.json_values import OMITTED_IF_EMPTY, json_keys
 from sot_tui.engine.command_types import released_texts
 from sot_tui.engine.command_types.command import (
     READS,
@@ -25,11 +25,12 @@ UNSENT_PROMPT = "unsent-prompt:"
 """Slot prefix of the drafts that the engine makes from the queue of an agent that is gone."""
 
 
+@json_keys(succeeded="good")
 @frozen
 class SendPromptResult(CommandResult):
     """The result of `SendPrompt`. On success, the prompt was delivered or safely queued."""
 
-    good: bool
+    succeeded: bool
     sentence: str = ""
     id: str = ""
     delivered: bool = False
@@ -43,7 +44,7 @@ class SendPromptResult(CommandResult):
 
     @classmethod
     def failure(cls, reason: str) -> Self:
-        return cls(good=False, sentence=reason)
+        return cls(succeeded=False, sentence=reason)
 
 
 @frozen
@@ -63,7 +64,7 @@ class SendPrompt(Command[SendPromptResult], name="send_prompt", access=USER_ONLY
     when: StartCondition = NOW
 
     def build_refusal(self, reason: str) -> SendPromptResult:
-        return SendPromptResult(good=False, sentence=f"Not sent: {reason}", refusal=reason)
+        return SendPromptResult(succeeded=False, sentence=f"Not sent: {reason}", refusal=reason)
 
 
 @frozen
@@ -148,13 +149,14 @@ class CompleteWord(Command[Completions], name="complete_word", access=READS):
     word: str
 
 
+@json_keys(succeeded="good")
 @frozen
 class AttachmentReport(CommandResult):
     """What would become of a prompt's attachments and mentions if it were sent to its agent now."""
 
-    good: bool
+    succeeded: bool
     sentence: str = ""
-    """If `good`: what the agent would get only as text, for the user to read before sending."""
+    """If `succeeded`: what the agent would get only as text, for the user to read before sending."""
     missing: tuple[str, ...] = ()
     """The tags of the attachments that the sender must upload first."""
     as_paths: bool = False
@@ -162,7 +164,7 @@ class AttachmentReport(CommandResult):
 
     @classmethod
     def failure(cls, reason: str) -> Self:
-        return cls(good=False, sentence=reason)
+        return cls(succeeded=False, sentence=reason)
 
 
 @frozen

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import field
 from typing import Self
 
-from sot_tui.base.json_values import OMITTED_IF_EMPTY
+from sot_tui.base.json_values import OMITTED_IF_EMPTY, json_keys
 from sot_tui.engine.command_types import released_texts
 from sot_tui.engine.command_types.command import USER_ONLY, WRITES, Command, CommandOutcome, CommandResult
 from sot_tui.engine.command_types.frozen_dataclass import frozen
@@ -52,13 +52,14 @@ class PullRequestFeedbackPreview:
     notes: tuple[str, ...] = ()
 
 
+@json_keys(succeeded="good")
 @frozen
 class PullRequestJobProgress(CommandResult):
     """The progress of a background pull request command, and its result once it is done."""
 
     id: str = ""
     done: bool = False
-    good: bool = True
+    succeeded: bool = True
     sentence: str = ""
     """What the job is doing, or how it ended."""
     output: tuple[str, ...] = ()
@@ -75,7 +76,7 @@ class PullRequestJobProgress(CommandResult):
 
     @classmethod
     def failure(cls, reason: str) -> Self:
-        return cls(done=True, good=False, sentence=reason)
+        return cls(done=True, succeeded=False, sentence=reason)
 
 
 @frozen

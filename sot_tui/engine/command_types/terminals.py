@@ -7,7 +7,7 @@ from typing import Self
 
 from sot_tui.agents import catalog
 from sot_tui.agents.conversations import PastConversation  # noqa: TC001  (the socket reads a command by its types)
-from sot_tui.base.json_values import OMITTED_IF_EMPTY
+from sot_tui.base.json_values import OMITTED_IF_EMPTY, json_keys
 from sot_tui.engine.command_types import released_texts
 from sot_tui.engine.command_types.command import (
     READS,
@@ -20,11 +20,12 @@ from sot_tui.engine.command_types.command import (
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 
 
+@json_keys(succeeded="good")
 @frozen
 class StartRowResult(CommandResult):
-    """The result of starting a terminal: whether that worked (`good`), a message for the user, and the details."""
+    """The result of starting a terminal: whether that worked (`succeeded`), a message for the user, and the details."""
 
-    good: bool
+    succeeded: bool
     sentence: str
     row: str = ""
     """The id of the new row."""
@@ -61,7 +62,7 @@ class StartRowResult(CommandResult):
 
     @classmethod
     def failure(cls, reason: str) -> Self:
-        return cls(good=False, sentence=reason)
+        return cls(succeeded=False, sentence=reason)
 
 
 @frozen

@@ -255,7 +255,7 @@ async def _find_folders_to_resume_in(
 @command_handler(CreateFolderForResume, rescan=False)
 async def _create_folder_for_resume(context: CommandContext, command: CreateFolderForResume) -> CommandOutcome:
     await context.in_thread(substitute_folder.create_substitute_folder, context.environ, command.folder)
-    return CommandOutcome(good=True)
+    return CommandOutcome(succeeded=True)
 
 
 def read_conversation_page(request: ReadConversationPage) -> ConversationPage:

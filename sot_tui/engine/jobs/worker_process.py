@@ -81,7 +81,7 @@ class WorkerLauncher:
 
     async def _remove_agent(self, row: str) -> None:
         outcome = await CommandContext(self._core).run_command(StopAgentTerminal(row, remove=True))
-        if not outcome.good:
+        if not outcome.succeeded:
             raise RefusedError(outcome.sentence)
 
 

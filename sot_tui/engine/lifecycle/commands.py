@@ -93,7 +93,7 @@ async def _reject_task(context: CommandContext, command: RejectTask) -> CommandO
     is_at_rest = not has_tries if status.is_being_checked else status.is_finished
     if agent.row and not (is_at_rest or agent.ended):
         ended = await context.run_command(StopAgentTerminal(agent.row.id, remove=False))
-        if not ended.good:
+        if not ended.succeeded:
             return ended
         snapshot = await _require_snapshot(context, agent)
     elif not agent.row and (status.phase is Phase.WORKING or agent.status(now).is_mid_turn):

@@ -95,8 +95,12 @@ class TaskMailService:
             if self._is_due(agent.id, str(agent.mail.total)):
                 places.expect_turn(agent.id)
                 outcome = await CommandContext(core).run_command(ResumeRow(agent.workspace_id))
-                result = "resumed to read its mail" if outcome.good else f"not resumed for its mail: {outcome.sentence}"
-                core.log_event(EventTopic.WAKE, f"{labels.display_name(core.fleet, agent)}: {result}", outcome.good)
+                result = (
+                    "resumed to read its mail" if outcome.succeeded else f"not resumed for its mail: {outcome.sentence}"
+                )
+                core.log_event(
+                    EventTopic.WAKE, f"{labels.display_name(core.fleet, agent)}: {result}", outcome.succeeded
+                )
                 return
 
     async def _close_questions(self, agents: list[AgentView]) -> None:

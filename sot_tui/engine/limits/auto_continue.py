@@ -123,7 +123,7 @@ class AutoContinuer:
                 await self._records.save(agent, self._mark_handled(agent, record, now))
                 return f"still fails after {MAX_RETRIES} retries"
             outcome = await self._queue_continue(agent, record)
-            if not outcome.good:
+            if not outcome.succeeded:
                 self._refused.add(agent.id)
                 return f"is not continued: {outcome.reason}"
         return ""
@@ -145,7 +145,7 @@ class AutoContinuer:
             continuation = Continuation(now + delay, session_id, record.retries + 1, MAX_RETRIES)
         handled = self._mark_handled(agent, record, now)
         outcome = await self._prompts.send_continue(agent.id, continuation._replace(stopped_turn=handled.handled_turn))
-        if outcome.good:
+        if outcome.succeeded:
             # While an earlier "continue" is being sent, no other is queued. That one may have led to this stop.
             if (await self._prompts.wait_until_running()).has_accepted(outcome.id):
                 record = handled._replace(retries=continuation.retry)

@@ -85,7 +85,7 @@ class UsageLimitHandler:
         }
         due = {agent: since for agent, since in due.items() if not self._was_told(agent, since)}
         if not due:
-            return CommandOutcome(good=False, sentence="No agent is ready to continue")
+            return CommandOutcome(succeeded=False, sentence="No agent is ready to continue")
         later = {agent for agent in due if command.at_reset and agent.status(now).until > now}
         self._continued |= {agent.id: since for agent, since in due.items() if agent not in later}
         outcomes = await asyncio.gather(
@@ -98,7 +98,7 @@ class UsageLimitHandler:
         )
         failures = []
         for agent, outcome in zip(due, outcomes, strict=True):
-            if not outcome.good:
+            if not outcome.succeeded:
                 self._continued.pop(agent.id, None)
                 failures.append(f"{labels.display_name(fleet, agent)} ({outcome.sentence})")
         count = pluralize(len(due), "agent")
@@ -117,7 +117,7 @@ class UsageLimitHandler:
 
     async def _continue_at_reset(self, agent: AgentView) -> CommandOutcome:
         outcome = await self._core.get(AutoContinuer).continue_at_reset(agent)
-        return CommandOutcome(outcome.good, outcome.reason)
+        return CommandOutcome(outcome.succeeded, outcome.reason)
 
     async def _resume_and_send_continue_prompt(
         self, rows: RowManager, agent: AgentView, caller_pid: int
@@ -127,10 +127,10 @@ class UsageLimitHandler:
         if row and agent.ended:
             resumed = await rows.restarts.restart_agent(row.id, caller_pid)
             if isinstance(resumed, TerminalRequestRefused):
-                return CommandOutcome(good=False, sentence=resumed.sentence)
+                return CommandOutcome(succeeded=False, sentence=resumed.sentence)
             queue = (await self._prompts.wait_until_running()).queues.get(agent.queue_key)
             if queue and queue.prompts[0].first_task and not queue.paused:  # it never began
-                return CommandOutcome(good=True)
+                return CommandOutcome(succeeded=True)
         elif row:
             await keyboard.close_usage_limit_dialog(rows, row.id)
         now = self._core.home.clock.now()
@@ -144,29 +144,29 @@ class UsageLimitHandler:
             ignores_limit=not would_be_told_twice or agent.status(now).until > now,
             wait=True,
         )
-        return CommandOutcome(outcome.good, outcome.reason)
+        return CommandOutcome(outcome.succeeded, outcome.reason)
 
     async def change_account(self, rows: RowManager, command: ChangeAccount) -> CommandOutcome:
         """Restart an agent under another account, and tell it to continue if a usage limit had stopped it."""
         core = self._core
         row = rows.find_terminal(command.row)
         if row is None:
-            return CommandOutcome(good=False, sentence="That agent is gone")
+            return CommandOutcome(succeeded=False, sentence="That agent is gone")
         environ = rows.get_start_environment(row.id) or core.environ
         if error := await self._blocking(explain_account_change_refusal, core.home, row, command.account, environ):
-            return CommandOutcome(good=False, sentence=error)
+            return CommandOutcome(succeeded=False, sentence=error)
         agent = get_roster(core.fleet).find_in_terminal(row.id)
         was_limited = agent and agent.status(core.home.clock.now()).state is State.LIMITED
         copy_conversation = partial(copy_conversation_to_account, core.home, row, command.account)
         if refused := await rows.restarts.change_account(row.id, command.account, command.asker, copy_conversation):
-            return CommandOutcome(good=False, sentence=refused.sentence)
+            return CommandOutcome(succeeded=False, sentence=refused.sentence)
         if was_limited:
             outcome = await self._prompts.send_continue(
                 make_terminal_agent_id(row.id), None, ignores_limit=True, wait=True
             )
-            if not outcome.good:
+            if not outcome.succeeded:
                 return CommandOutcome.failure(f"Moved {row.label}, but did not continue it. {outcome.sentence}")
-        return CommandOutcome(good=True, sentence=f"Moved {row.label} to the account {command.account}")
+        return CommandOutcome(succeeded=True, sentence=f"Moved {row.label} to the account {command.account}")
 
 
 @command_handler(ContinueStoppedAgents, log=EventTopic.ROW)
@@ -190,7 +190,7 @@ async def _plan_hand_over(context: CommandContext, command: PlanHandOver) -> Han
 @command_handler(HandOverWork, log=EventTopic.ROW)
 async def _hand_over_work(context: CommandContext, command: HandOverWork) -> CommandOutcome:
     try:
-        return CommandOutcome(good=True, sentence=await context.get(HandOverService).request(command))
+        return CommandOutcome(succeeded=True, sentence=await context.get(HandOverService).request(command))
     except UnreadableError as error:
         return command.build_refusal(error.message)
 

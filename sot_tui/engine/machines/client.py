@@ -58,7 +58,7 @@ class LateCommandResultNotice(NamedTuple):
     """A notice that tells the user the outcome of a command whose reply was lost with the connection."""
 
     text: str
-    good: bool
+    succeeded: bool
     command: Command[Any]
     ran: bool | None
     """Whether the daemon ran the command; None if that cannot be known."""
@@ -387,7 +387,7 @@ class RemoteEngineClient:
         else:
             text = f"{subject} did not arrive, and nothing was done"
         for show in tuple(self._notice_listeners):
-            show(LateCommandResultNotice(text, bool(ran and getattr(result, "good", True)), command, ran))
+            show(LateCommandResultNotice(text, bool(ran and getattr(result, "succeeded", True)), command, ran))
 
     def _start_task(self, work: Any) -> asyncio.Task[Any]:
         task = asyncio.create_task(work, name="sot-machine-task")

@@ -67,7 +67,7 @@ async def _send_back(context: CommandContext, command: SendBackTasks) -> Command
             if tasks[position].is_conflict or (merge and merge.is_held):
                 await context.get(VersionTracker).keep_through_resolution(agent, prompt_id)
             sent = await context.run_command(SendPrompt(agent.id, prompt, prompt_id, when=when))
-            if not sent.good:
+            if not sent.succeeded:
                 name = labels.display_name(core.fleet, agent)
                 return CommandOutcome.failure(f"{name} and those after it were not prompted: {sent.reason}")
         if merge and not merge.is_pending:
@@ -77,4 +77,4 @@ async def _send_back(context: CommandContext, command: SendBackTasks) -> Command
     if waiting:
         verb = "waits" if waiting == 1 else "wait"
         sentence += f"; {waiting} {verb} for the one before"
-    return CommandOutcome(good=True, sentence=sentence)
+    return CommandOutcome(succeeded=True, sentence=sentence)

@@ -33,7 +33,7 @@ async def resume_undone_tasks(context: CommandContext, commit: str, asker: int) 
         started = await context.run_command(
             CreateRow("", task.folder, task.kind, past=past, title=task.title, asker=asker)
         )
-        if started.good:
+        if started.succeeded:
             count += 1
             still_merged = {agent_id: other for agent_id, other in core.fleet.merged_tasks.items() if agent_id != key}
             core.update_fleet(merged_tasks=still_merged)

@@ -315,10 +315,12 @@ class PhoneButtonService:
             offer.taps += (message_id,)
             self._offers.mark_button_tap_handled(offer, TEST_TAP_MESSAGE)
         elif reason := self._offers.accept_button_tap(offer, message_id, waiting, self._home.clock.now()):
-            core.apply_event(LogOnlyEvent(EventTopic.ANSWER, f"{LOG_PREFIX}: {offer.title}: {reason}", good=False))
+            core.apply_event(LogOnlyEvent(EventTopic.ANSWER, f"{LOG_PREFIX}: {offer.title}: {reason}", succeeded=False))
         elif not await self._is_button_still_valid(waiting[offer.need], offer, number):
             self._offers.mark_button_tap_handled(offer, CHANGED)
-            core.apply_event(LogOnlyEvent(EventTopic.ANSWER, f"{LOG_PREFIX}: {offer.title}: {CHANGED}", good=False))
+            core.apply_event(
+                LogOnlyEvent(EventTopic.ANSWER, f"{LOG_PREFIX}: {offer.title}: {CHANGED}", succeeded=False)
+            )
         elif number < 0:  # this button only asks for a second, confirming push
             offer.awaits_confirmation = True
             self._offers.mark_button_tap_handled(offer, "")
@@ -327,7 +329,7 @@ class PhoneButtonService:
             await self._save_offered_buttons()
             outcome = await self._requests.answer(waiting[offer.need], number)
             self._offers.mark_button_tap_handled(
-                offer, "" if outcome.good else f"Too late or refused: {sanitize_line(outcome.sentence, 400)}"
+                offer, "" if outcome.succeeded else f"Too late or refused: {sanitize_line(outcome.sentence, 400)}"
             )
         await self._save_offered_buttons()
         self._changed.set()

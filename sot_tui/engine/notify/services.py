@@ -95,7 +95,10 @@ class NotificationServices:
                     now = self._home.clock.now()
                     at = None if decision.at is None or decision.at > now else decision.at
                     self._core.log_event(
-                        EventTopic.PUSH if decision.pushed else EventTopic.UNPUSHED, decision.message, decision.good, at
+                        EventTopic.PUSH if decision.pushed else EventTopic.UNPUSHED,
+                        decision.message,
+                        decision.succeeded,
+                        at,
                     )
                 self.following_decisions.set()
                 mark_healthy()

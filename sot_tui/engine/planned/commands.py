@@ -84,7 +84,7 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
     environ = agent_choice.choose_environment(command, command.agent, shell.call)
     async with _open_store(context) as store:
         if command.id in store.contents.plans:
-            return TaskPlan(good=True, sentence="These tasks were already planned")
+            return TaskPlan(succeeded=True, sentence="These tasks were already planned")
         parse_tries(str(command.tries))
         if command.time_limit is None:
             command = replace(command, time_limit=int(core.settings.config.get_seconds("time_limit")))
@@ -124,7 +124,7 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
     tasks = [one.task for one in stored]
     shown = tasks[command.shown - 1] if 0 < command.shown <= len(tasks) else None
     return TaskPlan(
-        good=True,
+        succeeded=True,
         sentence=await _describe_night(context, command, warnings, list(choice.agents)),
         tasks=tuple(task._replace(text=task.title) for task in tasks),
         warnings=warnings,
@@ -219,7 +219,7 @@ async def _change_task(context: CommandContext, command: ChangeTask) -> CommandO
         order.insert(min(len(order), max(0, index + command.step)), stored._replace(task=task))
         pairs = zip(order, positions, strict=True)
         await store.save(*(other._replace(task=other.task._replace(position=position)) for other, position in pairs))
-    return CommandOutcome(good=True)
+    return CommandOutcome(succeeded=True)
 
 
 def _replace_text(task: PlannedTask, text: str) -> PlannedTask:
@@ -243,7 +243,7 @@ async def _cancel_task(context: CommandContext, command: CancelTask) -> CommandO
         ids = [other.id for other in waiting if other.is_in_list_of(task)] if command.whole_list else [task.id]
         await store.save(removed=ids)
     what = f"{len(ids)} planned tasks" if ids[1:] else f"the planned task {task.listed_as}"
-    return CommandOutcome(good=True, sentence=f"Cancelled {what}")
+    return CommandOutcome(succeeded=True, sentence=f"Cancelled {what}")
 
 
 @command_handler(EnterTask, rescan=False)
@@ -251,11 +251,11 @@ async def _enter_task(context: CommandContext, command: EnterTask) -> CommandOut
     row = context.core.fleet.rows.get(command.row)
     if row and row.last_session:
         outcome = await context.run_command(ResumeRow(command.row))
-        if not outcome.good:
+        if not outcome.succeeded:
             return outcome
     async with _open_store(context) as store:
         await store.mark_entered(command.row)
-    return CommandOutcome(good=True)
+    return CommandOutcome(succeeded=True)
 
 
 async def _run_planned_tasks(core: EngineCore, mark_healthy: Callable[[], None]) -> None:

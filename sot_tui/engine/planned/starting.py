@@ -122,7 +122,7 @@ class TaskStart:
             await core.pool.run(partial(marks.update_preferences, agent_id, {"name": task.name}))
         prompt = await build_first_prompt(core, task, self._environ)
         sent = await send_first_task(self._context, agent_id, prompt, task.prompt_id)
-        if not sent.good:
+        if not sent.succeeded:
             raise RefusedError(sent.reason)
         core.get(Places).expect_turn(agent_id)
         return row
@@ -156,7 +156,7 @@ class TaskStart:
         result = await start_terminal(core, self._rows, request, self._environ)
         if result.code == "unsupported_agent_on_this_host" and result.cause:
             raise _ProgramNotFound(result.sentence, result.cause)
-        if not result.good:
+        if not result.succeeded:
             raise RefusedError(result.sentence)
         return result.row
 

@@ -112,7 +112,7 @@ def _build_report(core: EngineCore, addressee: Addressee, text: str) -> Attachme
     if absent := [name for name, is_absent in mentions.items() if is_absent]:
         warnings.append(f"There is no file {', '.join(absent[:3])}")
     missing = tuple(attachment.tag for attachment in open_attachment_store(core).list_missing(text))
-    return AttachmentReport(good=True, sentence=". ".join(warnings), missing=missing, as_paths=as_paths)
+    return AttachmentReport(succeeded=True, sentence=". ".join(warnings), missing=missing, as_paths=as_paths)
 
 
 @command_handler(CheckAttachments, rescan=False)
@@ -124,7 +124,7 @@ async def _check_attachments(context: CommandContext, command: CheckAttachments)
 @command_handler(UploadAttachment, rescan=False)
 async def _receive_attachment(context: CommandContext, command: UploadAttachment) -> CommandOutcome:
     await context.core.run_in_thread("prompts", lambda: open_attachment_store(context.core).receive(command.part))
-    return CommandOutcome(good=True)
+    return CommandOutcome(succeeded=True)
 
 
 async def _remove_unused_copies(core: EngineCore, mark_healthy: Callable[[], None]) -> None:

@@ -83,8 +83,8 @@ class FirstTaskSender:
         """
         prompt = replace(command, id=command.id or os.urandom(16).hex())
         outcome = await self._dispatcher.accept(prompt)
-        if outcome.good:
-            return SendPromptResult(good=True, sentence=outcome.sentence, id=prompt.id)
+        if outcome.succeeded:
+            return SendPromptResult(succeeded=True, sentence=outcome.sentence, id=prompt.id)
         row = self._core.fleet.rows.get(parse_terminal_id(command.to))
         draft = SavedDraft(
             UNSENT_PROMPT + prompt.id, to="", text=prompt.text, about="First task", refused=outcome.sentence
@@ -97,7 +97,7 @@ class FirstTaskSender:
                 self._send_once_agent_registers(row.id, prompt, draft.slot, draft_outcome)
             )
         return SendPromptResult(
-            good=True, sentence="It cannot be prompted, so the task is sent as a message", id=prompt.id
+            succeeded=True, sentence="It cannot be prompted, so the task is sent as a message", id=prompt.id
         )
 
     async def _send_once_agent_registers(
@@ -123,7 +123,7 @@ class FirstTaskSender:
         mail = SendMessage(handle, open_attachment_store(self._core).expand(prompt.text).texts[0])
         command: Command[Any] = mail if handle else replace(prompt, first_task=False, attach=True)
         outcome = await self._run_command(command)
-        if outcome.good:
+        if outcome.succeeded:
             await self._run_command(DeleteDraft(slot))
         else:
             self._report_failure(outcome.sentence, draft_outcome)
@@ -133,6 +133,6 @@ class FirstTaskSender:
         return agent is not None and agent.accepts_prompts
 
     def _report_failure(self, reason: str, draft_outcome: CommandOutcome) -> SendPromptResult:
-        message = f"{reason}. {'The task is kept as a draft' if draft_outcome.good else draft_outcome.sentence}"
-        self._core.apply_event(LogOnlyEvent(EventTopic.NOTICE, message, good=False))
-        return SendPromptResult(good=False, sentence=message)
+        message = f"{reason}. {'The task is kept as a draft' if draft_outcome.succeeded else draft_outcome.sentence}"
+        self._core.apply_event(LogOnlyEvent(EventTopic.NOTICE, message, succeeded=False))
+        return SendPromptResult(succeeded=False, sentence=message)

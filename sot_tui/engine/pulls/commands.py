@@ -165,7 +165,7 @@ async def _run_pull_request_step(context: CommandContext, command: RunPlannedPul
 
     async def log_result(job: PullRequestJobProgress) -> None:
         line = f"{event_log.describe_command_origin(context.origin)}: {folder}: {job.sentence}"
-        context.core.log_event(EventTopic.MERGE, line, job.good)
+        context.core.log_event(EventTopic.MERGE, line, job.succeeded)
         await _publish_pull_request_statuses(context)
 
     request = {"task": "run", "folder": folder, "command": command}
@@ -188,7 +188,7 @@ async def _wait_for_pull_request_job(context: CommandContext, command: WaitForPu
 @command_handler(CancelPullRequestJob, rescan=False)
 async def _cancel_pull_request_job(context: CommandContext, command: CancelPullRequestJob) -> CommandOutcome:
     context.get(PullRequestJobs).cancel(command.id)
-    return CommandOutcome(good=True)
+    return CommandOutcome(succeeded=True)
 
 
 @command_handler(MarkPullRequestFeedbackHandled, rescan=False)
@@ -200,4 +200,4 @@ async def _mark_feedback_handled(context: CommandContext, command: MarkPullReque
     except OSError as error:
         raise RefusedError(f"The feedback could not be marked as handled: {describe_error(error)}") from error
     await _publish_pull_request_statuses(context)
-    return CommandOutcome(good=True)
+    return CommandOutcome(succeeded=True)

@@ -39,7 +39,7 @@ from sot_tui.work.working_copy import isolation, question
 @command_handler(RefreshGitStatus, rescan=False)
 async def _refresh_git_status(context: CommandContext, command: RefreshGitStatus) -> CommandOutcome:
     context.get(GitStatusService).prioritize_selected_folder(command.folder)
-    return CommandOutcome(good=True)
+    return CommandOutcome(succeeded=True)
 
 
 @command_handler(LoadReview, rescan=False)
@@ -61,7 +61,7 @@ async def _read_file_lines(context: CommandContext, command: ReadFileLinesForDif
 async def _save_review_comment(context: CommandContext, command: SaveReviewComment) -> CommandOutcome:
     await context.get(ReviewService).update_review(command.folder, lambda store: store.save_comment(command.comment))
     await context.get(ReviewerService).recount_findings(command.folder)
-    return CommandOutcome(good=True)
+    return CommandOutcome(succeeded=True)
 
 
 @command_handler(RequestReview, log=EventTopic.ROW, rescan=False)
@@ -69,7 +69,7 @@ async def _request_review(context: CommandContext, command: RequestReview) -> Co
     review = await context.get(ReviewerService).request(
         command.folder, command.reviewer, after_check=command.after_check, caller_pid=command.asker
     )
-    return CommandOutcome(good=True, sentence=review.describe())
+    return CommandOutcome(succeeded=True, sentence=review.describe())
 
 
 @command_handler(CancelReview, log=EventTopic.ROW, rescan=False)
@@ -84,7 +84,7 @@ async def _mark_changes_reviewed(context: CommandContext, command: MarkChangesRe
     await context.get(ReviewService).update_review(
         command.folder, lambda store: store.save_last_reviewed_version(version)
     )
-    return CommandOutcome(good=True)
+    return CommandOutcome(succeeded=True)
 
 
 @command_handler(MarkFileViewed, rescan=False)
@@ -92,7 +92,7 @@ async def _mark_file_viewed(context: CommandContext, command: MarkFileViewed) ->
     await context.get(ReviewService).update_review(
         command.folder, lambda store: store.set_viewed_mark(command.fingerprint, viewed=command.viewed)
     )
-    return CommandOutcome(good=True)
+    return CommandOutcome(succeeded=True)
 
 
 @command_handler(ReadProjectQuestion, rescan=False)
@@ -137,4 +137,4 @@ async def _answer_project_question(context: CommandContext, command: AnswerProje
         context.get(BaseTrials).start(before.folder, context.origin.pid)
         warnings.append("trying the check on the base")
     done = f"{'Saved' if command.answer else 'Did not change'} the settings of {os.path.basename(command.folder)}"
-    return CommandOutcome(good=True, sentence="; ".join((done, *warnings[:1])))
+    return CommandOutcome(succeeded=True, sentence="; ".join((done, *warnings[:1])))

@@ -53,7 +53,7 @@ async def _create_terminal(context: CommandContext, command: CreateRow) -> Start
         if refusal:
             return build_refusal_result(TerminalRequestRefused("bad_agent", refusal))
     result = await _prepare_and_start_terminal(context, rows, command)
-    if result.good:
+    if result.succeeded:
         context.get(TerminalServices).forget_interrupted_turn(result.row)
         key = make_terminal_agent_id(result.row)
         # The queued prompts were written for another conversation.
@@ -113,15 +113,15 @@ async def _open_shell(context: CommandContext, command: command_types.OpenShell)
             wanted = NewTerminalSpec(os.path.basename(folder), folder, beside=folder)
         else:
             return StartRowResult(
-                good=False, sentence="that agent is gone; no shell was opened", code="unknown_workspace"
+                succeeded=False, sentence="that agent is gone; no shell was opened", code="unknown_workspace"
             )
         for existing in rows.list_rows():
             if existing.beside == wanted.beside and existing.phase not in {*FINAL_PHASES, TerminalPhase.ENDING}:
-                return StartRowResult(good=True, sentence="", row=existing.id)
+                return StartRowResult(succeeded=True, sentence="", row=existing.id)
         shell = await rows.create_terminal(replace(wanted, asker=command.asker, size=command.size))
     if isinstance(shell, TerminalRequestRefused):
         return build_refusal_result(shell)
-    return StartRowResult(good=True, sentence=f"opened a shell in {shell.cwd}", row=shell.id)
+    return StartRowResult(succeeded=True, sentence=f"opened a shell in {shell.cwd}", row=shell.id)
 
 
 @command_handler(command_types.StopAgentTerminal, log=EventTopic.ROW)
@@ -140,7 +140,7 @@ async def _stop_agent_or_remove_terminal(
         return CommandOutcome.failure(ended.sentence)
     context.get(TerminalServices).forget_interrupted_turn(command.row)
     status = "is removed" if command.remove else "has ended; it stays in the list"
-    return CommandOutcome(good=True, sentence=f"agent '{row.label}' {status}")
+    return CommandOutcome(succeeded=True, sentence=f"agent '{row.label}' {status}")
 
 
 @command_handler(command_types.ResumeRow, log=EventTopic.ROW)
@@ -149,7 +149,7 @@ async def _resume_terminal(context: CommandContext, command: command_types.Resum
     row = await rows.restarts.restart_agent(command.row, command.asker, command.size)
     if isinstance(row, TerminalRequestRefused):
         return CommandOutcome.failure(row.sentence)
-    return CommandOutcome(good=True, sentence=f"agent '{row.label}' is running again")
+    return CommandOutcome(succeeded=True, sentence=f"agent '{row.label}' is running again")
 
 
 @command_handler(command_types.GetResumeCommand, rescan=False)
@@ -177,7 +177,7 @@ async def _list_branches(
 async def _list_shell_warnings(context: CommandContext, command: command_types.ListShellWarnings) -> CommandOutcome:
     read_shell = context.get(CallerEnvironmentResolver).read_shell
     shell = await read_shell(command.asker, command.folder, catalog.SHELL.key, preview=True)
-    return CommandOutcome(good=True, sentence=". ".join(shell.notes))
+    return CommandOutcome(succeeded=True, sentence=". ".join(shell.notes))
 
 
 @command_handler(command_types.ListFolders, rescan=False)
@@ -272,5 +272,5 @@ async def switch_conversation(rows: RowManager, request: CreateRow) -> StartRowR
         refusal = await rows.change_launch_settings(row.id, past=request.past, **changes)
         row = refusal or await rows.restarts.restart_agent(row.id, request.asker, request.size)
     if isinstance(row, TerminalRequestRefused):
-        return StartRowResult(good=False, sentence=row.sentence, code=row.code)
-    return StartRowResult(good=True, sentence=f"agent '{row.label}' switched to another conversation", row=row.id)
+        return StartRowResult(succeeded=False, sentence=row.sentence, code=row.code)
+    return StartRowResult(succeeded=True, sentence=f"agent '{row.label}' switched to another conversation", row=row.id)

@@ -69,11 +69,11 @@ async def start_terminal(
             log_warnings(core, [error.message])
     handle_text = f" of @{plan.handle}" if plan.handle else ""
     sentence = f"started agent '{row.label}'{handle_text} in {row.cwd}"
-    return StartRowResult(good=True, sentence=sentence, row=row.id, warnings=row.notes)
+    return StartRowResult(succeeded=True, sentence=sentence, row=row.id, warnings=row.notes)
 
 
 def build_refusal_result(refusal: TerminalRequestRefused) -> StartRowResult:
-    return StartRowResult(good=False, sentence=refusal.sentence, code=refusal.code, cause=refusal.cause)
+    return StartRowResult(succeeded=False, sentence=refusal.sentence, code=refusal.code, cause=refusal.cause)
 
 
 def log_warnings(core: EngineCore, warnings: Iterable[str]) -> None:

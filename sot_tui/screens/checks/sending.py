@@ -22,6 +22,6 @@ async def send_failure(machine: WindowState, line: AgentListEntry, check: WorkCh
             machine, line.identity, prompt, source, "the failure", from_merge=False
         )
         machine.show_command_result(outcome)
-        return outcome.good
+        return outcome.succeeded
 
     return await wait_until_queued(machine, line, start_sending(machine, send()))

@@ -219,7 +219,7 @@ class HandOverDialog(Dialog[Target | None]):
             outcome = await self.window_state.client.run_command(command)
         finally:
             self._is_sending = False
-        if outcome.good:
+        if outcome.succeeded:
             await self._keep_draft("")
         elif self.is_open:
             self._show_error(outcome.sentence)

@@ -83,7 +83,7 @@ class TextAnswerDialog(Dialog[bool]):
             outcome = await sending.send_answer(window_state, self._line, self._question, keys, "" if keys else text)
         finally:
             self._is_sending = False
-        if outcome.good:
+        if outcome.succeeded:
             window_state.unsent_answers.pop(self._request.id, None)
             draft = window_state.drafts.get(self._slot)
             if draft:

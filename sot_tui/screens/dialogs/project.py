@@ -251,7 +251,7 @@ class ProjectDialog(YesNoDialog[bool]):
         choices = (when != "merge", when == "untested") if self._when.is_attached else ()
         command = AnswerProjectQuestion(self._question.folder, answer, *choices)
         outcome = await self.window_state.client.run_command(command)
-        if not outcome.good:
+        if not outcome.succeeded:
             self._show_error(outcome.sentence)
         elif self.is_active:
             self.dismiss(result=True)

@@ -186,7 +186,7 @@ class LockRecoveryDialog(YesNoDialog[None]):
         finally:
             self._busy = False
         self.window_state.show_command_result(
-            CommandOutcome(good=answer.what is not LockRecoveryStatus.REFUSED, sentence=answer.sentence)
+            CommandOutcome(succeeded=answer.what is not LockRecoveryStatus.REFUSED, sentence=answer.sentence)
         )
         if not self.is_open:
             return

@@ -57,7 +57,7 @@ class AgentStarter:
         ):
             return None
         result = await self._request_start(request)
-        if result.good:
+        if result.succeeded:
             await remember_prompt(request.task)
             return await self._announce_start(result, result.worktree or request.root)
         error = await self._prepare_retry(request, result)

@@ -106,7 +106,7 @@ async def _start_agent_resuming_conversation(
         return await _start_agent_resuming_conversation(
             screen, replace(original, root=folder), past, worktree_name, may_move=False
         )
-    if not result.good:
+    if not result.succeeded:
         window_state.show_error(result.sentence)
         return ""
     await window_state.wait_until_terminal_listed(result.row)
@@ -185,7 +185,7 @@ async def _offer_to_create_resume_folder(screen: BaseScreen[None], old_folder: s
         return ""
     outcome = await screen.window_state.client.run_command(CreateFolderForResume(folder))
     screen.window_state.show_command_result(outcome)
-    return folder if outcome.good else ""
+    return folder if outcome.succeeded else ""
 
 
 def _abbreviate_home(screen: BaseScreen[None], folder: str) -> str:

@@ -82,7 +82,7 @@ async def reject(state: WindowState, line: AgentListEntry) -> bool:
     """Reject a task, and return whether that worked. If it did not, say why."""
     _clear_marks(state, line)
     outcome = await state.machine_state_for_entry(line).client.run_command(RejectTask(line.agent.id))
-    if not outcome.good:
+    if not outcome.succeeded:
         state.show_error(f"{line.caption} is not rejected. {outcome.sentence}")
         return False
     await state.poll_briefly_until_true(lambda: is_rejected(state.find_agent_list_entry(line.identity)))
@@ -107,7 +107,7 @@ async def take_back(state: WindowState, line: AgentListEntry) -> bool:
     was_rejected = is_rejected(line)
     if was_rejected:
         outcome = await reopen(state, line)
-        if not outcome.good:
+        if not outcome.succeeded:
             state.show_error(f"{line.caption} is still rejected. {outcome.sentence}")
             return False
     else:
@@ -168,7 +168,7 @@ async def _hand_over_mark(state: WindowState, line: AgentListEntry) -> None:
     """
     machine = state.machine_state_for_entry(line)
     outcome = await machine.client.run_command(AcceptTask(line.agent.id, line.mark.accepted_version))
-    if outcome.good:  # the reply of another process can be ahead of its fleet
+    if outcome.succeeded:  # the reply of another process can be ahead of its fleet
         await machine.poll_briefly_until_true(lambda: _has_stored(machine, line))
     elif machine.outage:
         return
@@ -189,7 +189,7 @@ async def _take_back(state: WindowState, line: AgentListEntry, earlier: asyncio.
     if earlier:
         await earlier
     outcome = await reopen(state, line)
-    if not outcome.good:
+    if not outcome.succeeded:
         state.machine_state_for_entry(line).show_error(f"{line.caption} is still accepted. {outcome.sentence}")
 
 

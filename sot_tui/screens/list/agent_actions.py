@@ -96,7 +96,7 @@ class AgentActions(ActionGroup):
         failed = [
             f"{machine.machine}: {outcome.sentence}"
             for machine, outcome in zip(others, outcomes, strict=True)
-            if not outcome.good
+            if not outcome.succeeded
         ]
         if failed:
             self.window_state.show_error(f"Away mode is unchanged on {'; '.join(failed)}")

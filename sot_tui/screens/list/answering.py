@@ -263,7 +263,7 @@ async def confirm_and_send_answer(
     keys = window_state.ticks.list_ticked_option_keys(question) if answer.key == SUBMIT_KEY else (answer.key,)
     outcome = await sending.send_answer(window_state, line, question, keys)
     window_state.show_command_result(outcome)
-    return outcome.good
+    return outcome.succeeded
 
 
 async def _ask_user_to_confirm_answer(

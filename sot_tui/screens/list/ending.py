@@ -147,13 +147,13 @@ async def _discard_work(window_state: WindowState, agent: _AgentToEnd, command: 
     """Remove an agent, and then its worktree and branch."""
     name = agent.entry.caption
     outcome = await _end_agent(agent, remove=True)
-    if outcome.good:
+    if outcome.succeeded:
         window_state.marked.discard(agent.entry.identity)
         outcome = await agent.machine.client.run_command(command)
-        if not outcome.good:
+        if not outcome.succeeded:
             outcome = CommandOutcome.failure(f"Removed {name}, but its worktree stays: {outcome.sentence}")
         if agent.entry.machine:  # the message names a command to run there
-            outcome = CommandOutcome(outcome.good, f"On {agent.entry.machine}: {outcome.sentence}")
+            outcome = CommandOutcome(outcome.succeeded, f"On {agent.entry.machine}: {outcome.sentence}")
     window_state.show_command_result(outcome)
 
 
@@ -168,7 +168,7 @@ async def _end_agents_and_show_result(
     for group in (shells, [agent for agent in agents if agent not in shells]):
         outcomes = await asyncio.gather(*(_end_agent(agent, remove=remove) for agent in group))
         for agent, outcome in zip(group, outcomes, strict=True):
-            if outcome.good:
+            if outcome.succeeded:
                 ended.append(agent.entry.caption)
                 window_state.marked.discard(agent.entry.identity)
             else:

@@ -49,7 +49,7 @@ async def open_shell(
     # From a side shell, the new shell opens beside the same agent.
     beside = (row.beside or row.id) if row else agent.work_folder
     outcome = await window_state.client.run_command(OpenShell(beside, size))
-    if outcome.good and await window_state.wait_until_terminal_listed(outcome.row):
+    if outcome.succeeded and await window_state.wait_until_terminal_listed(outcome.row):
         focus.close_screens_and_select_entry(window_state.prefix_key_with_machine(make_terminal_agent_id(outcome.row)))
         focus.enter_terminal(origin=origin)
     else:

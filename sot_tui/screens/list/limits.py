@@ -88,7 +88,7 @@ async def _continue_before_reset(
             command = ContinueStoppedAgents(early=True)
         outcome = await window_state.client.run_command(command)
         window_state.show_command_result(outcome)
-        if outcome.good:
+        if outcome.succeeded:
             return
     facts = (resets, ("Stopped", pluralize(len(limited), "agent")))
     dialog = ConfirmDialog(window_state, "The limit has not reset yet. Try anyway?", facts, "Continue")
@@ -131,7 +131,7 @@ async def _move_agents_to_account(
         outcome = await window_state.client.run_command(ChangeAccount(key, target.account))
         moved = f"{count} agents" if count > 1 else line.caption
         window_state.show_success_or_error(outcome, f"Moved {moved} to the account {target.account}")
-        if not outcome.good:
+        if not outcome.succeeded:
             break
 
 

@@ -78,7 +78,7 @@ class PaneActions(ActionGroup):
 
         async def resume() -> None:
             outcome = await machine.client.run_command(EnterTask(row))
-            if not outcome.good:
+            if not outcome.succeeded:
                 machine.show_command_result(outcome)
                 return
             await machine.poll_briefly_until_true(self.selection.can_type_into_terminal)
@@ -103,7 +103,7 @@ class PaneActions(ActionGroup):
             outcome = await jump_to_tmux_pane(
                 self._screen.app, line.caption, session, show_way_back=not self._has_jumped
             )
-            if outcome.good:
+            if outcome.succeeded:
                 self._has_jumped = True
                 self._seen.mark_seen(line, explicit=False)
             else:
@@ -166,7 +166,7 @@ async def jump_to_tmux_pane(app: App[None], name: str, session: Session, *, show
 
     is_same_server = tmux_jump.is_in_same_tmux_server(session, os.environ)
     if os.environ.get("TMUX") and not is_same_server:  # tmux does not nest clients unless it is forced to
-        return CommandOutcome(good=False, sentence=explain_how_to_attach_to_session(name, session))
+        return CommandOutcome(succeeded=False, sentence=explain_how_to_attach_to_session(name, session))
     try:
         await asyncio.to_thread(tmux_jump.select_pane, session)
         hint = []
@@ -175,7 +175,7 @@ async def jump_to_tmux_pane(app: App[None], name: str, session: Session, *, show
         if is_same_server:
             await asyncio.to_thread(tmux_jump.switch_client, session, hint)
         elif await editor.suspend_dashboard_and_run_program(app, tmux_jump.build_tmux_attach_command(session) + hint):
-            return CommandOutcome(good=False, sentence=explain_how_to_attach_to_session(name, session))
+            return CommandOutcome(succeeded=False, sentence=explain_how_to_attach_to_session(name, session))
     except tmux_jump.TmuxError as error:
-        return CommandOutcome(good=False, sentence=f"Cannot go to {name}: {error}")
-    return CommandOutcome(good=True)
+        return CommandOutcome(succeeded=False, sentence=f"Cannot go to {name}: {error}")
+    return CommandOutcome(succeeded=True)

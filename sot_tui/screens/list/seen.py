@@ -62,9 +62,9 @@ class SeenWorkTracker:
             window_state.update_agent_marks(identity, unseen=False)
         if line.agent.has_unseen_result(window_state.now()):
             outcome = await window_state.mark_turn_seen(line.agent)
-            if not outcome.good:
+            if not outcome.succeeded:
                 self._history = [other for other in self._history if other != identity]
-            if not (outcome.good and line.agent.is_local):  # for another machine, this is only a request
+            if not (outcome.succeeded and line.agent.is_local):  # for another machine, this is only a request
                 window_state.show_command_result(outcome)
                 return
         if explicit and identity in self._history:

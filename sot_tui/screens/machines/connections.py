@@ -134,8 +134,8 @@ class MachineConnections:
 
     def _show_interrupted_command_result(self, state: WindowState, notice: LateCommandResultNotice) -> None:
         """Show the result of a command that was interrupted by a lost connection."""
-        state.show_command_result(CommandOutcome(notice.good, notice.text))
-        if notice.ran and notice.good:
+        state.show_command_result(CommandOutcome(notice.succeeded, notice.text))
+        if notice.ran and notice.succeeded:
             task = asyncio.create_task(update_drafts_after_late_success(state.drafts, state.machine, notice.command))
             self._draft_tasks.add(task)
             task.add_done_callback(self._draft_tasks.discard)

@@ -252,7 +252,7 @@ class DraftStore:
                 self._add_stored_draft(stored, machine)
         if not reload:
             for error in loaded.faults:
-                self._report(CommandOutcome(good=False, sentence=error))
+                self._report(CommandOutcome(succeeded=False, sentence=error))
         # Drop nothing after a failed read: an unreadable draft has not been sent or deleted.
         elif not loaded.faults:
             stored_names = {stored.slot for stored in loaded.drafts}
@@ -305,9 +305,9 @@ class DraftStore:
         draft.saved_at = format_timestamp(self._client.now())
         async with self._storage_lock:
             outcome = await self._client.run_command(SaveDraft(record))
-        if outcome.good and previous_name:
+        if outcome.succeeded and previous_name:
             outcome = await self._delete_stored_draft(previous_name, previous_machine)
-        if not outcome.good:
+        if not outcome.succeeded:
             draft.stored = None
             self._report(outcome)
 
@@ -344,7 +344,7 @@ class DraftStore:
         draft.sending = True
         try:
             if await self.was_sent_or_deleted_elsewhere(draft):
-                self._report(CommandOutcome(good=False, sentence=draft.send_error))
+                self._report(CommandOutcome(succeeded=False, sentence=draft.send_error))
                 return False
             sent_text = draft.text
             draft.send_error = ""
@@ -386,7 +386,7 @@ class DraftStore:
 
     async def _send_to_one_recipient(self, draft: Draft) -> tuple[bool, str, list[str]]:
         outcome = await self._run_command_on_machine(draft.sending_machine_name, SendMessage(draft.to, draft.text))
-        if outcome.good:
+        if outcome.succeeded:
             recipient = prefix_key_with_machine(draft.sending_machine_name, draft.to)
             self._filed_callback(recipient)
             return True, f"Delivered to {format_address(recipient)}", []
@@ -402,7 +402,7 @@ class DraftStore:
         draft.reached = result.reached
         tried = result.reached + len(result.failed)
         summary = f"Delivered to {result.reached} of {pluralize(tried, 'agent')}." if tried else result.sentence
-        return result.good, summary, [] if result.good else [summary, *result.failed]
+        return result.succeeded, summary, [] if result.succeeded else [summary, *result.failed]
 
     async def _send_to_each_recipient(self, draft: Draft) -> BroadcastResult:
         text = draft.text
@@ -411,7 +411,7 @@ class DraftStore:
         for recipient in recipients:
             machine, handle = split_machine_and_key(recipient)
             outcome = await self._run_command_on_machine(machine, SendMessage(handle, text))
-            if not outcome.good:
+            if not outcome.succeeded:
                 failed[recipient] = outcome.sentence
         reached = len(recipients) - len(failed)
         return BroadcastResult(not failed, "", tuple(failed.values()), tuple(failed) or recipients, reached)

@@ -148,7 +148,7 @@ class InboxScreen(MessageListScreen):
         """
         outcome = await self.window_state.client.run_command(MarkMessageBatchRead(page.batch))
         self.window_state.show_command_result(outcome)
-        if outcome.good and page.handle == self.handle:
+        if outcome.succeeded and page.handle == self.handle:
             self._listed_up_to = page.total
             self.show_selected_message()
 

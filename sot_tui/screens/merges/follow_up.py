@@ -48,7 +48,7 @@ async def send_fix_prompt(
         return CommandOutcome.failure(f"Not sent: {AGENT_REMOVED_MESSAGE}")
     await machine.mark_turn_seen(line.agent)  # before sending, because the agent may finish again immediately
     sent = await send_to_agent(machine, line, prompt, source)
-    if not sent.good:
+    if not sent.succeeded:
         return CommandOutcome.failure(format_command_failure("sent", sent.sentence, sent.code))
     failure = find_unresolved_merge(machine.fleet.merges, line.agent.id)
     if failure and not failure.is_pending:
@@ -56,7 +56,7 @@ async def send_fix_prompt(
     message = describe_successful_send(sent, subject, line.caption)
     if from_merge:
         message += f". Press {key_label_for('merge')} again when it has finished"
-    return CommandOutcome(good=True, sentence=message)
+    return CommandOutcome(succeeded=True, sentence=message)
 
 
 def list_tasks_to_send_back(machine: WindowState, failed: MergeQueueEntry) -> list[MergeQueueEntry]:

@@ -545,7 +545,7 @@ class MergeDialog(YesNoDialog[bool]):
         """Queue the merges. Then follow a single local merge in this dialog, or else close."""
         window_state = self.window_state
         outcome = await window_state.client.run_command(command)
-        if not outcome.good:
+        if not outcome.succeeded:
             self._busy_text = ""
             self._error = outcome.sentence
             self._update_display()
@@ -581,7 +581,7 @@ class MergeDialog(YesNoDialog[bool]):
         merge = self._find_running_merge()
         if merge and merge.state is MergeState.MERGED:
             self._running_batch = ""
-            self._close_with_message(CommandOutcome(good=True, sentence=merge.text))
+            self._close_with_message(CommandOutcome(succeeded=True, sentence=merge.text))
 
     @work(group="output", exit_on_error=False)
     async def _fetch_and_show_merge_progress(self) -> None:
@@ -631,7 +631,7 @@ class MergeDialog(YesNoDialog[bool]):
 
     def action_background(self) -> None:
         """Return to the list and leave the merge running."""
-        self._close_with_message(CommandOutcome(good=True))
+        self._close_with_message(CommandOutcome(succeeded=True))
 
     @work(group=OPENING, exit_on_error=False)
     async def action_reply(self) -> None:
@@ -665,7 +665,7 @@ class MergeDialog(YesNoDialog[bool]):
         self._close_or_show_error(outcome)
 
     def _close_or_show_error(self, outcome: CommandOutcome | None) -> None:
-        if outcome and outcome.good:
+        if outcome and outcome.succeeded:
             self._close_with_message(outcome)
         else:
             self._busy_text = ""

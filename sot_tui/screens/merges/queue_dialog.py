@@ -337,7 +337,7 @@ class MergeQueueDialog(Dialog[None]):
             if outcome is None:
                 return
             machine.show_command_result(outcome)
-            if outcome.good:
+            if outcome.succeeded:
                 await machine.poll_briefly_until_true(lambda: machine.fleet.merges.get(merge.id) != merge)
                 self.refresh_from_agent_snapshot()
                 failures = (key for key, other in self._merges.items() if other.merge.state is MergeState.FAILED)
@@ -365,7 +365,7 @@ class MergeQueueDialog(Dialog[None]):
             machine, merge = item
             outcome = await machine.client.run_command(DismissFinishedMerge(merge.id))
             machine.show_command_result(outcome)
-            await machine.poll_briefly_until_true(lambda: not outcome.good or merge.id not in machine.fleet.merges)
+            await machine.poll_briefly_until_true(lambda: not outcome.succeeded or merge.id not in machine.fleet.merges)
 
     def action_merge(self) -> None:
         item = self._selected_merge

@@ -69,7 +69,7 @@ async def _show_plan(screen: BaseScreen[Any], request: PlanTasks) -> str | Unpla
     ):
         return Unplanned.CANCELLED
     plan = await machine.client.run_command(replace(request, preview=True))
-    if not (plan.good and (plan.tasks or (plan.reading and plan.reading.lines))):
+    if not (plan.succeeded and (plan.tasks or (plan.reading and plan.reading.lines))):
         raise RefusedError(plan.sentence)
     if not screen.is_open:
         return Unplanned.CANCELLED

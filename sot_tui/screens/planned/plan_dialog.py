@@ -341,7 +341,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         plan = await self.window_state.client.run_command(replace(request, preview=True))
         if not self.is_open:
             return
-        if plan.good:
+        if plan.succeeded:
             self._show_text(BRIEFING_START.join(filter(None, (plan.shown_text, plan.shown_briefing))))
             # These ask for something once, so the next preview must not repeat them.
             self.show_plan(replace(request, shown=0, try_base=False, try_agent=""), plan)
@@ -475,7 +475,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
             as_read = self._reading.source
             source = source._replace(run=as_read.run, nested=as_read.nested)
         plan = await window_state.client.run_command(replace(self.request, source=source))
-        if not plan.good or not plan.tasks:
+        if not plan.succeeded or not plan.tasks:
             self._error = f"Not planned: {plan.sentence}"
             self._redraw()
             return

@@ -62,5 +62,5 @@ async def _cancel(screen: BaseScreen[None], tasks: Sequence[tuple[WindowState, P
     if choice:
         outcomes = [await machine.client.run_command(CancelTask(task.id, choice == 2)) for machine, task in tasks]
         count = pluralize(listed, "planned task") if choice == 2 else count
-        worst = min(outcomes, key=lambda outcome: outcome.good)
+        worst = min(outcomes, key=lambda outcome: outcome.succeeded)
         screen.window_state.show_success_or_error(worst, f"Removed {count}")

@@ -34,7 +34,7 @@ async def follow_trials(machine: WindowState, dialog: OpenPlan) -> None:
             has_begun = True
             # A correction that the user has made meanwhile must not be undone.
             is_outdated = dialog.request is not request or dialog.plan is not shown
-            if plan.good and not is_outdated:
+            if plan.succeeded and not is_outdated:
                 dialog.show_plan(request, plan)
         await asyncio.sleep(POLL_SECS)
 

@@ -39,13 +39,13 @@ async def ask_for_trust(screen: BaseScreen[Any], request: PlanTasks, project: st
         start = replace(start, arguments=dict(remembered.arguments).get(start.agent, ()), is_remembered=False)
     result = await machine.client.run_command(start)
     advice = "Answer its question"
-    if not result.good:
+    if not result.succeeded:
         result = await machine.client.run_command(OpenShell(project, request.size))
         advice = f"Run {start.agent} here"
     elif await _relay_questions(screen, request, start.agent, make_terminal_agent_id(result.row)):
         await machine.client.run_command(StopAgentTerminal(result.row, remove=True))
         return ""
-    if not result.good:
+    if not result.succeeded:
         machine.show_error(result.sentence)
         return ""
     await machine.wait_until_terminal_listed(result.row)
@@ -78,6 +78,6 @@ async def _relay_questions(screen: BaseScreen[Any], request: PlanTasks, agent: s
         if not question.answer_for_key(key):
             return False
         outcome = await sending.send_answer(machine, line, question, (key,))
-        if not outcome.good:
+        if not outcome.succeeded:
             return False
     return False

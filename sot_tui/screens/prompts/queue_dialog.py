@@ -226,7 +226,7 @@ class PromptQueueDialog(Dialog[None]):
                 outcome = await window_state.client.run_command(EditPrompt(prompt_id, draft.text))
             except RefusedError as refused:
                 outcome = CommandOutcome.failure(refused.message)
-            if not outcome.good:
+            if not outcome.succeeded:
                 draft.send_error = f"Your edit was not saved: {outcome.reason}"
                 await window_state.drafts.save(draft)
                 window_state.show_error(
@@ -251,7 +251,7 @@ class PromptQueueDialog(Dialog[None]):
         Later key presses wait until the new order is shown, so that they do not repeat the same move.
         """
         outcome = await self.window_state.client.run_command(ReorderQueuedPrompt(prompt_id, position))
-        if outcome.good:
+        if outcome.succeeded:
             await self.window_state.poll_briefly_until_true(lambda: self._selected_index in {position, None})
         else:
             self.window_state.show_command_result(outcome)

@@ -306,11 +306,11 @@ class PullRequestDialog(YesNoDialog[None]):
     async def _run_pull_request_step(self, command: RunPlannedPullRequestStep) -> None:
         job = await jobs.run_pull_request_job(self.window_state, command, self._show_progress)
         self._running_job = ""
-        if job.good:
+        if job.succeeded:
             await jobs.mark_finished_turn_seen(self.window_state, self._key)
         self._fix_prompt = job.fix_prompt
         self._output = job.output
-        self._close_or_show_error(CommandOutcome(job.good, job.sentence))
+        self._close_or_show_error(CommandOutcome(job.succeeded, job.sentence))
 
     def action_reply(self) -> None:
         """Send the agent a prompt that asks it to commit, resolve the conflicts or fix the failure."""
@@ -326,7 +326,7 @@ class PullRequestDialog(YesNoDialog[None]):
 
         The pull request's title and body stay as the user typed them.
         """
-        if self.is_open and not outcome.good:
+        if self.is_open and not outcome.succeeded:
             self._progress = ""
             self._error = outcome.sentence
             self._update_display()

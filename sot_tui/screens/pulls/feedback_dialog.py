@@ -119,16 +119,16 @@ class PullRequestFeedbackDialog(YesNoDialog[bool]):
         """Mark the feedback as handled, after sending it if `send` is set. A failure keeps the dialog open."""
         window_state = self.window_state
         subject = f"the feedback on #{feedback.number}"
-        outcome = CommandOutcome(good=True, sentence=f"Marked {subject} as seen")
+        outcome = CommandOutcome(succeeded=True, sentence=f"Marked {subject} as seen")
         if send:
             outcome = await follow_up.send_fix_prompt(window_state, self._key, feedback.text, self._source, subject)
         line = window_state.find_agent_list_entry(self._key)
-        if outcome.good and line:
+        if outcome.succeeded and line:
             marked = await window_state.client.run_command(
                 MarkPullRequestFeedbackHandled(line.agent.id, feedback.feedback_ids)
             )
-            outcome = outcome if marked.good else marked
-        if not outcome.good and self.is_active:
+            outcome = outcome if marked.succeeded else marked
+        if not outcome.succeeded and self.is_active:
             self._show_status(outcome.sentence, is_error=True)
             return
         if self.is_active:

@@ -99,7 +99,7 @@ class ReviewComments:
             key = min(self._unsaved)  # comments first
             write = self._unsaved[key]
             outcome = await self._window_state.client.run_command(write)
-            if not outcome.good:
+            if not outcome.succeeded:
                 self._window_state.show_error(
                     f"Not saved: {outcome.sentence}. Send or copy your comments before you leave"
                 )
@@ -121,7 +121,7 @@ class ReviewComments:
         ready = self.comments_ready_to_send
         text = format_comments(ready)
         outcome = await send_to_agent(self._window_state, line, text, " ".join(comment.id for comment in ready))
-        if not outcome.good:
+        if not outcome.succeeded:
             self._window_state.show_error(f"Your comments are kept. Not sent: {outcome.sentence}")
             return False
         sent = _PROMPT_PREFIX + outcome.id if outcome.id else short_hash(text[:HEAD_CHARS])

@@ -226,7 +226,7 @@ class TaskDecisions(ActionGroup):
             outcome = await follow_up.send_back(self._screen, state, merge)
             if outcome:
                 state.show_command_result(outcome)
-            was_sent = outcome is not None and outcome.good
+            was_sent = outcome is not None and outcome.succeeded
         elif self._has_failure_to_send(line):
             was_sent = await self._send_failure(line)
         else:
@@ -240,7 +240,7 @@ class TaskDecisions(ActionGroup):
         step, outcome = await unblocking.unblock(self.window_state, line)
         self.window_state.show_command_result(outcome)
         current = self._line
-        if not outcome.good or current is None:
+        if not outcome.succeeded or current is None:
             return
         if step is Step.SEND_BACK:
             self.go_on(line, Verdict.SENT_BACK)

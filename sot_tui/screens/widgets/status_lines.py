@@ -40,7 +40,7 @@ class StatusMessageLine(show.SanitizedTextWidget):
             in_list=getattr(self.screen, "active_context", None) is actions.KeyContext.AGENTS,
             ignored=getattr(self.screen, "earlier_outcome", None),
         )
-        self.set_class(status is not None and not status.good, "bad")
+        self.set_class(status is not None and not status.succeeded, "bad")
         self.set_content(show.make_sanitized_content(" " if status is None else self._shorten_to_fit(status.sentence)))
 
     on_resize = update_text

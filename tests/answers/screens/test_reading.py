@@ -68,7 +68,7 @@ async def test_digit_typed_as_a_text_answer_is_sent_once_as_a_refusal():
         state = one.app.window_state
         line = state.find_agent_list_entry("session:claude:s")
         dialog = TextAnswerDialog(state, line, questions.question_from_request(ASKED))
-        released = hold_replies(one, commands.AnswerAgentRequest, commands.CommandOutcome(good=True))
+        released = hold_replies(one, commands.AnswerAgentRequest, commands.CommandOutcome(succeeded=True))
         async with showing(one, dialog):
             await dialog._save_draft("an earlier try")
             for text in ("", "1", "1"):

@@ -31,7 +31,7 @@ def fail_with_full_disk(*_):
 
 async def test_away_mode_survives_a_restart(core):
     for is_away in (True, False):
-        assert (await away.set_away_mode(core, away=is_away)).good
+        assert (await away.set_away_mode(core, away=is_away)).succeeded
         assert core.fleet.away is is_away
         await away.load_away_mode(core)
         assert core.fleet.away is is_away
@@ -39,7 +39,7 @@ async def test_away_mode_survives_a_restart(core):
 
 async def test_away_mode_stays_off_if_it_cannot_be_saved(core, tmp_path):
     (tmp_path / "state").touch()
-    assert not (await away.set_away_mode(core, away=True)).good
+    assert not (await away.set_away_mode(core, away=True)).succeeded
     assert not core.fleet.away
 
 
@@ -62,9 +62,9 @@ async def mark_seen(core, key):
 @pytest.mark.usefixtures("seen_rows")
 async def test_marking_a_turn_seen_is_saved_and_leaves_others_unseen(core, monkeypatch):
     core.update_fleet(sessions={"session:claude:s1": FINISHED, "session:claude:s2": FINISHED._replace(id="s2", pid=7)})
-    assert (await mark_seen(core, "session:claude:s1")).good
+    assert (await mark_seen(core, "session:claude:s1")).succeeded
     monkeypatch.setattr(commands.seen_turns, "mark_last_turns_seen", fail_with_full_disk)
-    assert not (await mark_seen(core, "session:claude:s2")).good
+    assert not (await mark_seen(core, "session:claude:s2")).succeeded
     assert [session.unseen for session in core.fleet.sessions.values()] == [False, True]
 
 
@@ -79,16 +79,16 @@ async def test_marking_a_remote_turn_seen_is_answered_by_its_machine(core):
 async def test_marking_a_registered_turn_seen_tells_its_terminal_unless_the_write_fails(core, seen_rows):
     show_terminals(core, Scene({"api": "+ Done"}))
     core.update_fleet(rows={"api": core.fleet.rows["api"]._replace(report=StatusReport("done"))})
-    assert (await mark_seen(core, "api-box")).good
+    assert (await mark_seen(core, "api-box")).succeeded
     assert seen_rows == ["api"]
     core.run_registry_write = returning(registry.RegistryWriteFailed("the lock is held"))
-    assert not (await mark_seen(core, "api-box")).good
+    assert not (await mark_seen(core, "api-box")).succeeded
 
 
 async def test_new_snooze_keeps_the_snooze_of_an_agent_whose_mail_is_not_counted_yet(core):
     show_terminals(core, Scene({"api": "? make", "web": "o"}))
     core.update_fleet(mail={}, aside=dict.fromkeys(("web-box", "gone-box"), AgentStateWhenSnoozed("idle", unread=2)))
-    assert (await CommandContext(core).run_command(SnoozeWaitingAgent("api-box", True))).good
+    assert (await CommandContext(core).run_command(SnoozeWaitingAgent("api-box", True))).succeeded
     assert core.fleet.aside.keys() == {"api-box", "web-box"}
 
 

@@ -125,7 +125,7 @@ async def test_answer_succeeds_only_if_the_hook_confirms_it(agent, core, reply, 
         hook.reader.feed_data(reply)
         hook.reader.feed_eof()
     await core.advance(hook_requests.CONFIRM_SECS * (reply is None))
-    assert answering.result().good == (not error)
+    assert answering.result().succeeded == (not error)
     assert error in answering.result().sentence
 
 
@@ -225,7 +225,7 @@ async def test_answer_still_counts_if_the_user_is_back_before_the_hook_confirms(
     await core.advance()
     hook.reader.feed_data(ANSWER_CONFIRMED)
     await core.advance()
-    assert answering.result().good
+    assert answering.result().succeeded
 
 
 @pytest.mark.guard

@@ -54,7 +54,7 @@ async def test_only_a_valid_answer_to_a_mailed_question_is_sent(core, monkeypatc
     monkeypatch.setattr(mail_questions.replying, "send_reply_to_mail_question", send)
     mailroom = SimpleNamespace(count_mail_in_changed_inboxes=lambda *_: {"operator-box": unread_summary(1)})
     outcome = await mail_questions.answer_mail_question(core, mailroom, command)
-    assert (outcome and outcome.good, replies) == (good, sent)
+    assert (outcome and outcome.succeeded, replies) == (good, sent)
     assert core.fleet.get_mail("operator-box").unread == bool(outcome), "the questions are counted again"
 
 

@@ -68,7 +68,7 @@ class Terminals:
     def __init__(self, dialog=DIALOG):
         self.dialog = dialog
         self.typed = []
-        self.outcome = CommandOutcome(good=True)
+        self.outcome = CommandOutcome(succeeded=True)
 
     async def read_parsed_dialog(self, *_, **__):
         return self.dialog
@@ -139,7 +139,7 @@ async def test_answer_to_a_mailed_question_that_copies_a_request_id_approves_not
     with pytest.raises(RefusedError, match="same id"):
         await answer(core, "a")
     assert not replies
-    assert (await answer(core, *core.fleet.requests)).good
+    assert (await answer(core, *core.fleet.requests)).succeeded
 
 
 @pytest.mark.guard
@@ -150,8 +150,8 @@ async def test_answer_to_a_screen_dialog_sends_a_key_only_to_the_terminal_with_t
     ids = {request.session: request.id for request in listed.values()}
     assert ids.keys() == {"api", "web"}
     answer_by_keys = partial(screen_dialogs.answer_dialog_by_typing_keys, terminals, None, fleet, NOW)
-    assert not (await answer_by_keys(AnswerAgentRequest("stale", (1,)))).good
-    assert (await answer_by_keys(AnswerAgentRequest(ids["web"], (2,)))).good
+    assert not (await answer_by_keys(AnswerAgentRequest("stale", (1,)))).succeeded
+    assert (await answer_by_keys(AnswerAgentRequest(ids["web"], (2,)))).succeeded
     assert terminals.typed == [("web", "2")]
     assert not await screen_dialogs.read_screen_dialogs_as_requests(Terminals("it is cut off"), None, fleet, NOW)
 
@@ -212,7 +212,7 @@ async def test_answer_to_a_plan_is_typed_only_into_the_same_menu(core, menu):
     terminals = Terminals(MENU)
     await show_plan(core, terminals)
     terminals.dialog = menu
-    assert (await answer(core, *core.fleet.requests)).good == (menu == MENU)
+    assert (await answer(core, *core.fleet.requests)).succeeded == (menu == MENU)
     assert terminals.typed == [("api", "1")] * (menu == MENU)
 
 
@@ -241,7 +241,7 @@ async def test_answer_that_the_server_does_not_accept_is_reported(core, result, 
     request = ServerRequest(1, "thread", "turn", "item", NOW, FORM, "s1", "")
     tracker.sync_with_open_requests([(SimpleNamespace(answer_request=answer_request), request)])
     outcome = await answer(core, *core.fleet.requests)
-    assert not outcome.good
+    assert not outcome.succeeded
     assert reason in outcome.sentence
 
 
@@ -325,7 +325,7 @@ async def test_no_key_is_typed_if_an_allowed_request_is_settled_while_its_screen
 @pytest.mark.guard
 async def test_allowing_requests_that_are_already_settled_fails(core):
     outcome = await CommandContext(core).run_command(AllowRequests(("make",)))
-    assert (outcome.good, core.fleet.allowed) == (False, ())
+    assert (outcome.succeeded, core.fleet.allowed) == (False, ())
 
 
 @pytest.mark.guard
@@ -333,9 +333,9 @@ async def test_repeated_answer_does_not_answer_the_next_question_of_a_series(cor
     monkeypatch.setattr(pending, "MAX_RETIRED_IDS", 1)
     form = request_form.build_question_form([{"options": [{"label": "Red"}]}] * 3, ReplyToAgentRequest)
     replies = add_request(core, form=form)
-    assert (await answer(core, "a")).good
+    assert (await answer(core, "a")).succeeded
     assert pending.ALREADY_ANSWERED in (await answer(core, "a")).sentence
-    assert (await answer(core, *core.fleet.requests)).good
+    assert (await answer(core, *core.fleet.requests)).succeeded
     assert (replies, await answer(core, "a")) == ([], None)
 
 
@@ -347,5 +347,5 @@ async def test_subagent_dialog_is_closed_after_an_answer_through_the_server(core
     tracker = ServerRequestTracker(core.get(pending.PendingRequests), returning(True), closer)
     request = ServerRequest(1, "thread", "turn", "item", NOW, FORM, "s1", "Ada")
     tracker.sync_with_open_requests([(SimpleNamespace(answer_request=None), request)])
-    assert (await answer(core, *core.fleet.requests)).good
+    assert (await answer(core, *core.fleet.requests)).succeeded
     assert terminals.typed == [("api", "2")]

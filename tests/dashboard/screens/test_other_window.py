@@ -91,7 +91,7 @@ async def test_selection_stays_when_the_engine_of_the_window_ends(comm_home: Pat
     first = EngineConnection(home, environ(), why_not_user=lambda _home, _pid: "")
     async with first:
         wish = CreateRow("", str(comm_home), "none", command=("/bin/sh", "-c", "read x"))
-        while not (done := await first.run_command(wish)).good:
+        while not (done := await first.run_command(wish)).succeeded:
             assert "not known yet" in done.sentence
             await asyncio.sleep(0.02)
         second = EngineConnection(home, environ(), why_not_user=lambda _home, _pid: "")
@@ -116,7 +116,7 @@ async def test_selection_stays_when_the_engine_of_the_window_ends(comm_home: Pat
                 )
                 await opened.until(lambda: second.fleet.lock.phase is RegistryLockPhase.FREE, "it has looked")
                 unheard()
-                assert (await second.run_command(StopAgentTerminal(done.row, remove=False))).good
+                assert (await second.run_command(StopAgentTerminal(done.row, remove=False))).succeeded
                 await opened.until(lambda: describe_how_program_ended(second.fleet.rows[done.row]), "the row's end")
                 assert set(seen) == {(True, "")}
                 assert opened.lines.selected_key == key

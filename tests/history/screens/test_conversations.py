@@ -74,7 +74,7 @@ async def test_resuming_forking_and_replacing_a_conversation_each_start_with_the
             past = PastConversation(wrong, str(account))
             assert not (
                 await opened.engine.run_command(CreateRow("", str(machine.project), past=past, instead_of=row))
-            ).good
+            ).succeeded
             assert not opened.engine.rows.find_terminal(row).ended
 
         await look_for(opened, "yak")

@@ -169,7 +169,7 @@ async def test_unreadable_or_off_limits_inbox_is_neither_shown_as_empty_nor_mark
 
     engine = Engine()
     first, second = (inbox_message(line, "anna", f"text {line}", 0) for line in (1, 2))
-    engine.answers |= {ReadInbox: MessagePage(ME), MarkMessageBatchRead: CommandOutcome(good=False)}
+    engine.answers |= {ReadInbox: MessagePage(ME), MarkMessageBatchRead: CommandOutcome(succeeded=False)}
     async with open_scene(engine, SIZE) as one:
         window = one.app.window_state
         screen = await show(one, mail.InboxScreen(window, ME))
@@ -255,7 +255,7 @@ async def test_reading_or_copying_gives_the_selected_message_escaped_and_reports
         assert "your own message" in screen.explain_why_action_unavailable("reply")
         assert (await act("copy")).sentence == "it is gone"
         engine.answers[ReadMessage] = MessageBody("a part", 100)
-        assert not (await act("copy")).good
+        assert not (await act("copy")).succeeded
 
         engine.answers[CreateTempFileForEditor] = EditorTempFile(fault=FAILURE.sentence)
         assert await act("open_editor") == FAILURE

@@ -62,7 +62,7 @@ def test_no_mail_is_sent_or_read_until_the_users_address_is_verified(mail, servi
         monkeypatch.setattr(operator, "verify_user_address", lambda *_: refused)
         assert operator.remove_offline_address(mail.home, os.environ, service.user, "old").sentence == "it may not"
     assert service.send("api", "hello").sentence.startswith("FAILED -> @api")
-    assert not service.broadcast(SendBroadcast("hello")).good
+    assert not service.broadcast(SendBroadcast("hello")).succeeded
     page = service.read_inbox_page(POLL)
     assert (mail.read("api"), page.letters, bool(page.fault)) == ([], (), True)
 
@@ -71,7 +71,7 @@ def test_no_file_is_touched_for_an_address_that_is_a_path_or_somebody_elses(mail
     mail.deliver("api")
     mail.register("../api")
     path = "../inbox/api"
-    assert not service.send(path, "hello").good
+    assert not service.send(path, "hello").succeeded
     assert service.broadcast(SendBroadcast("hello", (path,))).left == (path,)
     for command in (ReadInbox(path), ReadInbox("api", poll=True)):
         assert service.read_inbox_page(command).fault
@@ -81,9 +81,9 @@ def test_no_file_is_touched_for_an_address_that_is_a_path_or_somebody_elses(mail
 def test_retry_of_a_broadcast_goes_only_to_the_agent_that_missed_it(mail, service):
     mail.register("web", last_seen=LONG_AGO)
     first = service.broadcast(SendBroadcast("hello"))
-    assert (first.good, first.left) == (False, ("web",))
+    assert (first.succeeded, first.left) == (False, ("web",))
     mail.register("web")
-    assert service.broadcast(SendBroadcast("hello", first.left)).good
+    assert service.broadcast(SendBroadcast("hello", first.left)).succeeded
     assert [mail.read(handle) for handle in ("api", "web", ME)] == [["hello"], ["hello"], []]
 
 
@@ -124,7 +124,7 @@ def test_batch_whose_cursor_is_not_saved_is_reported_and_counts_once(mail, servi
     mail.deliver(ME)
     monkeypatch.setattr(inbox, "save_read_position", lambda *_: inbox.ReadPositionNotSaved("the disk is full"))
     outcome = service.mark_message_batch_read(service.read_inbox_page(POLL).batch)
-    assert (outcome.good, store.get_unopened_messages(ME)) == (False, ())
+    assert (outcome.succeeded, store.get_unopened_messages(ME)) == (False, ())
 
 
 def test_batch_listed_by_an_earlier_engine_moves_no_cursor(mail, service, store):
@@ -200,13 +200,13 @@ async def test_message_waits_until_the_user_has_joined(engine, service, command)
         sending = asyncio.create_task(engine.run_command(command))
         await asyncio.sleep(1)
         service.user = user
-    assert (await sending).good
+    assert (await sending).succeeded
 
 
 async def test_reply_that_quotes_an_open_question_answers_it(engine, monkeypatch):
     async def answer(_context, command):
         answers.append(command)
-        return CommandOutcome(good=True)
+        return CommandOutcome(succeeded=True)
 
     answers = []
     question = PendingAgentRequest("0123abcd", "api", "mail", 0, "question", "Which?", (), ())

@@ -36,7 +36,7 @@ pytestmark = pytest.mark.guard
 
 A = "row:a"
 B = "row:b"
-FAILURE = CommandOutcome(good=False, sentence="it broke")
+FAILURE = CommandOutcome(succeeded=False, sentence="it broke")
 FILE = "[File a.txt 0123456789ab]"
 
 
@@ -117,7 +117,7 @@ async def test_prompt_is_kept_only_for_the_agent_that_refused_it(engine, window)
     _, (stored,) = await open_window(engine)
     assert (stored.recipients, "it broke" in stored.send_error, window.drafts.list_unsent()) == ((B,), True, [draft])
     engine.refusing = set()
-    engine.answers[SendPrompt] = SendPromptResult(good=True)
+    engine.answers[SendPrompt] = SendPromptResult(succeeded=True)
     assert await sending.start_sending_draft(window, draft)
     assert (engine.prompted, engine.stored, window.last_outcome.sentence[:6]) == ([A, B], [], "Queued")
     assert await recall.load_recent_prompts() == ("mine",)
@@ -134,7 +134,7 @@ async def test_prompt_is_kept_only_for_the_agent_that_refused_it(engine, window)
     ],
 )
 async def test_prompt_that_cannot_arrive_as_written_is_not_sent(engine, window, recipient, text, options, reason):
-    engine.answers[CheckAttachments] = AttachmentReport(good=False, sentence="it broke")
+    engine.answers[CheckAttachments] = AttachmentReport(succeeded=False, sentence="it broke")
     assert reason in (await sending.send_prompt_or_message(window, recipient, text, "id", **options)).sentence
     assert engine.prompted == engine.commands_of_type(SendMessage) == []
 
@@ -142,7 +142,7 @@ async def test_prompt_that_cannot_arrive_as_written_is_not_sent(engine, window, 
 async def test_mention_attaches_a_file_only_in_the_users_own_words(engine, window):
     await sending.start_sending_draft(window, write_prompt(window, text="@a.py"))
     await sending.send_prompt_or_message(window, A, "@a.py", "a comment")
-    engine.answers[CheckAttachments] = AttachmentReport(good=False, sentence="it is too old")
+    engine.answers[CheckAttachments] = AttachmentReport(succeeded=False, sentence="it is too old")
     await sending.start_sending_draft(window, write_prompt(window, text="@a.py"))
     assert [command.attach for command in engine.commands_of_type(SendPrompt)] == [True, False, False]
     assert "cannot be attached: it is too old" in await recipients.find_destination(window, A).fetch_warning("@a.py")
@@ -150,13 +150,13 @@ async def test_mention_attaches_a_file_only_in_the_users_own_words(engine, windo
 
 async def test_prompt_is_not_sent_if_an_attachment_upload_fails(engine, window):
     tag = attaching.open_local_store().add("a.txt", b"text").tag
-    engine.answers |= {CheckAttachments: AttachmentReport(good=True, missing=(tag,)), UploadAttachment: FAILURE}
+    engine.answers |= {CheckAttachments: AttachmentReport(succeeded=True, missing=(tag,)), UploadAttachment: FAILURE}
     assert not await sending.start_sending_draft(window, write_prompt(window, text=tag))
     assert engine.prompted == []
 
 
 async def test_retried_prompt_keeps_its_id_unless_the_text_or_draft_differs(engine, window):
-    engine.answers[SendPrompt] = SendPromptResult(good=False)
+    engine.answers[SendPrompt] = SendPromptResult(succeeded=False)
     draft = write_prompt(window)
     for draft.text in ("mine", "mine", "edited"):
         await sending.start_sending_draft(window, draft)
@@ -195,7 +195,7 @@ async def test_late_reply_that_confirms_a_prompt_drops_only_that_agent_from_the_
         await sending.update_drafts_after_late_success(window.drafts, machine, command)
         return draft.recipients
 
-    engine.answers[SendPrompt] = SendPromptResult(good=False)
+    engine.answers[SendPrompt] = SendPromptResult(succeeded=False)
     draft = write_prompt(window, A, B)
     await sending.start_sending_draft(window, draft)
     first, second = engine.commands_of_type(SendPrompt)
@@ -307,7 +307,7 @@ async def test_failed_draft_save_keeps_the_old_copy_and_is_retried(engine, windo
     draft.text = "edited"
     engine.refusing = {SaveDraft}
     await other.drafts.save(draft)
-    assert (engine.stored, other.last_outcome.good) == (["mine"], False)
+    assert (engine.stored, other.last_outcome.succeeded) == (["mine"], False)
     engine.refusing = set()
     await other.drafts.save(draft)
     assert "edited" in engine.stored

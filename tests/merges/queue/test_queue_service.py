@@ -58,9 +58,9 @@ REFUSED = MergeResult(ok=False, message="The check failed", fix_prompt="Fix it",
 async def test_batch_enqueued_twice_is_stored_once_beside_earlier_merges(engine):
     engine.file.save([build_job("a", MERGED), build_job("b", FAILED)])
     for _ in range(2):
-        assert (await engine.run_command(QueueMerges("new", (build_request("a"), build_request("b"))))).good
+        assert (await engine.run_command(QueueMerges("new", (build_request("a"), build_request("b"))))).succeeded
     for empty in (QueueMerges("", (build_request("c"),)), QueueMerges("other", ())):
-        assert not (await engine.run_command(empty)).good
+        assert not (await engine.run_command(empty)).succeeded
     assert engine.read_states() == {"a": MERGED, "new-1": WAITING, "new-2": WAITING}
 
 
@@ -75,7 +75,7 @@ async def test_enqueue_is_refused_and_does_not_overwrite_a_damaged_queue(engine)
     engine.file.save([])
     with open(path := f"{paths.tui_state_folder(os.environ)}/merges.json", "w", encoding="ascii") as file:  # noqa: ASYNC230
         file.write("{")
-    assert not (await engine.run_command(QueueMerges("new", (build_request("a"),)))).good
+    assert not (await engine.run_command(QueueMerges("new", (build_request("a"),)))).succeeded
     assert os.path.getsize(path) == 1
 
 
@@ -93,7 +93,7 @@ async def test_waiting_merge_blocks_the_same_branch_and_an_undo(engine, tmp_path
 async def test_only_the_worker_decides_on_cancelling_a_merge_that_may_have_landed(engine):
     started = {"has_started": True}
     engine.file.save([build_job("a"), build_job("b", job=started), build_job("c", MERGED), build_job("d", RUNNING)])
-    assert (await engine.run_command(CancelMerges(("a", "b")))).good
+    assert (await engine.run_command(CancelMerges(("a", "b")))).succeeded
     assert "Too late" in (await engine.run_command(CancelMerges(("c",)))).sentence
     assert "Stopping" in (await engine.run_command(CancelMerges(("d",)))).sentence
     assert engine.read_states() == {"a": CANCELLED, "b": WAITING, "c": MERGED, "d": RUNNING}
@@ -103,7 +103,7 @@ async def test_only_the_worker_decides_on_cancelling_a_merge_that_may_have_lande
 async def test_only_a_finished_merge_is_dismissed_and_only_a_failure_is_handed_back(engine):
     await engine.load(build_job("a", RUNNING), build_job("b", FAILED), build_job("c", MERGED), build_job("d", FAILED))
     dismissals = [DismissFinishedMerge(name, handed_back=name in "bc") for name in "abcdd"]
-    assert [(await engine.run_command(command)).good for command in dismissals] == [False, True, True, True, False]
+    assert [(await engine.run_command(command)).succeeded for command in dismissals] == [False, True, True, True, False]
     assert engine.read_states() == {"a": WAITING, "b": HANDED_BACK, "c": MERGED}
 
 
@@ -125,7 +125,7 @@ async def test_undo_changes_only_that_landing_and_later_failures_on_its_target(e
         build_job("next", since=6, target="next", **failed),
     )
     engine.answer("Undid it")
-    assert (await engine.run_command(UndoMerge("/src/shop", "new"))).good
+    assert (await engine.run_command(UndoMerge("/src/shop", "new"))).succeeded
     assert (list(engine.read_states().values()), resumed) == ([UNDONE, MERGED, CANCELLED, WAITING, *[FAILED] * 3], [])
     assert [job.id for job in engine.file.load() if job.fix_prompt] == ["earlier", "next"]
 
@@ -160,7 +160,11 @@ async def test_discard_is_refused_while_its_merge_is_pending_and_otherwise_clear
     await engine.load(build_job("a"), build_job("b", FAILED), build_job("c", MERGED))
     engine.answer("Discarded")
     assert "cancel that first" in (await engine.run_command(PlanDiscard("/src/a"))).blocker
-    assert [(await engine.run_command(DiscardWorktree(f"/src/{name}"))).good for name in "abc"] == [False, True, True]
+    assert [(await engine.run_command(DiscardWorktree(f"/src/{name}"))).succeeded for name in "abc"] == [
+        False,
+        True,
+        True,
+    ]
     assert engine.read_states() == {"a": WAITING, "c": MERGED}
 
 

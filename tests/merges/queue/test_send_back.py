@@ -32,7 +32,7 @@ async def test_nobody_waits_for_the_first_task_of_a_chain_if_it_was_not_prompted
     monkeypatch.setattr(CheckStore, "request_checks", lambda *_: asyncio.sleep(0))
     monkeypatch.setattr(send_back, "prepare_round", lambda *_: {1: ("Fix it", None), 0: ("Follow", 1)})
     engine.delivers = False
-    assert not (await send(engine, *"ab")).good
+    assert not (await send(engine, *"ab")).succeeded
     assert [command.text for command in engine.sent if isinstance(command, SendPrompt)] == ["Fix it"]
 
 
@@ -45,12 +45,14 @@ async def test_tasks_sent_back_that_share_files_each_wait_for_the_one_before(eng
     monkeypatch.setattr(send_back, "prepare_round", lambda *_: {0: ("Fix it", None), 1: ("Follow", 0)})
     await engine.load(build_job("a", FAILED), build_job("b"), build_job("c", FAILED))
     engine.delivers = False
-    assert not (await send(engine, *"abc")).good
+    assert not (await send(engine, *"abc")).succeeded
     assert engine.read_states() == {"a": FAILED, "b": WAITING, "c": FAILED}
     engine.delivers = True
     engine.sent[:] = []
     checked[:] = []
-    assert await send(engine, *"abc") == CommandOutcome(good=True, sentence="Sent 2 back; 1 waits for the one before")
+    assert await send(engine, *"abc") == CommandOutcome(
+        succeeded=True, sentence="Sent 2 back; 1 waits for the one before"
+    )
     assert [type(command) for command in engine.sent] == [MarkTurnSeen, SendPrompt] * 2
     assert (bool(engine.sent[1].when.kind), "row:a" in engine.sent[3].when) == (False, True)
     assert (checked, engine.read_states()) == (["/src/a", "/src/b"], {"a": HANDED_BACK, "b": WAITING})

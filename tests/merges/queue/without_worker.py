@@ -55,7 +55,7 @@ class QueueWithoutWorker:
 
     async def _send(self, _, command):
         self.sent.append(command)
-        return SendPromptResult(good=self.delivers)
+        return SendPromptResult(succeeded=self.delivers)
 
     async def read_environment(self, pid):
         return {"CALLER": str(pid)}

@@ -65,7 +65,7 @@ def show_merge(scene, state):
 async def test_plan_dialog_queues_exactly_what_the_user_chose_and_confirmed_once():
     async def enqueue(_):
         show_merge(scene, MergeState.RUNNING)
-        return CommandOutcome(good=True)
+        return CommandOutcome(succeeded=True)
 
     files = tuple(UncommittedFile(name, is_chosen=name != "mine", is_earlier=False) for name in ("mine", HOSTILE))
     item = replace(LOOSE, shown=replace(LOOSE.shown, target=HOSTILE), files=files, commit_message=HOSTILE)
@@ -118,7 +118,7 @@ async def test_plan_dialog_queues_nothing_if_the_plan_cannot_run_as_shown(monkey
     async with open_plan(LOOSE) as (one, scene, dialog):
         dialog.set_focus(dialog.query_one("#merge-confirm"))
         assert (await replan(blocker="Busy", fix_prompt="Fix it"), dialog.focused) == ("Busy", None)
-        scene.answers[SendPrompt] = SendPromptResult(good=False, sentence="It is gone")
+        scene.answers[SendPrompt] = SendPromptResult(succeeded=False, sentence="It is gone")
         await dialog.action_act("reply")
         await settle(one)
         assert dialog.is_open

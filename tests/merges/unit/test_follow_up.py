@@ -52,7 +52,7 @@ def test_list_shows_a_failed_merge_until_the_agent_has_more_to_say():
     ]
     assert summaries == ["Failed", "", "", ""]
     status = progress_text.format_merge_queue_status(scene.fleet, NOW + 3600, window.find_agent_list_entry)
-    assert (status.good, "2 not merged" in status.sentence) == (False, True)
+    assert (status.succeeded, "2 not merged" in status.sentence) == (False, True)
     cancelled = scene.fleet._replace(merges={"a": queued("a", MergeState.CANCELLED, since=NOW)})
     assert progress_text.format_merge_queue_status(cancelled, NOW, window.find_agent_list_entry) is None
 
@@ -89,10 +89,10 @@ async def test_failure_stays_listed_if_the_fix_prompt_is_not_delivered():
     scene, window = open_window(queued("a"))
     for agent, has_prompt in (("row:a", False), ("row:gone", True)):
         assert follow_up.explain_why_fix_cannot_be_requested(window, agent, has_prompt=has_prompt)
-    assert not (await follow_up.send_fix_prompt(window, "row:gone", "Fix it", "source")).good
+    assert not (await follow_up.send_fix_prompt(window, "row:gone", "Fix it", "source")).succeeded
     for is_sent in (False, True):
-        scene.answers[SendPrompt] = SendPromptResult(good=is_sent)
-        assert (await follow_up.send_fix_prompt(window, "row:a", "Fix it", "source")).good == is_sent
+        scene.answers[SendPrompt] = SendPromptResult(succeeded=is_sent)
+        assert (await follow_up.send_fix_prompt(window, "row:a", "Fix it", "source")).succeeded == is_sent
     assert list_acts(scene) == [MarkTurnSeen, SendPrompt, SendPrompt, DismissFinishedMerge]
 
 

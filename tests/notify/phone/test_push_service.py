@@ -49,7 +49,7 @@ class Phone:
         self.taps = 0
         self.accepts = self.removes = True
         self.listeners = []
-        self.outcome = CommandOutcome(good=True)
+        self.outcome = CommandOutcome(succeeded=True)
         self.on_contact = lambda: None
         self.folder = Path(paths.tui_state_folder(core.environ))
         self.folder.mkdir(parents=True)

@@ -60,7 +60,7 @@ def escapes(monkeypatch):
 async def test_undeliverable_prompt_is_refused_with_the_reason(engine, agent, command, reason):
     engine.show(**agent)
     result = await engine.prompts.accept(command)
-    assert (result.good, engine.queued) == (False, [])
+    assert (result.succeeded, engine.queued) == (False, [])
     assert reason in result.sentence
 
 
@@ -76,7 +76,7 @@ async def test_prompt_finds_an_agent_that_has_only_just_started(engine):
     engine.core.update_fleet(rows={})
     engine.sessions.rescan_and_wait = find_agent
     result = await engine.prompts.send_prompt(API, "next", "")
-    assert (result.good, result.sentence[:6]) == (True, "Queued")
+    assert (result.succeeded, result.sentence[:6]) == (True, "Queued")
 
 
 @pytest.mark.parametrize(
@@ -263,7 +263,7 @@ async def test_stop_requested_twice_presses_esc_once_and_holds_the_queue(engine,
     assert (escapes, engine.queue.hold, first.sentence[:7]) == (["api"], INTERRUPTED, "Stopped")
     assert "Still running in the background: a sub-agent" in first.sentence
     assert "already being stopped" in second[0].sentence
-    assert (await engine.run_command(InterruptTurn(API))).good
+    assert (await engine.run_command(InterruptTurn(API))).succeeded
 
 
 @pytest.mark.parametrize(

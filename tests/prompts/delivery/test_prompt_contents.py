@@ -42,7 +42,7 @@ async def test_mention_is_looked_up_in_the_project_if_the_agent_is_in_a_containe
     (tmp_path / "a.py").touch()
     stopped_engine.show(root=str(tmp_path), session=SESSION._replace(elsewhere=True, folder="/workspace"))
     assert (await stopped_engine.run_command(CheckAttachments(PromptTarget(API), "@a.py"))).sentence == ""
-    assert not (await stopped_engine.run_command(CheckAttachments(PromptTarget("row:gone"), "@a.py"))).good
+    assert not (await stopped_engine.run_command(CheckAttachments(PromptTarget("row:gone"), "@a.py"))).succeeded
 
 
 async def test_file_completion_does_not_offer_an_unsafe_name_or_folder(stopped_engine, tmp_path, monkeypatch):

@@ -96,7 +96,7 @@ async def test_only_a_first_task_waits_for_an_ended_agent_to_restart(engine, pro
 async def test_only_a_due_prompt_resumes_a_resting_agent(engine, monkeypatch, agent, prompt, queue, is_resumed):
     async def resume(_context, command):
         resumed.append(command)
-        return CommandOutcome(good=True)
+        return CommandOutcome(succeeded=True)
 
     resumed = []
     monkeypatch.setitem(HANDLERS, ResumeRow, CommandHandler(resume, None, False))
@@ -369,7 +369,7 @@ async def test_only_a_certain_failure_is_handed_back_to_a_waiting_sender(engine,
     engine.route.route_id = "keys"
     engine.route.result = DeliveryResult(status, "it broke")
     result = await engine.prompts.accept(SendPrompt(API, "next"), wait=True)
-    assert (result.good, result.delivered, engine.queued) == (bool(queued), False, queued)
+    assert (result.succeeded, result.delivered, engine.queued) == (bool(queued), False, queued)
     assert "it broke" in result.sentence
 
 

@@ -38,7 +38,7 @@ pytestmark = [
 
 SIZE = (70, 24)
 CLEAR = "\x1b[2J"
-WARNING = AttachmentReport(good=True, sentence="There is no such file")
+WARNING = AttachmentReport(succeeded=True, sentence="There is no such file")
 
 
 async def open_box(one, text="", key=A):
@@ -109,7 +109,7 @@ async def test_prompt_warning_or_failure_is_shown_and_keeps_what_the_user_typed(
         await press(one, "enter")
         assert (engine.prompted, box.field.warning) == ([], f"{WARNING.sentence}.")
 
-        engine.answers[CheckAttachments] = AttachmentReport(good=True)
+        engine.answers[CheckAttachments] = AttachmentReport(succeeded=True)
         release = engine.held[CheckAttachments] = asyncio.Event()
         box.run_edit_or_submit_action("send")
         await one.pilot.pause()
@@ -126,7 +126,7 @@ async def test_prompt_warning_or_failure_is_shown_and_keeps_what_the_user_typed(
         assert "it has ended" in str(box.field.border_subtitle)
 
         assert await send("sent") is None
-        engine.answers[SendPrompt] = SendPromptResult(good=False)
+        engine.answers[SendPrompt] = SendPromptResult(succeeded=False)
         assert await send("reopened") == "reopened"
         assert await send("typed since", lambda: press(one, "j")) is None
         assert await send("covered", lambda: one.app.window_state.open("drafts")) is None
@@ -200,7 +200,7 @@ async def test_user_is_told_if_an_attachment_cannot_be_created_or_uploaded(tmp_p
             assert WARNING.sentence in await note()
         field.set_text("@a.py")
         assert (await field.upload(), await field.upload()) == (False, True)
-        engine.answers[CheckAttachments] = AttachmentReport(good=True, missing=(FILE,))
+        engine.answers[CheckAttachments] = AttachmentReport(succeeded=True, missing=(FILE,))
         field.set_text(FILE)
         assert (await field.upload(), "attach it again" in await note()) == (False, True)
 
@@ -236,13 +236,16 @@ async def test_changing_a_queued_prompt_in_the_dialog_loses_nothing_and_does_not
         await press(one, "y", "ctrl+t", "escape", "delete")
         one.app.screen.dismiss(0)
         await press(one, "enter")
-        assert one.app.window_state.last_outcome.good
+        assert one.app.window_state.last_outcome.succeeded
         assert one.app.clipboard == box.field.text == "first␛[2J"
         await press(one, "enter")
         assert [engine.commands_of_type(kind) for kind in (RemovePrompt, ReschedulePrompt, EditPrompt)] == [[]] * 3
 
         tag = attaching.open_local_store().add("a.txt", b"text").tag
-        engine.answers |= {CheckAttachments: AttachmentReport(good=True, missing=(tag,)), UploadAttachment: FAILURE}
+        engine.answers |= {
+            CheckAttachments: AttachmentReport(succeeded=True, missing=(tag,)),
+            UploadAttachment: FAILURE,
+        }
         await edit(tag)
         release = engine.held[UploadAttachment] = asyncio.Event()
         box.run_edit_or_submit_action("send")

@@ -139,7 +139,7 @@ async def test_prompt_is_still_sent_if_the_dashboard_is_closed_at_once():
         while one.app.is_running:  # noqa: ASYNC110  (nothing tells of the shutdown)
             await asyncio.sleep(0.01)
         await asyncio.sleep(0.2)
-        return SendPromptResult(good=True)
+        return SendPromptResult(succeeded=True)
 
     async with open_scene(IDLE) as one:
         one.engine.answers[SendPrompt] = slowly

@@ -283,17 +283,19 @@ EVENTS = (
     EventLogEntry(2, NOW - 3_600, EventTopic.OPERATOR, "joined as @operator-box"),
     EventLogEntry(3, NOW - 1_800, EventTopic.MAIL, "filed -> @Docs-box"),
     EventLogEntry(
-        4, NOW - 1_200, EventTopic.MAIL, "FAILED -> @Old-laptop: no live session holds @Old-laptop", good=False
+        4, NOW - 1_200, EventTopic.MAIL, "FAILED -> @Old-laptop: no live session holds @Old-laptop", succeeded=False
     ),
     EventLogEntry(5, NOW - 900, EventTopic.DONE, "marked @Docs-box as seen"),
-    EventLogEntry(6, NOW - 300, EventTopic.DUTY, "watch: No such file or directory; next try in 0.5 s", good=False),
+    EventLogEntry(
+        6, NOW - 300, EventTopic.DUTY, "watch: No such file or directory; next try in 0.5 s", succeeded=False
+    ),
     EventLogEntry(7, NOW - 299, EventTopic.DUTY, "watch: it works again"),
     EventLogEntry(
         8,
         NOW - 60,
         EventTopic.LOCK,
         "the registry lock is held for 2s by box pid 4121 start 88231: dead: same boot, pid 4121 is gone",
-        good=False,
+        succeeded=False,
     ),
     EventLogEntry(
         9, NOW - 40, EventTopic.LOCK, "cleared registry lock /home/me/.sot-comm/.registry.lock, held by box pid 4121"
@@ -320,18 +322,18 @@ class FakeClient:
         self.commands: list[Command[object]] = []
         self.answers: dict[type, object] = {
             ReadInbox: MessagePage("operator-box", sample_messages(), 4),
-            SendMessage: CommandOutcome(good=True, sentence="filed -> @Docs-box"),
+            SendMessage: CommandOutcome(succeeded=True, sentence="filed -> @Docs-box"),
             ClearStaleRegistryLock: LockRecoveryResult(
                 LockRecoveryStatus.CLEARED, "cleared registry lock, held by box pid 4121"
             ),
             ReadProjectQuestion: ProjectQuestionResult(),
             CompleteWord: Completions(),
-            CheckAttachments: AttachmentReport(good=True),
+            CheckAttachments: AttachmentReport(succeeded=True),
             PlanDiscard: DiscardPreview(),
             LoadDrafts: SavedDraftList(),
             SearchMail: MailSearchResult(tuple(reversed(sample_messages()))),
             ListBranches: BranchSuggestions("main", ("v2", "main", "origin/main", "origin/v2")),
-            ListShellWarnings: CommandOutcome(good=True),
+            ListShellWarnings: CommandOutcome(succeeded=True),
             ListFolders: FolderSuggestions(RECENT_FOLDERS, RECENT_FOLDERS, ("default", "work")),
             PlanHandOver: HandOverPlan(("claude", "codex"), "Take over. Read /notes.md", "/notes.md"),
             ReadTerminalDialog: DIALOG,
@@ -339,8 +341,10 @@ class FakeClient:
             GetResumeCommand: ResumeCommandLine(
                 "/home/me/.local/bin/claude --model opus --permission-mode plan --resume 1a2b3c4d"
             ),
-            CreateRow: StartRowResult(good=True, sentence="started agent 'Api' in /home/me/src/Api", row="ws-api-77"),
-            SendBroadcast: BroadcastResult(good=True, sentence="Broadcast to 9 agent(s)."),
+            CreateRow: StartRowResult(
+                succeeded=True, sentence="started agent 'Api' in /home/me/src/Api", row="ws-api-77"
+            ),
+            SendBroadcast: BroadcastResult(succeeded=True, sentence="Broadcast to 9 agent(s)."),
         }
         self._core: EngineCore | None = None
         self.drafts: dict[str, SavedDraft] = {}
@@ -365,7 +369,7 @@ class FakeClient:
             return cast("T", EventLogPage(tuple(line for line in EVENTS if line.number > command.after), EVENTS_FILE))
         if isinstance(command, _DISK_ONLY_COMMANDS) and type(command) not in self.answers:
             return cast("T", await self._run_real_handler(command))
-        answer = self.answers.get(type(command), CommandOutcome(good=True))
+        answer = self.answers.get(type(command), CommandOutcome(succeeded=True))
         if isinstance(command, SaveDraft):
             self.drafts[command.draft.slot] = command.draft
         if isinstance(command, DeleteDraft):

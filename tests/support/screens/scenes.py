@@ -72,7 +72,7 @@ class Scene(FakeClient):
             fleet(agents=agents({"operator-box": entry(at=None)}), mail={"operator-box": unread_summary(0)})
         )
         self.opened = []
-        self.answers[SendPrompt] = SendPromptResult(good=True, delivered=True)
+        self.answers[SendPrompt] = SendPromptResult(succeeded=True, delivered=True)
         for number, (name, activity) in enumerate(activities.items()):
             self.put(name, activity, age=3000 // (number + 1))
 
@@ -132,7 +132,7 @@ class Scene(FakeClient):
         match command:
             case AnswerDialog(row):
                 self.put(row, "* Going on")
-                return CommandOutcome(good=True, sentence=f"Answered {row}")
+                return CommandOutcome(succeeded=True, sentence=f"Answered {row}")
             case MarkTurnSeen(handle):
                 self.put(handle.removesuffix("-box"), "o")
             case SnoozeWaitingAgent(handle):

@@ -34,9 +34,9 @@ async def test_row_has_one_side_shell_without_a_handle_until_it_is_removed(comm_
         await eventually(lambda: engine.rows.has_finished_startup_checks and shell.row in engine.fleet.rows)
         assert (engine.fleet.rows[shell.row].beside, engine.fleet.rows[shell.row].handle) == (row, "")
         assert (await engine.run_command(OpenShell(shell.row))).row == shell.row
-        assert (await engine.run_command(StopAgentTerminal(row, remove=True))).good
+        assert (await engine.run_command(StopAgentTerminal(row, remove=True))).succeeded
         await eventually(lambda: not engine.fleet.rows)
-        assert not (await engine.run_command(OpenShell(row))).good
+        assert not (await engine.run_command(OpenShell(row))).succeeded
 
 
 async def test_shell_leaves_a_plain_folder_free_and_is_removed_on_exit(comm_home, monkeypatch):

@@ -110,7 +110,7 @@ async def test_recreated_row_inherits_no_id_or_folder(bench):
 
 async def test_first_task_is_sent_once(bench, monkeypatch):
     async def start(*_):
-        return StartRowResult(good=True, sentence="", row="ws-1")
+        return StartRowResult(succeeded=True, sentence="", row="ws-1")
 
     async def send(_context, _key, task):
         sent.append(task)
@@ -126,8 +126,8 @@ async def test_first_task_is_sent_once(bench, monkeypatch):
 
 async def test_switch_or_shell_fails_if_the_agent_is_gone(bench):
     context = Context(bench)
-    assert not (await row_commands.switch_conversation(bench.rows, CreateRow("", "/shop", instead_of="gone"))).good
-    assert not (await context.handle(OpenShell("gone"))).good
+    assert not (await row_commands.switch_conversation(bench.rows, CreateRow("", "/shop", instead_of="gone"))).succeeded
+    assert not (await context.handle(OpenShell("gone"))).succeeded
 
 
 async def test_replacing_an_ended_row_keeps_its_side_shell_and_does_not_reuse_its_id(bench):
@@ -346,9 +346,9 @@ async def test_commands_report_a_failure_if_the_row_refuses(bench):
     context = Context(bench)
     capsule.obeys = False
     for command in (StopAgentTerminal("docs", remove=True), StopAgentTerminal("shop", remove=True), ResumeRow("shop")):
-        assert not (await context.handle(command)).good
+        assert not (await context.handle(command)).succeeded
     capsule.obeys = True
-    assert (await context.handle(StopAgentTerminal("shop", remove=False))).good
+    assert (await context.handle(StopAgentTerminal("shop", remove=False))).succeeded
     assert (bench.row.phase, context.forgotten) == (Phase.ENDED, ["shop"])
 
 
@@ -401,7 +401,7 @@ async def test_switch_to_a_past_conversation_holds_queued_prompts_and_uses_its_f
     write_conversation(bench)
     (bench.folder / "home/.claude").rename(other := bench.folder / "other")
     past = PastConversation(ID, str(other))
-    assert (await context.handle(CreateRow("", bench.row.root, past=past, instead_of=bench.row.id))).good
+    assert (await context.handle(CreateRow("", bench.row.root, past=past, instead_of=bench.row.id))).succeeded
     assert context.commands == [SetPromptQueuePaused(key)]
     await bench.rows.stop_agent("shop", "enough")
     await bench.rows.restarts.restart_agent("shop")
@@ -425,7 +425,7 @@ async def test_ended_agent_stays_listed_when_a_side_shell_is_opened_beside_it(be
 
 async def test_user_is_warned_if_a_worktree_step_failed(bench, monkeypatch):
     async def start(*_):
-        return StartRowResult(good=True, sentence="", row="ws-1")
+        return StartRowResult(succeeded=True, sentence="", row="ws-1")
 
     logged = []
     worktree = SimpleNamespace(path="/tax", base="main", errors=["no .env"])

@@ -74,7 +74,7 @@ def project(comm_home: Path, name: str = "api") -> Path:
 
 async def started(engine: Engine, folder: Path, command: tuple[str, ...] = SHELL) -> str:
     done = await engine.run_command(CreateRow("", str(folder), "none", command=command))
-    assert done.good, done
+    assert done.succeeded, done
     await eventually(lambda: engine.fleet.rows[done.row].phase == "ready")
     return done.row
 
@@ -101,7 +101,7 @@ async def test_row_created_in_a_subfolder_belongs_to_the_project(comm_home: Path
     (folder / "src").mkdir()
     async with engine_on(comm_home) as engine:
         done = await engine.run_command(CreateRow("", str(folder / "src"), "none", command=SHELL))
-        assert done == StartRowResult(good=True, sentence=f"started agent 'api' in {folder}/src", row=done.row)
+        assert done == StartRowResult(succeeded=True, sentence=f"started agent 'api' in {folder}/src", row=done.row)
         assert engine.fleet.rows[done.row].label == "api"
         assert engine.fleet.rows[done.row].handle == ""
         (line,) = [one for one in (await engine.run_command(ReadEventLog())).lines if one.text == done.sentence]
@@ -146,11 +146,11 @@ async def test_refused_create_says_why_and_makes_nothing(
         book["agents"]["peer-box"] = {"host": "box", "last_seen": "2020-01-01T00:00:00Z"}
         (comm_home / "registry.json").write_text(json.dumps(book))
         done = await engine.run_command(wish)
-        assert (done.good, done.code, done.row) == (False, code, "")
+        assert (done.succeeded, done.code, done.row) == (False, code, "")
         assert words in done.sentence
         assert not engine.fleet.rows
         last = (await engine.run_command(ReadEventLog())).lines[-1]
-        assert (last.what, last.text, last.good) == (EventTopic.ROW, done.sentence, False)
+        assert (last.what, last.text, last.succeeded) == (EventTopic.ROW, done.sentence, False)
 
 
 @pytest.mark.guard
@@ -170,7 +170,7 @@ async def test_cause_of_a_refused_create_does_not_depend_on_its_message(comm_hom
 
 def test_cause_of_a_released_engines_refusal_is_read_from_its_message() -> None:
     def refused(sentence: str, code: str = "no_worktree") -> StartRowResult:
-        return StartRowResult(good=False, sentence=sentence, code=code)
+        return StartRowResult(succeeded=False, sentence=sentence, code=code)
 
     assert refused("/w/shop-wt-go is there already; nothing was made").is_name_taken
     assert refused("there is no branch gone to start from; nothing was made").is_base_missing
@@ -214,17 +214,17 @@ async def test_ended_row_that_is_kept_shows_its_end_and_can_run_again(comm_home:
     async with engine_on(comm_home) as engine:
         row = await started(engine, folder)
         ended = await engine.run_command(StopAgentTerminal(row, remove=False))
-        assert ended == CommandOutcome(good=True, sentence="agent 'api' has ended; it stays in the list")
+        assert ended == CommandOutcome(succeeded=True, sentence="agent 'api' has ended; it stays in the list")
         assert engine.fleet.rows[row].phase == "ended_no_respawn"
         line = await engine.run_command(GetResumeCommand(row))
         assert line.text == "/bin/sh -c 'echo up; read x'"
         again = await engine.run_command(ResumeRow(row))
-        assert again == CommandOutcome(good=True, sentence="agent 'api' is running again")
+        assert again == CommandOutcome(succeeded=True, sentence="agent 'api' is running again")
         await eventually(lambda: engine.fleet.rows[row].phase == "ready")
         twice = await engine.run_command(ResumeRow(row))
-        assert twice == CommandOutcome(good=False, sentence="agent 'api' has not ended (phase: ready)")
+        assert twice == CommandOutcome(succeeded=False, sentence="agent 'api' has not ended (phase: ready)")
         gone = await engine.run_command(StopAgentTerminal(row, remove=True))
-        assert gone == CommandOutcome(good=True, sentence="agent 'api' is removed")
+        assert gone == CommandOutcome(succeeded=True, sentence="agent 'api' is removed")
         assert not engine.fleet.rows
         said = [one.text for one in (await engine.run_command(ReadEventLog())).lines if one.what is EventTopic.ROW]
         assert [ended.sentence, again.sentence, twice.sentence, gone.sentence] == [
@@ -241,26 +241,26 @@ async def test_answer_is_typed_and_logged_if_the_same_dialog_is_still_open(comm_
             ("Allow Bash?", "", "  rm -r build", "", "❯ 1. Yes", "  2. No"), ("1", "2"), effects=("allow", "deny")
         )
         other = await engine.run_command(AnswerDialog(row, "1", ("Allow Edit?", *dialog.lines[1:])))
-        assert (other.good, other.sentence) == (
+        assert (other.succeeded, other.sentence) == (
             False,
             "api: too late: that question is no longer on its screen; nothing was typed",
         )
         assert "api".join(other.around_name) == other.sentence
         beyond = await engine.run_command(AnswerDialog(row, "3", dialog.lines))
-        assert (beyond.good, beyond.sentence) == (False, "api: its dialog has no option 3; nothing was typed")
+        assert (beyond.succeeded, beyond.sentence) == (False, "api: its dialog has no option 3; nothing was typed")
         assert "api".join(beyond.around_name) == beyond.sentence
         assert "chosen" not in await shown(engine, row)
         done = await engine.run_command(AnswerDialog(row, "2", dialog.lines))
-        assert (done.good, done.sentence) == (True, "Answered “No” in api: Allow Bash?")
+        assert (done.succeeded, done.sentence) == (True, "Answered “No” in api: Allow Bash?")
         assert "api".join(done.around_name) == done.sentence
         async with asyncio.timeout(DEADLINE_S):
             while "chosen 2" not in await shown(engine, row):  # noqa: ASYNC110  (a fact of another process)
                 await asyncio.sleep(0.02)
         late = await engine.run_command(AnswerDialog(row, "2", dialog.lines))
-        assert not late.good
+        assert not late.succeeded
         assert "nothing was typed" in late.sentence
         lines = [
-            (one.text, one.good)
+            (one.text, one.succeeded)
             for one in (await engine.run_command(ReadEventLog())).lines
             if one.what is EventTopic.ROW
         ]
@@ -272,7 +272,7 @@ async def test_zero_presses_the_dialogs_own_no(comm_home):
     async with engine_on(comm_home) as engine:
         row = await started(engine, project(comm_home), ASKS)
         dialog = await asked(engine, row)
-        assert not (await engine.run_command(AnswerDialog(row, "0", ("Allow Edit?", *dialog.lines[1:])))).good
+        assert not (await engine.run_command(AnswerDialog(row, "0", ("Allow Edit?", *dialog.lines[1:])))).succeeded
         assert (
             await engine.run_command(AnswerDialog(row, "0", dialog.lines))
         ).sentence == "Answered “No” in api: Allow Bash?"

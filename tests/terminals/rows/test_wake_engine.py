@@ -64,7 +64,7 @@ async def test_mail_sent_to_a_row_wakes_it_and_the_message_shows_that(
         await eventually(lambda: "api-box" in engine.fleet.agents and engine.fleet.rows[row.id].phase == "ready")
 
         sent = await engine.run_command(SendMessage("api-box", "hello"))
-        assert sent.good, sent.sentence
+        assert sent.succeeded, sent.sentence
         await eventually(lambda: _submitted(row) == [WAKE_LINE])
         page = await engine.run_command(ReadInbox("api-box", poll=False))
         assert [letter.rung for letter in page.letters] == [YesNoUnknown.YES]
@@ -73,7 +73,7 @@ async def test_mail_sent_to_a_row_wakes_it_and_the_message_shows_that(
         assert lane is not None
         await eventually(lambda: engine.fleet.get_mail("api-box").unread == 0)
         assert not await lane.send_keys([KeyPress("x")])
-        assert (await engine.run_command(SendMessage("api-box", "again"))).good
+        assert (await engine.run_command(SendMessage("api-box", "again"))).succeeded
         await eventually(lambda: engine.fleet.unwoken.get("api-box"))
         await eventually(lambda: engine.fleet.unwoken["api-box"].reason == "draft in its input box")
         page = await engine.run_command(ReadInbox("api-box", poll=False))

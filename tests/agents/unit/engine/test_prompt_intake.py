@@ -52,7 +52,7 @@ class Intake:
 
     async def accept(self, prompt, **_):
         self.queued += [prompt] * self._accepts
-        return SendPromptResult(good=self._accepts, sentence="queued" if self._accepts else "no queue")
+        return SendPromptResult(succeeded=self._accepts, sentence="queued" if self._accepts else "no queue")
 
     async def _handle(self, _, command):
         if type(command) in self._refused:
@@ -63,7 +63,7 @@ class Intake:
             self.drafts.pop(command.slot, None)
         else:
             self.mailed.append(command.text)
-        return CommandOutcome(good=True)
+        return CommandOutcome(succeeded=True)
 
 
 async def test_prompt_with_a_refused_condition_is_not_queued(scene, monkeypatch):
@@ -85,7 +85,7 @@ async def test_user_is_told_where_to_find_a_first_task_that_was_not_queued(
 ):
     intake = Intake(scene, monkeypatch, make_fleet(row), refused=refused)
     result = await intake.send(first_task=True)
-    assert (result.good, list(intake.drafts.values())) == (False, drafts)
+    assert (result.succeeded, list(intake.drafts.values())) == (False, drafts)
     assert sentence in result.sentence
 
 

@@ -38,7 +38,7 @@ async def start(scene, result, *, root=None, planned_env=None, is_remembered=Tru
 @pytest.mark.parametrize(("root", "attempts"), [("/missing", 0), (None, 1)])
 async def test_refused_start_fails_and_is_not_retried(scene, root, attempts):
     outcome, made, _ = await start(scene, TerminalRequestRefused("too_many", "no"), root=root)
-    assert (outcome.good, made) == (False, attempts)
+    assert (outcome.succeeded, made) == (False, attempts)
 
 
 @pytest.mark.parametrize("planned_env", [None, {"A": "1"}])
@@ -48,7 +48,7 @@ async def test_start_succeeds_even_if_its_defaults_cannot_be_saved(scene, monkey
 
     monkeypatch.setattr(start_defaults, "save_start_defaults", fail)
     outcome, _, log = await start(scene, ROW, planned_env=planned_env)
-    assert outcome.good
+    assert outcome.succeeded
     assert ("defaults not saved" in log) == (not planned_env)
 
 
@@ -57,5 +57,5 @@ async def test_start_changes_the_defaults_only_if_it_is_to_be_remembered(scene, 
     saves = []
     monkeypatch.setattr(start_defaults, "save_start_defaults", lambda *arguments, **_: saves.append(arguments))
     outcome, _, _ = await start(scene, ROW, is_remembered=is_remembered)
-    assert outcome.good
+    assert outcome.succeeded
     assert bool(saves) == is_remembered

@@ -68,7 +68,7 @@ async def test_hand_over_happens_once_even_if_chosen_too_soon_empty_or_twice():
         state = one.app.window_state
         plan = commands.HandOverPlan(("codex",), "Go\x1b on", "/notes.md")
         dialog = HandOverDialog(state, state.find_agent_list_entry("api-box"), plan, ("default", "work"))
-        released = hold_replies(one, commands.HandOverWork, commands.CommandOutcome(good=True))
+        released = hold_replies(one, commands.HandOverWork, commands.CommandOutcome(succeeded=True))
         async with showing(one, dialog):
             field = dialog.query_one("#hand-over-prompt")
             assert field.text.isprintable()
@@ -114,7 +114,7 @@ async def test_cancelled_or_unavailable_setup_writes_and_sends_nothing():
         assert one.app.screen is one.nav
         answers[commands.PreviewPushSetup] = commands.PushSetupPreview("no\x1b address")
         answers[commands.PreviewHookSetup] = commands.HookSetupPreview((("Adds", "hooks"),))
-        answers[commands.ApplyHookSetup] = commands.CommandOutcome(good=True)
+        answers[commands.ApplyHookSetup] = commands.CommandOutcome(succeeded=True)
         await set_up.confirm_push_setup(one.app, state)
         await one.until(lambda: one.app.screen.query("#address"))
         assert one.app.screen.address.isprintable()

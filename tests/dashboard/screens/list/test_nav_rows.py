@@ -69,7 +69,7 @@ async def started(opened: OpenDashboard, comm_home: Path, command: tuple[str, ..
     folder.mkdir(parents=True)
     await opened.until(lambda: opened.engine.rows is not None)
     done = await opened.engine.run_command(CreateRow("", str(folder), "none", command=command))
-    assert done.good, done
+    assert done.succeeded, done
     await opened.until(lambda: opened.fleet.rows[done.row].phase == "ready")
     await opened.until(lambda: any(one.workspace_id == done.row for one in get_roster(opened.fleet)))
     return done.row

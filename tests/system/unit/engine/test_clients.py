@@ -148,20 +148,20 @@ async def test_each_command_returns_its_own_outcome_type(comm_home: Path, kind: 
     home = put_entries(comm_home, anna=DONE, gone=STALE)
     async with client_of(kind, home, pool) as at:
         do = at.client.run_command
-        assert await do(SendMessage("anna", ODD)) == CommandOutcome(good=True, sentence="filed -> @anna")
-        assert not (await do(SendMessage("nobody", "x"))).good
+        assert await do(SendMessage("anna", ODD)) == CommandOutcome(succeeded=True, sentence="filed -> @anna")
+        assert not (await do(SendMessage("nobody", "x"))).succeeded
         broadcast = await do(SendBroadcast("to all"))
-        assert (broadcast.good, broadcast.sentence) == (False, "Broadcast to 1 of 2 agent(s).")
+        assert (broadcast.succeeded, broadcast.sentence) == (False, "Broadcast to 1 of 2 agent(s).")
         assert broadcast.left == ("gone",)
-        assert await do(MarkTurnSeen("anna")) == CommandOutcome(good=True, sentence="marked @anna as seen")
+        assert await do(MarkTurnSeen("anna")) == CommandOutcome(succeeded=True, sentence="marked @anna as seen")
         assert "done" not in entry(home, "anna")
-        assert (await do(RemoveStaleAddress("gone"))).good
+        assert (await do(RemoveStaleAddress("gone"))).succeeded
         assert (await do(InspectRegistryLock())).phase is RegistryLockPhase.FREE
         locks = await do(InspectAllLocks())
         assert (locks.registry.phase, locks.markers.chain) == (RegistryLockPhase.FREE, ())
         assert (await do(ClearStaleRegistryLock("nothing"))).what is LockRecoveryStatus.ANOTHER
-        assert not (await do(SnoozeWaitingAgent("anna"))).good
-        assert not (await do(ResumeRow("none"))).good
+        assert not (await do(SnoozeWaitingAgent("anna"))).succeeded
+        assert not (await do(ResumeRow("none"))).succeeded
         assert (await do(ListFolders(f"{comm_home}/in"))).names == (f"{comm_home}/inbox",)
         events = await do(ReadEventLog())
         assert {EventTopic.ENGINE, EventTopic.OPERATOR, EventTopic.MAIL, EventTopic.DONE} <= {
@@ -186,7 +186,7 @@ async def test_cursor_moves_once_the_users_mail_is_polled_and_listed(
         await eventually(lambda: at.client.fleet.get_mail("operator-box").unread == 1, "the count")
         polled = await at.client.run_command(ReadInbox("operator-box", poll=True))
         assert [letter.text for letter in polled.letters] == ["hello"]
-        assert (await at.client.run_command(MarkMessageBatchRead(polled.batch))).good
+        assert (await at.client.run_command(MarkMessageBatchRead(polled.batch))).succeeded
         assert (comm_home / "read" / "operator-box.cursor").exists()
         await eventually(lambda: at.client.fleet.get_mail("operator-box").unread == 0, "it is read")
 
@@ -207,10 +207,10 @@ async def test_saved_drafts_and_editor_files_come_back(comm_home: Path, kind: st
     home = put_entries(comm_home)
     async with client_of(kind, home, pool) as at:
         draft = SavedDraft("to:anna", "anna", "two\nlines", left=("a", "b"), to_all=True)
-        assert (await at.client.run_command(SaveDraft(draft))).good
+        assert (await at.client.run_command(SaveDraft(draft))).succeeded
         (kept,) = (await at.client.run_command(LoadDrafts())).drafts
         assert (kept.text, kept.left, kept.to_all) == (draft.text, draft.left, True)
-        assert (await at.client.run_command(DeleteDraft("to:anna"))).good
+        assert (await at.client.run_command(DeleteDraft("to:anna"))).succeeded
         sheet = await at.client.run_command(CreateTempFileForEditor("text"))
         assert not sheet.fault
         assert (await at.client.run_command(ReadAndDeleteEditorFile(sheet))).text == "text"
@@ -259,10 +259,10 @@ async def test_command_longer_than_a_frame_is_never_sent(comm_home: Path, pool: 
     home = put_entries(comm_home, anna=DONE)
     async with client_of("socket", home, pool) as at:
         said = await at.client.run_command(SendMessage("anna", "x" * (1 << 20)))
-        assert not said.good
+        assert not said.succeeded
         assert said.sentence.startswith("FAILED -> @anna: frame envelope is ")
         assert said.sentence.endswith("; cap is 1048576; nothing was sent")
-        assert (await at.client.run_command(SendMessage("anna", "y"))).good
+        assert (await at.client.run_command(SendMessage("anna", "y"))).succeeded
 
 
 @pytest.mark.slow
@@ -278,7 +278,7 @@ async def test_fleet_reports_an_ended_engine_and_no_command_is_sent_twice(
     assert (client.fleet.stance, "anna" in client.fleet.agents) == (EngineRole.VIEWER, True)
     assert client.fleet.stance_why == "the engine is gone; this dashboard takes over, or joins the one that does"
     refused = await client.run_command(SendMessage("anna", "x"))
-    assert refused == CommandOutcome(good=False, sentence="FAILED -> @anna: the engine is gone; nothing was sent")
+    assert refused == CommandOutcome(succeeded=False, sentence="FAILED -> @anna: the engine is gone; nothing was sent")
     assert (await client.run_command(ReadInbox("anna"))).fault == "the engine is gone"
     await client.close()
     pool.close()
@@ -405,7 +405,7 @@ async def test_handler_knows_the_transport_and_process_that_a_command_came_from(
 
     async def record(context, _command):
         origins.append(context.origin)
-        return CommandOutcome(good=True)
+        return CommandOutcome(succeeded=True)
 
     monkeypatch.setitem(commands.HANDLERS, DeleteDraft, commands.CommandHandler(record, None, rescan=False))
     async with client_of(kind, put_entries(comm_home), pool) as at:
@@ -434,7 +434,7 @@ async def test_refused_caller_is_named_in_the_log_and_nothing_is_done(comm_home)
         (line,) = (
             line
             for line in (await engine.run_command(ReadEventLog())).lines
-            if line.what is EventTopic.WIRE and not line.good
+            if line.what is EventTopic.WIRE and not line.succeeded
         )
         assert str(os.getpid()) in line.text
         assert not engine.fleet.away

@@ -71,20 +71,20 @@ CASES = [
     pytest.param(
         [ServiceFailed("watch", "gone; next try in 0.5 s", 1.0), ServiceFailed("watch", "gone; next try in 1 s", 2.0)],
         [
-            EventLogLineContent(EventTopic.DUTY, "watch: gone; next try in 0.5 s", good=False),
-            EventLogLineContent(EventTopic.DUTY, "watch: gone; next try in 1 s", good=False),
+            EventLogLineContent(EventTopic.DUTY, "watch: gone; next try in 0.5 s", succeeded=False),
+            EventLogLineContent(EventTopic.DUTY, "watch: gone; next try in 1 s", succeeded=False),
         ],
         id="each-try-of-a-duty",
     ),
     pytest.param(
         [ServiceFailed("watch", "gone", 1.0), ServiceFailed("watch", "gone", 2.0)],
-        [EventLogLineContent(EventTopic.DUTY, "watch: gone", good=False)],
+        [EventLogLineContent(EventTopic.DUTY, "watch: gone", succeeded=False)],
         id="the-same-fault-once",
     ),
     pytest.param(
         [ServiceFailed("watch", "gone", 1.0), ServiceRecovered("watch"), ServiceRecovered("watch")],
         [
-            EventLogLineContent(EventTopic.DUTY, "watch: gone", good=False),
+            EventLogLineContent(EventTopic.DUTY, "watch: gone", succeeded=False),
             EventLogLineContent(EventTopic.DUTY, "watch: it works again"),
         ],
         id="a-duty-that-works-again",
@@ -94,7 +94,7 @@ CASES = [
     pytest.param(
         [READ, UNREAD, UNREAD, READ],
         [
-            EventLogLineContent(EventTopic.REGISTRY, "it could not be read: it is empty", good=False),
+            EventLogLineContent(EventTopic.REGISTRY, "it could not be read: it is empty", succeeded=False),
             EventLogLineContent(EventTopic.REGISTRY, "it can be read again"),
         ],
         id="an-unreadable-spell",
@@ -111,7 +111,7 @@ CASES = [
             EventLogLineContent(
                 EventTopic.LOCK,
                 "the registry lock is held for 2s by box pid 1 start 2: alive: pid 1 runs",
-                good=False,
+                succeeded=False,
             ),
             EventLogLineContent(EventTopic.LOCK, "the registry lock that was held by box pid 1 start 2 is free again"),
         ],
@@ -127,7 +127,7 @@ CASES = [
             EventLogLineContent(
                 EventTopic.LOCK,
                 "the registry lock is held for 2s by box pid 1 start 2: alive: pid 1 runs",
-                good=False,
+                succeeded=False,
             ),
             EventLogLineContent(
                 EventTopic.LOCK,
@@ -183,7 +183,7 @@ def home(comm_home: Path) -> CommHome:
 
 
 def line(text: str) -> EventLogEntry:
-    return EventLogEntry(1, 1_780_000_000.0, EventTopic.DUTY, text, good=False)
+    return EventLogEntry(1, 1_780_000_000.0, EventTopic.DUTY, text, succeeded=False)
 
 
 def read(more: str = "") -> str:

@@ -68,7 +68,7 @@ async def test_first_connection_hosts_and_the_second_is_a_full_client(comm_home:
     async with connect(home) as first, connect(home) as second:
         assert (first.fleet.stance, second.fleet.stance) == (EngineRole.HOST, EngineRole.HOST)
         await eventually(lambda: second.fleet.operator in second.fleet.agents, "the join")
-        assert (await second.run_command(MarkTurnSeen("anna"))).good
+        assert (await second.run_command(MarkTurnSeen("anna"))).succeeded
         assert "done" not in entry(home, "anna")
         await eventually(
             lambda: (
@@ -83,7 +83,7 @@ async def test_first_connection_hosts_and_the_second_is_a_full_client(comm_home:
         second.subscribe_to_changes(lambda: told.append(None))()
         put_entries(comm_home, bob=DONE)
         await eventually(lambda: "bob" in second.fleet.agents, "it is live")
-        assert (await second.run_command(SnoozeWaitingAgent("bob"))).good
+        assert (await second.run_command(SnoozeWaitingAgent("bob"))).succeeded
         await eventually(lambda: "bob" in first.fleet.aside, "one engine")
         assert not told
 
@@ -112,7 +112,7 @@ async def test_command_sent_before_the_start_waits_for_the_engine(comm_home: Pat
     await asyncio.sleep(0)
     assert not sent.done()
     async with connection:
-        assert (await sent).good
+        assert (await sent).succeeded
     assert "done" not in entry(home, "anna")
     with pytest.raises(RefusedError, match="closing"):
         await connection.run_command(MarkTurnSeen("anna"))
@@ -150,7 +150,7 @@ async def test_connection_takes_over_when_its_host_leaves_and_runs_pending_comma
             leaving = asyncio.create_task(stack.aclose())
             await eventually(lambda: EngineRole.VIEWER in {second.fleet.stance, third.fleet.stance}, "they notice")
             noticed = second if second.fleet.stance is EngineRole.VIEWER else third
-            assert (await noticed.run_command(MarkTurnSeen("anna"))).good
+            assert (await noticed.run_command(MarkTurnSeen("anna"))).succeeded
             await leaving
             for one in (second, third):
                 await eventually(lambda one=one: one.fleet.stance is EngineRole.HOST, "it goes on")  # type: ignore[misc]
@@ -171,10 +171,10 @@ async def test_connection_to_an_incompatible_engine_is_read_only_and_says_why(co
             assert "XDG_STATE_HOME" in why
             await eventually(lambda: "bob" in second.fleet.agents, "it looks at its own")
             refused = await second.run_command(MarkTurnSeen("bob"))
-            assert refused == CommandOutcome(good=False, sentence=f"{why}; nothing was written")
+            assert refused == CommandOutcome(succeeded=False, sentence=f"{why}; nothing was written")
             await stack.aclose()
             await eventually(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
-            assert (await second.run_command(MarkTurnSeen("bob"))).good
+            assert (await second.run_command(MarkTurnSeen("bob"))).succeeded
 
 
 @pytest.mark.slow

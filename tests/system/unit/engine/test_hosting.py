@@ -108,10 +108,10 @@ async def test_second_engine_is_read_only_and_takes_over_when_the_host_ends(comm
             put_entries(comm_home, bob={"state": "working"})
             await eventually(lambda: "bob" in second.fleet.agents, "it is live")
             refused = await second.run_command(MarkTurnSeen("anna"))
-            assert refused == CommandOutcome(good=False, sentence=f"{why}; nothing was written")
+            assert refused == CommandOutcome(succeeded=False, sentence=f"{why}; nothing was written")
             await stack.aclose()
             await eventually(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
-            assert (await second.run_command(MarkTurnSeen("anna"))).good
+            assert (await second.run_command(MarkTurnSeen("anna"))).succeeded
             await eventually(lambda: not second.fleet.agents["anna"].done, "it writes")
             lines = [
                 line.text for line in (await second.run_command(ReadEventLog())).lines if line.what is EventTopic.ENGINE
@@ -174,7 +174,7 @@ async def test_read_only_engine_changes_no_byte_anywhere(comm_home: Path) -> Non
             SnoozeWaitingAgent("anna"),
             SendMessage("anna", "x"),
         ):
-            assert not (await one.run_command(command)).good
+            assert not (await one.run_command(command)).succeeded
         await one.run_command(ReadInbox("gone"))
         await one.run_command(ReadInbox("operator-box", poll=True))
         still_open = everything(root)
@@ -210,24 +210,27 @@ async def test_engine_with_an_unusable_state_root_is_read_only_and_says_what_to_
 @pytest.mark.parametrize(
     ("command", "answer"),
     [
-        (SendMessage("anna", "x"), CommandOutcome(good=False, sentence="FAILED -> @anna: why; nothing was sent")),
+        (SendMessage("anna", "x"), CommandOutcome(succeeded=False, sentence="FAILED -> @anna: why; nothing was sent")),
         (
             SendBroadcast("x", ("a",)),
             BroadcastResult(False, "FAILED -> --broadcast: why; nothing was sent", left=("a",)),
         ),
-        (MarkTurnSeen("anna"), CommandOutcome(good=False, sentence="why; nothing was written")),
-        (RemoveStaleAddress("anna"), CommandOutcome(good=False, sentence="why; nothing was written")),
-        (SnoozeWaitingAgent("anna"), CommandOutcome(good=False, sentence="why; nothing was written")),
-        (SaveDraft(SavedDraft("s", "anna", "x")), CommandOutcome(good=False, sentence="why; nothing was written")),
-        (DeleteDraft("s"), CommandOutcome(good=False, sentence="why; nothing was written")),
+        (MarkTurnSeen("anna"), CommandOutcome(succeeded=False, sentence="why; nothing was written")),
+        (RemoveStaleAddress("anna"), CommandOutcome(succeeded=False, sentence="why; nothing was written")),
+        (SnoozeWaitingAgent("anna"), CommandOutcome(succeeded=False, sentence="why; nothing was written")),
+        (SaveDraft(SavedDraft("s", "anna", "x")), CommandOutcome(succeeded=False, sentence="why; nothing was written")),
+        (DeleteDraft("s"), CommandOutcome(succeeded=False, sentence="why; nothing was written")),
         (
             ClearStaleRegistryLock("r"),
             LockRecoveryResult(LockRecoveryStatus.REFUSED, "why; the lock was left as it is"),
         ),
         (CreateTempFileForEditor("x"), EditorTempFile(fault="why; no file was made")),
-        (client.SendPrompt("anna", "x"), client.SendPromptResult(good=False, sentence="Not sent: why", refusal="why")),
-        (client.RemovePrompt("p"), CommandOutcome(good=False, sentence="why; nothing was written")),
-        (MarkMessageBatchRead(1), CommandOutcome(good=True)),
+        (
+            client.SendPrompt("anna", "x"),
+            client.SendPromptResult(succeeded=False, sentence="Not sent: why", refusal="why"),
+        ),
+        (client.RemovePrompt("p"), CommandOutcome(succeeded=False, sentence="why; nothing was written")),
+        (MarkMessageBatchRead(1), CommandOutcome(succeeded=True)),
         (ReadInbox("anna"), None),
         (ReadEventLog(), None),
     ],
@@ -282,7 +285,7 @@ async def test_each_event_is_kept_in_memory_and_in_the_file(comm_home: Path) -> 
         await eventually(lambda: one.fleet.get_mail("anna").unread == 1, "the count")
         await one.run_command(RemoveStaleAddress("gone"))
         lines = (await one.run_command(ReadEventLog())).lines
-        told = [(line.what, line.text.split(":")[0], line.good) for line in lines]
+        told = [(line.what, line.text.split(":")[0], line.succeeded) for line in lines]
         assert told[:2] == [
             (EventTopic.ENGINE, f"started, watching {comm_home}", True),
             (EventTopic.OPERATOR, "joined as @operator-box", True),
@@ -313,7 +316,7 @@ async def test_stamp_missed_because_of_a_held_lock_is_reported(comm_home: Path) 
             found: list[str] = []
 
             async def missed() -> bool:
-                found[:] = [line.text for line in (await one.run_command(ReadEventLog())).lines if not line.good]
+                found[:] = [line.text for line in (await one.run_command(ReadEventLog())).lines if not line.succeeded]
                 return any(text.startswith("your stamp was missed: ERROR: registry lock ") for text in found)
 
             loop = asyncio.get_running_loop()
@@ -362,15 +365,15 @@ async def test_snoozed_need_stays_snoozed_across_a_restart_until_something_chang
     async with engine(home) as one:
         await looked(one)
         outcome = await one.run_command(SnoozeWaitingAgent("anna"))
-        assert outcome == CommandOutcome(good=True, sentence="set @anna aside until something changes")
+        assert outcome == CommandOutcome(succeeded=True, sentence="set @anna aside until something changes")
         assert dict(one.fleet.aside) == {
             "anna": AgentStateWhenSnoozed("done", one.fleet.agents["anna"].status_at, 0, "")
         }
         assert await one.run_command(SnoozeWaitingAgent("nobody")) == CommandOutcome(
-            good=False, sentence="@nobody does not need you"
+            succeeded=False, sentence="@nobody does not need you"
         )
         assert await one.run_command(SnoozeWaitingAgent("anna")) == CommandOutcome(
-            good=False, sentence="@anna does not need you"
+            succeeded=False, sentence="@anna does not need you"
         )
     async with engine(home) as one:
         assert list(one.fleet.aside) == ["anna"]
@@ -396,7 +399,7 @@ async def test_need_is_not_snoozed_and_says_why_if_its_file_cannot_be_written(co
         await looked(one)
         assert [fault.duty for fault in one.fleet.faults] == ["aside"]
         outcome = await one.run_command(SnoozeWaitingAgent("anna"))
-        assert not outcome.good
+        assert not outcome.succeeded
         assert outcome.sentence.startswith(f"@anna was not snoozed: {path} could not be read: ")
         assert dict(one.fleet.aside) == {}
         assert path.read_text() == "{"
@@ -426,7 +429,7 @@ async def test_leave_removes_the_entry_of_a_stale_handle_and_keeps_its_mail(comm
         await eventually(joined(one), "the join")
         outcome = await one.run_command(RemoveStaleAddress("gone"))
         words = "Removed @gone from the registry (row only; comm-despawn.sh does full teardown)."
-        assert outcome == CommandOutcome(good=True, sentence=words)
+        assert outcome == CommandOutcome(succeeded=True, sentence=words)
         book = registry.read_registry(home)
         assert not isinstance(book, registry.RegistryReadFailed)
         assert set(book.entries_by_handle) == {"anna", "row", "operator-box"}

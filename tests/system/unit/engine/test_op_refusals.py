@@ -58,7 +58,7 @@ class Ops:
         self.engine = FakeEngine(home)
         self.effects = []
         self.engine.fleet = Fleet(host="atlas", operator="boss")
-        self.engine.outcome = CommandOutcome(good=True)
+        self.engine.outcome = CommandOutcome(succeeded=True)
         roster = SimpleNamespace(
             latest_event_number=0, list_clients=list, broadcast_event=lambda op, _: self.effects.append(op)
         )
@@ -245,6 +245,6 @@ async def test_session_of_an_earlier_daemon_and_an_odd_host_in_a_hello_are_not_t
 
 def test_log_names_who_sent_a_prompt():
     origin = window_ops.identify_command_sender(make_peer(USER))
-    outcome = CommandOutcome(good=True, sentence="sent")
+    outcome = CommandOutcome(succeeded=True, sentence="sent")
     (line,) = event_log.describe_command_result(SendPrompt("api", "go on"), outcome, EventTopic.WIRE, origin)
     assert line.text == f"by a command (pid {USER}): sent"

@@ -122,7 +122,7 @@ async def test_change_during_a_fleet_request_is_announced_after_the_answer(
 
 
 async def test_users_command_is_run_and_its_outcome_is_the_answer(one: InProcessDaemon) -> None:
-    one.engine.outcome = CommandOutcome(good=True, sentence="filed -> @h")
+    one.engine.outcome = CommandOutcome(succeeded=True, sentence="filed -> @h")
     assert await do(one, "send", to="h", text="hi") == {
         "ok": True,
         "outcome": {"good": True, "sentence": "filed -> @h"},
@@ -190,7 +190,7 @@ def test_each_listed_command_can_be_named_and_read_back() -> None:
 
 async def test_engine_resumes_its_writes_once_the_window_that_paused_them_is_gone(one: InProcessDaemon) -> None:
     """A recover dialog lets them rest; a window that dies with one open must not stop them for good."""
-    one.engine.outcome = CommandOutcome(good=True)
+    one.engine.outcome = CommandOutcome(succeeded=True)
     async with ControlClient(one.path) as window:
         await window.send_hello(role="fe")
         for rest in (True, True, False):
@@ -216,7 +216,7 @@ def test_value_of_an_uncertain_type_is_refused() -> None:
         json_values.decode_value(dict, {})
     assert json_values.decode_value(float, 1) == 1.0
     assert json_values.encode_value(SavedDraftList((SavedDraft("s", "h", "x"),), ("f",)))["faults"] == ["f"]
-    assert json_values.encode_value({"a": {1}, "b": BroadcastResult(good=True, sentence="")})["b"]["left"] == []
+    assert json_values.encode_value({"a": {1}, "b": BroadcastResult(succeeded=True, sentence="")})["b"]["left"] == []
 
 
 # -- who is a person --------------------------------------------------------------------------------------------------
@@ -255,7 +255,7 @@ def above_us(home: CommHome) -> str:
 async def test_command_from_under_an_agent_or_a_capsule_is_refused_and_the_user_is_served(home: CommHome) -> None:
     """SUB-06, SUB-07: launchers do not count as agents, and a caller with unreadable ancestors is refused."""
     async with daemon(home) as one:
-        one.engine.outcome = CommandOutcome(good=True)
+        one.engine.outcome = CommandOutcome(succeeded=True)
         folder = os.path.dirname(sys.executable)
         for above, why in (
             ("claude", "it runs below claude, an agent"),

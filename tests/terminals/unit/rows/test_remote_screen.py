@@ -71,7 +71,7 @@ async def test_writing_dashboard_marks_a_viewed_turn_as_seen_only_if_it_is_finis
         return "workspace.activate" in remote.operations
 
     assert (await marks(), await marks(viewed=False)) == (True, False)
-    assert not (await remote.client.mark_turn_seen(remote.fleet, "api")).good
+    assert not (await remote.client.mark_turn_seen(remote.fleet, "api")).succeeded
     remote.agent.done = False
     assert not await marks()
     remote.agent.done = True

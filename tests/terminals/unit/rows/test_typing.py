@@ -110,7 +110,7 @@ async def test_answer_goes_only_to_the_whole_dialog_that_was_seen(screens, optio
     controller = dialogs.TerminalDialogController(terminal.clock)
     outcome = await controller.answer_dialog(terminal, AnswerDialog("shop", key, ASKED.lines))
     assert sentence in outcome.sentence
-    assert (terminal.typed, outcome.good, terminal.lines) == (typed.split(), "Answered" in sentence, 24)
+    assert (terminal.typed, outcome.succeeded, terminal.lines) == (typed.split(), "Answered" in sentence, 24)
 
 
 async def test_answer_pressed_twice_sends_the_dialog_one_key():
@@ -119,7 +119,7 @@ async def test_answer_pressed_twice_sends_the_dialog_one_key():
     outcomes = [
         await controller.answer_dialog(terminal, AnswerDialog(row, "1", ASKED.lines)) for row in ("shop", "shop", "x")
     ]
-    assert ([outcome.good for outcome in outcomes], terminal.typed) == ([True, False, False], ["1"])
+    assert ([outcome.succeeded for outcome in outcomes], terminal.typed) == ([True, False, False], ["1"])
 
 
 async def test_dialog_that_is_cut_off_even_in_a_tall_terminal_is_not_offered():
