@@ -183,7 +183,7 @@ class Demo:
                     break
                 outcome = await engine.run_command(CreateRow("", self._create_project(name), size=size))
                 if not outcome.succeeded:
-                    return outcome.sentence
+                    return outcome.message
             await self._wait_for_morning(engine)
         demo_conversations.write_past_conversations(self.folder / "home")
         api = self.folder / "home/src/api"
@@ -201,7 +201,7 @@ class Demo:
         approval.approve(git.find_common_git_folder(str(project)), demo_night.CHECK)
         tasks = tuple(ListedTask(task.text) for task in demo_night.TASKS)
         plan = await engine.run_command(PlanTasks(root=str(project), tasks=tasks, size=size))
-        return "" if plan.succeeded else plan.sentence
+        return "" if plan.succeeded else plan.message
 
     async def _wait_for_morning(self, engine: Engine) -> None:
         deadline = time.monotonic() + NIGHT_TIMEOUT_SECS

@@ -34,7 +34,7 @@ class SentAnswer(NamedTuple):
     subject: str
 
     @property
-    def sentence(self) -> str:
+    def message(self) -> str:
         """The confirmation for commands and the log."""
         return f"sent {self.choice} to {self.recipient} ({self.subject})"
 

@@ -56,7 +56,7 @@ _T = TypeVar("_T")
 class TerminalUnavailable:
     """Returned instead of a `TerminalViewer` when an agent has no live terminal on this machine."""
 
-    sentence: str
+    message: str
     """Why there is no terminal, or how the row's last run ended."""
     screen: ScreenSnapshot | None = None
     """The row's last screen, if it was saved."""

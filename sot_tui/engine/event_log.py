@@ -74,7 +74,7 @@ def describe_event(before: Fleet, event: FleetEvent, after: Fleet) -> EventLogLi
             return EventLogLineContent(topic, text, good)
         case ServiceFailed(service, message):
             # A service that is retried fails again and again, but each message is logged once.
-            known = any((failure.duty, failure.sentence) == (service, message) for failure in before.faults)
+            known = any((failure.duty, failure.message) == (service, message) for failure in before.faults)
             return None if known else EventLogLineContent(EventTopic.DUTY, f"{service}: {message}", succeeded=False)
         case ServiceRecovered(service):
             failed = any(failure.duty == service for failure in before.faults)

@@ -13,6 +13,7 @@ from sot_tui.base.git.check import WorkCheck  # noqa: TC001  (as above)
 from sot_tui.base.git.decisions import Decision  # noqa: TC001  (as above)
 from sot_tui.base.git.status import GitStatus  # noqa: TC001  (as above)
 from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
+from sot_tui.base.json_values import json_keys
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
 from sot_tui.fleet.lifecycle.records import StartedTask  # noqa: TC001  (as above)
@@ -428,15 +429,16 @@ class RegistryLockRemoval(NamedTuple):
     at: float
 
 
+@json_keys(message="sentence")
 class ServiceFailure(NamedTuple):
     """An ongoing failure of one of the engine's services.
 
-    `duty` is the service's name, and `sentence` is the error message for the user.
+    `duty` is the service's name, and `message` is the error message for the user.
     """
 
     duty: str
     """The name of the service that failed. Released windows read it under this name."""
-    sentence: str
+    message: str
     since: float
 
 

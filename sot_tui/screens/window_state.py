@@ -434,10 +434,10 @@ class WindowState(_PerMachineState):
 
     def show_command_result(self, outcome: CommandOutcome) -> None:
         """Show a command's result as the status message of the open screen. A remote result names its machine."""
-        if not outcome.sentence:
+        if not outcome.message:
             return
-        if self.machine and self.machine not in outcome.sentence:
-            outcome = CommandOutcome(outcome.succeeded, self.prefix_title_with_machine(outcome.sentence))
+        if self.machine and self.machine not in outcome.message:
+            outcome = CommandOutcome(outcome.succeeded, self.prefix_title_with_machine(outcome.message))
         self.last_outcome = outcome
         self.last_outcome_at = self.local_machine_time()
         if self.on_outcome is not None:
@@ -445,19 +445,19 @@ class WindowState(_PerMachineState):
 
     def show_success(self, text: str) -> None:
         """Show a success message on the message line."""
-        self.show_command_result(CommandOutcome(succeeded=True, sentence=text))
+        self.show_command_result(CommandOutcome(succeeded=True, message=text))
 
     def show_success_or_error(self, outcome: CommandOutcome, success_text: str) -> None:
         """Show `success_text` on the status line if the command succeeded, and its error message if it failed."""
         if outcome.succeeded:
-            outcome = CommandOutcome(succeeded=True, sentence=success_text)
+            outcome = CommandOutcome(succeeded=True, message=success_text)
         self.show_command_result(outcome)
 
     async def run_and_report(self, command: Command[CommandOutcome], success_text: str = "") -> None:
         """Run a command and show its result. `success_text` replaces the engine's words for a success."""
         outcome = await self.client.run_command(command)
         if success_text and outcome.succeeded:
-            outcome = CommandOutcome(succeeded=True, sentence=success_text)
+            outcome = CommandOutcome(succeeded=True, message=success_text)
         self.show_command_result(outcome)
 
     async def wait_until_terminal_listed(self, row: str) -> bool:
@@ -477,7 +477,7 @@ class WindowState(_PerMachineState):
 
     def show_error(self, reason: str) -> None:
         """Show on the message line why an action did nothing."""
-        self.show_command_result(CommandOutcome(succeeded=False, sentence=reason))
+        self.show_command_result(CommandOutcome(succeeded=False, message=reason))
 
     def current_status_message(self, *, in_list: bool, ignored: CommandOutcome | None = None) -> CommandOutcome | None:
         """Return the status message to show: a recent result, an engine error, the merge queue or a setup hint.
@@ -493,13 +493,13 @@ class WindowState(_PerMachineState):
         if self.key_warnings:
             first, *rest = self.key_warnings
             more = f" · {len(rest)} more: run sot-tui doctor" if rest else ""
-            return CommandOutcome(succeeded=False, sentence=first + more)
+            return CommandOutcome(succeeded=False, message=first + more)
         return self._find_status_message_for_list() if in_list else None
 
     def _describe_service_failures(self) -> str:
         """Describe the last of the engine's failed services, and count the others."""
         *others, failure = self.fleet.faults
-        parts = [f"{failure.duty}: {failure.sentence}"]
+        parts = [f"{failure.duty}: {failure.message}"]
         if failure.duty in _SERVICE_ADVICE:
             parts.append(_SERVICE_ADVICE[failure.duty])
         if others:
@@ -514,8 +514,8 @@ class WindowState(_PerMachineState):
                 return status
         unchecked = describe_unchecked_tasks(self.all_agents)
         if unchecked:
-            return CommandOutcome(succeeded=False, sentence=unchecked)
+            return CommandOutcome(succeeded=False, message=unchecked)
         is_hint_due = bool(self.setup_hints) and self.last_outcome is None
         if is_hint_due and not self.has_no_agents:
-            return CommandOutcome(succeeded=True, sentence=self.setup_hint_text)
+            return CommandOutcome(succeeded=True, message=self.setup_hint_text)
         return None

@@ -45,7 +45,7 @@ class LinkDeliveryRefused(NamedTuple):
     """A refusal to deliver a message, either from one linked machine or combined from all of them."""
 
     code: str
-    sentence: str
+    message: str
     """The error message for the sender."""
 
 

@@ -122,10 +122,10 @@ async def test_window_works_with_a_daemon_of_another_version_and_says_how_to_res
             other.engine.outcome = {"good": True, "later": 1}
             window = await socket_client.connect_to_engine(home, environ(), other.path, pool.run)
             try:
-                assert "sotd restart" in window.fleet.faults[-1].sentence
+                assert "sotd restart" in window.fleet.faults[-1].message
                 assert await window.run_command(SnoozeWaitingAgent("a")) == CommandOutcome(succeeded=True)
                 monkeypatch.delitem(COMMANDS, SnoozeWaitingAgent.spec.name)  # as in a daemon from before that command
-                assert "sotd restart" in (await window.run_command(SnoozeWaitingAgent("a"))).sentence
+                assert "sotd restart" in (await window.run_command(SnoozeWaitingAgent("a"))).message
             finally:
                 await window.close()
             _, out, _ = await asyncio.to_thread(preloaded.run_sot_tui, ["doctor"], cwd="/", env=environ())

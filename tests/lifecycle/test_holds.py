@@ -159,7 +159,7 @@ async def test_continue_reaches_every_agent_that_the_login_stopped(engine, monke
     engine.prompts.plugins = ClaudePluginConnections(lambda: None)
     engine.core.fleet, _ = start_tasks(LOGGED_OUT, (ERROR, "Prompt is too long"), LOGGED_OUT)
     outcome = await UsageLimitHandler(engine.core).continue_stopped_agents(engine.terminals, ContinueStoppedAgents())
-    assert outcome.sentence == "Told 2 agents to continue"
+    assert outcome.message == "Told 2 agents to continue"
     assert continued == ["row:t0", "row:t2"]
 
 

@@ -111,16 +111,12 @@ async def test_continue_restarts_an_ended_agent_and_gives_it_one_turn(engine, re
     await engine.enqueue(*(make_prompt(text, first_task=True) for text in queued))
     outcome = await engine.run_command(ContinueStoppedAgents())
     await sleep(1)
-    assert (outcome.succeeded, "it is busy" in outcome.sentence, engine.route.sent) == (
-        not refusal,
-        bool(refusal),
-        sent,
-    )
+    assert (outcome.succeeded, "it is busy" in outcome.message, engine.route.sent) == (not refusal, bool(refusal), sent)
 
 
 async def test_continue_is_refused_until_the_terminals_are_loaded(engine):
     engine.services.rows = None
-    assert "not known yet" in (await engine.run_command(ContinueStoppedAgents())).sentence
+    assert "not known yet" in (await engine.run_command(ContinueStoppedAgents())).message
 
 
 # -- by itself ---------------------------------------------------------------------------------------------------------
@@ -261,7 +257,7 @@ async def test_move_that_cannot_work_is_refused_and_the_agent_keeps_running(engi
     engine.terminals.by_id["codex"] = replace(engine.terminals.by_id["api"], agent="codex")
     refused = {("gone", "work"): "is gone", ("codex", "work"): "Only", ("api", "home"): "no account"}
     for arguments, reason in (refused | {("api", "default"): "already uses"}).items():
-        assert reason in (await engine.run_command(ChangeAccount(*arguments))).sentence
+        assert reason in (await engine.run_command(ChangeAccount(*arguments))).message
     assert engine.actions == []
 
 

@@ -27,7 +27,7 @@ async def test_edited_prompt_is_kept_if_the_hand_over_is_cancelled_or_refused():
     client = FakeClient(
         fleet()._replace(agents={}, mail={}, rows={"r0": fleet_of(HIT).rows["r0"]._replace(is_agent=True)})
     )
-    client.answers[HandOverWork] = CommandOutcome(succeeded=False, sentence="The disk is full")
+    client.answers[HandOverWork] = CommandOutcome(succeeded=False, message="The disk is full")
     app = SotApp(client)
     async with app.run_test(size=(50, 20)) as pilot:
         opened = OpenDashboard(None, client, app, pilot)

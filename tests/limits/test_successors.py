@@ -123,7 +123,7 @@ async def test_hand_over_that_cannot_work_is_refused_and_the_agent_keeps_running
     async def refusal(command=REQUEST):
         outcome = await engine.run_command(command)
         assert not outcome.succeeded
-        return outcome.sentence
+        return outcome.message
 
     custom = Path(catalog.custom_agents_folder(os.environ))
     custom.mkdir(parents=True)
@@ -147,7 +147,7 @@ async def test_hand_over_is_refused_if_the_journal_is_unreadable(engine, rows):
     os.makedirs(f"{paths.tui_state_folder(os.environ)}/hand-overs.json")
     service._journal = HandOverJournal(engine.core)
     assert "hand-overs.json" in (await engine.run_command(PlanHandOver("api"))).fault
-    assert "hand-overs.json" in (await engine.run_command(REQUEST)).sentence
+    assert "hand-overs.json" in (await engine.run_command(REQUEST)).message
     assert rows.actions == []
 
 
@@ -160,7 +160,7 @@ async def test_successor_gets_its_prompt_first_and_no_continue(engine, rows):
     waiting = make_prompt("continue", continuation=Continuation(EPOCH + 600))
     await engine.enqueue(waiting, "next")
     assert (await engine.run_command(REQUEST)).succeeded
-    assert "already being handed over" in (await engine.run_command(REQUEST)).sentence
+    assert "already being handed over" in (await engine.run_command(REQUEST)).message
     await sleep(2)
     assert (rows.actions, rows.notes, scans) == ([STOP, START], [0, 1], [[STOP]])
     assert (engine.route.sent, engine.queued, engine.core.fleet.hand_overs) == (["my words", "next"], [], {})

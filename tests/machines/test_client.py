@@ -53,7 +53,7 @@ async def test_client_with_a_cut_link_keeps_the_agents_refuses_commands_and_reco
         assert viewer.close_reason
         refused = await client.run_command(SetAwayMode(away=True))
         assert not refused.succeeded
-        assert "atlas is not connected" in refused.sentence
+        assert "atlas is not connected" in refused.message
         atlas.reconnect()
         client.reconnect_now()
         await eventually(lambda: client.status.is_connected)

@@ -43,7 +43,7 @@ async def test_cut_off_answer_gets_its_true_result_if_the_machine_is_back_at_onc
         assert not (atlas.folder / "fault").exists()
         assert outcome.succeeded is (lost == "reply"), outcome
         if lost == "request":
-            assert outcome.sentence == "the connection was lost before this reached atlas; nothing was answered"
+            assert outcome.message == "the connection was lost before this reached atlas; nothing was answered"
             assert not hook.has_finished()
             assert (await client.run_command(AnswerAgentRequest(need, (1,)))).succeeded
     assert hook.decision()["behavior"] == "allow"
@@ -71,8 +71,8 @@ async def test_notice_follows_a_cut_off_command_if_the_machine_stays_away(
     async with atlas.client() as client:
         client.subscribe_to_late_command_results(notices.append)
         outcome = await client.run_command(SetAwayMode(away=True))
-        assert "you will be told" in outcome.sentence
-        assert format_command_failure("set", outcome.sentence, outcome.code).startswith("Perhaps not set: ")
+        assert "you will be told" in outcome.message
+        assert format_command_failure("set", outcome.message, outcome.code).startswith("Perhaps not set: ")
         if restart:
             await asyncio.to_thread(subprocess.run, [f"{BIN}/sotd", "stop"], env=atlas.env, check=True)
         atlas.reconnect()

@@ -115,7 +115,7 @@ async def test_read_only_or_agent_run_dashboard_changes_and_types_nothing_remote
 async def test_prompt_is_not_sent_if_only_the_strict_check_finds_an_agent(far, monkeypatch):
     monkeypatch.setattr(user_check, "explain_why_caller_is_not_user", lambda *_: "it runs below Aider")
     async with connect() as client:
-        assert "Aider" in (await client.run_command(PROMPT)).sentence
+        assert "Aider" in (await client.run_command(PROMPT)).message
     assert not far.list_requests("tui.do")
 
 
@@ -131,7 +131,7 @@ async def test_only_the_same_daemon_can_say_that_a_command_with_a_lost_reply_did
     far.replies = {"tui.do": None, "tui.fate": {"fate": fate}}
     far.next_session = session
     async with connect() as client:
-        assert words in (await client.run_command(SetAwayMode(True))).sentence
+        assert words in (await client.run_command(SetAwayMode(True))).message
     (command,) = far.list_requests("tui.do")
     (question,) = far.list_requests("tui.fate")
     assert command["once"] == question["once"]
@@ -139,7 +139,7 @@ async def test_only_the_same_daemon_can_say_that_a_command_with_a_lost_reply_did
 
 async def test_text_of_a_refusal_or_a_late_result_is_sanitized(far, monkeypatch):
     monkeypatch.setattr(machine_client, "FATE_WAIT_SECS", 0)
-    late = json.dumps(json_values.encode_value(SendPromptResult(succeeded=True, sentence=HOSTILE)))
+    late = json.dumps(json_values.encode_value(SendPromptResult(succeeded=True, message=HOSTILE)))
     far.replies = {"tui.do": {"error": HOSTILE}, "tui.fate": {"fate": "ran", "json": late}}
     async with connect() as client:
         assert await client.run_command(SetAwayMode(True)) == CommandOutcome.failure("atlas: a\ufffdb")
@@ -197,7 +197,7 @@ def test_last_screen_keeps_web_links_but_not_links_to_remote_files():
     stopped = decoding.decode_stopped_terminal(
         CollectedReply(wire.DaemonResponse({"reason": HOSTILE}), encode_screen())
     )
-    assert (stopped.sentence, list_links(stopped.screen)) == ("a\ufffdb", ["https:"])
+    assert (stopped.message, list_links(stopped.screen)) == ("a\ufffdb", ["https:"])
 
 
 async def feed_terminal(terminal, messages):

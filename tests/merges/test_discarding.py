@@ -126,7 +126,7 @@ async def test_x_offers_to_discard_a_worktree_that_nothing_would_keep(project, c
         await press("x", "1 ignored path for good: notes.o.")
         await press(key, "Discarded wt/a")
         await opened.until(lambda: "a" not in opened.fleet.agents)
-        message = opened.app.window_state.last_outcome.sentence
+        message = opened.app.window_state.last_outcome.message
     assert is_gone(project)
     assert restore(project, message) == (["?? new"], {"new": "untracked\n"})
 

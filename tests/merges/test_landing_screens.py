@@ -47,7 +47,7 @@ def test_status_line_says_what_was_cleaned_up_and_what_is_not_pushed():
     done = MergeQueueEntry("", "", "", "", "main", state=MergeState.MERGED, since=NOW)
     fleet = MergeScene().fleet._replace(merges={text: done._replace(text=text) for text in texts})
     expected = "1 merged, 1 cleaned up · Not pushed: main is 9 commits ahead of origin/main"
-    assert format_merge_queue_status(fleet, NOW, lambda _: None).sentence == expected
+    assert format_merge_queue_status(fleet, NOW, lambda _: None).message == expected
 
 
 async def test_y_that_meets_the_plan_as_it_appears_must_be_pressed_again(monkeypatch):

@@ -242,7 +242,7 @@ async def test_service_fails_while_its_folder_is_open_to_all_and_then_recovers(
     async with engine(put_entries(comm_home), topic) as one:
         await eventually(lambda: [each for each in one.fleet.faults if each.duty == "notify"], "the fault")
         (fault,) = one.fleet.faults
-        assert "is no private folder" in fault.sentence
+        assert "is no private folder" in fault.message
         folder.chmod(0o700)
         await eventually(dials, "it serves")
         await eventually(lambda: not one.fleet.faults, "it is mended")
@@ -398,7 +398,7 @@ async def test_unusable_push_record_is_an_error_that_sends_nothing_and_keeps_the
     kept.write_text("{")
     async with engine(home, topic) as one:
         await eventually(lambda: [each for each in one.fleet.faults if each.duty == "push"], "the fault")
-        assert "move it aside" in one.fleet.faults[0].sentence
+        assert "move it aside" in one.fleet.faults[0].message
         await eventually(lambda: OPERATOR in one.fleet.agents, "the join")
         mail(home, "please look")
         await eventually(lambda: one.fleet.get_mail(OPERATOR).unread, "it is counted")

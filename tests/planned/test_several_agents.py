@@ -114,9 +114,9 @@ async def test_plan_says_which_agent_has_no_sandbox(plan_list):
 
 
 async def test_plan_promises_free_messages_only_for_agents_that_get_them(plan_list):
-    assert "Tasks may write to you" in (await plan_list(shared_with="codex", preview=True)).sentence
-    assert "Tasks of Claude Code may write" in (await plan_list(shared_with="gemini", preview=True)).sentence
-    assert "may write" not in (await plan_list(agent="gemini", preview=True)).sentence
+    assert "Tasks may write to you" in (await plan_list(shared_with="codex", preview=True)).message
+    assert "Tasks of Claude Code may write" in (await plan_list(shared_with="gemini", preview=True)).message
+    assert "may write" not in (await plan_list(agent="gemini", preview=True)).message
 
 
 async def test_small_window_shows_the_tasks_first_and_keys_choose_sandbox_and_agents():

@@ -165,7 +165,7 @@ async def test_plan_is_stored_as_it_was_shown_and_only_after_the_agents_question
     scene = make_scene()
     lines = (ListLine(1, "Round\x1b"), ListLine(2, "Add", "already planned as \x1b"))
     reading = ListReport(TaskList("- Round tax", "TODO.md"), lines, "Left out\x1b")
-    plan = replace(UNTRUSTED, sentence="Hm\x1b", reading=reading, warnings=(PlanWarning(TRUST, "It asks\x1b"),))
+    plan = replace(UNTRUSTED, message="Hm\x1b", reading=reading, warnings=(PlanWarning(TRUST, "It asks\x1b"),))
     monkeypatch.setattr(plan_dialog, "ask_for_trust", lambda *_: asyncio.sleep(0, ""))
     async with open_scene(scene, (60, 20)) as opened:
         state = opened.app.window_state

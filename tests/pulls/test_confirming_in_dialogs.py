@@ -100,7 +100,7 @@ async def test_step_runs_once_after_the_whole_plan_was_shown_and_a_failure_keeps
         sent = hold(scene, SendPrompt)
         await dialog.action_act("reply")
         assert dialog.explain_why_action_unavailable("reply")
-        sent.put_nowait(SendPromptResult(succeeded=False, sentence="No"))
+        sent.put_nowait(SendPromptResult(succeeded=False, message="No"))
         await opened.until(lambda: not dialog.explain_why_action_unavailable("reload"))
 
         await dialog.action_act("reload")
@@ -159,7 +159,7 @@ async def test_feedback_is_sent_once_after_it_was_shown_and_is_handled_only_if_t
         view.scroll_end(animate=False, immediate=True)
         await dialog.action_act("confirm")
         assert dialog.explain_why_action_unavailable("confirm") == "Still working"
-        sent.put_nowait(SendPromptResult(succeeded=False, sentence="No"))
+        sent.put_nowait(SendPromptResult(succeeded=False, message="No"))
         await opened.until(lambda: not dialog.explain_why_action_unavailable("confirm"))
         assert not scene.commands_of_type(MarkPullRequestFeedbackHandled)
         await dialog.action_act("mark_seen")

@@ -33,7 +33,7 @@ async def test_job_excludes_others_and_ends_when_cancelled_or_closed(core, monke
     reports.put_nowait({"step": "Checking", "output": None})
     await settle()
     ended = await jobs.wait_for_change(job.id)
-    assert (ended.done, ended.succeeded, ended.sentence) == (True, False, "Cancelled")
+    assert (ended.done, ended.succeeded, ended.message) == (True, False, "Cancelled")
     with pytest.raises(RefusedError, match="not known how that ended"):
         await jobs.wait_for_change("earlier")
     jobs.start(0, {}, on_done := AsyncMock(), "/a")

@@ -30,7 +30,7 @@ class Dashboard:
             pages.append(self.text())
             await self.press("ctrl+s")
         state = self.opened.app.window_state
-        await self.opened.until(lambda: state.last_outcome and outcome in state.last_outcome.sentence)
+        await self.opened.until(lambda: state.last_outcome and outcome in state.last_outcome.message)
         await self.opened.until(lambda: self.opened.app.screen is self.opened.nav)
         return pages
 

@@ -78,12 +78,12 @@ async def test_comment_is_kept_if_the_window_closes_or_the_send_fails(comm_home,
     kept.with_name("1.json").write_text("{")
     async with open_review(comm_home, repo) as opened:
         await wait_for_texts(opened, "No new changes since you last looked", "line 20 · Draft", "Why")
-        assert "1.json" in opened.app.window_state.last_outcome.sentence
+        assert "1.json" in opened.app.window_state.last_outcome.message
         put_entries(comm_home, shop={"root": str(repo), "last_seen": "2020-01-01T00:00:00Z"})
         await opened.pilot.press("tab")
         await wait_for_texts(opened, "line 20 · Draft")
         await opened.pilot.press("j", "c", "ctrl+s")
-        await opened.until(lambda: "Your comments are kept" in opened.app.window_state.last_outcome.sentence)
+        await opened.until(lambda: "Your comments are kept" in opened.app.window_state.last_outcome.message)
         await wait_for_texts(opened, "line 20 · Not sent yet")
         await opened.app.screen.open_task.comments.save_pending_comments()
         await opened.pilot.press("M")
@@ -104,7 +104,7 @@ async def test_clicks_open_folds_and_a_long_file_is_shown_to_its_end(comm_home, 
         await opened.pilot.click("#changes-views", offset=(opened.widget_text("#changes-views").index("Not") + 2, 0))
         await wait_for_texts(opened, "Everything is committed")
         await opened.pilot.press("c", "o", "enter", "V", "D", "]")
-        assert opened.app.window_state.last_outcome.sentence == "There are no changes here"
+        assert opened.app.window_state.last_outcome.message == "There are no changes here"
 
 
 async def test_git_status_is_read_at_a_turn_end_a_git_change_or_a_selection(comm_home, repo):
@@ -212,7 +212,7 @@ class ScriptedReview:
         self.state.last_outcome = None
         await self.screen.action_act(name)
         await self.opened.pilot.pause()
-        return self.state.last_outcome.sentence if self.state.last_outcome else ""
+        return self.state.last_outcome.message if self.state.last_outcome else ""
 
     async def show(self, **fields):
         self.scene.show(self.scene.fleet._replace(**fields))

@@ -252,5 +252,5 @@ async def test_commands_explain_bad_input_and_their_results_survive_json(comm_ho
         assert "not the id" in (await engine.run_command(ReadFileLinesForDiff(str(repo), "--batch"))).fault
         assert (await engine.run_command(ReadDiff("relative"))).fault == "folder is gone"
         outcome = await engine.run_command(SaveReviewComment(str(repo), ReviewComment("../x", text="x")))
-        assert (outcome.succeeded, outcome.sentence) == (False, "a comment's id must be a number")
+        assert (outcome.succeeded, outcome.message) == (False, "a comment's id must be a number")
     assert not list(Path(paths.tui_state_folder(os.environ)).glob("reviews/**/*.json"))

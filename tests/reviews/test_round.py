@@ -192,7 +192,7 @@ async def test_next_task_opens_once_a_prompt_is_queued_and_not_if_it_is_refused(
 
     scene = Morning(red="! Done", good="+ Done")
     delivered = asyncio.Event()
-    scene.answers[SendPrompt] = SendPromptResult(succeeded=False, sentence="no room")
+    scene.answers[SendPrompt] = SendPromptResult(succeeded=False, message="no room")
     async with open_round(scene) as opened:
         await wait_for_texts(opened, "vat = 20")
         await press(opened, *keys)

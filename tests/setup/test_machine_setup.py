@@ -45,7 +45,7 @@ async def test_hooks_are_set_up_only_as_confirmed_and_a_failure_is_reported(engi
     assert not list(claude.iterdir())
     monkeypatch.setattr(machine_setup.other_terminals, "apply_setup_plan", refuse)
     outcome = await engine.core.handle(ApplyHookSetup((await engine.core.handle(PreviewHookSetup())).summary))
-    assert (outcome.succeeded, outcome.sentence) == (False, "it is read-only")
+    assert (outcome.succeeded, outcome.message) == (False, "it is read-only")
 
 
 @pytest.mark.parametrize(
@@ -68,7 +68,7 @@ async def test_no_topic_is_saved_if_pushes_cannot_be_set_up_as_confirmed(engine,
 async def test_pushes_count_as_on_only_if_the_test_arrived(engine, push, is_delivered):
     push.delivered = is_delivered
     outcome = await engine.core.handle(ApplyPushSetup(TOPIC, ""))
-    assert outcome.succeeded is ("are on" in outcome.sentence) is is_delivered
+    assert outcome.succeeded is ("are on" in outcome.message) is is_delivered
     assert (await engine.core.handle(PreviewPushSetup())).saved_address == TOPIC
 
 
@@ -76,4 +76,4 @@ async def test_pushes_count_as_on_only_if_the_test_arrived(engine, push, is_deli
 async def test_push_setup_reports_an_agent_whose_hooks_cannot_be_added(engine, monkeypatch):
     monkeypatch.setattr(machine_setup.install_targets, "install_hooks_and_skills", refuse)
     outcome = await engine.core.handle(ApplyPushSetup(TOPIC, "Claude Code"))
-    assert (outcome.succeeded, "Claude Code: it is read-only" in outcome.sentence) == (False, True)
+    assert (outcome.succeeded, "Claude Code: it is read-only" in outcome.message) == (False, True)

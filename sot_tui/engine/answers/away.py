@@ -37,7 +37,7 @@ async def set_away_mode(core: EngineCore, *, away: bool) -> CommandOutcome:
         await core.run_in_thread("storage", write_or_remove_away_marker)
     except OSError as error:
         return CommandOutcome(
-            succeeded=False, sentence=f"{paths.away_marker_path(core.environ)} could not be written: {error.strerror}"
+            succeeded=False, message=f"{paths.away_marker_path(core.environ)} could not be written: {error.strerror}"
         )
     core.update_fleet(away=away)
-    return CommandOutcome(succeeded=True, sentence=AWAY_MESSAGE if away else BACK_MESSAGE)
+    return CommandOutcome(succeeded=True, message=AWAY_MESSAGE if away else BACK_MESSAGE)

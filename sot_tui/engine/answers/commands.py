@@ -121,11 +121,11 @@ async def _mark_turn_seen(context: CommandContext, command: answers.MarkTurnSeen
             return CommandOutcome.failure(written.message)
         if rows and row and row.report.state == DONE:  # or it would be unseen again after a reboot
             await rows.mark_turn_seen(row.id)
-        return CommandOutcome(succeeded=True, sentence=f"marked @{address} as seen" if written is not None else "")
+        return CommandOutcome(succeeded=True, message=f"marked @{address} as seen" if written is not None else "")
     if rows and row:
         await rows.mark_turn_seen(row.id)
     name = row.label if row else (agent.label or agent.address)
-    return CommandOutcome(succeeded=True, sentence=f"marked {name} as seen")
+    return CommandOutcome(succeeded=True, message=f"marked {name} as seen")
 
 
 @command_handler(answers.SnoozeWaitingAgent, log=EventTopic.ASIDE, rescan=False)
@@ -147,7 +147,7 @@ async def _snooze_waiting_agent(context: CommandContext, command: answers.Snooze
         return CommandOutcome.failure(f"{name} was not snoozed: {error}")
     core.update_fleet(aside=marks)
     sentence = f"set {name} aside until something changes" if command.aside else f"{name} needs you again"
-    return CommandOutcome(succeeded=True, sentence=sentence)
+    return CommandOutcome(succeeded=True, message=sentence)
 
 
 def _should_keep_snooze(fleet: Fleet, handle: str) -> bool:

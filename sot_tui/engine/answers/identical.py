@@ -99,7 +99,7 @@ async def _allow_requests(context: CommandContext, command: AllowRequests) -> Co
     if not ids:
         raise RefusedError("Too late: those requests were settled")
     context.get(AllowedRequests).add(context, ids)
-    return CommandOutcome(succeeded=True, sentence=f"Allowed {len(ids)}. They go on in turn")
+    return CommandOutcome(succeeded=True, message=f"Allowed {len(ids)}. They go on in turn")
 
 
 add_service("allowed requests", lambda core, healthy: core.get(AllowedRequests).run(healthy))

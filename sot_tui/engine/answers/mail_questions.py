@@ -45,9 +45,9 @@ async def answer_mail_question(
             sent = replying.send_reply_to_mail_question(
                 home, core.environ, os.path.basename(home.path), question, reply
             )
-            return CommandOutcome(True, sent.sentence, around_name=sent.around_name)
+            return CommandOutcome(True, sent.message, around_name=sent.around_name)
         except SotError as error:
-            return CommandOutcome(succeeded=False, sentence=error.message) if question else None
+            return CommandOutcome(succeeded=False, message=error.message) if question else None
 
     outcome = await core.run_in_thread("send", validate_and_send_answer) if operator else None
     if outcome:  # recount first, so the need is gone when the answer is confirmed

@@ -148,7 +148,7 @@ class PendingRequests:
         if error:
             return CommandOutcome.about_agent("", name, f": {error}", good=False)
         sent = SentAnswer(choice, name, request.title.removeprefix("approve ")[:NAME_LIMIT])
-        return CommandOutcome(succeeded=True, sentence=sent.sentence, around_name=sent.around_name)
+        return CommandOutcome(succeeded=True, message=sent.message, around_name=sent.around_name)
 
     def _explain_unanswerable_id(self, request_id: str) -> CommandOutcome | None:
         """Return the failure for a request that was answered or has ended, or None if the id was never ours."""

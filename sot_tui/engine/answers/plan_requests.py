@@ -82,7 +82,7 @@ class PlanApprovalTracker:
             return TOO_LATE
         outcome = await self._dialogs.answer_dialog(rows, AnswerDialog(row, str(reply.data["key"]), menu.lines))
         if not outcome.succeeded:
-            raise RefusedError(outcome.sentence)
+            raise RefusedError(outcome.message)
         return ""
 
 

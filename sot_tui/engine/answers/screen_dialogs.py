@@ -71,8 +71,8 @@ async def answer_dialog_by_typing_keys(
     for need in needs.list_items_needing_user(fleet, {}, now):
         if need["id"] == command.id:
             hint = f"; answer it where it runs: {need['where']}" if need["where"] else "; see it in the dashboard"
-            return CommandOutcome(succeeded=False, sentence=f"{command.id} takes no answer from here{hint}")
+            return CommandOutcome(succeeded=False, message=f"{command.id} takes no answer from here{hint}")
     return CommandOutcome(
         succeeded=False,
-        sentence=f"no open request has the id {command.id[:40]}; sot-tui needs lists those that are not answered yet",
+        message=f"no open request has the id {command.id[:40]}; sot-tui needs lists those that are not answered yet",
     )

@@ -61,7 +61,7 @@ class BaseTrials:
             task = {"project": folder, "branch": base}
             result = await workers.run(BaseResult, environ, task, progress=lambda _: asyncio.sleep(0))
         except SotError as error:
-            result = BaseResult(has_passed=False, sentence=f"The check could not be tried: {error.message}")
+            result = BaseResult(has_passed=False, message=f"The check could not be tried: {error.message}")
         trial.result = result
         topic = EventTopic.NOTICE if trial.is_announced and not result.has_passed else EventTopic.MERGE
-        self._core.log_event(topic, f"{folder}: {result.sentence}", result.has_passed)
+        self._core.log_event(topic, f"{folder}: {result.message}", result.has_passed)

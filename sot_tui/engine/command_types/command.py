@@ -120,26 +120,26 @@ class CommandResult:
         raise RefusedError(reason)
 
 
-@json_keys(succeeded="good")
+@json_keys(succeeded="good", message="sentence")
 @frozen
 class CommandOutcome(CommandResult):
     """Success or failure, with a message for the user. An empty message is not shown."""
 
     succeeded: bool
     """Whether the command succeeded."""
-    sentence: str = ""
+    message: str = ""
     """The message for the user."""
     code: str = field(default="", metadata=OMITTED_IF_EMPTY)
     """Identifies a failure that callers handle. Never test the sentence instead."""
     around_name: tuple[str, ...] = field(default=(), metadata=OMITTED_IF_EMPTY)
     """The message for a dashboard, before and after an agent's name. Each dashboard has its own name for the agent."""
     refusal: str = field(default="", metadata=OMITTED_IF_EMPTY)
-    """Why the command was refused, without the words that `sentence` puts around it. Read it through `reason`."""
+    """Why the command was refused, without the words that `message` puts around it. Read it through `reason`."""
 
     @property
     def reason(self) -> str:
         """Why the command failed, as a clause for use in another sentence."""
-        return self.refusal or released_texts.read_queue_refusal(self.sentence)
+        return self.refusal or released_texts.read_queue_refusal(self.message)
 
     @classmethod
     def about_agent(cls, before: str, name: str, after: str, *, good: bool) -> Self:
@@ -150,11 +150,11 @@ class CommandOutcome(CommandResult):
 
         Older engines send no `around_name`. Neither does a failed mail, whose sentence the protocol prescribes.
         """
-        return name.join(self.around_name or released_texts.split_answer_at_name(self.sentence, mention, label))
+        return name.join(self.around_name or released_texts.split_answer_at_name(self.message, mention, label))
 
     @classmethod
     def failure(cls, reason: str) -> Self:
-        return cls(succeeded=False, sentence=reason)
+        return cls(succeeded=False, message=reason)
 
 
 class ResultWithErrorField(CommandResult):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from sot_tui.base.json_values import json_keys
 from sot_tui.engine.command_types.command import USER_ONLY, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.merges import TaskToSendBack  # noqa: TC001  (the decoder reads annotations)
@@ -31,11 +32,12 @@ class ReopenTask(Command[CommandOutcome], name="reopen_task"):
     agent: str
 
 
+@json_keys(message="sentence")
 @frozen
 class UnblockResult(ResultWithErrorField):
     """What was done for a task that could not land, or else the prompt that the caller is to send."""
 
-    sentence: str = ""
+    message: str = ""
     send_back: TaskToSendBack | None = None
     fault: str = ""
 

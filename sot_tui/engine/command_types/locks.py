@@ -6,6 +6,7 @@ from enum import Enum
 from typing import Self
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.json_values import json_keys
 from sot_tui.comm.lock_inspection import RegistryLockReclaimMarkers  # noqa: TC001  (decoding uses the annotations)
 from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, CommandResult
 from sot_tui.engine.command_types.frozen_dataclass import frozen
@@ -74,12 +75,13 @@ class LockRecoveryStatus(Enum):
     """The holder was not proved dead, or the lock could not be cleared. The message says what to do."""
 
 
+@json_keys(message="sentence")
 @frozen
 class LockRecoveryResult(CommandResult):
     """The result of `ClearStaleRegistryLock`, with a one-line message."""
 
     what: LockRecoveryStatus
-    sentence: str
+    message: str
 
     @classmethod
     def failure(cls, reason: str) -> Self:

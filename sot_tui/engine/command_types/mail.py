@@ -208,13 +208,13 @@ class SearchMail(Command[MailSearchResult], name="search", access=READS):
     spot: MailSearchPosition | None = None
 
 
-@json_keys(succeeded="good")
+@json_keys(succeeded="good", message="sentence")
 @frozen
 class BroadcastResult(CommandResult):
     """Whom a broadcast has reached. `succeeded` means that every recipient has a copy."""
 
     succeeded: bool
-    sentence: str
+    message: str
     """How many handles the broadcast reached, or why it was not attempted."""
     failed: tuple[str, ...] = ()
     """The FAILED line for each handle that did not get a copy."""
@@ -234,7 +234,7 @@ class SendBroadcast(Command[BroadcastResult], name="broadcast", access=WRITES, i
 
     def build_failure(self, reason: str) -> BroadcastResult:
         """Return a failure result with the mail protocol's `FAILED ...` line, and keep the recipients for a retry."""
-        return BroadcastResult(succeeded=False, sentence=f"FAILED -> --broadcast: {reason}", left=self.only)
+        return BroadcastResult(succeeded=False, message=f"FAILED -> --broadcast: {reason}", left=self.only)
 
 
 @frozen

@@ -15,13 +15,13 @@ from sot_tui.fleet.planned.task_list import ListedTask, ListReport, TaskList  # 
 from sot_tui.fleet.planned.values import PlannedTask, PlanWarning  # noqa: TC001  (as above)
 
 
-@json_keys(succeeded="good")
+@json_keys(succeeded="good", message="sentence")
 @frozen
 class TaskPlan(CommandResult):
     """The tasks that were planned or previewed, with any warnings. `succeeded` is False if they were refused."""
 
     succeeded: bool
-    sentence: str
+    message: str
     """How the tasks will run, why they were refused, or why a preview has none."""
     tasks: tuple[PlannedTask, ...] = ()
     """The tasks, each with its title in place of its full text."""
@@ -46,7 +46,7 @@ class TaskPlan(CommandResult):
 
     @classmethod
     def failure(cls, reason: str) -> Self:
-        return cls(succeeded=False, sentence=reason)
+        return cls(succeeded=False, message=reason)
 
 
 @frozen

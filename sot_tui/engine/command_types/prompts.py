@@ -25,13 +25,13 @@ UNSENT_PROMPT = "unsent-prompt:"
 """Slot prefix of the drafts that the engine makes from the queue of an agent that is gone."""
 
 
-@json_keys(succeeded="good")
+@json_keys(succeeded="good", message="sentence")
 @frozen
 class SendPromptResult(CommandResult):
     """The result of `SendPrompt`. On success, the prompt was delivered or safely queued."""
 
     succeeded: bool
-    sentence: str = ""
+    message: str = ""
     id: str = ""
     delivered: bool = False
     code: str = field(default="", metadata=OMITTED_IF_EMPTY)
@@ -39,12 +39,12 @@ class SendPromptResult(CommandResult):
 
     @property
     def reason(self) -> str:
-        """Why the prompt was not sent, as a clause. Released engines send that only as part of `sentence`."""
-        return self.refusal or released_texts.read_prompt_refusal(self.sentence)
+        """Why the prompt was not sent, as a clause. Released engines send that only as part of `message`."""
+        return self.refusal or released_texts.read_prompt_refusal(self.message)
 
     @classmethod
     def failure(cls, reason: str) -> Self:
-        return cls(succeeded=False, sentence=reason)
+        return cls(succeeded=False, message=reason)
 
 
 @frozen
@@ -64,7 +64,7 @@ class SendPrompt(Command[SendPromptResult], name="send_prompt", access=USER_ONLY
     when: StartCondition = NOW
 
     def build_refusal(self, reason: str) -> SendPromptResult:
-        return SendPromptResult(succeeded=False, sentence=f"Not sent: {reason}", refusal=reason)
+        return SendPromptResult(succeeded=False, message=f"Not sent: {reason}", refusal=reason)
 
 
 @frozen
@@ -149,13 +149,13 @@ class CompleteWord(Command[Completions], name="complete_word", access=READS):
     word: str
 
 
-@json_keys(succeeded="good")
+@json_keys(succeeded="good", message="sentence")
 @frozen
 class AttachmentReport(CommandResult):
     """What would become of a prompt's attachments and mentions if it were sent to its agent now."""
 
     succeeded: bool
-    sentence: str = ""
+    message: str = ""
     """If `succeeded`: what the agent would get only as text, for the user to read before sending."""
     missing: tuple[str, ...] = ()
     """The tags of the attachments that the sender must upload first."""
@@ -164,7 +164,7 @@ class AttachmentReport(CommandResult):
 
     @classmethod
     def failure(cls, reason: str) -> Self:
-        return cls(succeeded=False, sentence=reason)
+        return cls(succeeded=False, message=reason)
 
 
 @frozen

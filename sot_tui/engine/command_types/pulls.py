@@ -52,7 +52,7 @@ class PullRequestFeedbackPreview:
     notes: tuple[str, ...] = ()
 
 
-@json_keys(succeeded="good")
+@json_keys(succeeded="good", message="sentence")
 @frozen
 class PullRequestJobProgress(CommandResult):
     """The progress of a background pull request command, and its result once it is done."""
@@ -60,7 +60,7 @@ class PullRequestJobProgress(CommandResult):
     id: str = ""
     done: bool = False
     succeeded: bool = True
-    sentence: str = ""
+    message: str = ""
     """What the job is doing, or how it ended."""
     output: tuple[str, ...] = ()
     """The last lines printed by the check, a hook or the server."""
@@ -71,12 +71,12 @@ class PullRequestJobProgress(CommandResult):
 
     @property
     def is_not_on_github(self) -> bool:
-        cause = self.cause or released_texts.read_pull_request_refusal_cause(self.sentence)
+        cause = self.cause or released_texts.read_pull_request_refusal_cause(self.message)
         return cause == released_texts.NO_GITHUB_REMOTE
 
     @classmethod
     def failure(cls, reason: str) -> Self:
-        return cls(done=True, succeeded=False, sentence=reason)
+        return cls(done=True, succeeded=False, message=reason)
 
 
 @frozen

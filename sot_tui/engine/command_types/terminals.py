@@ -20,13 +20,13 @@ from sot_tui.engine.command_types.command import (
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 
 
-@json_keys(succeeded="good")
+@json_keys(succeeded="good", message="sentence")
 @frozen
 class StartRowResult(CommandResult):
     """The result of starting a terminal: whether that worked (`succeeded`), a message for the user, and the details."""
 
     succeeded: bool
-    sentence: str
+    message: str
     row: str = ""
     """The id of the new row."""
     code: str = ""
@@ -53,16 +53,16 @@ class StartRowResult(CommandResult):
     def missing_program(self) -> str:
         if self.code != "unsupported_agent_on_this_host":
             return ""
-        return self.cause or released_texts.read_missing_program(self.sentence)
+        return self.cause or released_texts.read_missing_program(self.message)
 
     def _get_worktree_cause(self) -> str:
         if self.code != "no_worktree":
             return ""
-        return self.cause or released_texts.read_worktree_refusal_cause(self.sentence)
+        return self.cause or released_texts.read_worktree_refusal_cause(self.message)
 
     @classmethod
     def failure(cls, reason: str) -> Self:
-        return cls(succeeded=False, sentence=reason)
+        return cls(succeeded=False, message=reason)
 
 
 @frozen

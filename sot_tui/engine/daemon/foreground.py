@@ -197,7 +197,7 @@ async def _wait_until_listening(engine: Engine, stop: asyncio.Event) -> str:
                 return ""
             for failure in engine.fleet.faults:
                 if failure.duty == "socket":
-                    return engine.get_last_service_error(failure.duty) or failure.sentence
+                    return engine.get_last_service_error(failure.duty) or failure.message
             await wait_for_any_event(changed, stop, engine.serving)
     return ""
 

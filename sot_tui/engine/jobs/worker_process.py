@@ -82,7 +82,7 @@ class WorkerLauncher:
     async def _remove_agent(self, row: str) -> None:
         outcome = await CommandContext(self._core).run_command(StopAgentTerminal(row, remove=True))
         if not outcome.succeeded:
-            raise RefusedError(outcome.sentence)
+            raise RefusedError(outcome.message)
 
 
 async def _talk_to_worker(

@@ -85,7 +85,7 @@ class UsageLimitHandler:
         }
         due = {agent: since for agent, since in due.items() if not self._was_told(agent, since)}
         if not due:
-            return CommandOutcome(succeeded=False, sentence="No agent is ready to continue")
+            return CommandOutcome(succeeded=False, message="No agent is ready to continue")
         later = {agent for agent in due if command.at_reset and agent.status(now).until > now}
         self._continued |= {agent.id: since for agent, since in due.items() if agent not in later}
         outcomes = await asyncio.gather(
@@ -100,7 +100,7 @@ class UsageLimitHandler:
         for agent, outcome in zip(due, outcomes, strict=True):
             if not outcome.succeeded:
                 self._continued.pop(agent.id, None)
-                failures.append(f"{labels.display_name(fleet, agent)} ({outcome.sentence})")
+                failures.append(f"{labels.display_name(fleet, agent)} ({outcome.message})")
         count = pluralize(len(due), "agent")
         if failures:
             count = f"{len(due) - len(failures)} of {count}"
@@ -127,7 +127,7 @@ class UsageLimitHandler:
         if row and agent.ended:
             resumed = await rows.restarts.restart_agent(row.id, caller_pid)
             if isinstance(resumed, TerminalRequestRefused):
-                return CommandOutcome(succeeded=False, sentence=resumed.sentence)
+                return CommandOutcome(succeeded=False, message=resumed.message)
             queue = (await self._prompts.wait_until_running()).queues.get(agent.queue_key)
             if queue and queue.prompts[0].first_task and not queue.paused:  # it never began
                 return CommandOutcome(succeeded=True)
@@ -151,22 +151,22 @@ class UsageLimitHandler:
         core = self._core
         row = rows.find_terminal(command.row)
         if row is None:
-            return CommandOutcome(succeeded=False, sentence="That agent is gone")
+            return CommandOutcome(succeeded=False, message="That agent is gone")
         environ = rows.get_start_environment(row.id) or core.environ
         if error := await self._blocking(explain_account_change_refusal, core.home, row, command.account, environ):
-            return CommandOutcome(succeeded=False, sentence=error)
+            return CommandOutcome(succeeded=False, message=error)
         agent = get_roster(core.fleet).find_in_terminal(row.id)
         was_limited = agent and agent.status(core.home.clock.now()).state is State.LIMITED
         copy_conversation = partial(copy_conversation_to_account, core.home, row, command.account)
         if refused := await rows.restarts.change_account(row.id, command.account, command.asker, copy_conversation):
-            return CommandOutcome(succeeded=False, sentence=refused.sentence)
+            return CommandOutcome(succeeded=False, message=refused.message)
         if was_limited:
             outcome = await self._prompts.send_continue(
                 make_terminal_agent_id(row.id), None, ignores_limit=True, wait=True
             )
             if not outcome.succeeded:
-                return CommandOutcome.failure(f"Moved {row.label}, but did not continue it. {outcome.sentence}")
-        return CommandOutcome(succeeded=True, sentence=f"Moved {row.label} to the account {command.account}")
+                return CommandOutcome.failure(f"Moved {row.label}, but did not continue it. {outcome.message}")
+        return CommandOutcome(succeeded=True, message=f"Moved {row.label} to the account {command.account}")
 
 
 @command_handler(ContinueStoppedAgents, log=EventTopic.ROW)
@@ -190,7 +190,7 @@ async def _plan_hand_over(context: CommandContext, command: PlanHandOver) -> Han
 @command_handler(HandOverWork, log=EventTopic.ROW)
 async def _hand_over_work(context: CommandContext, command: HandOverWork) -> CommandOutcome:
     try:
-        return CommandOutcome(succeeded=True, sentence=await context.get(HandOverService).request(command))
+        return CommandOutcome(succeeded=True, message=await context.get(HandOverService).request(command))
     except UnreadableError as error:
         return command.build_refusal(error.message)
 

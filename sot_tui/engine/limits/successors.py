@@ -176,8 +176,8 @@ class HandOverService:
         _, agent = self._find(hand_over.row)
         row = await self._terminals.require_rows().stop_agent(hand_over.row, "handed over", keeps_shells=True)
         if isinstance(row, TerminalRequestRefused):
-            await self._withdraw_prompt(hand_over, row.sentence)
-            self._report(hand_over, f"was not handed over: {row.sentence}", good=False)
+            await self._withdraw_prompt(hand_over, row.message)
+            self._report(hand_over, f"was not handed over: {row.message}", good=False)
             return None
         # The notes now get the agent's last words. If that fails, those from the request are still there.
         if (agent.session and agent.session.transcript) or catalog.get_agent_definition(row.agent).conversation:
@@ -196,7 +196,7 @@ class HandOverService:
             if refused := await rows.restarts.replace_agent(
                 row.id, changes, self._callers.get(row.id, 0), resumes=False
             ):
-                return self._give_up(hand_over, self._find(row.id)[0].activation_error or refused.sentence)
+                return self._give_up(hand_over, self._find(row.id)[0].activation_error or refused.message)
         return hand_over._replace(step=PROMPTING)
 
     async def _prompt(self, hand_over: HandOver) -> HandOver | None:
@@ -241,7 +241,7 @@ class HandOverService:
         refused = None if is_restored else await self._restore_first(hand_over)
         outcome = ""
         if refused:
-            outcome = f". {_agent_name(hand_over.first)} was not resumed: {refused.sentence}"
+            outcome = f". {_agent_name(hand_over.first)} was not resumed: {refused.message}"
         elif hand_over.resumes_first:
             outcome = f". {_agent_name(hand_over.first)} was resumed"
         self._report(hand_over, f"was not handed over: {hand_over.failure}{outcome}", good=False)

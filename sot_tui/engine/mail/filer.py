@@ -69,7 +69,7 @@ class InboxDeliveryFailure:
     """The message was not appended to any inbox."""
 
     code: str
-    sentence: str
+    message: str
 
 
 async def refuse_remote_delivery(request: DeliveryRequest) -> InboxDeliverySuccess | InboxDeliveryFailure:
@@ -148,7 +148,7 @@ class InboxDeliverer:
                 late = self._fail_if_sender_timed_out(FORWARD_DEADLINE_SECS, started_at)
                 outcome = late or await self.offers(request)
         if isinstance(outcome, InboxDeliveryFailure) and outcome.code == "file_failed":
-            self._log(f"mail to @{request.to} was not filed: {outcome.sentence}", False)
+            self._log(f"mail to @{request.to} was not filed: {outcome.message}", False)
         return outcome
 
     async def _add_message_to_delivery_batch(self, request: DeliveryRequest, started_at: float) -> _Outcome:

@@ -151,7 +151,7 @@ class MailHub:
         )
         if isinstance(result, MessageDeliveredOverLink):
             return InboxDeliverySuccess()
-        return InboxDeliveryFailure(result.code, result.sentence)
+        return InboxDeliveryFailure(result.code, result.message)
 
     async def _offer_message_to_machine(
         self, link: _ConnectedMachine, payload: Mapping[str, object], seconds: float

@@ -116,18 +116,18 @@ class MailService:
     def send(self, to: str, text: str) -> CommandOutcome:
         """Send a message from the user. The outcome's text is the result line that the mail protocol defines."""
         if not names.is_file_safe_handle(to):
-            return CommandOutcome(succeeded=False, sentence=f"FAILED -> @{to}: {names.format_invalid_handle_error(to)}")
+            return CommandOutcome(succeeded=False, message=f"FAILED -> @{to}: {names.format_invalid_handle_error(to)}")
         sender = self._verify_sender(f"@{to}")
         if isinstance(sender, str):
-            return CommandOutcome(succeeded=False, sentence=sender, code=NOT_JOINED if self.user is None else "")
+            return CommandOutcome(succeeded=False, message=sender, code=NOT_JOINED if self.user is None else "")
         outcome = routes.send_message(self._home, sender.name, sender.project.repo, to, text, environ=self._environ)
-        return CommandOutcome(succeeded=isinstance(outcome, routes.SendSuccess), sentence=outcome.message)
+        return CommandOutcome(succeeded=isinstance(outcome, routes.SendSuccess), message=outcome.message)
 
     def broadcast(self, command: SendBroadcast) -> BroadcastResult:
         """Send a message from the user to every other address, or only to those that an earlier attempt missed."""
         sender = self._verify_sender(BROADCAST_TARGET)
         if isinstance(sender, str) or isinstance(sender.registry_snapshot, registry.RegistryReadFailed):
-            return BroadcastResult(succeeded=False, sentence=str(sender), left=command.only)
+            return BroadcastResult(succeeded=False, message=str(sender), left=command.only)
         recipients = command.only or tuple(
             sorted(handle for handle in sender.registry_snapshot.entries_by_handle if handle != sender.name)
         )
@@ -254,7 +254,7 @@ class MailService:
             self._store.remove_unopened_messages(
                 handle, [entry for entry in self._store.get_unopened_messages(handle) if entry not in before]
             )
-            return CommandOutcome(succeeded=False, sentence=moved.message)
+            return CommandOutcome(succeeded=False, message=moved.message)
         return CommandOutcome(not error, error)
 
     def read_message_body(self, message: InboxMessage) -> MessageBody:

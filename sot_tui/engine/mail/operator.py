@@ -66,16 +66,16 @@ def remove_offline_address(
     """
     caller = verify_user_address(home, environ, operator)
     if caller.refusal:
-        return CommandOutcome(succeeded=False, sentence=caller.refusal)
+        return CommandOutcome(succeeded=False, message=caller.refusal)
     if handle == operator.handle:
-        return CommandOutcome(succeeded=False, sentence="this is you; nothing was removed")
+        return CommandOutcome(succeeded=False, message="this is you; nothing was removed")
     contents = registry.read_registry(home)
     if not isinstance(contents, registry.RegistryReadFailed) and registry.is_entry_recently_seen(
         contents.entry(handle), home.clock.now()
     ):
-        return CommandOutcome(succeeded=False, sentence=f"@{handle} is live again; nothing was removed")
+        return CommandOutcome(succeeded=False, message=f"@{handle} is live again; nothing was removed")
     outcome = joining.remove_other_sessions_entry(home, caller, handle, environ)
-    return CommandOutcome(succeeded=isinstance(outcome, joining.LeaveSuccess), sentence=outcome.message)
+    return CommandOutcome(succeeded=isinstance(outcome, joining.LeaveSuccess), message=outcome.message)
 
 
 def verify_user_address(home: CommHome, environ: Mapping[str, str], operator: UserMailIdentity) -> SessionIdentity:

@@ -319,7 +319,7 @@ class WakeService:
         while True:
             snapshot = await self._rows.screens.read_screen(row.id)
             if isinstance(snapshot, TerminalRequestRefused):
-                return self._finish_wake_attempt(handle, attempt, snapshot.sentence)
+                return self._finish_wake_attempt(handle, attempt, snapshot.message)
             if snapshot.signs.at_prompt and not facts.definition.has_protocol_screen:  # a shell's mark may look alike
                 return self._finish_wake_attempt(handle, attempt, NOT_READY)
             if prompt.read_input_box_state(snapshot.screen, facts.definition).vim:

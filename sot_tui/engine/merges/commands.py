@@ -187,7 +187,7 @@ async def _queue_merges(context: CommandContext, command: QueueMerges) -> Comman
     asked_by = f"the user {event_log.describe_command_origin(context.origin)}"
     await context.get(MergeQueue).enqueue_merges(command.batch, command.requests, asked_by, command.asker)
     merges = ", ".join(f"{item.shown.branch} at {item.shown.head[:12]}" for item in command.requests)
-    return CommandOutcome(succeeded=True, sentence=f"Queued for merging: {merges}")
+    return CommandOutcome(succeeded=True, message=f"Queued for merging: {merges}")
 
 
 @command_handler(CancelMerges, log=EventTopic.MERGE, rescan=False)
@@ -198,7 +198,7 @@ async def _cancel_merges(context: CommandContext, command: CancelMerges) -> Comm
         raise RefusedError("Too late to cancel: that merge has finished")
     verb = "Stopping" if any(merge.state is MergeState.RUNNING for merge in cancelled) else "Cancelled"
     names = ", ".join(queue.name_tasks_in(merge.branch, merge.repository) for merge in cancelled)
-    return CommandOutcome(succeeded=True, sentence=f"{verb} the merge of {names}")
+    return CommandOutcome(succeeded=True, message=f"{verb} the merge of {names}")
 
 
 @command_handler(DismissFinishedMerge, rescan=False)
@@ -245,7 +245,7 @@ async def _undo_merge(context: CommandContext, command: UndoMerge) -> CommandOut
         if (request.repository, request.commit) == (command.repository, command.commit):
             end = await _run_task_in_worker(context, RequestEnd, command.asker, task="withdraw", request=request)
             await publish_request_end(context.core, end)
-            return CommandOutcome(succeeded=True, sentence=end.summary)
+            return CommandOutcome(succeeded=True, message=end.summary)
     await context.get(MergedTaskTracker).update()  # after the undo, their work no longer counts as merged
     with queue.showing_undo(command.commit) as show_step:
         message = await _run_task_in_worker(context, str, command.asker, task="undo", command=command)
@@ -258,7 +258,7 @@ async def _undo_merge(context: CommandContext, command: UndoMerge) -> CommandOut
                 message = message.replace(RESUME_HINT, _describe_resumed_tasks(resumed, landed))
         message = queue.name_tasks_in(message, command.repository)
         await queue.mark_merge_undone(command.commit, message)
-    return CommandOutcome(succeeded=True, sentence=message)
+    return CommandOutcome(succeeded=True, message=message)
 
 
 def _describe_resumed_tasks(resumed: int, landed: int) -> str:
@@ -293,4 +293,4 @@ async def _discard_worktree(context: CommandContext, command: DiscardWorktree) -
     job = context.get(MergeQueue).find_last_job_in_folder(command.folder)
     if job and job.progress.state in {MergeState.FAILED, MergeState.HANDED_BACK}:
         await context.get(MergeQueue).dismiss_finished_merge(job.id, handed_back=False)
-    return CommandOutcome(succeeded=True, sentence=message)
+    return CommandOutcome(succeeded=True, message=message)

@@ -77,4 +77,4 @@ async def _send_back(context: CommandContext, command: SendBackTasks) -> Command
     if waiting:
         verb = "waits" if waiting == 1 else "wait"
         sentence += f"; {waiting} {verb} for the one before"
-    return CommandOutcome(succeeded=True, sentence=sentence)
+    return CommandOutcome(succeeded=True, message=sentence)

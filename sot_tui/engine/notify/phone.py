@@ -329,7 +329,7 @@ class PhoneButtonService:
             await self._save_offered_buttons()
             outcome = await self._requests.answer(waiting[offer.need], number)
             self._offers.mark_button_tap_handled(
-                offer, "" if outcome.succeeded else f"Too late or refused: {sanitize_line(outcome.sentence, 400)}"
+                offer, "" if outcome.succeeded else f"Too late or refused: {sanitize_line(outcome.message, 400)}"
             )
         await self._save_offered_buttons()
         self._changed.set()

@@ -84,7 +84,7 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
     environ = agent_choice.choose_environment(command, command.agent, shell.call)
     async with _open_store(context) as store:
         if command.id in store.contents.plans:
-            return TaskPlan(succeeded=True, sentence="These tasks were already planned")
+            return TaskPlan(succeeded=True, message="These tasks were already planned")
         parse_tries(str(command.tries))
         if command.time_limit is None:
             command = replace(command, time_limit=int(core.settings.config.get_seconds("time_limit")))
@@ -125,7 +125,7 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
     shown = tasks[command.shown - 1] if 0 < command.shown <= len(tasks) else None
     return TaskPlan(
         succeeded=True,
-        sentence=await _describe_night(context, command, warnings, list(choice.agents)),
+        message=await _describe_night(context, command, warnings, list(choice.agents)),
         tasks=tuple(task._replace(text=task.title) for task in tasks),
         warnings=warnings,
         reading=draft.reading,
@@ -243,7 +243,7 @@ async def _cancel_task(context: CommandContext, command: CancelTask) -> CommandO
         ids = [other.id for other in waiting if other.is_in_list_of(task)] if command.whole_list else [task.id]
         await store.save(removed=ids)
     what = f"{len(ids)} planned tasks" if ids[1:] else f"the planned task {task.listed_as}"
-    return CommandOutcome(succeeded=True, sentence=f"Cancelled {what}")
+    return CommandOutcome(succeeded=True, message=f"Cancelled {what}")
 
 
 @command_handler(EnterTask, rescan=False)

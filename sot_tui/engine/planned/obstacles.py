@@ -49,7 +49,7 @@ def _list_refusals(core: EngineCore, task: PlannedTask) -> Iterator[PlanWarning]
     for fault in fleet.faults:
         if fault.duty in {"rows", "prompts", "checks", "continuing"}:
             yield PlanWarning(
-                REFUSAL, f"Tasks may fail to start or to be checked: {fault.sentence}", "Run sot-tui doctor"
+                REFUSAL, f"Tasks may fail to start or to be checked: {fault.message}", "Run sot-tui doctor"
             )
 
 

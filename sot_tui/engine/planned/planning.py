@@ -56,7 +56,7 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
     """
     root = expand_home(request.root.strip(), environ)
     if refused := start_checks.check_folder_path_valid(root):
-        raise RefusedError(refused.sentence)
+        raise RefusedError(refused.message)
     request = replace(request, root=os.path.realpath(root))
     top = identity.find_project(core.home, {}, request.root).folder
     listed = [ReadTask(*task) for task in request.tasks]

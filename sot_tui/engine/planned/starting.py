@@ -155,9 +155,9 @@ class TaskStart:
         request = replace(request, size=self._stored.size, title=task.list_title)
         result = await start_terminal(core, self._rows, request, self._environ)
         if result.code == "unsupported_agent_on_this_host" and result.cause:
-            raise _ProgramNotFound(result.sentence, result.cause)
+            raise _ProgramNotFound(result.message, result.cause)
         if not result.succeeded:
-            raise RefusedError(result.sentence)
+            raise RefusedError(result.message)
         return result.row
 
     async def _arrange_check(self) -> None:
@@ -187,7 +187,7 @@ class TaskStart:
         side_folders.delete_orphans(side_folders.CACHES)  # one of this name may have been deleted by hand
         created = new_row.create_worktree(self._core.home, self._core.environ, request, stack_on)
         if isinstance(created, TerminalRequestRefused):
-            raise RefusedError(created.sentence)
+            raise RefusedError(created.message)
         return created.path, created.errors
 
     async def _save(self, stored: StoredTask) -> None:

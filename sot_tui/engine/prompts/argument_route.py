@@ -39,5 +39,5 @@ class ArgumentRoute:
         if refused and refused.code == "capsule_not_ready":  # nothing was done, so the task can wait
             return DeliveryResult(DeliveryStatus.NOT_NOW)
         if refused:
-            return DeliveryResult(DeliveryStatus.FAILED, refused.sentence)
+            return DeliveryResult(DeliveryStatus.FAILED, refused.message)
         return DeliveryResult(DeliveryStatus.DELIVERED)

@@ -112,7 +112,7 @@ def _build_report(core: EngineCore, addressee: Addressee, text: str) -> Attachme
     if absent := [name for name, is_absent in mentions.items() if is_absent]:
         warnings.append(f"There is no file {', '.join(absent[:3])}")
     missing = tuple(attachment.tag for attachment in open_attachment_store(core).list_missing(text))
-    return AttachmentReport(succeeded=True, sentence=". ".join(warnings), missing=missing, as_paths=as_paths)
+    return AttachmentReport(succeeded=True, message=". ".join(warnings), missing=missing, as_paths=as_paths)
 
 
 @command_handler(CheckAttachments, rescan=False)

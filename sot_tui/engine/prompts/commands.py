@@ -22,8 +22,8 @@ async def _edit_prompt(context: CommandContext, command: EditPrompt) -> CommandO
         async with context.get(PromptDispatcher).open_queues_for_editing() as queues:
             await queues.edit_prompt(command.id, text=validate_prompt_text(command.text))
     except QueueNotChanged as refused:
-        return CommandOutcome(succeeded=False, sentence=refused.message, refusal=refused.reason)
-    return CommandOutcome(succeeded=True, sentence="Changed the queued prompt")
+        return CommandOutcome(succeeded=False, message=refused.message, refusal=refused.reason)
+    return CommandOutcome(succeeded=True, message="Changed the queued prompt")
 
 
 @command_handler(ReorderQueuedPrompt)
@@ -37,7 +37,7 @@ async def _move_prompt(context: CommandContext, command: ReorderQueuedPrompt) ->
 async def _remove_prompt(context: CommandContext, command: RemovePrompt) -> CommandOutcome:
     async with context.get(PromptDispatcher).open_queues_for_editing() as queues:
         await queues.edit_prompt(command.id)
-    return CommandOutcome(succeeded=True, sentence="Removed the queued prompt")
+    return CommandOutcome(succeeded=True, message="Removed the queued prompt")
 
 
 @command_handler(SetPromptQueuePaused, log=EventTopic.ROW)
@@ -49,4 +49,4 @@ async def _pause_queue(context: CommandContext, command: SetPromptQueuePaused) -
 
 @command_handler(InterruptTurn, log=EventTopic.ROW)
 async def _interrupt_turn(context: CommandContext, command: InterruptTurn) -> CommandOutcome:
-    return CommandOutcome(succeeded=True, sentence=await context.get(TurnInterrupter).interrupt(command.to))
+    return CommandOutcome(succeeded=True, message=await context.get(TurnInterrupter).interrupt(command.to))

@@ -303,7 +303,7 @@ class PromptDispatcher:
         await self._queues.update_queue(key, pause_or_resume)
         self._get_or_create_queue_runner(key).wake.set()
         action = "Paused" if paused else "Resumed"
-        return CommandOutcome(succeeded=True, sentence=f"{action} the queue of {name}")
+        return CommandOutcome(succeeded=True, message=f"{action} the queue of {name}")
 
     async def find_agent(self, to: str) -> AgentView:
         """Return the agent that a command addresses. Raises RefusedError."""

@@ -84,20 +84,20 @@ class FirstTaskSender:
         prompt = replace(command, id=command.id or os.urandom(16).hex())
         outcome = await self._dispatcher.accept(prompt)
         if outcome.succeeded:
-            return SendPromptResult(succeeded=True, sentence=outcome.sentence, id=prompt.id)
+            return SendPromptResult(succeeded=True, message=outcome.message, id=prompt.id)
         row = self._core.fleet.rows.get(parse_terminal_id(command.to))
         draft = SavedDraft(
-            UNSENT_PROMPT + prompt.id, to="", text=prompt.text, about="First task", refused=outcome.sentence
+            UNSENT_PROMPT + prompt.id, to="", text=prompt.text, about="First task", refused=outcome.message
         )
         draft_outcome = await self._run_command(SaveDraft(draft))
         if row is None or not row.is_agent or self._can_agent_accept_prompts(prompt.to):
-            return self._report_failure(outcome.sentence, draft_outcome)
+            return self._report_failure(outcome.message, draft_outcome)
         if prompt.id not in self._waiting:
             self._waiting[prompt.id] = asyncio.create_task(
                 self._send_once_agent_registers(row.id, prompt, draft.slot, draft_outcome)
             )
         return SendPromptResult(
-            succeeded=True, sentence="It cannot be prompted, so the task is sent as a message", id=prompt.id
+            succeeded=True, message="It cannot be prompted, so the task is sent as a message", id=prompt.id
         )
 
     async def _send_once_agent_registers(
@@ -126,13 +126,13 @@ class FirstTaskSender:
         if outcome.succeeded:
             await self._run_command(DeleteDraft(slot))
         else:
-            self._report_failure(outcome.sentence, draft_outcome)
+            self._report_failure(outcome.message, draft_outcome)
 
     def _can_agent_accept_prompts(self, key: str) -> bool:
         agent = get_roster(self._core.fleet).find(key)
         return agent is not None and agent.accepts_prompts
 
     def _report_failure(self, reason: str, draft_outcome: CommandOutcome) -> SendPromptResult:
-        message = f"{reason}. {'The task is kept as a draft' if draft_outcome.succeeded else draft_outcome.sentence}"
+        message = f"{reason}. {'The task is kept as a draft' if draft_outcome.succeeded else draft_outcome.message}"
         self._core.apply_event(LogOnlyEvent(EventTopic.NOTICE, message, succeeded=False))
-        return SendPromptResult(succeeded=False, sentence=message)
+        return SendPromptResult(succeeded=False, message=message)

@@ -32,9 +32,7 @@ async def _reschedule_prompt(context: CommandContext, command: ReschedulePrompt)
     async with context.get(PromptDispatcher).open_queues_for_editing() as queues:
         agent = queues.find_recipient(command.id)
         await queues.reschedule_prompt(command.id, await resolve_condition(context.core, command.when, agent))
-    return CommandOutcome(
-        succeeded=True, sentence="Changed when it is sent" if command.when.kind else "It is sent next"
-    )
+    return CommandOutcome(succeeded=True, message="Changed when it is sent" if command.when.kind else "It is sent next")
 
 
 async def resolve_condition(core: EngineCore, when: StartCondition, agent: AgentView) -> StartCondition:

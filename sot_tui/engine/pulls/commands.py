@@ -104,7 +104,7 @@ class PullRequestJobs:
             raise RefusedError("Cancelled")
         job = self._jobs[job_id]
         output = job.output if progress["output"] is None else tuple(progress["output"][-_OUTPUT_LINES:])
-        self._publish_job_update(replace(job, sentence=progress["step"], output=output))
+        self._publish_job_update(replace(job, message=progress["step"], output=output))
 
     async def _run_job(
         self,
@@ -164,7 +164,7 @@ async def _run_pull_request_step(context: CommandContext, command: RunPlannedPul
     folder = _find_agent_folder(context, command.agent)
 
     async def log_result(job: PullRequestJobProgress) -> None:
-        line = f"{event_log.describe_command_origin(context.origin)}: {folder}: {job.sentence}"
+        line = f"{event_log.describe_command_origin(context.origin)}: {folder}: {job.message}"
         context.core.log_event(EventTopic.MERGE, line, job.succeeded)
         await _publish_pull_request_statuses(context)
 

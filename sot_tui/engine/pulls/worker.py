@@ -84,7 +84,7 @@ def _run_confirmed_pull_request_step(
     )
     result = steps.execute_pull_request_plan(context, plan, options, is_fresh=True)
     return PullRequestJobProgress(
-        done=True, succeeded=result.ok, sentence=result.message, output=result.output, fix_prompt=result.fix_prompt
+        done=True, succeeded=result.ok, message=result.message, output=result.output, fix_prompt=result.fix_prompt
     )
 
 
@@ -104,7 +104,7 @@ def _run_pull_request_task(engine: WorkerConnection, task: dict[str, Any]) -> Pu
     try:
         plan = plan_pull_request(home, folder, engine.list_agents_with_folders(), task["into"], conversation)
     except NotOnGitHubError as error:
-        return PullRequestJobProgress(done=True, succeeded=False, sentence=error.message, cause=NO_GITHUB_REMOTE)
+        return PullRequestJobProgress(done=True, succeeded=False, message=error.message, cause=NO_GITHUB_REMOTE)
     return PullRequestJobProgress(done=True, plan=build_pull_request_preview(plan))
 
 

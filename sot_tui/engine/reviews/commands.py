@@ -69,7 +69,7 @@ async def _request_review(context: CommandContext, command: RequestReview) -> Co
     review = await context.get(ReviewerService).request(
         command.folder, command.reviewer, after_check=command.after_check, caller_pid=command.asker
     )
-    return CommandOutcome(succeeded=True, sentence=review.describe())
+    return CommandOutcome(succeeded=True, message=review.describe())
 
 
 @command_handler(CancelReview, log=EventTopic.ROW, rescan=False)
@@ -107,7 +107,7 @@ async def _read_project_question(context: CommandContext, command: ReadProjectQu
     trial = context.get(BaseTrials).latest.get(asked.folder)
     if trial is None or trial.result is None:
         return ProjectQuestionResult(asked, is_on_trial=trial is not None)
-    return ProjectQuestionResult(asked, trial=CommandOutcome(trial.result.has_passed, trial.result.sentence))
+    return ProjectQuestionResult(asked, trial=CommandOutcome(trial.result.has_passed, trial.result.message))
 
 
 @command_handler(AnswerProjectQuestion, log=EventTopic.MERGE, rescan=False)
@@ -137,4 +137,4 @@ async def _answer_project_question(context: CommandContext, command: AnswerProje
         context.get(BaseTrials).start(before.folder, context.origin.pid)
         warnings.append("trying the check on the base")
     done = f"{'Saved' if command.answer else 'Did not change'} the settings of {os.path.basename(command.folder)}"
-    return CommandOutcome(succeeded=True, sentence="; ".join((done, *warnings[:1])))
+    return CommandOutcome(succeeded=True, message="; ".join((done, *warnings[:1])))

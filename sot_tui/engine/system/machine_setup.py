@@ -111,7 +111,7 @@ def _apply_hook_setup(home: CommHome, environ: Mapping[str, str], command: Apply
     try:
         result = other_terminals.apply_setup_plan(home, environ, plan)
     except SotError as error:
-        return CommandOutcome(succeeded=False, sentence=error.message)
+        return CommandOutcome(succeeded=False, message=error.message)
     names = _format_agent_names([change.target for change in result.done])
     done = []
     if names:
@@ -170,7 +170,7 @@ def _save_topic_and_send_test_push(
         else f"Saved, but {reason}. Set it up again to retry"
     )
     return CommandOutcome(
-        sent.delivered and hooks_outcome.succeeded, ". ".join(filter(None, (summary, hooks_outcome.sentence)))
+        sent.delivered and hooks_outcome.succeeded, ". ".join(filter(None, (summary, hooks_outcome.message)))
     )
 
 

@@ -113,15 +113,15 @@ async def _open_shell(context: CommandContext, command: command_types.OpenShell)
             wanted = NewTerminalSpec(os.path.basename(folder), folder, beside=folder)
         else:
             return StartRowResult(
-                succeeded=False, sentence="that agent is gone; no shell was opened", code="unknown_workspace"
+                succeeded=False, message="that agent is gone; no shell was opened", code="unknown_workspace"
             )
         for existing in rows.list_rows():
             if existing.beside == wanted.beside and existing.phase not in {*FINAL_PHASES, TerminalPhase.ENDING}:
-                return StartRowResult(succeeded=True, sentence="", row=existing.id)
+                return StartRowResult(succeeded=True, message="", row=existing.id)
         shell = await rows.create_terminal(replace(wanted, asker=command.asker, size=command.size))
     if isinstance(shell, TerminalRequestRefused):
         return build_refusal_result(shell)
-    return StartRowResult(succeeded=True, sentence=f"opened a shell in {shell.cwd}", row=shell.id)
+    return StartRowResult(succeeded=True, message=f"opened a shell in {shell.cwd}", row=shell.id)
 
 
 @command_handler(command_types.StopAgentTerminal, log=EventTopic.ROW)
@@ -137,10 +137,10 @@ async def _stop_agent_or_remove_terminal(
     else:
         ended = await rows.stop_agent(row.id, ENDED_BY_USER)
     if isinstance(ended, TerminalRequestRefused):
-        return CommandOutcome.failure(ended.sentence)
+        return CommandOutcome.failure(ended.message)
     context.get(TerminalServices).forget_interrupted_turn(command.row)
     status = "is removed" if command.remove else "has ended; it stays in the list"
-    return CommandOutcome(succeeded=True, sentence=f"agent '{row.label}' {status}")
+    return CommandOutcome(succeeded=True, message=f"agent '{row.label}' {status}")
 
 
 @command_handler(command_types.ResumeRow, log=EventTopic.ROW)
@@ -148,8 +148,8 @@ async def _resume_terminal(context: CommandContext, command: command_types.Resum
     rows = context.get(TerminalServices).require_rows()
     row = await rows.restarts.restart_agent(command.row, command.asker, command.size)
     if isinstance(row, TerminalRequestRefused):
-        return CommandOutcome.failure(row.sentence)
-    return CommandOutcome(succeeded=True, sentence=f"agent '{row.label}' is running again")
+        return CommandOutcome.failure(row.message)
+    return CommandOutcome(succeeded=True, message=f"agent '{row.label}' is running again")
 
 
 @command_handler(command_types.GetResumeCommand, rescan=False)
@@ -177,7 +177,7 @@ async def _list_branches(
 async def _list_shell_warnings(context: CommandContext, command: command_types.ListShellWarnings) -> CommandOutcome:
     read_shell = context.get(CallerEnvironmentResolver).read_shell
     shell = await read_shell(command.asker, command.folder, catalog.SHELL.key, preview=True)
-    return CommandOutcome(succeeded=True, sentence=". ".join(shell.notes))
+    return CommandOutcome(succeeded=True, message=". ".join(shell.notes))
 
 
 @command_handler(command_types.ListFolders, rescan=False)
@@ -272,5 +272,5 @@ async def switch_conversation(rows: RowManager, request: CreateRow) -> StartRowR
         refusal = await rows.change_launch_settings(row.id, past=request.past, **changes)
         row = refusal or await rows.restarts.restart_agent(row.id, request.asker, request.size)
     if isinstance(row, TerminalRequestRefused):
-        return StartRowResult(succeeded=False, sentence=row.sentence, code=row.code)
-    return StartRowResult(succeeded=True, sentence=f"agent '{row.label}' switched to another conversation", row=row.id)
+        return StartRowResult(succeeded=False, message=row.message, code=row.code)
+    return StartRowResult(succeeded=True, message=f"agent '{row.label}' switched to another conversation", row=row.id)

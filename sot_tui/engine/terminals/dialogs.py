@@ -78,7 +78,7 @@ class TerminalDialogController:
         row = rows.find_terminal(command.row)
         client = _get_capsule_client(rows, command.row)
         if row is None:
-            return CommandOutcome(succeeded=False, sentence=f"there is no agent {command.row}; nothing was typed")
+            return CommandOutcome(succeeded=False, message=f"there is no agent {command.row}; nothing was typed")
         try:
             if isinstance(client, str):
                 raise RefusedError(f"{DIALOG_CHANGED} ({client})")  # noqa: TRY301

@@ -124,7 +124,7 @@ def list_branches(environ: Mapping[str, str], typed_folder: str) -> BranchSugges
     folder = expand_home(typed_folder.strip(), environ)
     refused = start_checks.check_folder_path_valid(folder)
     if refused:
-        return BranchSuggestions(fault=refused.sentence)
+        return BranchSuggestions(fault=refused.message)
     try:
         return BranchSuggestions(*start_point.list_base_choices(folder))
     except SotError as error:

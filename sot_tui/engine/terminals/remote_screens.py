@@ -74,10 +74,10 @@ class RemoteScreenClient:
         if not isinstance(reply, str):
             if reply.payload.get("workspace_id"):
                 return CommandOutcome(
-                    succeeded=True, sentence=f"Asked {_format_machine_name(agent)} to mark @{handle} as seen"
+                    succeeded=True, message=f"Asked {_format_machine_name(agent)} to mark @{handle} as seen"
                 )
             reply = f"{_format_machine_name(agent)} runs no such agent"
-        return CommandOutcome(succeeded=False, sentence=f"@{handle}: {DONE_ON_OTHER_MACHINE}; {reply}")
+        return CommandOutcome(succeeded=False, message=f"@{handle}: {DONE_ON_OTHER_MACHINE}; {reply}")
 
     async def _request_in_thread(
         self, fleet: Fleet, agent: Agent, op: str, payload: dict[str, object]

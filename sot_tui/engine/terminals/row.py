@@ -144,7 +144,7 @@ class TerminalRequestRefused:
     """The reason why a request about an agent terminal (row) was refused. Nothing was changed."""
 
     code: str
-    sentence: str
+    message: str
     extra: tuple[tuple[str, object], ...] = ()
     """Additional fields for the error response."""
     cause: str = ""

@@ -167,7 +167,7 @@ class RowRestarts:
         """Return the command that would resume an agent, for display, or an error message."""
         managed = self._table.find(key)
         if managed is None:
-            return ResumeCommandLine("", build_unknown_terminal_refusal(key).sentence)
+            return ResumeCommandLine("", build_unknown_terminal_refusal(key).message)
         row = managed.row
         environ = await self._capsules.resolve_agent_environment(caller_pid)
         shell = await self._capsules.read_shell(environ, row)

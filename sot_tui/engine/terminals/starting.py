@@ -47,7 +47,7 @@ async def start_terminal(
         if occupant and row.code in {"duplicate_root", "label_in_use"}:
             handle = rows.addresses.get_mail_address(occupant)
             row = replace(
-                row, sentence=spawning.explain_occupied_folder(occupant.root, occupant.label, occupant.id, handle)
+                row, message=spawning.explain_occupied_folder(occupant.root, occupant.label, occupant.id, handle)
             )
         return build_refusal_result(row)
     log_warnings(core, await core.pool.run(spawning.preregister_agent_address, home, plan, row.id, row.agent))
@@ -69,11 +69,11 @@ async def start_terminal(
             log_warnings(core, [error.message])
     handle_text = f" of @{plan.handle}" if plan.handle else ""
     sentence = f"started agent '{row.label}'{handle_text} in {row.cwd}"
-    return StartRowResult(succeeded=True, sentence=sentence, row=row.id, warnings=row.notes)
+    return StartRowResult(succeeded=True, message=sentence, row=row.id, warnings=row.notes)
 
 
 def build_refusal_result(refusal: TerminalRequestRefused) -> StartRowResult:
-    return StartRowResult(succeeded=False, sentence=refusal.sentence, code=refusal.code, cause=refusal.cause)
+    return StartRowResult(succeeded=False, message=refusal.message, code=refusal.code, cause=refusal.cause)
 
 
 def log_warnings(core: EngineCore, warnings: Iterable[str]) -> None:

@@ -38,7 +38,7 @@ async def fetch_question(
         ReadDialogInEnlargedTerminal(row.id) if whole else ReadTerminalDialog(row.id)
     )
     return (
-        CommandOutcome(succeeded=False, sentence=f"{line.caption}: {dialog.fault}")
+        CommandOutcome(succeeded=False, message=f"{line.caption}: {dialog.fault}")
         if dialog.fault
         else question_from_dialog(dialog)
     )
@@ -60,7 +60,7 @@ def is_question_still_open(window_state: WindowState, line: AgentListEntry, ques
 def make_too_late_to_answer_outcome(line: AgentListEntry) -> CommandOutcome:
     """Return the "Too late" error for an answer to a question that has been settled or has changed."""
     return CommandOutcome(
-        succeeded=False, sentence=f"Too late: {line.caption}'s question was settled or changed. Nothing was sent"
+        succeeded=False, message=f"Too late: {line.caption}'s question was settled or changed. Nothing was sent"
     )
 
 
@@ -85,7 +85,7 @@ async def send_answer(
         else:
             return make_too_late_to_answer_outcome(line)
     except SotError as error:
-        return CommandOutcome(succeeded=False, sentence=error.message)
+        return CommandOutcome(succeeded=False, message=error.message)
     message = outcome.format_with_name(line.caption, line.agent.mention, row.label if row else "")
     for path in question.request.paths:
         message = message.replace(path, make_relative(path, question.project))

@@ -143,7 +143,7 @@ class CheckDialog(Dialog[bool]):
     @work(group=OPENING, exit_on_error=False)
     async def _check_again(self, agents: list[str]) -> None:
         outcomes = [await self.window_state.client.run_command(RunCheck(agent)) for agent in agents]
-        begun = CommandOutcome(succeeded=True, sentence=f"Checking {len(agents)} tasks again")
+        begun = CommandOutcome(succeeded=True, message=f"Checking {len(agents)} tasks again")
         self.window_state.show_command_result(next((outcome for outcome in outcomes if not outcome.succeeded), begun))
 
     def action_untested(self) -> None:

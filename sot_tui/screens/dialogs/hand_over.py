@@ -222,7 +222,7 @@ class HandOverDialog(Dialog[Target | None]):
         if outcome.succeeded:
             await self._keep_draft("")
         elif self.is_open:
-            self._show_error(outcome.sentence)
+            self._show_error(outcome.message)
             return
         self.window_state.show_command_result(outcome)
         if self.is_active:

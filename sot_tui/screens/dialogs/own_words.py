@@ -92,8 +92,8 @@ class TextAnswerDialog(Dialog[bool]):
             if self.is_active:
                 self.dismiss(result=True)
             return
-        await self._save_draft(text, outcome.sentence)
-        error = f"{outcome.sentence.removesuffix('.')}. Your text is in the drafts ({key_label_for('drafts')})"
+        await self._save_draft(text, outcome.message)
+        error = f"{outcome.message.removesuffix('.')}. Your text is in the drafts ({key_label_for('drafts')})"
         if self.is_open:
             self.set_widget_line("own-fault", error, "$error")
             self.update_status_lines()  # the top bar counts the new draft

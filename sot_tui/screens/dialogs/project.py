@@ -252,7 +252,7 @@ class ProjectDialog(YesNoDialog[bool]):
         command = AnswerProjectQuestion(self._question.folder, answer, *choices)
         outcome = await self.window_state.client.run_command(command)
         if not outcome.succeeded:
-            self._show_error(outcome.sentence)
+            self._show_error(outcome.message)
         elif self.is_active:
             self.dismiss(result=True)
             self.window_state.show_command_result(outcome)
@@ -299,5 +299,5 @@ async def open_project_dialog(screen: BaseScreen[Any], machine: WindowState, fol
     if result.question is None:
         machine.show_error(result.fault)
         return False
-    notes = (result.trial.sentence, *result.question.notes) if result.trial else result.question.notes
+    notes = (result.trial.message, *result.question.notes) if result.trial else result.question.notes
     return await screen.push_screen_and_await_result(ProjectDialog(machine, result.question._replace(notes=notes)))

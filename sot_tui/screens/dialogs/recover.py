@@ -186,16 +186,16 @@ class LockRecoveryDialog(YesNoDialog[None]):
         finally:
             self._busy = False
         self.window_state.show_command_result(
-            CommandOutcome(succeeded=answer.what is not LockRecoveryStatus.REFUSED, sentence=answer.sentence)
+            CommandOutcome(succeeded=answer.what is not LockRecoveryStatus.REFUSED, message=answer.message)
         )
         if not self.is_open:
             return
         if answer.what is LockRecoveryStatus.CLEARED:
             self.dismiss()
         elif answer.what is LockRecoveryStatus.ANOTHER:
-            self._show_recovery_result(answer.sentence)
+            self._show_recovery_result(answer.message)
         else:
             # The second check did not prove the holder dead. Show the reason in place of the button.
-            self._lock = self._lock._replace(dead=False, recovery=answer.sentence)
+            self._lock = self._lock._replace(dead=False, recovery=answer.message)
             self._redraw_lock_details_and_buttons()
             self.get_cached_child("recover-cancel", Button).focus()

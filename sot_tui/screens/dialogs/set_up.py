@@ -68,8 +68,8 @@ def _show_setup_result(window_state: WindowState, outcome: CommandOutcome, compl
 
     After a success on the local machine, remove the setup hint named `completes`.
     """
-    if window_state.machine and window_state.machine not in outcome.sentence.split(":")[0].split():
-        outcome = CommandOutcome(outcome.succeeded, f"{window_state.machine}: {outcome.sentence}")
+    if window_state.machine and window_state.machine not in outcome.message.split(":")[0].split():
+        outcome = CommandOutcome(outcome.succeeded, f"{window_state.machine}: {outcome.message}")
     if outcome.succeeded and not window_state.machine:
         window_state.setup_hints.pop(completes, None)
     window_state.show_command_result(outcome)

@@ -249,21 +249,21 @@ def explain_start_failure(
         "registry_unread": ("", name_machine("The address book cannot be read. Run sot-tui doctor", machine)),
         "no_worktree": (
             "base" if request.base and result.is_base_missing else "branch",
-            f"Could not create the worktree: {result.sentence}",
+            f"Could not create the worktree: {result.message}",
         ),
         "unknown_account": ("account", f"There is no account named {request.account}{there}"),
-        "bad_arguments": ("command" if request.command else "arguments", f"Check the arguments: {result.sentence}"),
+        "bad_arguments": ("command" if request.command else "arguments", f"Check the arguments: {result.message}"),
         "bad_agent": ("agent", f"There is no agent named {request.agent}{there}"),
-        "unsupported_agent_on_this_host": (program, not_found if missing else result.sentence),
+        "unsupported_agent_on_this_host": (program, not_found if missing else result.message),
     }.get(
         result.code,
         (
             "folder" if result.code in FOLDER_IN_USE_CODES else "",
-            format_command_failure("started", result.sentence, result.code),
+            format_command_failure("started", result.message, result.code),
         ),
     )
     if result.is_name_taken:
-        return FormError("branch", f"That name is taken, so choose another Branch: {result.sentence}")
+        return FormError("branch", f"That name is taken, so choose another Branch: {result.message}")
     if result.worktree:
         return FormError(
             field,

@@ -160,8 +160,8 @@ class StartFormSuggestions:
 
     async def _load_shell_warning(self, machine: WindowState, project: str) -> None:
         outcome = await machine.client.run_command(ListShellWarnings(project))
-        if outcome.succeeded and outcome.sentence and self._dialog.is_open:  # an older engine does not know the command
-            self._shell_warnings[machine.machine, project] = outcome.sentence
+        if outcome.succeeded and outcome.message and self._dialog.is_open:  # an older engine does not know the command
+            self._shell_warnings[machine.machine, project] = outcome.message
             self._on_branches_loaded()
 
     @property

@@ -107,7 +107,7 @@ async def _start_agent_resuming_conversation(
             screen, replace(original, root=folder), past, worktree_name, may_move=False
         )
     if not result.succeeded:
-        window_state.show_error(result.sentence)
+        window_state.show_error(result.message)
         return ""
     await window_state.wait_until_terminal_listed(result.row)
     window_state.show_success(

@@ -83,7 +83,7 @@ async def reject(state: WindowState, line: AgentListEntry) -> bool:
     _clear_marks(state, line)
     outcome = await state.machine_state_for_entry(line).client.run_command(RejectTask(line.agent.id))
     if not outcome.succeeded:
-        state.show_error(f"{line.caption} is not rejected. {outcome.sentence}")
+        state.show_error(f"{line.caption} is not rejected. {outcome.message}")
         return False
     await state.poll_briefly_until_true(lambda: is_rejected(state.find_agent_list_entry(line.identity)))
     return True
@@ -108,7 +108,7 @@ async def take_back(state: WindowState, line: AgentListEntry) -> bool:
     if was_rejected:
         outcome = await reopen(state, line)
         if not outcome.succeeded:
-            state.show_error(f"{line.caption} is still rejected. {outcome.sentence}")
+            state.show_error(f"{line.caption} is still rejected. {outcome.message}")
             return False
     else:
         unmark(state, line)
@@ -173,7 +173,7 @@ async def _hand_over_mark(state: WindowState, line: AgentListEntry) -> None:
     elif machine.outage:
         return
     else:
-        machine.show_error(f"{line.caption} is not accepted. {outcome.sentence}")
+        machine.show_error(f"{line.caption} is not accepted. {outcome.message}")
     current = state.find_agent_list_entry(line.identity)
     if current and current.mark.accepted == line.mark.accepted:
         state.update_agent_marks(line.identity, accepted="")
@@ -190,7 +190,7 @@ async def _take_back(state: WindowState, line: AgentListEntry, earlier: asyncio.
         await earlier
     outcome = await reopen(state, line)
     if not outcome.succeeded:
-        state.machine_state_for_entry(line).show_error(f"{line.caption} is still accepted. {outcome.sentence}")
+        state.machine_state_for_entry(line).show_error(f"{line.caption} is still accepted. {outcome.message}")
 
 
 def _send(state: WindowState, line: AgentListEntry, work: Coroutine[None, None, None]) -> None:

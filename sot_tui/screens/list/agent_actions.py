@@ -94,7 +94,7 @@ class AgentActions(ActionGroup):
         self.window_state.show_command_result(await local.client.run_command(command))
         outcomes = await asyncio.gather(*(machine.client.run_command(command) for machine in others))
         failed = [
-            f"{machine.machine}: {outcome.sentence}"
+            f"{machine.machine}: {outcome.message}"
             for machine, outcome in zip(others, outcomes, strict=True)
             if not outcome.succeeded
         ]

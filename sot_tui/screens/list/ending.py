@@ -151,9 +151,9 @@ async def _discard_work(window_state: WindowState, agent: _AgentToEnd, command: 
         window_state.marked.discard(agent.entry.identity)
         outcome = await agent.machine.client.run_command(command)
         if not outcome.succeeded:
-            outcome = CommandOutcome.failure(f"Removed {name}, but its worktree stays: {outcome.sentence}")
+            outcome = CommandOutcome.failure(f"Removed {name}, but its worktree stays: {outcome.message}")
         if agent.entry.machine:  # the message names a command to run there
-            outcome = CommandOutcome(outcome.succeeded, f"On {agent.entry.machine}: {outcome.sentence}")
+            outcome = CommandOutcome(outcome.succeeded, f"On {agent.entry.machine}: {outcome.message}")
     window_state.show_command_result(outcome)
 
 
@@ -172,7 +172,7 @@ async def _end_agents_and_show_result(
                 ended.append(agent.entry.caption)
                 window_state.marked.discard(agent.entry.identity)
             else:
-                errors.append(f"{agent.entry.caption}: {outcome.sentence}" if len(agents) > 1 else outcome.sentence)
+                errors.append(f"{agent.entry.caption}: {outcome.message}" if len(agents) > 1 else outcome.message)
     subject = f"{len(ended)} agents" if len(ended) > 1 else "".join(ended)
     done = f"Removed {subject}" if remove else f"Ended {subject}"
     if errors:

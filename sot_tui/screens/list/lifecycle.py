@@ -55,7 +55,7 @@ async def open_shell(
     else:
         # What the user typed ahead was meant for the shell, and must not act on the list.
         focus.ignore_keys_until_typing_stops()
-        window_state.show_error(outcome.sentence)
+        window_state.show_error(outcome.message)
 
 
 async def restart_ended_agent(

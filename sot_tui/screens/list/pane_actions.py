@@ -166,7 +166,7 @@ async def jump_to_tmux_pane(app: App[None], name: str, session: Session, *, show
 
     is_same_server = tmux_jump.is_in_same_tmux_server(session, os.environ)
     if os.environ.get("TMUX") and not is_same_server:  # tmux does not nest clients unless it is forced to
-        return CommandOutcome(succeeded=False, sentence=explain_how_to_attach_to_session(name, session))
+        return CommandOutcome(succeeded=False, message=explain_how_to_attach_to_session(name, session))
     try:
         await asyncio.to_thread(tmux_jump.select_pane, session)
         hint = []
@@ -175,7 +175,7 @@ async def jump_to_tmux_pane(app: App[None], name: str, session: Session, *, show
         if is_same_server:
             await asyncio.to_thread(tmux_jump.switch_client, session, hint)
         elif await editor.suspend_dashboard_and_run_program(app, tmux_jump.build_tmux_attach_command(session) + hint):
-            return CommandOutcome(succeeded=False, sentence=explain_how_to_attach_to_session(name, session))
+            return CommandOutcome(succeeded=False, message=explain_how_to_attach_to_session(name, session))
     except tmux_jump.TmuxError as error:
-        return CommandOutcome(succeeded=False, sentence=f"Cannot go to {name}: {error}")
+        return CommandOutcome(succeeded=False, message=f"Cannot go to {name}: {error}")
     return CommandOutcome(succeeded=True)

@@ -252,7 +252,7 @@ class DraftStore:
                 self._add_stored_draft(stored, machine)
         if not reload:
             for error in loaded.faults:
-                self._report(CommandOutcome(succeeded=False, sentence=error))
+                self._report(CommandOutcome(succeeded=False, message=error))
         # Drop nothing after a failed read: an unreadable draft has not been sent or deleted.
         elif not loaded.faults:
             stored_names = {stored.slot for stored in loaded.drafts}
@@ -344,7 +344,7 @@ class DraftStore:
         draft.sending = True
         try:
             if await self.was_sent_or_deleted_elsewhere(draft):
-                self._report(CommandOutcome(succeeded=False, sentence=draft.send_error))
+                self._report(CommandOutcome(succeeded=False, message=draft.send_error))
                 return False
             sent_text = draft.text
             draft.send_error = ""
@@ -390,7 +390,7 @@ class DraftStore:
             recipient = prefix_key_with_machine(draft.sending_machine_name, draft.to)
             self._filed_callback(recipient)
             return True, f"Delivered to {format_address(recipient)}", []
-        return False, outcome.sentence, [outcome.sentence]
+        return False, outcome.message, [outcome.message]
 
     async def _send_as_broadcast(self, draft: Draft) -> tuple[bool, str, list[str]]:
         if draft.is_sent_separately_to_many:
@@ -401,7 +401,7 @@ class DraftStore:
         draft.recipients = result.left
         draft.reached = result.reached
         tried = result.reached + len(result.failed)
-        summary = f"Delivered to {result.reached} of {pluralize(tried, 'agent')}." if tried else result.sentence
+        summary = f"Delivered to {result.reached} of {pluralize(tried, 'agent')}." if tried else result.message
         return result.succeeded, summary, [] if result.succeeded else [summary, *result.failed]
 
     async def _send_to_each_recipient(self, draft: Draft) -> BroadcastResult:
@@ -412,6 +412,6 @@ class DraftStore:
             machine, handle = split_machine_and_key(recipient)
             outcome = await self._run_command_on_machine(machine, SendMessage(handle, text))
             if not outcome.succeeded:
-                failed[recipient] = outcome.sentence
+                failed[recipient] = outcome.message
         reached = len(recipients) - len(failed)
         return BroadcastResult(not failed, "", tuple(failed.values()), tuple(failed) or recipients, reached)

@@ -441,7 +441,7 @@ class MessageListScreen(BaseScreen[None]):
         else:
             description = f"{len(copied):,} characters"
         notice = show.format_clipboard_notice(description)
-        self.window_state.show_command_result(CommandOutcome(succeeded=not is_truncated, sentence=notice))
+        self.window_state.show_command_result(CommandOutcome(succeeded=not is_truncated, message=notice))
 
     @work(group="editor", exclusive=True, exit_on_error=False)
     async def action_open_editor(self) -> None:

@@ -49,14 +49,14 @@ async def send_fix_prompt(
     await machine.mark_turn_seen(line.agent)  # before sending, because the agent may finish again immediately
     sent = await send_to_agent(machine, line, prompt, source)
     if not sent.succeeded:
-        return CommandOutcome.failure(format_command_failure("sent", sent.sentence, sent.code))
+        return CommandOutcome.failure(format_command_failure("sent", sent.message, sent.code))
     failure = find_unresolved_merge(machine.fleet.merges, line.agent.id)
     if failure and not failure.is_pending:
         await machine.client.run_command(DismissFinishedMerge(failure.id, handed_back=True))
     message = describe_successful_send(sent, subject, line.caption)
     if from_merge:
         message += f". Press {key_label_for('merge')} again when it has finished"
-    return CommandOutcome(succeeded=True, sentence=message)
+    return CommandOutcome(succeeded=True, message=message)
 
 
 def list_tasks_to_send_back(machine: WindowState, failed: MergeQueueEntry) -> list[MergeQueueEntry]:

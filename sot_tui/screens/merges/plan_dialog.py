@@ -547,7 +547,7 @@ class MergeDialog(YesNoDialog[bool]):
         outcome = await window_state.client.run_command(command)
         if not outcome.succeeded:
             self._busy_text = ""
-            self._error = outcome.sentence
+            self._error = outcome.message
             self._update_display()
             return
         await window_state.poll_briefly_until_true(lambda: self._find_merge_in_batch(command.batch) is not None)
@@ -581,7 +581,7 @@ class MergeDialog(YesNoDialog[bool]):
         merge = self._find_running_merge()
         if merge and merge.state is MergeState.MERGED:
             self._running_batch = ""
-            self._close_with_message(CommandOutcome(succeeded=True, sentence=merge.text))
+            self._close_with_message(CommandOutcome(succeeded=True, message=merge.text))
 
     @work(group="output", exit_on_error=False)
     async def _fetch_and_show_merge_progress(self) -> None:
@@ -669,7 +669,7 @@ class MergeDialog(YesNoDialog[bool]):
             self._close_with_message(outcome)
         else:
             self._busy_text = ""
-            self._error = outcome.sentence if outcome else ""
+            self._error = outcome.message if outcome else ""
             self._update_display()
 
     def _close_with_message(self, outcome: CommandOutcome) -> None:

@@ -145,7 +145,7 @@ def format_merge_queue_status(
     merges = [merge for merge in fleet.merges.values() if not _is_dealt_with(merge, find_line(merge.agent))]
     undoing = [merge for merge in merges if merge.is_being_undone]
     if undoing:
-        return CommandOutcome(succeeded=True, sentence=undoing[0].text)
+        return CommandOutcome(succeeded=True, message=undoing[0].text)
     # A batch is reported as a whole, for as long as one of its merges is unresolved or has only just ended.
     batches = {merge.batch for merge in merges if merge.is_unresolved or 0 <= now - merge.since < _RESULT_SECS}
     current = [merge for merge in merges if merge.batch in batches]
@@ -159,14 +159,14 @@ def format_merge_queue_status(
         if failed:
             parts.append(f"{failed} not merged")
         parts.append(f"{key_label_for('merge_queue')} shows the queue")
-        return CommandOutcome(succeeded=True, sentence=" · ".join(parts))
+        return CommandOutcome(succeeded=True, message=" · ".join(parts))
     fixed = [merge for merge in current if is_fixed(merge, find_line(merge.agent))]
     counts = format_merge_counts_by_state(current, fixed)
     unpushed = find_unpushed_note(merge for merge in current if now - merge.since < _RESULT_SECS)
     if failed:
         parts = [counts, f"{key_label_for('merge_queue')} shows why", unpushed]
-        return CommandOutcome(succeeded=False, sentence=" · ".join(filter(None, parts)))
+        return CommandOutcome(succeeded=False, message=" · ".join(filter(None, parts)))
     if not any(merge.state is MergeState.MERGED for merge in current):
         return None
     sentence = " · ".join(filter(None, (counts, unpushed))) if len(current) > 1 else current[0].text
-    return CommandOutcome(succeeded=True, sentence=sentence)
+    return CommandOutcome(succeeded=True, message=sentence)

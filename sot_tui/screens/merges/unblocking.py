@@ -22,12 +22,12 @@ async def unblock(machine: WindowState, line: AgentListEntry) -> tuple[Step, Com
         return Step.NONE, CommandOutcome.failure(result.fault)
     if result.send_back is None:
         await machine.poll_briefly_until_true(lambda: not _is_still_blocked(machine, line))
-        return Step.MOVE, CommandOutcome(succeeded=True, sentence=result.sentence)
+        return Step.MOVE, CommandOutcome(succeeded=True, message=result.message)
     is_move = line.task is not None and line.task.step is Step.MOVE
     reason = "It does not apply without the rejected work. " if is_move else ""
     machine.show_success(f"{reason}Sending it back …")  # an agent that rests takes some seconds to resume
     outcome = await _send_back(machine, result.send_back)
-    return Step.SEND_BACK, CommandOutcome(outcome.succeeded, reason + outcome.sentence)
+    return Step.SEND_BACK, CommandOutcome(outcome.succeeded, reason + outcome.message)
 
 
 def _is_still_blocked(machine: WindowState, line: AgentListEntry) -> bool:

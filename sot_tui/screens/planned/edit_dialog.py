@@ -98,7 +98,7 @@ class EditTaskDialog(Dialog[None]):
             when = None if typed == self._shown_when else parse_condition(typed, state.local_machine_time())
             await Destination(state.client, PromptTarget("", task.agent, task.root)).upload(draft.text)
             outcome = await state.client.run_command(ChangeTask(task.id, "" if draft.is_empty else draft.text, when))
-            error = "" if outcome.succeeded else outcome.sentence
+            error = "" if outcome.succeeded else outcome.message
         except (UsageError, RefusedError) as refused:
             error = refused.message
         if error:

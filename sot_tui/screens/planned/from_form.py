@@ -70,7 +70,7 @@ async def _show_plan(screen: BaseScreen[Any], request: PlanTasks) -> str | Unpla
         return Unplanned.CANCELLED
     plan = await machine.client.run_command(replace(request, preview=True))
     if not (plan.succeeded and (plan.tasks or (plan.reading and plan.reading.lines))):
-        raise RefusedError(plan.sentence)
+        raise RefusedError(plan.message)
     if not screen.is_open:
         return Unplanned.CANCELLED
     return await screen.push_screen_and_await_result(PlanDialog(machine, request, plan, may_be_one=is_list))

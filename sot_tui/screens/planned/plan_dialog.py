@@ -217,7 +217,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
 
     def _wrap_remarks(self, width: int) -> list[str]:
         """Return the lines of the engine's remarks on how it read the list and how the tasks will run."""
-        paragraphs = (self._reading.note, name_machine(self.plan.sentence, self.window_state.machine))
+        paragraphs = (self._reading.note, name_machine(self.plan.message, self.window_state.machine))
         lines: list[str] = []
         for paragraph in paragraphs:
             if paragraph:
@@ -346,7 +346,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
             # These ask for something once, so the next preview must not repeat them.
             self.show_plan(replace(request, shown=0, try_base=False, try_agent=""), plan)
         else:
-            self._error = plan.sentence
+            self._error = plan.message
             self._redraw()
 
     def action_run(self) -> None:
@@ -476,7 +476,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
             source = source._replace(run=as_read.run, nested=as_read.nested)
         plan = await window_state.client.run_command(replace(self.request, source=source))
         if not plan.succeeded or not plan.tasks:
-            self._error = f"Not planned: {plan.sentence}"
+            self._error = f"Not planned: {plan.message}"
             self._redraw()
             return
         window_state.form = None

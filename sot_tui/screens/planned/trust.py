@@ -46,7 +46,7 @@ async def ask_for_trust(screen: BaseScreen[Any], request: PlanTasks, project: st
         await machine.client.run_command(StopAgentTerminal(result.row, remove=True))
         return ""
     if not result.succeeded:
-        machine.show_error(result.sentence)
+        machine.show_error(result.message)
         return ""
     await machine.wait_until_terminal_listed(result.row)
     machine.show_success(f"{advice}, then press {key_label_for('new_agent')}: your tasks are kept in the form")

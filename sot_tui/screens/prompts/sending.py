@@ -56,18 +56,18 @@ async def send_prompt_or_message(
     """
     state, key = window_state.split_key_into_machine_state_and_key(recipient)
     if state is None:
-        return SendPromptResult(succeeded=False, sentence=AGENT_REMOVED_MESSAGE)
+        return SendPromptResult(succeeded=False, message=AGENT_REMOVED_MESSAGE)
     try:
         if is_mail_recipient(recipient):
             if attach and syntax.list_attachments(text):
-                return SendPromptResult(succeeded=False, sentence="it takes only messages, which have no attachments")
+                return SendPromptResult(succeeded=False, message="it takes only messages, which have no attachments")
             if when.kind:
-                return SendPromptResult(succeeded=False, sentence="it takes only messages, which cannot wait")
+                return SendPromptResult(succeeded=False, message="it takes only messages, which cannot wait")
             mailed = await state.client.run_command(SendMessage(key, text))
-            return SendPromptResult(mailed.succeeded, mailed.sentence, code=mailed.code)
+            return SendPromptResult(mailed.succeeded, mailed.message, code=mailed.code)
         line = find_recipient_entry(window_state, recipient)
         if line is None:
-            return SendPromptResult(succeeded=False, sentence=AGENT_REMOVED_MESSAGE)
+            return SendPromptResult(succeeded=False, message=AGENT_REMOVED_MESSAGE)
         prompt_id = _hash_prompt_into_id(source, recipient, text)
         if not state.find_agent_list_entry(key):
             key = line.agent.id
@@ -75,10 +75,10 @@ async def send_prompt_or_message(
             attach = await Destination(state.client, PromptTarget(key)).upload(text)
         outcome = await state.client.run_command(SendPrompt(key, text, prompt_id, attach=attach, when=when))
     except SotError as error:
-        return SendPromptResult(succeeded=False, sentence=error.message)
+        return SendPromptResult(succeeded=False, message=error.message)
     if outcome.succeeded:
         return SendPromptResult(succeeded=True, id=outcome.id or prompt_id, delivered=outcome.delivered)
-    return SendPromptResult(succeeded=False, sentence=outcome.reason, code=outcome.code)
+    return SendPromptResult(succeeded=False, message=outcome.reason, code=outcome.code)
 
 
 def _hash_prompt_into_id(source: str, recipient: str, text: str) -> str:
@@ -155,7 +155,7 @@ async def _send_draft_in_order(window_state: WindowState, draft: Draft) -> bool:
             outcome = await _send_draft(window_state, draft)
     except SotError as error:
         draft.send_error = f"Not sent: {error.message}"
-        outcome = CommandOutcome(succeeded=False, sentence=draft.send_error)
+        outcome = CommandOutcome(succeeded=False, message=draft.send_error)
     finally:
         draft.sending = False
     window_state.show_command_result(outcome)
@@ -166,7 +166,7 @@ async def _send_draft_in_order(window_state: WindowState, draft: Draft) -> bool:
 
 async def _send_draft(window_state: WindowState, draft: Draft) -> CommandOutcome:
     if await window_state.drafts.was_sent_or_deleted_elsewhere(draft):
-        return CommandOutcome(succeeded=False, sentence=draft.send_error)
+        return CommandOutcome(succeeded=False, message=draft.send_error)
     draft.send_error = ""
     # Save before sending, so that a crash during the send loses no text.
     await window_state.drafts.save(draft)
@@ -188,21 +188,21 @@ async def _send_draft(window_state: WindowState, draft: Draft) -> CommandOutcome
         # A retry goes only to the recipients that did not get it.
         draft.recipients = tuple(failed)
         draft.send_error = "\n".join(
-            format_command_failure(f"sent to {names[key]}", outcome.sentence, outcome.code)
+            format_command_failure(f"sent to {names[key]}", outcome.message, outcome.code)
             for key, outcome in failed.items()
         )
         await window_state.drafts.save(draft)
         summary = draft.send_error if len(sent) == 1 else f"Not sent to {len(failed)} of {len(sent)} agents"
         return CommandOutcome(
             succeeded=False,
-            sentence=f"{summary.rstrip('.')}. Your text is kept in the drafts ({key_label_for('drafts')})",
+            message=f"{summary.rstrip('.')}. Your text is kept in the drafts ({key_label_for('drafts')})",
         )
     await window_state.drafts.delete(draft)
     if len(sent) == 1:
         return CommandOutcome(
-            succeeded=True, sentence=describe_successful_send(sent[0], "your prompt", names[draft.recipients[0]])
+            succeeded=True, message=describe_successful_send(sent[0], "your prompt", names[draft.recipients[0]])
         )
-    return CommandOutcome(succeeded=True, sentence=_summarize_send_results(sent))
+    return CommandOutcome(succeeded=True, message=_summarize_send_results(sent))
 
 
 def _summarize_send_results(outcomes: list[SendPromptResult]) -> str:

@@ -162,7 +162,7 @@ class PullRequestDialog(YesNoDialog[None]):
         else:
             job = await jobs.run_pull_request_job(self.window_state, PlanNextPullRequestStep(line.agent.id, self._into))
             self._plan = job.plan
-            self._error = "" if job.plan else job.sentence
+            self._error = "" if job.plan else job.message
             if job.is_not_on_github and not self._was_chosen and self.is_active:
                 self.action_merge()
                 return
@@ -298,7 +298,7 @@ class PullRequestDialog(YesNoDialog[None]):
         was_closed_early = not (self._running_job or self.is_open)
         self._running_job = job.id
         self._output = job.output
-        self._progress = f"{_STEP_WORDS.get(job.sentence, 'Working')} …"
+        self._progress = f"{_STEP_WORDS.get(job.message, 'Working')} …"
         if was_closed_early:
             self._cancel_running_job()
         self._update_display()
@@ -310,7 +310,7 @@ class PullRequestDialog(YesNoDialog[None]):
             await jobs.mark_finished_turn_seen(self.window_state, self._key)
         self._fix_prompt = job.fix_prompt
         self._output = job.output
-        self._close_or_show_error(CommandOutcome(job.succeeded, job.sentence))
+        self._close_or_show_error(CommandOutcome(job.succeeded, job.message))
 
     def action_reply(self) -> None:
         """Send the agent a prompt that asks it to commit, resolve the conflicts or fix the failure."""
@@ -328,7 +328,7 @@ class PullRequestDialog(YesNoDialog[None]):
         """
         if self.is_open and not outcome.succeeded:
             self._progress = ""
-            self._error = outcome.sentence
+            self._error = outcome.message
             self._update_display()
             return
         if self.is_open:

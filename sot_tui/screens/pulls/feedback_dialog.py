@@ -74,7 +74,7 @@ class PullRequestFeedbackDialog(YesNoDialog[bool]):
         job = await jobs.run_pull_request_job(self.window_state, ReadPullRequestFeedback(line.agent.id))
         self._feedback = job.feedback
         if job.feedback is None:
-            self._show_status(job.sentence, is_error=True)
+            self._show_status(job.message, is_error=True)
             return
         self.set_widget_line("feedback-heading", f"Send this to {line.caption}?", "b")
         lines = map(show.sanitize, job.feedback.text.split("\n"))
@@ -119,7 +119,7 @@ class PullRequestFeedbackDialog(YesNoDialog[bool]):
         """Mark the feedback as handled, after sending it if `send` is set. A failure keeps the dialog open."""
         window_state = self.window_state
         subject = f"the feedback on #{feedback.number}"
-        outcome = CommandOutcome(succeeded=True, sentence=f"Marked {subject} as seen")
+        outcome = CommandOutcome(succeeded=True, message=f"Marked {subject} as seen")
         if send:
             outcome = await follow_up.send_fix_prompt(window_state, self._key, feedback.text, self._source, subject)
         line = window_state.find_agent_list_entry(self._key)
@@ -129,7 +129,7 @@ class PullRequestFeedbackDialog(YesNoDialog[bool]):
             )
             outcome = outcome if marked.succeeded else marked
         if not outcome.succeeded and self.is_active:
-            self._show_status(outcome.sentence, is_error=True)
+            self._show_status(outcome.message, is_error=True)
             return
         if self.is_active:
             self.dismiss(send)

@@ -101,7 +101,7 @@ class ReviewComments:
             outcome = await self._window_state.client.run_command(write)
             if not outcome.succeeded:
                 self._window_state.show_error(
-                    f"Not saved: {outcome.sentence}. Send or copy your comments before you leave"
+                    f"Not saved: {outcome.message}. Send or copy your comments before you leave"
                 )
                 return
             # The user may have typed on during the save. That newer command stays queued.
@@ -122,7 +122,7 @@ class ReviewComments:
         text = format_comments(ready)
         outcome = await send_to_agent(self._window_state, line, text, " ".join(comment.id for comment in ready))
         if not outcome.succeeded:
-            self._window_state.show_error(f"Your comments are kept. Not sent: {outcome.sentence}")
+            self._window_state.show_error(f"Your comments are kept. Not sent: {outcome.message}")
             return False
         sent = _PROMPT_PREFIX + outcome.id if outcome.id else short_hash(text[:HEAD_CHARS])
         for comment in list(self.by_id.values()):

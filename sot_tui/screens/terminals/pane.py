@@ -302,7 +302,7 @@ class AgentPane(Horizontal):
             reason = outage.format_headline_and_reason(self._window_state.local_machine_time())
             text = wording.format_last_known_agent_state(fleet, entry, now, reason)
         elif entry and not has_view and not shown.is_reported:
-            reason = terminal.not_live.sentence if terminal.not_live else ""
+            reason = terminal.not_live.message if terminal.not_live else ""
             explanation = wording.format_text_for_unavailable_terminal(fleet, entry, now, reason)
             self._recent_messages.load_if_outdated(entry)
             text = Content("\n").join([explanation, self._format_recent_messages(entry, width)])

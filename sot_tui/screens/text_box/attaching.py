@@ -58,7 +58,7 @@ class Destination(NamedTuple):
     async def fetch_warning(self, text: str) -> str:
         """Return a warning about the files in `text` that cannot be attached for this agent, or ""."""
         report = await self.client.run_command(CheckAttachments(self.target, text))
-        return report.sentence if report.succeeded else f"Files cannot be attached: {report.sentence}"
+        return report.message if report.succeeded else f"Files cannot be attached: {report.message}"
 
     async def upload(self, text: str) -> bool:
         """Upload the attachments that the agent's machine lacks. Raises RefusedError if one cannot be sent.
@@ -70,10 +70,10 @@ class Destination(NamedTuple):
         report = await self.client.run_command(CheckAttachments(self.target, text))
         # An older engine fails this check. An attachment is then an error, but an @mention can still go as plain text.
         if not report.succeeded and syntax.list_attachments(text):
-            raise RefusedError(report.sentence)
+            raise RefusedError(report.message)
         parts = await asyncio.to_thread(open_local_store().split_for_upload, text, report.missing)
         for part in parts:
             outcome = await self.client.run_command(UploadAttachment(part))
             if not outcome.succeeded:
-                raise RefusedError(outcome.sentence)
+                raise RefusedError(outcome.message)
         return report.succeeded

@@ -41,7 +41,7 @@ class StatusMessageLine(show.SanitizedTextWidget):
             ignored=getattr(self.screen, "earlier_outcome", None),
         )
         self.set_class(status is not None and not status.succeeded, "bad")
-        self.set_content(show.make_sanitized_content(" " if status is None else self._shorten_to_fit(status.sentence)))
+        self.set_content(show.make_sanitized_content(" " if status is None else self._shorten_to_fit(status.message)))
 
     on_resize = update_text
 

@@ -32,13 +32,13 @@ def try_base(context: MergeContext, folder: str, base: str | None = None) -> Bas
             with locking.lock_repository(context, work_tree.common, gives_way=True):
                 plan = planning.plan_merge_of_committed_work(work_tree, (), start.commit)
                 sentence = _check(context, plan, name)
-            return BaseResult(has_passed=True, sentence=sentence)
+            return BaseResult(has_passed=True, message=sentence)
         except MergeStoppedError as stopped:
             context.raise_if_cancelled()
             if stopped.result.failure is not MergeFailureReason.CANCELLED:
                 output = tuple(stopped.result.output)
                 parts = (f"On {name} alone: {stopped.message}", pick_failure_line(output))
-                return BaseResult(has_passed=False, sentence=". ".join(filter(None, parts)), output=output)
+                return BaseResult(has_passed=False, message=". ".join(filter(None, parts)), output=output)
 
 
 def _check(context: MergeContext, plan: MergePlan, name: str) -> str:

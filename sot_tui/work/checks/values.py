@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.base.git.check import CheckState, Hunk, PassEvidence, UntestedSearch, WorkCheck
+from sot_tui.base.json_values import json_keys
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -78,8 +79,9 @@ class CheckReport(NamedTuple):
         return self.check.state is CheckState.AFTER_TURN
 
 
+@json_keys(message="sentence")
 class BaseResult(NamedTuple):
     has_passed: bool
-    sentence: str
+    message: str
     output: tuple[str, ...] = ()
     """What a failure printed."""

@@ -56,9 +56,9 @@ async def test_long_question_is_not_answered_while_unread_or_by_a_held_key(monke
             screen._question = questions.question_from_request(ASKED._replace(several=True))
             screen.on_resize()
             screen.action_answer(questions.SUBMIT_KEY)
-            assert (chosen, state.last_outcome.sentence) == ([], guards.NOTHING_TICKED)
+            assert (chosen, state.last_outcome.message) == ([], guards.NOTHING_TICKED)
         one.engine.answers[commands.ReadTerminalDialog] = commands.TerminalDialogContent(fault="no dialog is open")
-        assert "no dialog is open" in (await sending.fetch_question(state, line, None, whole=False)).sentence
+        assert "no dialog is open" in (await sending.fetch_question(state, line, None, whole=False)).message
 
 
 async def test_digit_typed_as_a_text_answer_is_sent_once_as_a_refusal():
@@ -80,7 +80,7 @@ async def test_digit_typed_as_a_text_answer_is_sent_once_as_a_refusal():
             assert [draft.text for draft in scene.drafts.values()] == ["an earlier try"]
             released.set()
             await one.until(lambda: not scene.drafts)
-        assert "Too late" in (await sending.fetch_question(state, line, None, whole=False)).sentence
+        assert "Too late" in (await sending.fetch_question(state, line, None, whole=False)).message
         assert scene.commands_of_type(commands.AnswerAgentRequest) == [commands.AnswerAgentRequest(ASKED.id, (), "1")]
 
 

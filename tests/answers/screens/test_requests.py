@@ -58,7 +58,7 @@ async def test_typed_answer_is_kept_if_it_is_refused(size, svg, txt):
     async with open_fleet(size, asking(), *shown_at(size), "4") as pilot:
         client = pilot.app.window_state.client
         answer = AnswerAgentRequest(ASKED.id, (), "no")
-        client.answers[AnswerAgentRequest] = CommandOutcome(succeeded=False, sentence=TOO_LATE)
+        client.answers[AnswerAgentRequest] = CommandOutcome(succeeded=False, message=TOO_LATE)
         assert await answers_after(pilot, *"no", "enter") == [answer]
         assert_snapshot(pilot, svg, txt)
         del client.answers[AnswerAgentRequest]

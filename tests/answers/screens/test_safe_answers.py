@@ -446,7 +446,7 @@ async def test_the_outcome_uses_the_name_in_the_list():
     async with open_scene(door()) as one:
         line = one.nav.selected_entry
         sent = SentAnswer("“Yes”", line.agent.mention, "Bash")
-        one.engine.answers[AnswerAgentRequest] = CommandOutcome(True, sent.sentence, around_name=sent.around_name)
+        one.engine.answers[AnswerAgentRequest] = CommandOutcome(True, sent.message, around_name=sent.around_name)
         await press(one, "1")
         assert one.widget_text("#message") == f"Sent “Yes” to {line.caption} (Bash)"
 

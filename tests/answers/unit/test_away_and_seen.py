@@ -95,5 +95,5 @@ async def test_new_snooze_keeps_the_snooze_of_an_agent_whose_mail_is_not_counted
 async def test_marking_a_turn_seen_tells_the_terminal_that_alone_reported_it(core, seen_rows):
     row = Scene({"api": "o"}).fleet.rows["api"]._replace(handle="", report=StatusReport("done", "", REPORT, NOW))
     core.update_fleet(rows={"api": row})
-    assert (await mark_seen(core, "row:api")).sentence == "marked api as seen"
+    assert (await mark_seen(core, "row:api")).message == "marked api as seen"
     assert seen_rows == ["api"]

@@ -126,7 +126,7 @@ async def test_answer_succeeds_only_if_the_hook_confirms_it(agent, core, reply, 
         hook.reader.feed_eof()
     await core.advance(hook_requests.CONFIRM_SECS * (reply is None))
     assert answering.result().succeeded == (not error)
-    assert error in answering.result().sentence
+    assert error in answering.result().message
 
 
 @pytest.mark.guard
@@ -159,7 +159,7 @@ async def test_old_id_approves_nothing_if_the_file_changes_while_the_edit_waits(
     file.write_text("precious\n")
     await core.advance(hook_requests.FILE_POLL_SECS)
     assert "-precious" in agent.listed[0].lines
-    assert "the file has changed" in (await agent.requests.answer(AnswerAgentRequest(old_id, (1,)))).sentence
+    assert "the file has changed" in (await agent.requests.answer(AnswerAgentRequest(old_id, (1,)))).message
     assert not hook.received
 
 
@@ -171,14 +171,14 @@ async def test_edit_applied_before_the_hook_confirms_is_not_reported_as_changed(
     await agent.answer()
     file.write_text("new\n")
     await core.advance(hook_requests.FILE_POLL_SECS)
-    assert "already answered" in (await agent.requests.answer(command)).sentence
+    assert "already answered" in (await agent.requests.answer(command)).message
 
 
 @pytest.mark.guard
 async def test_subagent_request_takes_no_answer_after_its_call_has_finished(agent):
     hook = await agent.ask({**MAKE, "agent_id": "a1"})
     agent.is_call_finished = True
-    assert TOO_LATE in (await agent.answer()).result().sentence
+    assert TOO_LATE in (await agent.answer()).result().message
     assert not hook.received
 
 

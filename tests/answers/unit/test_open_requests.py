@@ -122,7 +122,7 @@ async def test_answer_given_twice_at_once_reaches_its_own_request_once(core):
     other = add_request(core, "other")
     replies = add_request(core, send=asyncio.Event().wait)
     await core.start(answer(core, "a"))
-    assert pending.ALREADY_ANSWERED in (await core.start(answer(core, "a"))).result().sentence
+    assert pending.ALREADY_ANSWERED in (await core.start(answer(core, "a"))).result().message
     assert (other, len(replies)) == ([], 1)
 
 
@@ -227,7 +227,7 @@ async def test_plan_stays_open_until_it_is_settled_if_typing_fails(core):
         await answer(core, request_id)
     assert request_id in core.fleet.requests
     await tracker.sync_with_proposed_plans([], core.fleet)
-    assert pending.TOO_LATE in (await answer(core, request_id)).sentence
+    assert pending.TOO_LATE in (await answer(core, request_id)).message
 
 
 @pytest.mark.guard
@@ -242,7 +242,7 @@ async def test_answer_that_the_server_does_not_accept_is_reported(core, result, 
     tracker.sync_with_open_requests([(SimpleNamespace(answer_request=answer_request), request)])
     outcome = await answer(core, *core.fleet.requests)
     assert not outcome.succeeded
-    assert reason in outcome.sentence
+    assert reason in outcome.message
 
 
 @pytest.mark.guard
@@ -334,7 +334,7 @@ async def test_repeated_answer_does_not_answer_the_next_question_of_a_series(cor
     form = request_form.build_question_form([{"options": [{"label": "Red"}]}] * 3, ReplyToAgentRequest)
     replies = add_request(core, form=form)
     assert (await answer(core, "a")).succeeded
-    assert pending.ALREADY_ANSWERED in (await answer(core, "a")).sentence
+    assert pending.ALREADY_ANSWERED in (await answer(core, "a")).message
     assert (await answer(core, *core.fleet.requests)).succeeded
     assert (replies, await answer(core, "a")) == ([], None)
 

@@ -214,12 +214,12 @@ async def test_hostile_text_in_status_messages_has_no_effect(text: str) -> None:
             faults=(ServiceFailure(text, text, NOW),),
         )
     )
-    client.answers[SendMessage] = CommandOutcome(succeeded=False, sentence=f"FAILED -> @x: {text}")
+    client.answers[SendMessage] = CommandOutcome(succeeded=False, message=f"FAILED -> @x: {text}")
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
         painted(pilot)
-        app.window_state.show_command_result(CommandOutcome(succeeded=False, sentence=text))
+        app.window_state.show_command_result(CommandOutcome(succeeded=False, message=text))
         await pilot.press("l")
         painted(pilot)
         await pilot.press("ctrl+r")

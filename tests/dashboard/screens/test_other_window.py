@@ -92,7 +92,7 @@ async def test_selection_stays_when_the_engine_of_the_window_ends(comm_home: Pat
     async with first:
         wish = CreateRow("", str(comm_home), "none", command=("/bin/sh", "-c", "read x"))
         while not (done := await first.run_command(wish)).succeeded:
-            assert "not known yet" in done.sentence
+            assert "not known yet" in done.message
             await asyncio.sleep(0.02)
         second = EngineConnection(home, environ(), why_not_user=lambda _home, _pid: "")
         async with second:

@@ -153,7 +153,7 @@ class Window:
 
     @property
     def message(self):
-        return self.state.last_outcome.sentence if self.state.last_outcome else ""
+        return self.state.last_outcome.message if self.state.last_outcome else ""
 
 
 def tasks(*names):

@@ -114,9 +114,9 @@ async def test_bell_rings_for_a_new_need_but_not_for_one_that_was_there_on_conne
 async def test_copy_by_an_agent_and_a_failed_worker_are_reported():
     app = UnstartedApp(Scene({}))
     app.on_auto_connecting_terminal_view_copied(SimpleNamespace(text="abc"))
-    assert "3 characters" in app.window_state.last_outcome.sentence
+    assert "3 characters" in app.window_state.last_outcome.message
     app.on_worker_state_changed(SimpleNamespace(state=WorkerState.ERROR, worker=SimpleNamespace(error=OSError("full"))))
-    assert "full" in app.window_state.last_outcome.sentence
+    assert "full" in app.window_state.last_outcome.message
 
 
 async def test_typing_resizes_only_the_entered_terminal_and_is_not_covered_by_a_toast():
@@ -125,7 +125,7 @@ async def test_typing_resizes_only_the_entered_terminal_and_is_not_covered_by_a_
             return [(text, False)], False
 
         await app._show_push_toasts(SimpleNamespace(read_push_toasts_and_check_for_notice=read))
-        return state.last_outcome.sentence
+        return state.last_outcome.message
 
     async with open_scene({"api": "o"}, (120, 14)) as opened:
         app = opened.app
@@ -211,7 +211,7 @@ async def test_grid_and_event_log_draw_no_escape_and_say_what_they_leave_out(mon
         state = opened.app.window_state
         state.marked.add(opened.id_of("docs-box"))
         await opened.app.push_screen(TerminalGridScreen(state, "", ()))
-        await opened.until(lambda: state.last_outcome and "docs" in state.last_outcome.sentence)
+        await opened.until(lambda: state.last_outcome and "docs" in state.last_outcome.message)
         tile = opened.app.screen.query_one(".asks")
         assert (tile.border_title.count("␛"), "\x1b" in tile.border_title) == (2, False)
 
@@ -230,4 +230,4 @@ async def test_grid_and_event_log_draw_no_escape_and_say_what_they_leave_out(mon
         screen.copy_with_notice = lambda text, _: copied.append(text)
         screen.action_copy()
         screen.show_push_notification_inline("a push", good=True)
-        assert (lines.line_keys, copied, state.last_outcome.sentence) == (("1", "2"), ["a␛[2Jb"], "a push")
+        assert (lines.line_keys, copied, state.last_outcome.message) == (("1", "2"), ["a␛[2Jb"], "a push")

@@ -49,7 +49,7 @@ async def test_run_again_starts_nothing_if_the_command_is_unknown():
 
 async def test_keys_typed_for_a_shell_that_fails_to_open_do_not_act_on_the_list(clock):
     window = Window({"api": "o"}, "api")
-    window.scene.answers[commands.OpenShell] = commands.StartRowResult(succeeded=False, sentence="no shell")
+    window.scene.answers[commands.OpenShell] = commands.StartRowResult(succeeded=False, message="no shell")
     await lifecycle.open_shell(window.state, window.entry("api"), window.focus, (80, 24))
     window.state.typed_at = clock.now
     assert window.router.route_key(commands.KeyPress("x"))
@@ -136,7 +136,7 @@ async def test_failure_to_mark_as_seen_is_shown():
     window.scene.answers[commands.MarkTurnSeen] = FAILED
     window.seen.mark_seen(window.entry("api"))
     await window.screen.finish()
-    assert window.message == FAILED.sentence
+    assert window.message == FAILED.message
 
 
 def edit_work(window, version):

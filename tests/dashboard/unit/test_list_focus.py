@@ -129,7 +129,7 @@ async def test_jump_is_not_tried_to_a_pane_that_this_terminal_cannot_reach(monke
     assert not pane_actions.can_jump_to_tmux_pane(terminal, IN_TMUX._replace(elsewhere=True))
     monkeypatch.setenv("TMUX", "/nonexistent/other,1,0")
     outcome = await pane_actions.jump_to_tmux_pane(terminal, "api", IN_TMUX, show_way_back=False)
-    assert "To attach: tmux" in outcome.sentence
+    assert "To attach: tmux" in outcome.message
 
 
 async def open_prompt_box(window):

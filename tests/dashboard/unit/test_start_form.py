@@ -33,8 +33,8 @@ pytestmark = pytest.mark.guard
 
 SHOP = FolderSuggestions(project="/src/shop", in_git=True)
 QUESTION = ProjectQuestion("/src/shop", ProjectRecipe(), ProjectRecipe())
-FAILED = StartRowResult(succeeded=False, sentence="it did not start")
-NAME_TAKEN = StartRowResult(succeeded=False, sentence="taken", code="no_worktree", cause=released_texts.NAME_TAKEN)
+FAILED = StartRowResult(succeeded=False, message="it did not start")
+NAME_TAKEN = StartRowResult(succeeded=False, message="taken", code="no_worktree", cause=released_texts.NAME_TAKEN)
 
 
 @pytest.mark.parametrize(
@@ -114,11 +114,11 @@ async def test_nothing_starts_if_the_task_is_too_long_or_a_question_is_cancelled
 
 
 async def test_retry_of_a_failed_start_makes_no_second_agent_worktree_or_branch_name():
-    assert await submit(StartAgentForm(), StartRowResult(succeeded=False, sentence="lost", code=REPLY_LOST)) == ("", 1)
+    assert await submit(StartAgentForm(), StartRowResult(succeeded=False, message="lost", code=REPLY_LOST)) == ("", 1)
     assert await submit(StartAgentForm(branch="fix"), NAME_TAKEN) == (FormError, 1)
     assert await submit(StartAgentForm(), NAME_TAKEN) == (FormError, spawn_start._MAX_TRIES)
     form = StartAgentForm(where=WORKTREE)
-    await submit(form, StartRowResult(succeeded=False, sentence="failed", worktree="/src/shop-wt-fix"))
+    await submit(form, StartRowResult(succeeded=False, message="failed", worktree="/src/shop-wt-fix"))
     assert (form.folder, form.where) == ("/src/shop-wt-fix", "")
 
 

@@ -175,4 +175,4 @@ async def test_resume_says_that_an_agent_in_another_terminal_has_given_up_its_na
         await look_for(opened, "ox")
         await opened.pilot.press("enter")
         await opened.until(lambda: "Resumed" in opened.widget_text("#message"))
-        assert ". The other Api is now " in opened.app.window_state.last_outcome.sentence
+        assert ". The other Api is now " in opened.app.window_state.last_outcome.message

@@ -262,7 +262,7 @@ async def test_message_is_sent_once_if_send_is_pressed_twice() -> None:
         answered.set()
         await pilot.pause()
         await pilot.pause()
-        assert app.window_state.last_outcome == CommandOutcome(succeeded=True, sentence="Delivered to @Docs-box")
+        assert app.window_state.last_outcome == CommandOutcome(succeeded=True, message="Delivered to @Docs-box")
         assert app.window_state.drafts.list_unsent() == []
 
 
@@ -306,7 +306,7 @@ async def test_text_written_while_a_message_is_being_sent_stays_a_draft() -> Non
         client.run_command = written_meanwhile  # type: ignore[assignment, method-assign]
         await pilot.press("ctrl+s")
         await pilot.pause()
-        assert app.window_state.last_outcome == CommandOutcome(succeeded=True, sentence="Delivered to @Docs-box")
+        assert app.window_state.last_outcome == CommandOutcome(succeeded=True, message="Delivered to @Docs-box")
         await pilot.press("escape")
         assert [one.text for one in app.window_state.drafts.list_unsent()] == ["hi and more"]
 
@@ -367,7 +367,7 @@ async def test_read_only_dashboard_refuses_to_write_and_says_why(key: str) -> No
         await pilot.pause()
         assert not isinstance(app.screen, ComposeScreen)
         assert app.window_state.last_outcome == CommandOutcome(
-            succeeded=False, sentence="this dashboard was opened read-only (--readonly)"
+            succeeded=False, message="this dashboard was opened read-only (--readonly)"
         )
         await pilot.press("m")
         await pilot.pause()
@@ -432,7 +432,7 @@ async def test_resending_a_broadcast_goes_only_to_those_that_refused_it(comm_hom
 async def test_broadcast_that_was_never_attempted_goes_to_everyone_next_time() -> None:
     client = FakeClient(fleet())
     refused = "FAILED -> --broadcast: you are not joined; nothing was sent"
-    client.answers[SendBroadcast] = BroadcastResult(succeeded=False, sentence=refused)
+    client.answers[SendBroadcast] = BroadcastResult(succeeded=False, message=refused)
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("b", "x", "ctrl+s")
@@ -556,7 +556,7 @@ async def test_draft_sent_by_another_window_is_not_resent_unless_asked_twice() -
     (same,) = two.list_unsent()
     assert await one.send_draft(draft)
     assert not await two.send_draft(same)
-    assert "another window has already sent or deleted it" in said[-1].sentence
+    assert "another window has already sent or deleted it" in said[-1].message
     assert client.commands_of_type(SendMessage) == [SendMessage("a", "text")]
     assert await two.send_draft(same)
     assert client.commands_of_type(SendMessage) == [SendMessage("a", "text")] * 2
@@ -565,7 +565,7 @@ async def test_draft_sent_by_another_window_is_not_resent_unless_asked_twice() -
 async def test_draft_that_cannot_be_saved_is_reported_and_retried() -> None:
     client = FakeClient(fleet())
     client.answers[SaveDraft] = CommandOutcome(
-        succeeded=False, sentence="this draft could not be kept (No space left on device)"
+        succeeded=False, message="this draft could not be kept (No space left on device)"
     )
     said: list[CommandOutcome] = []
     box = DraftStore(client, said.append)
@@ -573,7 +573,7 @@ async def test_draft_that_cannot_be_saved_is_reported_and_retried() -> None:
     await box.save(draft)
     await box.save(draft)
     assert len(client.commands) == 2
-    assert [outcome.sentence for outcome in said] == ["this draft could not be kept (No space left on device)"] * 2
+    assert [outcome.message for outcome in said] == ["this draft could not be kept (No space left on device)"] * 2
 
 
 # -- what is not sent

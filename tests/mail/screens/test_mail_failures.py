@@ -165,7 +165,7 @@ async def test_unreadable_or_off_limits_inbox_is_neither_shown_as_empty_nor_mark
         engine.answers[ReadInbox] = answer
         screen.action_reload()
         await one.until(lambda: not replies)
-        return window.last_outcome and window.last_outcome.sentence
+        return window.last_outcome and window.last_outcome.message
 
     engine = Engine()
     first, second = (inbox_message(line, "anna", f"text {line}", 0) for line in (1, 2))
@@ -190,7 +190,7 @@ async def test_unreadable_or_off_limits_inbox_is_neither_shown_as_empty_nor_mark
         older = MessagePage(ME, fault="older ones are unreadable")
         engine.answers[ReadInbox] = lambda command: asyncio.sleep(0, older if command.before else newest)
         screen.action_reload()
-        await one.until(lambda: screen.message_for_key("1") or window.last_outcome.sentence == older.fault)
+        await one.until(lambda: screen.message_for_key("1") or window.last_outcome.message == older.fault)
 
         assert not mail.InboxScreen(window, "a-box")._should_mark_viewed_messages_read
         engine.fleet = engine.fleet._replace(stance=EngineRole.VIEWER)
@@ -201,7 +201,7 @@ async def test_unreadable_or_off_limits_inbox_is_neither_shown_as_empty_nor_mark
         part = MailSearchResult((first, second), MailSearchPosition(("a",)), ("a is unreadable",))
         engine.answers[SearchMail] = lambda command: asyncio.sleep(0, MailSearchResult() if command.spot else part)
         await show(one, mail_search.SentMessagesScreen(window, ME))
-        assert (window.last_outcome.sentence, "stopped at" in one.widget_text("#mail-title")) == (
+        assert (window.last_outcome.message, "stopped at" in one.widget_text("#mail-title")) == (
             "a is unreadable",
             True,
         )
@@ -253,11 +253,11 @@ async def test_reading_or_copying_gives_the_selected_message_escaped_and_reports
         await select(3)
         assert ("start 3" in body(one), "it is gone" in one.screen_text()) == (True, True)
         assert "your own message" in screen.explain_why_action_unavailable("reply")
-        assert (await act("copy")).sentence == "it is gone"
+        assert (await act("copy")).message == "it is gone"
         engine.answers[ReadMessage] = MessageBody("a part", 100)
         assert not (await act("copy")).succeeded
 
-        engine.answers[CreateTempFileForEditor] = EditorTempFile(fault=FAILURE.sentence)
+        engine.answers[CreateTempFileForEditor] = EditorTempFile(fault=FAILURE.message)
         assert await act("open_editor") == FAILURE
         file = engine.answers[CreateTempFileForEditor] = EditorTempFile("/message.txt")
         await act("open_editor")

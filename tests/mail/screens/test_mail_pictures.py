@@ -131,7 +131,7 @@ STATES = {
         "r h i ctrl+s",
         "Old-laptop",
         "FAILED",
-        {SendMessage: CommandOutcome(succeeded=False, sentence=REFUSED)},
+        {SendMessage: CommandOutcome(succeeded=False, message=REFUSED)},
     ),
     "sending": ("S", "r h i ctrl+s", "Docs-box", "Sending …", {SendMessage: never}),
     "to-all": ("S", "b h i ctrl+s", ME, "Send this to 9", {}),

@@ -29,7 +29,7 @@ async def deliver(mail, request=REQUEST, delay=0):
     outcome = await InboxDeliverer(mail.home, os.environ, "box", run_late, lambda *_: None, offer).deliver_message(
         request
     )
-    return "" if outcome == InboxDeliverySuccess() else outcome.sentence
+    return "" if outcome == InboxDeliverySuccess() else outcome.message
 
 
 async def test_message_is_refused_if_its_recipient_cannot_take_it_here_and_now(mail, monkeypatch):

@@ -60,8 +60,8 @@ def test_no_mail_is_sent_or_read_until_the_users_address_is_verified(mail, servi
     else:
         refused = operator.verify_user_address(mail.home, os.environ, service.user)._replace(refusal="it may not")
         monkeypatch.setattr(operator, "verify_user_address", lambda *_: refused)
-        assert operator.remove_offline_address(mail.home, os.environ, service.user, "old").sentence == "it may not"
-    assert service.send("api", "hello").sentence.startswith("FAILED -> @api")
+        assert operator.remove_offline_address(mail.home, os.environ, service.user, "old").message == "it may not"
+    assert service.send("api", "hello").message.startswith("FAILED -> @api")
     assert not service.broadcast(SendBroadcast("hello")).succeeded
     page = service.read_inbox_page(POLL)
     assert (mail.read("api"), page.letters, bool(page.fault)) == ([], (), True)
@@ -174,7 +174,7 @@ def test_search_says_when_it_leaves_out_hits(mail, store, monkeypatch):
 
 def test_users_own_address_and_online_addresses_are_not_removed(mail, service):
     for handle, reason in ((ME, "this is you"), ("api", "live again")):
-        assert reason in operator.remove_offline_address(mail.home, os.environ, service.user, handle).sentence
+        assert reason in operator.remove_offline_address(mail.home, os.environ, service.user, handle).message
     assert set(registry.read_registry(mail.home).entries_by_handle) == {ME, "api"}
     mail.registry.write_text("{broken")
     with pytest.raises(RefusedError):

@@ -36,7 +36,7 @@ pytestmark = pytest.mark.guard
 
 A = "row:a"
 B = "row:b"
-FAILURE = CommandOutcome(succeeded=False, sentence="it broke")
+FAILURE = CommandOutcome(succeeded=False, message="it broke")
 FILE = "[File a.txt 0123456789ab]"
 
 
@@ -119,7 +119,7 @@ async def test_prompt_is_kept_only_for_the_agent_that_refused_it(engine, window)
     engine.refusing = set()
     engine.answers[SendPrompt] = SendPromptResult(succeeded=True)
     assert await sending.start_sending_draft(window, draft)
-    assert (engine.prompted, engine.stored, window.last_outcome.sentence[:6]) == ([A, B], [], "Queued")
+    assert (engine.prompted, engine.stored, window.last_outcome.message[:6]) == ([A, B], [], "Queued")
     assert await recall.load_recent_prompts() == ("mine",)
 
 
@@ -134,15 +134,15 @@ async def test_prompt_is_kept_only_for_the_agent_that_refused_it(engine, window)
     ],
 )
 async def test_prompt_that_cannot_arrive_as_written_is_not_sent(engine, window, recipient, text, options, reason):
-    engine.answers[CheckAttachments] = AttachmentReport(succeeded=False, sentence="it broke")
-    assert reason in (await sending.send_prompt_or_message(window, recipient, text, "id", **options)).sentence
+    engine.answers[CheckAttachments] = AttachmentReport(succeeded=False, message="it broke")
+    assert reason in (await sending.send_prompt_or_message(window, recipient, text, "id", **options)).message
     assert engine.prompted == engine.commands_of_type(SendMessage) == []
 
 
 async def test_mention_attaches_a_file_only_in_the_users_own_words(engine, window):
     await sending.start_sending_draft(window, write_prompt(window, text="@a.py"))
     await sending.send_prompt_or_message(window, A, "@a.py", "a comment")
-    engine.answers[CheckAttachments] = AttachmentReport(succeeded=False, sentence="it is too old")
+    engine.answers[CheckAttachments] = AttachmentReport(succeeded=False, message="it is too old")
     await sending.start_sending_draft(window, write_prompt(window, text="@a.py"))
     assert [command.attach for command in engine.commands_of_type(SendPrompt)] == [True, False, False]
     assert "cannot be attached: it is too old" in await recipients.find_destination(window, A).fetch_warning("@a.py")
@@ -323,7 +323,7 @@ async def test_reload_drops_a_draft_only_if_it_was_certainly_deleted(engine, win
     if state == "unreadable":
         engine.answers[LoadDrafts] = SavedDraftList(faults=("it broke",))
         assert not await window.drafts.was_sent_or_deleted_elsewhere(draft)
-        assert (await open_window(engine))[0].last_outcome.sentence == "it broke"
+        assert (await open_window(engine))[0].last_outcome.message == "it broke"
     await window.drafts.load_stored_drafts(reload=True)
     assert window.drafts.list_unsent() == [draft] * (state not in {"deleted", "open"})
     assert (window.drafts.get(draft.slot) is None) == (state == "deleted")

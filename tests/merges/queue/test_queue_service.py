@@ -94,8 +94,8 @@ async def test_only_the_worker_decides_on_cancelling_a_merge_that_may_have_lande
     started = {"has_started": True}
     engine.file.save([build_job("a"), build_job("b", job=started), build_job("c", MERGED), build_job("d", RUNNING)])
     assert (await engine.run_command(CancelMerges(("a", "b")))).succeeded
-    assert "Too late" in (await engine.run_command(CancelMerges(("c",)))).sentence
-    assert "Stopping" in (await engine.run_command(CancelMerges(("d",)))).sentence
+    assert "Too late" in (await engine.run_command(CancelMerges(("c",)))).message
+    assert "Stopping" in (await engine.run_command(CancelMerges(("d",)))).message
     assert engine.read_states() == {"a": CANCELLED, "b": WAITING, "c": MERGED, "d": RUNNING}
     assert [job.cancel_requested for job in engine.file.load()] == [True, True, False, True]
 
@@ -135,7 +135,7 @@ async def test_undo_says_where_to_find_an_agent_that_cannot_be_resumed(engine, m
     monkeypatch.setattr(commands.undone_tasks, "resume_undone_tasks", lambda *_: asyncio.sleep(0, resumed))
     await engine.load(build_job("a", MERGED, commit="new"), build_job("b", MERGED, commit="new"))
     engine.answer(RESUME_HINT)
-    assert ("history" in (await engine.run_command(UndoMerge("/src/shop", "new"))).sentence) == (resumed == 1)
+    assert ("history" in (await engine.run_command(UndoMerge("/src/shop", "new"))).message) == (resumed == 1)
 
 
 async def test_undo_plan_says_that_agents_would_be_resumed(engine, monkeypatch):

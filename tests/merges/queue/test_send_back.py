@@ -23,9 +23,9 @@ async def test_send_back_prompts_nobody_if_an_agent_or_its_work_is_out_of_reach(
     engine.scene.make_peers("c")
     engine.core.fleet = engine.scene.fleet
     for names in ((), ("a", "gone"), ("a", "c")):
-        assert "can no longer be prompted" in (await send(engine, *names)).sentence
+        assert "can no longer be prompted" in (await send(engine, *names)).message
     monkeypatch.setattr(send_back, "prepare_round", raising(OSError(5, "Input/output error")))
-    assert ("Input/output error" in (await send(engine, "a")).sentence, engine.sent) == (True, [])
+    assert ("Input/output error" in (await send(engine, "a")).message, engine.sent) == (True, [])
 
 
 async def test_nobody_waits_for_the_first_task_of_a_chain_if_it_was_not_prompted(engine, monkeypatch):
@@ -51,7 +51,7 @@ async def test_tasks_sent_back_that_share_files_each_wait_for_the_one_before(eng
     engine.sent[:] = []
     checked[:] = []
     assert await send(engine, *"abc") == CommandOutcome(
-        succeeded=True, sentence="Sent 2 back; 1 waits for the one before"
+        succeeded=True, message="Sent 2 back; 1 waits for the one before"
     )
     assert [type(command) for command in engine.sent] == [MarkTurnSeen, SendPrompt] * 2
     assert (bool(engine.sent[1].when.kind), "row:a" in engine.sent[3].when) == (False, True)

@@ -118,7 +118,7 @@ async def test_plan_dialog_queues_nothing_if_the_plan_cannot_run_as_shown(monkey
     async with open_plan(LOOSE) as (one, scene, dialog):
         dialog.set_focus(dialog.query_one("#merge-confirm"))
         assert (await replan(blocker="Busy", fix_prompt="Fix it"), dialog.focused) == ("Busy", None)
-        scene.answers[SendPrompt] = SendPromptResult(succeeded=False, sentence="It is gone")
+        scene.answers[SendPrompt] = SendPromptResult(succeeded=False, message="It is gone")
         await dialog.action_act("reply")
         await settle(one)
         assert dialog.is_open

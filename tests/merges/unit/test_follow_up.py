@@ -52,7 +52,7 @@ def test_list_shows_a_failed_merge_until_the_agent_has_more_to_say():
     ]
     assert summaries == ["Failed", "", "", ""]
     status = progress_text.format_merge_queue_status(scene.fleet, NOW + 3600, window.find_agent_list_entry)
-    assert (status.succeeded, "2 not merged" in status.sentence) == (False, True)
+    assert (status.succeeded, "2 not merged" in status.message) == (False, True)
     cancelled = scene.fleet._replace(merges={"a": queued("a", MergeState.CANCELLED, since=NOW)})
     assert progress_text.format_merge_queue_status(cancelled, NOW, window.find_agent_list_entry) is None
 

@@ -61,12 +61,12 @@ async def test_undeliverable_prompt_is_refused_with_the_reason(engine, agent, co
     engine.show(**agent)
     result = await engine.prompts.accept(command)
     assert (result.succeeded, engine.queued) == (False, [])
-    assert reason in result.sentence
+    assert reason in result.message
 
 
 async def test_only_line_endings_and_invalid_characters_change_in_an_accepted_prompt(engine):
     result = await engine.prompts.accept(SendPrompt(API, "\n  one\r\n\ttwo\udc80 \n"), wait=True)
-    assert (result.delivered, result.sentence[:4], engine.route.sent) == (True, "Sent", ["  one\n\ttwo? "])
+    assert (result.delivered, result.message[:4], engine.route.sent) == (True, "Sent", ["  one\n\ttwo? "])
 
 
 async def test_prompt_finds_an_agent_that_has_only_just_started(engine):
@@ -76,7 +76,7 @@ async def test_prompt_finds_an_agent_that_has_only_just_started(engine):
     engine.core.update_fleet(rows={})
     engine.sessions.rescan_and_wait = find_agent
     result = await engine.prompts.send_prompt(API, "next", "")
-    assert (result.succeeded, result.sentence[:6]) == (True, "Queued")
+    assert (result.succeeded, result.message[:6]) == (True, "Queued")
 
 
 @pytest.mark.parametrize(
@@ -126,12 +126,12 @@ async def test_only_an_answer_or_correction_skips_a_paused_queue(engine, first, 
 
 
 async def test_pause_change_is_refused_if_nothing_is_queued_or_the_agent_has_ended(engine):
-    assert "nothing is queued" in (await engine.run_command(SetPromptQueuePaused(API))).sentence
+    assert "nothing is queued" in (await engine.run_command(SetPromptQueuePaused(API))).message
     await engine.enqueue("next")
     await engine.run_command(SetPromptQueuePaused(API))
     await sleep(1)
     engine.show(phase=ENDED)
-    assert "has ended" in (await engine.run_command(SetPromptQueuePaused(API, paused=False))).sentence
+    assert "has ended" in (await engine.run_command(SetPromptQueuePaused(API, paused=False))).message
     assert (engine.route.sent, engine.queue.hold) == ([], BY_USER)
 
 
@@ -260,9 +260,9 @@ async def test_stop_requested_twice_presses_esc_once_and_holds_the_queue(engine,
     await engine.enqueue("next")
     engine.core.start_service(SimpleNamespace(run=lambda _: interfere()))
     first = await engine.run_command(InterruptTurn(API))
-    assert (escapes, engine.queue.hold, first.sentence[:7]) == (["api"], INTERRUPTED, "Stopped")
-    assert "Still running in the background: a sub-agent" in first.sentence
-    assert "already being stopped" in second[0].sentence
+    assert (escapes, engine.queue.hold, first.message[:7]) == (["api"], INTERRUPTED, "Stopped")
+    assert "Still running in the background: a sub-agent" in first.message
+    assert "already being stopped" in second[0].message
     assert (await engine.run_command(InterruptTurn(API))).succeeded
 
 
@@ -278,13 +278,13 @@ async def test_stop_requested_twice_presses_esc_once_and_holds_the_queue(engine,
 )
 async def test_stop_presses_no_key_if_no_turn_is_running(engine, escapes, agent, words):
     engine.show(**agent)
-    assert words in (await engine.run_command(InterruptTurn(API))).sentence
+    assert words in (await engine.run_command(InterruptTurn(API))).message
     assert escapes == []
 
 
 async def test_stop_does_not_report_success_while_a_prompt_is_still_being_sent(engine):
     await engine.enqueue(make_prompt(attempt="plugin:1"))
-    assert "has not reacted" in (await engine.run_command(InterruptTurn(API))).sentence
+    assert "has not reacted" in (await engine.run_command(InterruptTurn(API))).message
 
 
 @pytest.mark.parametrize("session", [SESSION, Session("codex", "thread", door=BY_SERVER, maybe_left=True)])

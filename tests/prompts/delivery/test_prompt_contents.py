@@ -34,14 +34,14 @@ CODEX = Session("codex", "thread", door=BY_SERVER)
 )
 async def test_prompt_warns_of_a_file_that_the_agent_would_not_get(stopped_engine, session, text, warning):
     target = PromptTarget(stopped_engine.show_outside(session).id)
-    sentence = (await stopped_engine.run_command(CheckAttachments(target, text))).sentence
+    sentence = (await stopped_engine.run_command(CheckAttachments(target, text))).message
     assert warning in sentence if warning else not sentence
 
 
 async def test_mention_is_looked_up_in_the_project_if_the_agent_is_in_a_container(stopped_engine, tmp_path):
     (tmp_path / "a.py").touch()
     stopped_engine.show(root=str(tmp_path), session=SESSION._replace(elsewhere=True, folder="/workspace"))
-    assert (await stopped_engine.run_command(CheckAttachments(PromptTarget(API), "@a.py"))).sentence == ""
+    assert (await stopped_engine.run_command(CheckAttachments(PromptTarget(API), "@a.py"))).message == ""
     assert not (await stopped_engine.run_command(CheckAttachments(PromptTarget("row:gone"), "@a.py"))).succeeded
 
 

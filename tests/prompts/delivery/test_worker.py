@@ -370,7 +370,7 @@ async def test_only_a_certain_failure_is_handed_back_to_a_waiting_sender(engine,
     engine.route.result = DeliveryResult(status, "it broke")
     result = await engine.prompts.accept(SendPrompt(API, "next"), wait=True)
     assert (result.succeeded, result.delivered, engine.queued) == (bool(queued), False, queued)
-    assert "it broke" in result.sentence
+    assert "it broke" in result.message
 
 
 async def test_plugin_is_asked_about_an_unconfirmed_prompt_until_it_knows(engine):

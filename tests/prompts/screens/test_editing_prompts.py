@@ -38,7 +38,7 @@ pytestmark = [
 
 SIZE = (70, 24)
 CLEAR = "\x1b[2J"
-WARNING = AttachmentReport(succeeded=True, sentence="There is no such file")
+WARNING = AttachmentReport(succeeded=True, message="There is no such file")
 
 
 async def open_box(one, text="", key=A):
@@ -107,7 +107,7 @@ async def test_prompt_warning_or_failure_is_shown_and_keeps_what_the_user_typed(
         assert "will not answer" in one.widget_text("#prompt-note")
         engine.answers[CheckAttachments] = WARNING
         await press(one, "enter")
-        assert (engine.prompted, box.field.warning) == ([], f"{WARNING.sentence}.")
+        assert (engine.prompted, box.field.warning) == ([], f"{WARNING.message}.")
 
         engine.answers[CheckAttachments] = AttachmentReport(succeeded=True)
         release = engine.held[CheckAttachments] = asyncio.Event()
@@ -197,7 +197,7 @@ async def test_user_is_told_if_an_attachment_cannot_be_created_or_uploaded(tmp_p
         engine.answers[CheckAttachments] = WARNING
         for _ in range(2):  # the same text may be for another agent
             field.set_text(f"{FILE} ")
-            assert WARNING.sentence in await note()
+            assert WARNING.message in await note()
         field.set_text("@a.py")
         assert (await field.upload(), await field.upload()) == (False, True)
         engine.answers[CheckAttachments] = AttachmentReport(succeeded=True, missing=(FILE,))

@@ -29,7 +29,7 @@ async def test_picture(name, size, svg, txt):
     scene.queue("billing", "Add a test for the 7% rate", "Then:\n- update the docs\n- commit", paused="you pressed Esc")
     scene.queue("shop", "Run the linter")
     scene.answers[SendPrompt] = SendPromptResult(
-        succeeded=False, sentence="its queue could not be saved: the disk is full"
+        succeeded=False, message="its queue could not be saved: the disk is full"
     )
     if name == "interrupted":
         scene.interrupt("website", "parser-wt-fuzz")

@@ -102,7 +102,7 @@ async def test_answering_names_only_the_setup_step_that_is_missing(step, advice)
         one.nav.select(make_conversation_key(ASKING))
         await press(one, "1")
         expected = f"Answer in its own terminal (tmux 2:notes). {advice}"
-        assert one.app.window_state.last_outcome.sentence == expected
+        assert one.app.window_state.last_outcome.message == expected
 
 
 def test_setup_and_restart_are_no_longer_named_once_each_is_done():

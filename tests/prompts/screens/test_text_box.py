@@ -123,7 +123,7 @@ async def test_clipboard_image_becomes_part_of_a_task(tmp_path, monkeypatch):
 @pytest.mark.parametrize(("key", "command"), [("r", SendPrompt), ("n", CreateRow)])
 async def test_text_is_held_back_once_if_its_warning_was_not_on_the_screen(key, command):
     async with open_scene(IDLE) as one:
-        one.engine.answers[CheckAttachments] = AttachmentReport(succeeded=True, sentence="It gets only the path")
+        one.engine.answers[CheckAttachments] = AttachmentReport(succeeded=True, message="It gets only the path")
         await burst(one, key, *"@a.py", "ctrl+s")
         await sees(one, "It gets only the path")
         assert not one.engine.commands_of_type(command)

@@ -69,7 +69,7 @@ def test_only_a_plain_ok_is_read_as_success(payload: object) -> None:
     if isinstance(said, LinkDeliveryRefused):
         assert isinstance(payload, dict)
         assert payload["error"] is not None
-        assert said.sentence
+        assert said.message
         assert said.code
 
 

@@ -322,7 +322,7 @@ class FakeClient:
         self.commands: list[Command[object]] = []
         self.answers: dict[type, object] = {
             ReadInbox: MessagePage("operator-box", sample_messages(), 4),
-            SendMessage: CommandOutcome(succeeded=True, sentence="filed -> @Docs-box"),
+            SendMessage: CommandOutcome(succeeded=True, message="filed -> @Docs-box"),
             ClearStaleRegistryLock: LockRecoveryResult(
                 LockRecoveryStatus.CLEARED, "cleared registry lock, held by box pid 4121"
             ),
@@ -342,9 +342,9 @@ class FakeClient:
                 "/home/me/.local/bin/claude --model opus --permission-mode plan --resume 1a2b3c4d"
             ),
             CreateRow: StartRowResult(
-                succeeded=True, sentence="started agent 'Api' in /home/me/src/Api", row="ws-api-77"
+                succeeded=True, message="started agent 'Api' in /home/me/src/Api", row="ws-api-77"
             ),
-            SendBroadcast: BroadcastResult(succeeded=True, sentence="Broadcast to 9 agent(s)."),
+            SendBroadcast: BroadcastResult(succeeded=True, message="Broadcast to 9 agent(s)."),
         }
         self._core: EngineCore | None = None
         self.drafts: dict[str, SavedDraft] = {}

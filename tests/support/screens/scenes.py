@@ -132,7 +132,7 @@ class Scene(FakeClient):
         match command:
             case AnswerDialog(row):
                 self.put(row, "* Going on")
-                return CommandOutcome(succeeded=True, sentence=f"Answered {row}")
+                return CommandOutcome(succeeded=True, message=f"Answered {row}")
             case MarkTurnSeen(handle):
                 self.put(handle.removesuffix("-box"), "o")
             case SnoozeWaitingAgent(handle):

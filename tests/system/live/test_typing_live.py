@@ -56,7 +56,7 @@ class Typed:
         except TimeoutError:
             seen = await self.rows.screens.read_screen(self.row)
             pytest.fail(
-                seen.sentence if isinstance(seen, TerminalRequestRefused) else "\n".join(read_screen_lines(seen.screen))
+                seen.message if isinstance(seen, TerminalRequestRefused) else "\n".join(read_screen_lines(seen.screen))
             )
         return found
 

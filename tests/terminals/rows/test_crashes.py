@@ -165,7 +165,7 @@ async def test_only_a_locked_row_may_still_run_after_a_failed_restart(bench, loc
     (await bench.create()).exit()
     await bench.poll()
     bench.failure = CapsuleStartFailure("no room", row_locked=locked)
-    assert "no room" in (await bench.rows.restarts.restart_agent("shop")).sentence
+    assert "no room" in (await bench.rows.restarts.restart_agent("shop")).message
     assert (bench.row.phase, bench.row.activation_error) == (phase, "no room")
 
 
@@ -181,9 +181,9 @@ async def test_row_says_why_if_a_restart_lacks_its_program_or_files(bench):
     (await bench.create(command=(f"{bench.folder}/bin/codex",))).exit()
     await bench.poll()
     bench.disk.broken["open"] = "comm-poll.sh"
-    assert "Input/output error" in (await bench.rows.restarts.restart_agent("shop")).sentence
+    assert "Input/output error" in (await bench.rows.restarts.restart_agent("shop")).message
     (bench.folder / "bin/codex").unlink()
-    assert "is no program" in (await bench.rows.restarts.restart_agent("shop")).sentence
+    assert "is no program" in (await bench.rows.restarts.restart_agent("shop")).message
 
 
 @pytest.mark.parametrize(
@@ -198,8 +198,8 @@ async def test_row_says_why_if_a_restart_lacks_its_program_or_files(bench):
 async def test_row_is_not_removed_unless_the_agents_end_is_proven(bench, event, reason):
     event(await bench.create())
     await bench.restart_engine(monitors=False)
-    assert reason in (await bench.rows.stop_and_remove_terminal("shop")).sentence
-    assert reason in (await bench.rows.stop_agent("shop", "enough")).sentence
+    assert reason in (await bench.rows.stop_and_remove_terminal("shop")).message
+    assert reason in (await bench.rows.stop_agent("shop", "enough")).message
     assert (bench.row.phase is Phase.ENDED, bench.row_file.exists()) == (False, True)
 
 
@@ -208,7 +208,7 @@ async def test_stop_does_not_call_an_agent_ended_that_may_have_outlived_its_term
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE, start_new_session=True) as agent:  # noqa: ASYNC220
         capsule.write_record(agent=agent.pid)
         capsule.kill()
-        assert "cannot be told" in (await bench.rows.stop_agent("shop", "enough")).sentence
+        assert "cannot be told" in (await bench.rows.stop_agent("shop", "enough")).message
     assert (await bench.rows.stop_agent("shop", "enough")).phase is Phase.ENDED
 
 
@@ -216,10 +216,10 @@ async def test_stop_is_refused_if_the_lock_is_unreadable_or_the_run_is_not_ours(
     capsule = await bench.create()
     capsule.hang()
     bench.disk.broken["open"] = "supervisor.lock"
-    assert "is not known" in (await bench.rows.stop_agent("shop", "enough")).sentence
+    assert "is not known" in (await bench.rows.stop_agent("shop", "enough")).message
     speak_another_version(capsule)
     await bench.poll()
-    assert "another implementation" in (await bench.rows.stop_agent("shop", "enough")).sentence
+    assert "another implementation" in (await bench.rows.stop_agent("shop", "enough")).message
 
 
 async def test_stop_ends_the_run_of_a_row_that_was_not_polled_yet(bench):

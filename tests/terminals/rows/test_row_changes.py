@@ -110,7 +110,7 @@ async def test_recreated_row_inherits_no_id_or_folder(bench):
 
 async def test_first_task_is_sent_once(bench, monkeypatch):
     async def start(*_):
-        return StartRowResult(succeeded=True, sentence="", row="ws-1")
+        return StartRowResult(succeeded=True, message="", row="ws-1")
 
     async def send(_context, _key, task):
         sent.append(task)
@@ -155,7 +155,7 @@ async def test_ended_row_that_is_restarted_while_being_replaced_keeps_running(be
         creation = asyncio.create_task(bench.try_create(replaces_ended=True))
         await settle()
     await restart
-    assert "has just been started again" in (await creation).sentence
+    assert "has just been started again" in (await creation).message
     assert [capsule.is_alive for capsule in bench.started] == [False, True]
 
 
@@ -273,7 +273,7 @@ async def test_agent_resumes_in_the_old_account_if_the_conversation_cannot_be_co
         raise OSError(28, "No space left")
 
     await bench.create(caller_env=bench.environ | {"PROVIDER": "mine"})
-    assert "keeps its account" in (await bench.rows.restarts.change_account("shop", "work", caller, fail)).sentence
+    assert "keeps its account" in (await bench.rows.restarts.change_account("shop", "work", caller, fail)).message
     assert (bench.row.account, bench.started[-1].is_alive, bench.started[-1].request.resumes) == ("", True, True)
     assert await bench.rows.restarts.change_account("shop", "work", caller, lambda _: None) is None
     environ = bench.started[-1].request.environ
@@ -372,7 +372,7 @@ def write_conversation(bench, name=ID):
 async def test_running_agent_is_not_stopped_if_a_past_conversation_cannot_be_resumed(bench):
     async def refuse(past, root=""):
         command = CreateRow("", root or bench.row.root, past=past, instead_of=bench.row.id, task="Go")
-        return (await context.handle(command)).sentence
+        return (await context.handle(command)).message
 
     capsule = await bench.create()
     context = Context(bench)
@@ -425,7 +425,7 @@ async def test_ended_agent_stays_listed_when_a_side_shell_is_opened_beside_it(be
 
 async def test_user_is_warned_if_a_worktree_step_failed(bench, monkeypatch):
     async def start(*_):
-        return StartRowResult(succeeded=True, sentence="", row="ws-1")
+        return StartRowResult(succeeded=True, message="", row="ws-1")
 
     logged = []
     worktree = SimpleNamespace(path="/tax", base="main", errors=["no .env"])

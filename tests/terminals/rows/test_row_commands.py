@@ -101,10 +101,10 @@ async def test_row_created_in_a_subfolder_belongs_to_the_project(comm_home: Path
     (folder / "src").mkdir()
     async with engine_on(comm_home) as engine:
         done = await engine.run_command(CreateRow("", str(folder / "src"), "none", command=SHELL))
-        assert done == StartRowResult(succeeded=True, sentence=f"started agent 'api' in {folder}/src", row=done.row)
+        assert done == StartRowResult(succeeded=True, message=f"started agent 'api' in {folder}/src", row=done.row)
         assert engine.fleet.rows[done.row].label == "api"
         assert engine.fleet.rows[done.row].handle == ""
-        (line,) = [one for one in (await engine.run_command(ReadEventLog())).lines if one.text == done.sentence]
+        (line,) = [one for one in (await engine.run_command(ReadEventLog())).lines if one.text == done.message]
         assert line.what is EventTopic.ROW
 
 
@@ -147,10 +147,10 @@ async def test_refused_create_says_why_and_makes_nothing(
         (comm_home / "registry.json").write_text(json.dumps(book))
         done = await engine.run_command(wish)
         assert (done.succeeded, done.code, done.row) == (False, code, "")
-        assert words in done.sentence
+        assert words in done.message
         assert not engine.fleet.rows
         last = (await engine.run_command(ReadEventLog())).lines[-1]
-        assert (last.what, last.text, last.succeeded) == (EventTopic.ROW, done.sentence, False)
+        assert (last.what, last.text, last.succeeded) == (EventTopic.ROW, done.message, False)
 
 
 @pytest.mark.guard
@@ -164,13 +164,13 @@ async def test_cause_of_a_refused_create_does_not_depend_on_its_message(comm_hom
             ({"worktree": "new", "base": "gone"}, (False, True, "")),
             ({"command": ("nope",)}, (False, False, "nope")),
         ):
-            result = replace(await engine.run_command(replace(request, **changes)), sentence="reworded")
+            result = replace(await engine.run_command(replace(request, **changes)), message="reworded")
             assert (result.is_name_taken, result.is_base_missing, result.missing_program) == expected
 
 
 def test_cause_of_a_released_engines_refusal_is_read_from_its_message() -> None:
     def refused(sentence: str, code: str = "no_worktree") -> StartRowResult:
-        return StartRowResult(succeeded=False, sentence=sentence, code=code)
+        return StartRowResult(succeeded=False, message=sentence, code=code)
 
     assert refused("/w/shop-wt-go is there already; nothing was made").is_name_taken
     assert refused("there is no branch gone to start from; nothing was made").is_base_missing
@@ -198,7 +198,7 @@ async def test_create_announces_the_derived_handle_of_the_agent(
     folder = project(comm_home)
     async with engine_on(comm_home) as engine:
         done = await engine.run_command(CreateRow("API", str(folder), task="look at the login\nand so on"))
-        assert done.sentence == f"started agent 'API' of @api-box in {folder}"
+        assert done.message == f"started agent 'API' of @api-box in {folder}"
         entry = json.loads((comm_home / "registry.json").read_text())["agents"]["api-box"]
         assert (entry["status"], entry["workspace_id"], entry["root"]) == ("spawning", done.row, str(folder))
         assert engine.rows is not None
@@ -214,21 +214,21 @@ async def test_ended_row_that_is_kept_shows_its_end_and_can_run_again(comm_home:
     async with engine_on(comm_home) as engine:
         row = await started(engine, folder)
         ended = await engine.run_command(StopAgentTerminal(row, remove=False))
-        assert ended == CommandOutcome(succeeded=True, sentence="agent 'api' has ended; it stays in the list")
+        assert ended == CommandOutcome(succeeded=True, message="agent 'api' has ended; it stays in the list")
         assert engine.fleet.rows[row].phase == "ended_no_respawn"
         line = await engine.run_command(GetResumeCommand(row))
         assert line.text == "/bin/sh -c 'echo up; read x'"
         again = await engine.run_command(ResumeRow(row))
-        assert again == CommandOutcome(succeeded=True, sentence="agent 'api' is running again")
+        assert again == CommandOutcome(succeeded=True, message="agent 'api' is running again")
         await eventually(lambda: engine.fleet.rows[row].phase == "ready")
         twice = await engine.run_command(ResumeRow(row))
-        assert twice == CommandOutcome(succeeded=False, sentence="agent 'api' has not ended (phase: ready)")
+        assert twice == CommandOutcome(succeeded=False, message="agent 'api' has not ended (phase: ready)")
         gone = await engine.run_command(StopAgentTerminal(row, remove=True))
-        assert gone == CommandOutcome(succeeded=True, sentence="agent 'api' is removed")
+        assert gone == CommandOutcome(succeeded=True, message="agent 'api' is removed")
         assert not engine.fleet.rows
         said = [one.text for one in (await engine.run_command(ReadEventLog())).lines if one.what is EventTopic.ROW]
-        assert [ended.sentence, again.sentence, twice.sentence, gone.sentence] == [
-            text for text in said if text in {ended.sentence, again.sentence, twice.sentence, gone.sentence}
+        assert [ended.message, again.message, twice.message, gone.message] == [
+            text for text in said if text in {ended.message, again.message, twice.message, gone.message}
         ]
 
 
@@ -241,31 +241,31 @@ async def test_answer_is_typed_and_logged_if_the_same_dialog_is_still_open(comm_
             ("Allow Bash?", "", "  rm -r build", "", "❯ 1. Yes", "  2. No"), ("1", "2"), effects=("allow", "deny")
         )
         other = await engine.run_command(AnswerDialog(row, "1", ("Allow Edit?", *dialog.lines[1:])))
-        assert (other.succeeded, other.sentence) == (
+        assert (other.succeeded, other.message) == (
             False,
             "api: too late: that question is no longer on its screen; nothing was typed",
         )
-        assert "api".join(other.around_name) == other.sentence
+        assert "api".join(other.around_name) == other.message
         beyond = await engine.run_command(AnswerDialog(row, "3", dialog.lines))
-        assert (beyond.succeeded, beyond.sentence) == (False, "api: its dialog has no option 3; nothing was typed")
-        assert "api".join(beyond.around_name) == beyond.sentence
+        assert (beyond.succeeded, beyond.message) == (False, "api: its dialog has no option 3; nothing was typed")
+        assert "api".join(beyond.around_name) == beyond.message
         assert "chosen" not in await shown(engine, row)
         done = await engine.run_command(AnswerDialog(row, "2", dialog.lines))
-        assert (done.succeeded, done.sentence) == (True, "Answered “No” in api: Allow Bash?")
-        assert "api".join(done.around_name) == done.sentence
+        assert (done.succeeded, done.message) == (True, "Answered “No” in api: Allow Bash?")
+        assert "api".join(done.around_name) == done.message
         async with asyncio.timeout(DEADLINE_S):
             while "chosen 2" not in await shown(engine, row):  # noqa: ASYNC110  (a fact of another process)
                 await asyncio.sleep(0.02)
         late = await engine.run_command(AnswerDialog(row, "2", dialog.lines))
         assert not late.succeeded
-        assert "nothing was typed" in late.sentence
+        assert "nothing was typed" in late.message
         lines = [
             (one.text, one.succeeded)
             for one in (await engine.run_command(ReadEventLog())).lines
             if one.what is EventTopic.ROW
         ]
-        assert (f"in the first dashboard: {done.sentence}", True) in lines
-        assert (f"in the first dashboard: {other.sentence}", False) in lines
+        assert (f"in the first dashboard: {done.message}", True) in lines
+        assert (f"in the first dashboard: {other.message}", False) in lines
 
 
 async def test_zero_presses_the_dialogs_own_no(comm_home):
@@ -275,7 +275,7 @@ async def test_zero_presses_the_dialogs_own_no(comm_home):
         assert not (await engine.run_command(AnswerDialog(row, "0", ("Allow Edit?", *dialog.lines[1:])))).succeeded
         assert (
             await engine.run_command(AnswerDialog(row, "0", dialog.lines))
-        ).sentence == "Answered “No” in api: Allow Bash?"
+        ).message == "Answered “No” in api: Allow Bash?"
         async with asyncio.timeout(DEADLINE_S):
             while "chosen 2" not in await shown(engine, row):  # noqa: ASYNC110  (a fact of another process)
                 await asyncio.sleep(0.02)
@@ -284,9 +284,9 @@ async def test_zero_presses_the_dialogs_own_no(comm_home):
 async def test_row_commands_say_why_nothing_is_hosted_here(comm_home: Path) -> None:
     project(comm_home)
     async with Engine(CommHome(str(comm_home)), os.environ, read_only_reason="it only looks") as engine:
-        assert (await engine.run_command(CreateRow("", "/"))).sentence == "it only looks; nothing was started"
+        assert (await engine.run_command(CreateRow("", "/"))).message == "it only looks; nothing was started"
         for command in (StopAgentTerminal("a", remove=True), ResumeRow("a"), AnswerDialog("a", "1", ())):
-            assert (await engine.run_command(command)).sentence == "it only looks; nothing was changed"
+            assert (await engine.run_command(command)).message == "it only looks; nothing was changed"
         assert (await engine.run_command(GetResumeCommand("a"))).fault == "it only looks"
         assert (await engine.run_command(ReadTerminalDialog("a"))).fault == "it only looks"
 

@@ -181,10 +181,10 @@ async def test_refused_create_changes_nothing(
             said = await rows.create_terminal(wanted)
             assert isinstance(said, TerminalRequestRefused), wanted
             assert said.code == refusal.code
-            if refusal.sentence:
+            if refusal.message:
                 assert said == refusal
             else:
-                assert said.sentence
+                assert said.message
         assert rows.list_rows() == (row,)
         assert sorted(Path(os.environ["XDG_CONFIG_HOME"]).rglob("*")) == files
 
@@ -199,7 +199,7 @@ async def test_create_is_rolled_back_if_the_program_cannot_be_run(
         said = await rows.create_terminal(NewTerminalSpec("api", str(project), command=(str(broken),)))
         assert isinstance(said, TerminalRequestRefused)
         assert said.code == "capsule_spawn_failed"
-        assert said.sentence.startswith("capsule workspace could not be started: ")
+        assert said.message.startswith("capsule workspace could not be started: ")
         assert rows.list_rows() == ()
         assert list(Path(os.environ["XDG_CONFIG_HOME"]).rglob("*.toml")) == []
         assert find_capsules_under(f"{paths.daemon_state_folder(os.environ)}/workspaces/") == []
@@ -244,7 +244,7 @@ async def test_row_is_not_removed_and_says_why_if_its_end_cannot_be_written(
         refused = await rows.stop_and_remove_terminal("api")
         assert isinstance(refused, TerminalRequestRefused)
         assert refused.code == "capsule_end_not_reached"
-        assert refused.sentence.endswith("does not end: its end is not on disk yet: Is a directory")
+        assert refused.message.endswith("does not end: its end is not on disk yet: Is a directory")
         assert now(rows).phase is TerminalPhase.ENDING
         os.rmdir(draft)
         await eventually(lambda: capsules(row) == [])
@@ -263,7 +263,7 @@ async def test_row_is_not_removed_if_its_lock_cannot_be_inspected(
         refused = await rows.stop_and_remove_terminal("api")
         assert isinstance(refused, TerminalRequestRefused)
         assert refused.code == "capsule_end_not_reached"
-        assert refused.sentence.endswith("whether its terminal process runs is not known: Is a directory")
+        assert refused.message.endswith("whether its terminal process runs is not known: Is a directory")
         assert rows.find_terminal("api") is not None
 
 

@@ -74,7 +74,7 @@ async def test_viewer_of_an_unknown_row_is_refused(row: CapsuleRow, row_id: str)
     row.start_and_connect("cat")
     found = await open_terminal_viewer(Disk(), os.environ, row_id, in_thread)
     assert isinstance(found, TerminalUnavailable)
-    assert found.sentence in {"it has never run", f"unknown workspace: {row_id}"}
+    assert found.message in {"it has never run", f"unknown workspace: {row_id}"}
 
 
 async def test_viewer_of_an_ended_agent_gets_its_last_screen_and_its_end(row: CapsuleRow) -> None:
@@ -83,7 +83,7 @@ async def test_viewer_of_an_ended_agent_gets_its_last_screen_and_its_end(row: Ca
     row.wait_for_end()
     found = await looked()
     assert isinstance(found, TerminalUnavailable)
-    assert found.sentence == "it exited with 3"
+    assert found.message == "it exited with 3"
     assert found.screen is not None
     assert "".join(cell.data for cell in found.screen.rows[0]).rstrip() == "the last words"
 
@@ -97,7 +97,7 @@ async def test_viewer_reports_an_unreadable_last_screen_and_shows_no_other(
     file.write_text(file.read_text()[:-20])
     found = await looked()
     assert isinstance(found, TerminalUnavailable)
-    assert "is damaged" in found.sentence
+    assert "is damaged" in found.message
     assert found.screen is None
     file.unlink()
     assert await looked() == TerminalUnavailable("it exited with 0; no screen was kept", None, row.wait_for_end().ended)
@@ -120,8 +120,8 @@ async def test_viewer_does_not_take_a_silent_capsule_for_ended(row: CapsuleRow) 
         os.kill(row.pids[0], signal.SIGCONT)
     assert isinstance(found, TerminalUnavailable)
     assert (
-        found.sentence.startswith("its terminal process cannot be asked: no answer")
-        or "no capsule answers" in found.sentence
+        found.message.startswith("its terminal process cannot be asked: no answer")
+        or "no capsule answers" in found.message
     )
     assert found.screen is None
 

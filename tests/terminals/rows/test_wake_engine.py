@@ -64,7 +64,7 @@ async def test_mail_sent_to_a_row_wakes_it_and_the_message_shows_that(
         await eventually(lambda: "api-box" in engine.fleet.agents and engine.fleet.rows[row.id].phase == "ready")
 
         sent = await engine.run_command(SendMessage("api-box", "hello"))
-        assert sent.succeeded, sent.sentence
+        assert sent.succeeded, sent.message
         await eventually(lambda: _submitted(row) == [WAKE_LINE])
         page = await engine.run_command(ReadInbox("api-box", poll=False))
         assert [letter.rung for letter in page.letters] == [YesNoUnknown.YES]

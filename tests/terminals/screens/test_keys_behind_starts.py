@@ -31,7 +31,7 @@ async def test_agent_gets_the_keys_typed_right_after_its_start(comm_home, monkey
             await asyncio.sleep(0.5)
             del one.engine.viewers["a"]
             one.engine.put("a", "o")
-            return StartRowResult(succeeded=True, sentence="", row="a")
+            return StartRowResult(succeeded=True, message="", row="a")
 
         one.engine.answers |= {CreateRow: started, ResumeRow: started, ListFolders: FolderSuggestions(project="/src/a")}
         one.engine.answers[FindAlternativeResumeFolders] = AlternativeResumeFolders()

@@ -69,7 +69,7 @@ def parse_delivery_request(payload: object) -> DeliveryRequest:
 
 def build_delivery_reply(outcome: InboxDeliverySuccess | InboxDeliveryFailure) -> OpReply:
     if isinstance(outcome, InboxDeliveryFailure):
-        return build_error_reply(outcome.code, outcome.sentence)
+        return build_error_reply(outcome.code, outcome.message)
     return OpReply({"ok": True})
 
 

@@ -53,7 +53,7 @@ def _build_project_info_reply(context: OpContext, typed: str) -> OpReply:
     folder = expand_home(typed, context.environ)
     refusal = start_checks.check_folder_path_valid(folder)
     if refusal:
-        return build_error_reply(refusal.code, f"{context.host}: {refusal.sentence}")
+        return build_error_reply(refusal.code, f"{context.host}: {refusal.message}")
     project = identity.find_project(context.home, {}, folder)
     return OpReply(
         {

@@ -45,7 +45,7 @@ def build_error_reply(code: str, message: str, **extra: object) -> OpReply:
 
 def build_terminal_refusal_reply(error: TerminalRequestRefused) -> OpReply:
     """Convert a refusal from the supervisor of agent terminals (rows) to an error reply."""
-    return build_error_reply(error.code, error.sentence, **dict(error.extra))
+    return build_error_reply(error.code, error.message, **dict(error.extra))
 
 
 class ConnectedClientRegistry(Protocol):

@@ -197,7 +197,7 @@ async def _describe_stopped_terminal(context: OpContext, peer: PeerConnection, r
     screen = await context.in_thread(last_screen.serialize_screen, stopped.screen) if stopped.screen else ""
     return OpReply(
         {
-            "reason": stopped.sentence,
+            "reason": stopped.message,
             "ended": stopped.ended,
             **window_ops.split_reply_and_return_first_part(peer, screen),
         }

@@ -212,7 +212,7 @@ class TerminalTypingHandler:
         if await _is_terminal_stopped(context, row.id):
             resumed = await context.rows.restarts.restart_agent(row.id)
             if isinstance(resumed, TerminalRequestRefused):
-                return build_error_reply("capsule_not_ready", resumed.sentence, phase=row.phase.value)
+                return build_error_reply("capsule_not_ready", resumed.message, phase=row.phase.value)
             await _wait_for_terminal_start(context, row.id)
         fleet_row = context.client.fleet.rows.get(row.id)
         if fleet_row and by_session:  # the fleet learns of a dialog a moment after it is drawn

@@ -58,7 +58,7 @@ async def examine_base(context: CommandContext, request: PlanTasks, task: Planne
     if trial.result.has_passed:
         return BaseReport(f"{name}, which passes its check", warnings, base.subject)
     remedy = "Fix that first, or no task will pass"
-    failure = PlanWarning(BASE_FAILS, trial.result.sentence.rstrip("."), remedy, output=trial.result.output)
+    failure = PlanWarning(BASE_FAILS, trial.result.message.rstrip("."), remedy, output=trial.result.output)
     return BaseReport(f"{name}, which has not passed its check", (failure, *warnings), base.subject)
 
 

@@ -9,7 +9,7 @@ from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base import runner
 from sot_tui.base.clock import is_within
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.json_values import JsonDecodingError, decode_value
+from sot_tui.base.json_values import JsonDecodingError, decode_value, json_keys
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.planned.agents import TaskAgent  # noqa: TC001  (decoding uses it)
 from sot_tui.fleet.planned.task_list import ListReport  # noqa: TC001  (decoding uses it)
@@ -30,10 +30,11 @@ _FRESH_SECS = 20.0
 """A daemon without work exits after a minute, and the user may read a plan for longer."""
 
 
+@json_keys(message="sentence")
 class Plan(NamedTuple):
     """The fields of the engine's `TaskPlan` that the command line uses."""
 
-    sentence: str
+    message: str
     tasks: tuple[PlannedTask, ...] = ()
     warnings: tuple[PlanWarning, ...] = ()
     reading: ListReport | None = None

@@ -45,7 +45,7 @@ def print_plan(plan: Plan, now: float, machine: str, *, will_ask: bool) -> None:
         print_result(sanitize_line(reading.note))
     if not plan.tasks:
         hint = "; --keep LINE plans one that is left out" if reading and reading.lines else ""
-        raise UsageError(sanitize_line(plan.sentence) + hint)
+        raise UsageError(sanitize_line(plan.message) + hint)
     if reading:
         text = f"To be run: {MEANINGS.get(reading.source.run)} (--run)."
         if reading.first_nested:
@@ -58,7 +58,7 @@ def print_plan(plan: Plan, now: float, machine: str, *, will_ask: bool) -> None:
         shared_with = plan.agents[1].key if plan.agents[1:] else ""
         print_result(sanitize_line(f"Agent: {describe_agents(plan.agents, shared_with)}.", 600))
         print_result(sanitize_line(f"Mode: {describe_modes(plan.agents)} (--mode).", 600))
-    print_result(sanitize_line(name_machine(plan.sentence, machine), 600))
+    print_result(sanitize_line(name_machine(plan.message, machine), 600))
     if plan.tasks[0].tries > 1:
         print_result(f"Each task has up to {plan.tasks[0].tries} tries.")
     limit = plan.tasks[0].time_limit

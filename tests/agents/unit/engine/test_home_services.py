@@ -48,7 +48,7 @@ def test_recovery_reports_that_another_process_was_first(scene, monkeypatch):
     monkeypatch.setattr(registry_lock, "clear_stale_lock", lambda _: SimpleNamespace(by_another=True, message=""))
     assert reader.clear_lock_of_dead_holder(record).what is LockRecoveryStatus.ANOTHER
     lock.unlink()
-    assert "the registry lock is free" in reader.clear_lock_of_dead_holder(record).sentence
+    assert "the registry lock is free" in reader.clear_lock_of_dead_holder(record).message
 
 
 def test_recovery_does_not_report_a_lock_as_cleared_if_it_cannot_be_removed(scene, monkeypatch):

@@ -52,7 +52,7 @@ class Intake:
 
     async def accept(self, prompt, **_):
         self.queued += [prompt] * self._accepts
-        return SendPromptResult(succeeded=self._accepts, sentence="queued" if self._accepts else "no queue")
+        return SendPromptResult(succeeded=self._accepts, message="queued" if self._accepts else "no queue")
 
     async def _handle(self, _, command):
         if type(command) in self._refused:
@@ -86,7 +86,7 @@ async def test_user_is_told_where_to_find_a_first_task_that_was_not_queued(
     intake = Intake(scene, monkeypatch, make_fleet(row), refused=refused)
     result = await intake.send(first_task=True)
     assert (result.succeeded, list(intake.drafts.values())) == (False, drafts)
-    assert sentence in result.sentence
+    assert sentence in result.message
 
 
 @pytest.mark.parametrize(("refused", "mailed", "drafts"), [((), ["the task"], []), ((SendMessage,), [], ["the task"])])

@@ -51,7 +51,7 @@ async def test_top_bar_reports_unreadable_sessions_until_they_can_be_read(scene,
     async with running(watcher.run):
         await watcher.rescan_and_wait()
         await asyncio.sleep(0.01)
-        assert [fault.sentence for fault in core.fleet.faults] == ["unreadable"]
+        assert [fault.message for fault in core.fleet.faults] == ["unreadable"]
         scanner.error = ""
         scanner.sessions = [IDLE]
         await asyncio.wait_for(watcher.rescan_and_wait(), 1)

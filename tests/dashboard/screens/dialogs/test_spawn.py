@@ -115,7 +115,7 @@ async def test_form_filled_by_keys_starts_a_terminal_and_selects_it(comm_home: P
         row = await until_started(opened)
         assert opened.fleet.rows[row].root == str(folder)
         await opened.until(lambda: opened.fleet.rows[row].phase == "ready")
-        assert opened.app.window_state.last_outcome.sentence == f"Started Api in {folder}"
+        assert opened.app.window_state.last_outcome.message == f"Started Api in {folder}"
 
 
 async def test_form_filled_by_clicks_starts_a_terminal(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -173,7 +173,7 @@ async def test_form_proposes_a_worktree_for_a_folder_in_use_and_stays_open_after
         assert form(opened).query_one("#spawn-folder").value == str(tree)
         await opened.pilot.press("tab", "enter", *"cat", "ctrl+s")
         await until_started(opened, tree.name)
-        assert opened.app.window_state.last_outcome.sentence == f"Started Api/fix-login in {tree}"
+        assert opened.app.window_state.last_outcome.message == f"Started Api/fix-login in {tree}"
         assert list(tree.parent.iterdir()) == [tree]
         assert (folder / ".git/worktrees" / tree.name / "sot-tui-worktree").exists()
 
@@ -185,7 +185,7 @@ async def test_worktree_base_is_shown_and_completed_and_its_warnings_appear(keys
     async with open_scene({"a": "o"}, (50, 20)) as opened:
         opened.engine.answers[ListFolders] = FolderSuggestions(project="/src/a", in_git=True)
         opened.engine.answers[CreateRow] = StartRowResult(
-            succeeded=True, sentence="", row="a", base="main", warnings=("could not fetch",)
+            succeeded=True, message="", row="a", base="main", warnings=("could not fetch",)
         )
         opened.app.window_state.form = StartAgentForm("/src/a", where="worktree", task="x")
         await press(opened, "n")
@@ -233,7 +233,7 @@ async def test_worktree_choice_survives_a_folder_correction_if_the_user_had_move
 
     async with open_scene({"a": "o"}) as opened:
         opened.engine.answers[ListFolders] = listed
-        opened.engine.answers[CreateRow] = StartRowResult(succeeded=True, sentence="", row="a")
+        opened.engine.answers[CreateRow] = StartRowResult(succeeded=True, message="", row="a")
         opened.nav.select("a-box")
         await press(opened, "n")
         await opened.until(lambda: "● a new worktree" in opened.widget_text("#spawn-where"))
@@ -280,7 +280,7 @@ async def test_keys_typed_right_after_the_start_wait_for_the_new_agent(monkeypat
         async def made(_):
             await go.wait()
             scene.put("new", "o")
-            return StartRowResult(succeeded=True, sentence="", row="new")
+            return StartRowResult(succeeded=True, message="", row="new")
 
         scene.answers[CreateRow] = made
         for key in ("n", "t", "ctrl+s", "enter", "x"):
@@ -321,7 +321,7 @@ async def test_typed_arguments_are_not_replaced_by_those_of_another_project() ->
     client = FakeClient(fleet_with_rows())
     remembered = (("claude", ("--model", "opus")), ("codex", ("--search",)))
     client.answers[ListFolders] = FolderSuggestions(project="/a", arguments=remembered)
-    client.answers[CreateRow] = StartRowResult(succeeded=False, sentence="no")
+    client.answers[CreateRow] = StartRowResult(succeeded=False, message="no")
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("n", "tab", "right", "ctrl+s", "left", "tab", "ctrl+u", "ctrl+s")
@@ -386,7 +386,7 @@ async def test_incomplete_form_says_what_is_missing_and_starts_nothing(filled, f
 )
 async def test_field_that_a_refusal_is_about_gets_focus(code: str, filled: StartAgentForm, field: str) -> None:
     client = FakeClient(fleet_with_rows())
-    client.answers[CreateRow] = StartRowResult(succeeded=False, sentence="no", code=code)
+    client.answers[CreateRow] = StartRowResult(succeeded=False, message="no", code=code)
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         app.window_state.form = filled
@@ -509,7 +509,7 @@ def test_complete_form_builds_a_request_with_the_options_that_its_agent_has(
 async def test_form_says_why_its_folder_cannot_be_listed_and_can_still_start() -> None:
     client = FakeClient(fleet_with_rows())
     client.answers[ListFolders] = FolderSuggestions(fault="/x: Permission denied")
-    client.answers[CreateRow] = StartRowResult(succeeded=True, sentence="", row=next(iter(client.fleet.rows)))
+    client.answers[CreateRow] = StartRowResult(succeeded=True, message="", row=next(iter(client.fleet.rows)))
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("n", "shift+tab", "slash", "x")
@@ -542,8 +542,8 @@ async def test_only_a_suggested_branch_name_gets_a_number_if_it_is_taken(tmp_pat
         try:
             new_worktree.create_worktree(str(repo), request.worktree)
         except RefusedError as error:
-            return StartRowResult(succeeded=False, sentence=error.message, code="no_worktree")
-        return StartRowResult(succeeded=True, sentence="", row="a")
+            return StartRowResult(succeeded=False, message=error.message, code="no_worktree")
+        return StartRowResult(succeeded=True, message="", row="a")
 
     async with open_scene({"a": "o"}, (80, 24)) as opened:
         opened.engine.answers[ListFolders] = FolderSuggestions(project="/src/a", in_git=True)
@@ -577,6 +577,6 @@ async def test_long_paste_is_taken_whole_or_not_at_all(chars, kept):
 async def test_form_warns_before_the_start_if_the_shell_choice_cannot_be_honoured():
     async with open_scene({"a": "o"}, (80, 24)) as opened:
         opened.engine.answers[ListFolders] = FolderSuggestions(project="/src/a", in_git=True)
-        opened.engine.answers[ListShellWarnings] = CommandOutcome(succeeded=True, sentence="Run direnv allow")
+        opened.engine.answers[ListShellWarnings] = CommandOutcome(succeeded=True, message="Run direnv allow")
         await press(opened, "n")
         await opened.until(lambda: "Run direnv allow" in opened.screen_text())

@@ -125,7 +125,7 @@ async def test_first_need_is_selected_if_the_first_sessions_appear_after_the_use
 async def test_partly_delivered_broadcast_is_not_a_failure_and_says_how_to_reach_the_others() -> None:
     client = FakeClient(fleet())
     client.answers[SendBroadcast] = BroadcastResult(
-        succeeded=False, sentence="Broadcast to 8 of 9 agent(s).", failed=("FAILED -> @x: no",), left=("x",), reached=8
+        succeeded=False, message="Broadcast to 8 of 9 agent(s).", failed=("FAILED -> @x: no",), left=("x",), reached=8
     )
     app = SotApp(client)
     async with app.run_test(size=SIZE) as pilot:
@@ -137,7 +137,7 @@ async def test_partly_delivered_broadcast_is_not_a_failure_and_says_how_to_reach
         said = app.window_state.last_outcome
         assert said is not None
         assert said.succeeded
-        assert said.sentence == "Delivered to 8 of 9 agents. Press u for those it did not reach."
+        assert said.message == "Delivered to 8 of 9 agents. Press u for those it did not reach."
 
 
 @pytest.mark.slow
@@ -171,7 +171,7 @@ async def test_service_failure_says_whether_the_list_is_still_accurate() -> None
 @pytest.mark.slow
 async def test_answer_to_a_blocked_agent_quotes_the_question_and_shows_it_as_answered() -> None:
     client = FakeClient(fleet())
-    client.answers[SendMessage] = CommandOutcome(succeeded=True, sentence="Sent to @MyRepo-box (filed)")
+    client.answers[SendMessage] = CommandOutcome(succeeded=True, message="Sent to @MyRepo-box (filed)")
     app = SotApp(client)
     async with app.run_test(size=SIZE) as pilot:
         await pilot.pause()

@@ -32,7 +32,7 @@ def no_second_try(monkeypatch):
 
 
 def refused(client: FakeClient) -> None:
-    client.answers[CreateRow] = StartRowResult(succeeded=False, sentence=REFUSAL, code="task_named_label")
+    client.answers[CreateRow] = StartRowResult(succeeded=False, message=REFUSAL, code="task_named_label")
 
 
 async def select(pilot: Pilot[None], key: str) -> None:

@@ -167,7 +167,7 @@ async def test_action_says_why_it_cannot_apply_to_a_line():
             app.window_state.last_outcome = None
             app.nav.select(key)
             await pilot.press(pressed)
-            assert (app.window_state.last_outcome.sentence, app.screen) == (words, app.nav)
+            assert (app.window_state.last_outcome.message, app.screen) == (words, app.nav)
         assert not client.commands_of_type(AnswerDialog)
 
 
@@ -181,7 +181,7 @@ async def test_nothing_is_typed_and_the_reason_is_given_if_no_dialog_could_be_re
         await select(pilot, "MyRepo-box")
         await pilot.press("1")
         assert app.window_state.last_outcome is not None
-        assert app.window_state.last_outcome.sentence == "Claude Code in MyRepo: its screen shows no dialog"
+        assert app.window_state.last_outcome.message == "Claude Code in MyRepo: its screen shows no dialog"
         assert not client.commands_of_type(AnswerDialog)
 
 
@@ -220,6 +220,6 @@ async def test_run_again_reports_a_missing_command_and_asks_nothing() -> None:
         await select(pilot, "row:ws-paper-52")
         await pilot.press("a")
         assert app.window_state.last_outcome is not None
-        assert app.window_state.last_outcome.sentence == "Codex in Paper: codex not found (searched: /bin)"
+        assert app.window_state.last_outcome.message == "Codex in Paper: codex not found (searched: /bin)"
         assert isinstance(app.screen, AgentListScreen)
         assert not client.commands_of_type(ResumeRow)

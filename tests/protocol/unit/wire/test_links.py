@@ -52,8 +52,8 @@ def test_daemon_that_is_not_the_listed_hub_expects_no_links() -> None:
 def test_combined_answer_has_no_control_bytes_from_a_links_name() -> None:
     said = links.combine_link_responses("h", [links.LinkDeliveryTimedOut("lab\n\x1b[2J" + "x" * 1000)], 2.5, ())
     assert isinstance(said, links.LinkDeliveryRefused)
-    assert said.sentence.isprintable()
-    assert said.sentence.endswith("… did not answer within 2.5s; @h may still be filed")
+    assert said.message.isprintable()
+    assert said.message.endswith("… did not answer within 2.5s; @h may still be filed")
 
 
 @pytest.mark.parametrize(
@@ -71,7 +71,7 @@ def test_only_the_start_of_a_refusal_that_fills_a_frame_is_passed_on() -> None:
     """They end on a terminal, or in what an agent reads."""
     found = links.parse_link_response({"error": "no " * 300_000, "code": "file_failed"})
     assert isinstance(found, links.LinkDeliveryRefused)
-    assert found.sentence == ("no " * 300_000)[: links.MAX_MESSAGE_CHARS]
+    assert found.message == ("no " * 300_000)[: links.MAX_MESSAGE_CHARS]
 
 
 @pytest.mark.parametrize(

@@ -148,12 +148,12 @@ async def test_each_command_returns_its_own_outcome_type(comm_home: Path, kind: 
     home = put_entries(comm_home, anna=DONE, gone=STALE)
     async with client_of(kind, home, pool) as at:
         do = at.client.run_command
-        assert await do(SendMessage("anna", ODD)) == CommandOutcome(succeeded=True, sentence="filed -> @anna")
+        assert await do(SendMessage("anna", ODD)) == CommandOutcome(succeeded=True, message="filed -> @anna")
         assert not (await do(SendMessage("nobody", "x"))).succeeded
         broadcast = await do(SendBroadcast("to all"))
-        assert (broadcast.succeeded, broadcast.sentence) == (False, "Broadcast to 1 of 2 agent(s).")
+        assert (broadcast.succeeded, broadcast.message) == (False, "Broadcast to 1 of 2 agent(s).")
         assert broadcast.left == ("gone",)
-        assert await do(MarkTurnSeen("anna")) == CommandOutcome(succeeded=True, sentence="marked @anna as seen")
+        assert await do(MarkTurnSeen("anna")) == CommandOutcome(succeeded=True, message="marked @anna as seen")
         assert "done" not in entry(home, "anna")
         assert (await do(RemoveStaleAddress("gone"))).succeeded
         assert (await do(InspectRegistryLock())).phase is RegistryLockPhase.FREE
@@ -225,7 +225,7 @@ async def test_lock_of_a_dead_holder_is_recovered(comm_home: Path, kind: str, po
         seen = await at.client.run_command(InspectRegistryLock())
         done = await at.client.run_command(ClearStaleRegistryLock(seen.record))
         assert done.what in {LockRecoveryStatus.CLEARED, LockRecoveryStatus.REFUSED}
-        assert done.sentence
+        assert done.message
 
 
 @pytest.mark.slow
@@ -251,7 +251,7 @@ async def test_concurrent_commands_on_the_socket_each_get_their_own_answer(
         handles = [f"nobody-{number}" for number in range(100)]
         done = await asyncio.gather(*(at.client.run_command(SendMessage(handle, "x")) for handle in handles))
         for handle, outcome in zip(handles, done, strict=True):
-            assert outcome.sentence.startswith(f"FAILED -> @{handle}: ")
+            assert outcome.message.startswith(f"FAILED -> @{handle}: ")
 
 
 @pytest.mark.local_disk
@@ -260,8 +260,8 @@ async def test_command_longer_than_a_frame_is_never_sent(comm_home: Path, pool: 
     async with client_of("socket", home, pool) as at:
         said = await at.client.run_command(SendMessage("anna", "x" * (1 << 20)))
         assert not said.succeeded
-        assert said.sentence.startswith("FAILED -> @anna: frame envelope is ")
-        assert said.sentence.endswith("; cap is 1048576; nothing was sent")
+        assert said.message.startswith("FAILED -> @anna: frame envelope is ")
+        assert said.message.endswith("; cap is 1048576; nothing was sent")
         assert (await at.client.run_command(SendMessage("anna", "y"))).succeeded
 
 
@@ -278,7 +278,7 @@ async def test_fleet_reports_an_ended_engine_and_no_command_is_sent_twice(
     assert (client.fleet.stance, "anna" in client.fleet.agents) == (EngineRole.VIEWER, True)
     assert client.fleet.stance_why == "the engine is gone; this dashboard takes over, or joins the one that does"
     refused = await client.run_command(SendMessage("anna", "x"))
-    assert refused == CommandOutcome(succeeded=False, sentence="FAILED -> @anna: the engine is gone; nothing was sent")
+    assert refused == CommandOutcome(succeeded=False, message="FAILED -> @anna: the engine is gone; nothing was sent")
     assert (await client.run_command(ReadInbox("anna"))).fault == "the engine is gone"
     await client.close()
     pool.close()

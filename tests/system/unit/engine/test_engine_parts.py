@@ -214,7 +214,7 @@ def test_recover_leaves_a_free_lock_or_another_holders_lock_alone(comm_home: Pat
     lock = comm_home / ".registry.lock"
     lock.write_text("far:m:b:1:1:2\n")
     found = observer.clear_lock_of_dead_holder("box:m:b:n:1:2")
-    assert (found.what, found.sentence) == (
+    assert (found.what, found.message) == (
         LockRecoveryStatus.ANOTHER,
         f"{ANOTHER_WRITER}: it is held by far pid 1 start 2 now",
     )
@@ -232,7 +232,7 @@ def test_recover_gives_the_failed_line_if_the_proof_does_not_hold(comm_home: Pat
             held.record.serialized_lock_file_line.rstrip("\n")
         )
         assert found.what is LockRecoveryStatus.REFUSED
-        assert found.sentence.startswith(f"registry lock {home.registry_lock_path} is held by ")
+        assert found.message.startswith(f"registry lock {home.registry_lock_path} is held by ")
         assert (comm_home / ".registry.lock").exists()
     finally:
         registry_lock.release_registry_lock(home, held)

@@ -101,7 +101,7 @@ async def test_failed_flush_refuses_all_its_messages_and_leaves_none(site: Site)
     failed = InboxDeliveryFailure("file_failed", "the append failed: Input/output error")
     assert await asyncio.gather(*sent) == [InboxDeliverySuccess(), failed, failed]
     assert site.there() == ["first"]
-    assert Counter(site.log) == {(f"mail to @h was not filed: {failed.sentence}", False): 2}
+    assert Counter(site.log) == {(f"mail to @h was not filed: {failed.message}", False): 2}
     assert await asyncio.gather(*site.send("later")) == [InboxDeliverySuccess()]
 
 

@@ -171,7 +171,7 @@ async def test_connection_to_an_incompatible_engine_is_read_only_and_says_why(co
             assert "XDG_STATE_HOME" in why
             await eventually(lambda: "bob" in second.fleet.agents, "it looks at its own")
             refused = await second.run_command(MarkTurnSeen("bob"))
-            assert refused == CommandOutcome(succeeded=False, sentence=f"{why}; nothing was written")
+            assert refused == CommandOutcome(succeeded=False, message=f"{why}; nothing was written")
             await stack.aclose()
             await eventually(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
             assert (await second.run_command(MarkTurnSeen("bob"))).succeeded

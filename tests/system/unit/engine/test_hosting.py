@@ -108,7 +108,7 @@ async def test_second_engine_is_read_only_and_takes_over_when_the_host_ends(comm
             put_entries(comm_home, bob={"state": "working"})
             await eventually(lambda: "bob" in second.fleet.agents, "it is live")
             refused = await second.run_command(MarkTurnSeen("anna"))
-            assert refused == CommandOutcome(succeeded=False, sentence=f"{why}; nothing was written")
+            assert refused == CommandOutcome(succeeded=False, message=f"{why}; nothing was written")
             await stack.aclose()
             await eventually(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
             assert (await second.run_command(MarkTurnSeen("anna"))).succeeded
@@ -210,16 +210,16 @@ async def test_engine_with_an_unusable_state_root_is_read_only_and_says_what_to_
 @pytest.mark.parametrize(
     ("command", "answer"),
     [
-        (SendMessage("anna", "x"), CommandOutcome(succeeded=False, sentence="FAILED -> @anna: why; nothing was sent")),
+        (SendMessage("anna", "x"), CommandOutcome(succeeded=False, message="FAILED -> @anna: why; nothing was sent")),
         (
             SendBroadcast("x", ("a",)),
             BroadcastResult(False, "FAILED -> --broadcast: why; nothing was sent", left=("a",)),
         ),
-        (MarkTurnSeen("anna"), CommandOutcome(succeeded=False, sentence="why; nothing was written")),
-        (RemoveStaleAddress("anna"), CommandOutcome(succeeded=False, sentence="why; nothing was written")),
-        (SnoozeWaitingAgent("anna"), CommandOutcome(succeeded=False, sentence="why; nothing was written")),
-        (SaveDraft(SavedDraft("s", "anna", "x")), CommandOutcome(succeeded=False, sentence="why; nothing was written")),
-        (DeleteDraft("s"), CommandOutcome(succeeded=False, sentence="why; nothing was written")),
+        (MarkTurnSeen("anna"), CommandOutcome(succeeded=False, message="why; nothing was written")),
+        (RemoveStaleAddress("anna"), CommandOutcome(succeeded=False, message="why; nothing was written")),
+        (SnoozeWaitingAgent("anna"), CommandOutcome(succeeded=False, message="why; nothing was written")),
+        (SaveDraft(SavedDraft("s", "anna", "x")), CommandOutcome(succeeded=False, message="why; nothing was written")),
+        (DeleteDraft("s"), CommandOutcome(succeeded=False, message="why; nothing was written")),
         (
             ClearStaleRegistryLock("r"),
             LockRecoveryResult(LockRecoveryStatus.REFUSED, "why; the lock was left as it is"),
@@ -227,9 +227,9 @@ async def test_engine_with_an_unusable_state_root_is_read_only_and_says_what_to_
         (CreateTempFileForEditor("x"), EditorTempFile(fault="why; no file was made")),
         (
             client.SendPrompt("anna", "x"),
-            client.SendPromptResult(succeeded=False, sentence="Not sent: why", refusal="why"),
+            client.SendPromptResult(succeeded=False, message="Not sent: why", refusal="why"),
         ),
-        (client.RemovePrompt("p"), CommandOutcome(succeeded=False, sentence="why; nothing was written")),
+        (client.RemovePrompt("p"), CommandOutcome(succeeded=False, message="why; nothing was written")),
         (MarkMessageBatchRead(1), CommandOutcome(succeeded=True)),
         (ReadInbox("anna"), None),
         (ReadEventLog(), None),
@@ -365,15 +365,15 @@ async def test_snoozed_need_stays_snoozed_across_a_restart_until_something_chang
     async with engine(home) as one:
         await looked(one)
         outcome = await one.run_command(SnoozeWaitingAgent("anna"))
-        assert outcome == CommandOutcome(succeeded=True, sentence="set @anna aside until something changes")
+        assert outcome == CommandOutcome(succeeded=True, message="set @anna aside until something changes")
         assert dict(one.fleet.aside) == {
             "anna": AgentStateWhenSnoozed("done", one.fleet.agents["anna"].status_at, 0, "")
         }
         assert await one.run_command(SnoozeWaitingAgent("nobody")) == CommandOutcome(
-            succeeded=False, sentence="@nobody does not need you"
+            succeeded=False, message="@nobody does not need you"
         )
         assert await one.run_command(SnoozeWaitingAgent("anna")) == CommandOutcome(
-            succeeded=False, sentence="@anna does not need you"
+            succeeded=False, message="@anna does not need you"
         )
     async with engine(home) as one:
         assert list(one.fleet.aside) == ["anna"]
@@ -383,7 +383,7 @@ async def test_snoozed_need_stays_snoozed_across_a_restart_until_something_chang
         # A mark of what is no longer so goes with the next one that is set.
         await one.run_command(SnoozeWaitingAgent("bob"))
         assert list(one.fleet.aside) == ["bob"]
-        assert (await one.run_command(SnoozeWaitingAgent("bob", aside=False))).sentence == "@bob needs you again"
+        assert (await one.run_command(SnoozeWaitingAgent("bob", aside=False))).message == "@bob needs you again"
         assert dict(one.fleet.aside) == {}
     async with engine(home) as one:
         assert dict(one.fleet.aside) == {}
@@ -400,7 +400,7 @@ async def test_need_is_not_snoozed_and_says_why_if_its_file_cannot_be_written(co
         assert [fault.duty for fault in one.fleet.faults] == ["aside"]
         outcome = await one.run_command(SnoozeWaitingAgent("anna"))
         assert not outcome.succeeded
-        assert outcome.sentence.startswith(f"@anna was not snoozed: {path} could not be read: ")
+        assert outcome.message.startswith(f"@anna was not snoozed: {path} could not be read: ")
         assert dict(one.fleet.aside) == {}
         assert path.read_text() == "{"
 
@@ -418,7 +418,7 @@ async def test_send_waits_for_a_join_that_is_listed_but_unfinished_and_is_then_f
     async with engine(put_entries(comm_home, anna=DONE)._replace(disk=SlowSelfFile())) as one:
         await eventually(lambda: "operator-box" in one.fleet.agents, "the entry")
         asyncio.get_running_loop().call_later(0.2, sent.set)
-        assert (await one.run_command(SendMessage("anna", "hello"))).sentence == "filed -> @anna"
+        assert (await one.run_command(SendMessage("anna", "hello"))).message == "filed -> @anna"
 
 
 async def test_leave_removes_the_entry_of_a_stale_handle_and_keeps_its_mail(comm_home: Path) -> None:
@@ -429,7 +429,7 @@ async def test_leave_removes_the_entry_of_a_stale_handle_and_keeps_its_mail(comm
         await eventually(joined(one), "the join")
         outcome = await one.run_command(RemoveStaleAddress("gone"))
         words = "Removed @gone from the registry (row only; comm-despawn.sh does full teardown)."
-        assert outcome == CommandOutcome(succeeded=True, sentence=words)
+        assert outcome == CommandOutcome(succeeded=True, message=words)
         book = registry.read_registry(home)
         assert not isinstance(book, registry.RegistryReadFailed)
         assert set(book.entries_by_handle) == {"anna", "row", "operator-box"}
@@ -441,7 +441,7 @@ async def test_leave_removes_the_entry_of_a_stale_handle_and_keeps_its_mail(comm
         assert await one.run_command(RemoveStaleAddress("operator-box")) == CommandOutcome(
             False, "this is you; nothing was removed"
         )
-        assert (await one.run_command(RemoveStaleAddress("row"))).sentence == (
+        assert (await one.run_command(RemoveStaleAddress("row"))).message == (
             "comm-leave.sh: REFUSING to remove @row: it is held by a row (row ws-1)"
         )
 
@@ -483,7 +483,7 @@ async def test_engine_hosts_nothing_until_another_daemon_on_the_socket_ends(
             assert one.fleet.stance_why == words
             assert (
                 await one.run_command(SendMessage("anna", "x"))
-            ).sentence == f"FAILED -> @anna: {words}; nothing was sent"
+            ).message == f"FAILED -> @anna: {words}; nothing was sent"
             assert peer.ops() == ["version.query"]
             await stack.aclose()
             path.unlink()

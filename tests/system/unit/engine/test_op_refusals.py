@@ -245,6 +245,6 @@ async def test_session_of_an_earlier_daemon_and_an_odd_host_in_a_hello_are_not_t
 
 def test_log_names_who_sent_a_prompt():
     origin = window_ops.identify_command_sender(make_peer(USER))
-    outcome = CommandOutcome(succeeded=True, sentence="sent")
+    outcome = CommandOutcome(succeeded=True, message="sent")
     (line,) = event_log.describe_command_result(SendPrompt("api", "go on"), outcome, EventTopic.WIRE, origin)
     assert line.text == f"by a command (pid {USER}): sent"

@@ -28,13 +28,13 @@ async def test_each_of_several_wrong_keys_is_reported_once(comm_home: Path) -> N
     settings('colour = 1\nsound = true\nmouse = "maybe"\n')
     async with Engine(CommHome(str(comm_home)), os.environ) as engine:
         told = [line.text for line in (await engine.run_command(ReadEventLog(0))).lines if line.what is EventTopic.DUTY]
-        stand = [fault.sentence for fault in engine.fleet.faults]
+        stand = [fault.message for fault in engine.fleet.faults]
         for words in WRONG.values():
             assert len([line for line in told if words in line]) == 1, told
             assert len([fault for fault in stand if words in fault]) == 1, stand
         said = WindowState(engine, "vi").current_status_message(in_list=True)
         assert said is not None
-        assert said.sentence.endswith("2 more: e lists them")
+        assert said.message.endswith("2 more: e lists them")
 
 
 async def test_single_wrong_key_is_reported_alone(comm_home: Path) -> None:
@@ -42,5 +42,5 @@ async def test_single_wrong_key_is_reported_alone(comm_home: Path) -> None:
     async with Engine(CommHome(str(comm_home)), os.environ) as engine:
         said = WindowState(engine, "vi").current_status_message(in_list=True)
         assert said is not None
-        assert said.sentence.startswith("settings: ")
-        assert said.sentence.endswith("the key 'colour' is not known (line 1)")
+        assert said.message.startswith("settings: ")
+        assert said.message.endswith("the key 'colour' is not known (line 1)")

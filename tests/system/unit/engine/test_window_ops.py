@@ -122,7 +122,7 @@ async def test_change_during_a_fleet_request_is_announced_after_the_answer(
 
 
 async def test_users_command_is_run_and_its_outcome_is_the_answer(one: InProcessDaemon) -> None:
-    one.engine.outcome = CommandOutcome(succeeded=True, sentence="filed -> @h")
+    one.engine.outcome = CommandOutcome(succeeded=True, message="filed -> @h")
     assert await do(one, "send", to="h", text="hi") == {
         "ok": True,
         "outcome": {"good": True, "sentence": "filed -> @h"},
@@ -216,7 +216,7 @@ def test_value_of_an_uncertain_type_is_refused() -> None:
         json_values.decode_value(dict, {})
     assert json_values.decode_value(float, 1) == 1.0
     assert json_values.encode_value(SavedDraftList((SavedDraft("s", "h", "x"),), ("f",)))["faults"] == ["f"]
-    assert json_values.encode_value({"a": {1}, "b": BroadcastResult(succeeded=True, sentence="")})["b"]["left"] == []
+    assert json_values.encode_value({"a": {1}, "b": BroadcastResult(succeeded=True, message="")})["b"]["left"] == []
 
 
 # -- who is a person --------------------------------------------------------------------------------------------------

@@ -109,7 +109,7 @@ async def test_answer_goes_only_to_the_whole_dialog_that_was_seen(screens, optio
     terminal = Terminal(*screens, **options)
     controller = dialogs.TerminalDialogController(terminal.clock)
     outcome = await controller.answer_dialog(terminal, AnswerDialog("shop", key, ASKED.lines))
-    assert sentence in outcome.sentence
+    assert sentence in outcome.message
     assert (terminal.typed, outcome.succeeded, terminal.lines) == (typed.split(), "Answered" in sentence, 24)
 
 
@@ -171,7 +171,7 @@ async def test_reading_the_screen_over_a_lost_connection_is_an_error():
     terminal.fetch_screen_snapshot = lose_connection
     controller = dialogs.TerminalDialogController(terminal.clock)
     screens = RowScreens(lambda _: terminal, terminal.clock)
-    assert ((await controller.read_dialog(terminal, "shop")).fault, (await screens.read_screen("shop")).sentence) == (
+    assert ((await controller.read_dialog(terminal, "shop")).fault, (await screens.read_screen("shop")).message) == (
         "gone",
         "gone",
     )

@@ -124,10 +124,10 @@ async def test_window_sends_no_prompt_if_an_agent_runs_it_or_its_engine_is_gone(
     engine = FakeEngine(home)
     try:
         window._set_transport(engine)
-        assert "Aider" in (await window._send_command(SendPrompt("api", "go on"))).sentence
+        assert "Aider" in (await window._send_command(SendPrompt("api", "go on"))).message
         monkeypatch.setattr(user_check, "explain_why_caller_is_not_user", lambda *_: "")
         window._set_transport(None)
-        assert "no engine" in (await window._send_command(SendPrompt("api", "go on"))).sentence
+        assert "no engine" in (await window._send_command(SendPrompt("api", "go on"))).message
     finally:
         await window.close()
     assert not engine.commands
@@ -153,7 +153,7 @@ async def test_window_reports_a_stopped_or_silent_engine_and_sends_nothing(home,
     writer = SimpleNamespace(write=written.append, transport=SimpleNamespace(abort=int), wait_closed=time_out)
     client = socket_client.EngineSocketClient(home, os.environ, asyncio.StreamReader(), writer, asyncio.to_thread)
     client.why_stopped = lambda: "it is stopped"
-    assert "it is stopped" in (await client.run_command(SetAwayMode(True))).sentence
+    assert "it is stopped" in (await client.run_command(SetAwayMode(True))).message
     client.why_stopped = lambda: warnings.append(client.fleet.stance_why)
     await client._warn_while_engine_is_silent()
     await client.close()
